@@ -11,7 +11,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import { parse, stringify } from 'yaml';
-import { startReaper } from '../dist/cli/shell/reaper.js';
+import { startReaper } from '../dist/cli/shell/process/reaper.js';
 import { LabCluster } from '../dist/lab/cluster.js';
 import { registerLab, remove } from '../dist/lab/labs.js';
 import { holdfast as program, run } from '../dist/lab/program.js';

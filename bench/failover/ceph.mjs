@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parse } from 'yaml';
 import { parseReports } from '../../dist/cli/demo/guest-reports.js';
-import { startReaper } from '../../dist/cli/shell/reaper.js';
+import { startReaper } from '../../dist/cli/shell/process/reaper.js';
 import { LabCluster } from '../../dist/lab/cluster.js';
 import { besideHosts, inHost } from '../../dist/lab/infra/namespaces.js';
 import { listPids, readOrNull, readStat } from '../../dist/lab/infra/processes.js';

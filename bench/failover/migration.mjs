@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { getMigration, migrateVm } from '../../dist/api/client/operations/migration.js';
-import { startReaper } from '../../dist/cli/shell/reaper.js';
+import { startReaper } from '../../dist/cli/shell/process/reaper.js';
 import { LabCluster } from '../../dist/lab/cluster.js';
 import { besideHosts } from '../../dist/lab/infra/namespaces.js';
 import { registerLab, remove } from '../../dist/lab/labs.js';

@@ -4,6 +4,7 @@
 
 import { HoldfastError } from '../model/errors.ts';
 import type { ClusterEvent, EventDetails, EventType } from '../model/events.ts';
+import { haService } from '../model/ha/protection.ts';
 import type { HostKind } from '../model/host.ts';
 import type { HostId, Term, VmId } from '../model/ids.ts';
 import { type Timings, timingsProblem } from '../model/limits.ts';
@@ -14,7 +15,6 @@ import {
   followTimingProfile,
   timingProfileOf,
 } from '../model/operations/timing-profile.ts';
-import { haService } from '../model/protection.ts';
 import { noPayload } from '../peer/frame.ts';
 import type { Peer } from '../peer/peer.ts';
 import { type TypedPeer, type TypedReply, typedPeer } from '../peer/typed-peer.ts';

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { HaCluster } from '../../test/support/ha-cluster.ts';
+import { readProtection } from '../model/ha/protection.ts';
 import { epoch, hostId, vmId } from '../model/ids.ts';
-import { readProtection } from '../model/protection.ts';
 import type { VmView } from '../storage/api/storage.ts';
 import { ProtectionAgent } from './agent/protection-agent.ts';
 import type { RunningVm } from './api.ts';

@@ -1,8 +1,8 @@
 // Feature levels: which formats and features every host of a cluster understands. Single objects ask for more through
 // their `needs`. See docs/internals/protocols/feature-levels.md.
 
-import { crc32 } from './crc32.ts';
 import { HoldfastError } from './errors.ts';
+import { crc32 } from './primitives/crc32.ts';
 import type { ObjectRecord } from './record.ts';
 import { checkpointsNeed } from './snapshots/checkpoint.ts';
 import { snapshotsNeed } from './snapshots/snapshot.ts';

@@ -5,7 +5,7 @@
 // After a stall (SIGSTOP, a starved machine), a process's timers fire before it reads what arrived meanwhile. A host
 // that answered in time must not time out for that reason, so a timer that is this late is postponed once.
 
-import { LinkedList, type ListNode } from '../model/linked-list.ts';
+import { LinkedList, type ListNode } from '../model/primitives/linked-list.ts';
 import type { Clock, Timer } from '../ports/clock.ts';
 
 /** An item with the time at which it is due, by the host's clock. */

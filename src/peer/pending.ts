@@ -1,5 +1,5 @@
-// The requests that await a reply, by id. This is not a Map, for the reason given in model/linked-list.ts, but a table
-// whose slots are reused. Each id maps to one slot, and an id whose slot is taken is skipped.
+// The requests that await a reply, by id. This is not a Map, for the reason given in model/primitives/linked-list.ts,
+// but a table whose slots are reused. Each id maps to one slot, and an id whose slot is taken is skipped.
 
 const firstSlots = 64;
 const maxNumber = 0xffffffff;

@@ -14,10 +14,10 @@ import type { PathDisk } from '../model/vm/path-disk.ts';
 import type { BootDevice, CdromName } from '../model/vm/vm.ts';
 import type { CopyBeforeWrite } from './capture/copy-before-write.ts';
 import type { GuestFreezer } from './capture/guest-freeze.ts';
-import type { DiskHotplug } from './disk-hotplug.ts';
-import type { GuestLayers, LayerFormat } from './disk-layers.ts';
-import type { DiskMirror, TargetFiles } from './disk-mirror.ts';
-import type { GuestDevices } from './guest-devices.ts';
+import type { DiskHotplug } from './hypervisor/disk-hotplug.ts';
+import type { GuestLayers, LayerFormat } from './hypervisor/disk-layers.ts';
+import type { DiskMirror, TargetFiles } from './hypervisor/disk-mirror.ts';
+import type { GuestDevices } from './hypervisor/guest-devices.ts';
 import type {
   GuestUsage,
   IncomingMigration,
@@ -25,7 +25,7 @@ import type {
   MachineState,
   OutgoingMigration,
   OutgoingRequest,
-} from './migration.ts';
+} from './hypervisor/migration.ts';
 
 /** A disk object, which the host serves to the guest. */
 export interface ServedDisk {

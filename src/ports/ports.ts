@@ -3,12 +3,12 @@
 import type { BackupRepositories } from './backup-repositories.ts';
 import type { ScratchFiles } from './capture/scratch-files.ts';
 import type { Clock } from './clock.ts';
-import type { GuestConsoles } from './consoles.ts';
 import type { DevicePort } from './device.ts';
 import type { LocalDisk } from './disk.ts';
 import type { CephPort } from './disk-provider.ts';
 import type { GuestDriver } from './guests.ts';
 import type { HistoryFiles } from './history-files.ts';
+import type { GuestConsoles } from './hypervisor/consoles.ts';
 import type { Log } from './log.ts';
 import type { Probe } from './probe.ts';
 import type { Random } from './random.ts';

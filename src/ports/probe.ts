@@ -7,9 +7,9 @@
 
 import type { Ballot } from '../model/ballot.ts';
 import type { ErrorCode } from '../model/errors.ts';
+import type { WaitReason } from '../model/ha/recovery.ts';
 import type { ComponentId, Epoch, HostId, ObjectId, Term, VmId } from '../model/ids.ts';
 import type { ObjectRecord, Voter } from '../model/record.ts';
-import type { WaitReason } from '../model/recovery.ts';
 
 export interface Probe {
   reached(point: Point): void;

@@ -1,8 +1,8 @@
 // The program that runs a guest, as the driver sees it. Like QEMU, it speaks QMP and has a heartbeat port.
 
 import type { HostCapabilities } from '../model/vm/capabilities.ts';
-import type { LayerFormat } from '../ports/disk-layers.ts';
 import type { GuestLaunch } from '../ports/guests.ts';
+import type { LayerFormat } from '../ports/hypervisor/disk-layers.ts';
 import type { BootImage } from './command-line.ts';
 import type { MachineLaunch, StartedMachine } from './machine-launch.ts';
 import type { MachineFacts } from './migration/machine-state.ts';

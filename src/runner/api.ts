@@ -2,20 +2,20 @@
 // calls it and subscribes to its events.
 
 import type { CaptureSource, SnapshotViewRequest, VmCapture } from '../model/capture/view.ts';
+import type { RestartReason } from '../model/ha/restart.ts';
 import type { Epoch, HostId, VmId } from '../model/ids.ts';
 import type { DiskIo } from '../model/operations/disk-io.ts';
 import type { DrainReason } from '../model/operations/drain.ts';
 import type { Migration, MigrationOrder } from '../model/operations/migration.ts';
-import type { RestartReason } from '../model/restart.ts';
 import type { SnapshotRequest } from '../model/snapshots/edits.ts';
 import type { MoveDestination } from '../model/storage/disk-move.ts';
 import type { DiskResized, SizeChange } from '../model/storage/disk-resize.ts';
 import type { Offer } from '../model/vm/capabilities.ts';
 import type { Boot, DiskSpec, GuestState, ObjectDisk, VmSnapshot, VmSpec } from '../model/vm/vm.ts';
-import type { MirrorProgress } from '../ports/disk-mirror.ts';
 import type { DiskProvider } from '../ports/disk-provider.ts';
 import type { ServedDisk } from '../ports/guests.ts';
-import type { GuestUsage } from '../ports/migration.ts';
+import type { MirrorProgress } from '../ports/hypervisor/disk-mirror.ts';
+import type { GuestUsage } from '../ports/hypervisor/migration.ts';
 import type { ImageWriters } from './ceph/image-writers.ts';
 import type { Storages } from './ceph/storages.ts';
 

@@ -1,8 +1,8 @@
 // Reboot, reset and device changes of a guest that runs on this host.
 
 import { asHoldfastError, HoldfastError } from '../model/errors.ts';
+import { haService, protectionKey, readProtection } from '../model/ha/protection.ts';
 import type { VmId } from '../model/ids.ts';
-import { haService, protectionKey, readProtection } from '../model/protection.ts';
 import { cdromNames, cdromOf } from '../model/vm/vm.ts';
 import type { Guest } from '../ports/guests.ts';
 import type { GuestControl } from './api.ts';

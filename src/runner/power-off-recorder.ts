@@ -2,13 +2,13 @@
 // is committed, the VM must neither be restarted nor be dropped from this host's list, whatever happens to the daemon.
 
 import { asHoldfastError } from '../model/errors.ts';
-import type { Epoch } from '../model/ids.ts';
 import {
   haService,
   type ProtectionState,
   protectionKey,
   readProtection,
-} from '../model/protection.ts';
+} from '../model/ha/protection.ts';
+import type { Epoch } from '../model/ids.ts';
 import { rulesOf } from '../model/vm/vm.ts';
 import type { PowerListener, RecordElsewhere } from './api.ts';
 import type { RunnerContext } from './context.ts';

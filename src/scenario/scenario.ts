@@ -2,9 +2,9 @@
 // resolved to milliseconds, bytes and fractions. The same scenario runs in the simulator and in the lab.
 
 import type { DeviceClass } from '../model/device.ts';
+import type { WaitReason } from '../model/ha/recovery.ts';
 import type { HostKind } from '../model/host.ts';
 import type { StoragePolicy } from '../model/policy.ts';
-import type { WaitReason } from '../model/recovery.ts';
 import { type HaRules, type HostAffinity, type RestartPriority, rulesOf } from '../model/vm/vm.ts';
 import type { CephStep } from './ceph/step-kinds.ts';
 import type { OperationStep, RequestKind } from './operations/step-kinds.ts';

@@ -3,7 +3,7 @@
 import { closeSync } from 'node:fs';
 import koffi from 'koffi';
 import { expect, it } from 'vitest';
-import { hasReader } from '../../src/cli/shell/pipe-reader.ts';
+import { hasReader } from '../../src/cli/shell/process/pipe-reader.ts';
 
 const libc = koffi.load('libc.so.6');
 const pipe = libc.func('int pipe(void *ends)');

@@ -11,7 +11,7 @@ import {
   listMigrations,
   migrateVm,
 } from '../../src/api/client/operations/migration.ts';
-import { startReaper } from '../../src/cli/shell/reaper.ts';
+import { startReaper } from '../../src/cli/shell/process/reaper.ts';
 import { statePaths } from '../../src/daemon/config.ts';
 import { LabCluster } from '../../src/lab/cluster.ts';
 import type { LabHost } from '../../src/lab/host.ts';

@@ -16,7 +16,7 @@ import { join } from 'node:path';
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { describe, expect, it, vi } from 'vitest';
-import { crc32 } from '../../src/model/crc32.ts';
+import { crc32 } from '../../src/model/primitives/crc32.ts';
 import { openLocalDisk } from '../../src/platform/disk/disk.ts';
 import { openDiskFile } from '../../src/platform/disk/disk-file.ts';
 import { writeFileDurably } from '../../src/platform/disk/durable-file.ts';

@@ -101,8 +101,8 @@ export const plantedBugs: readonly PlantedBug[] = [
     // Random faults cannot expose this mistake in the locking step alone, because the voters check the record first.
     why: 'neither the voters that are asked about the lock nor the step that takes it look at the record',
     file: 'storage/lock/record-edits.ts',
-    find: "protectionOf } from '../../model/protection.ts';",
-    replace: `protectionOf as recorded } from '../../model/protection.ts';
+    find: "protectionOf } from '../../model/ha/protection.ts';",
+    replace: `protectionOf as recorded } from '../../model/ha/protection.ts';
 const protectionOf = (record) => recorded(record) && { ...recorded(record), protected: true };`,
     foundBy: ['ha-starts-protected'],
   },

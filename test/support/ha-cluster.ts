@@ -5,6 +5,8 @@ import type { Ha, HaStorage } from '../../src/ha/api.ts';
 import { createHa } from '../../src/ha/ha.ts';
 import { type ErrorCode, HoldfastError } from '../../src/model/errors.ts';
 import type { ClusterEvent } from '../../src/model/events.ts';
+import { protectionKey, readProtection } from '../../src/model/ha/protection.ts';
+import { attemptsKey, type RestartReason } from '../../src/model/ha/restart.ts';
 import {
   type Epoch,
   epoch,
@@ -17,8 +19,6 @@ import {
 import type { JsonValue } from '../../src/model/json.ts';
 import { timings } from '../../src/model/limits.ts';
 import { healthyLink } from '../../src/model/link-health.ts';
-import { protectionKey, readProtection } from '../../src/model/protection.ts';
-import { attemptsKey, type RestartReason } from '../../src/model/restart.ts';
 import type { RestartPriority } from '../../src/model/vm/vm.ts';
 import { createPeer, type Peer } from '../../src/peer/peer.ts';
 import type { Log } from '../../src/ports/log.ts';

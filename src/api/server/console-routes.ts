@@ -7,7 +7,7 @@ import { pipeline } from 'node:stream/promises';
 import type { Manager } from '../../manager/api.ts';
 import { chunkBytes } from '../../manager/console/rpc.ts';
 import { hostId } from '../../model/ids.ts';
-import type { ConsoleChannel } from '../../ports/consoles.ts';
+import type { ConsoleChannel } from '../../ports/hypervisor/consoles.ts';
 import {
   ConsoleInputSchema,
   ConsoleQuerySchema,

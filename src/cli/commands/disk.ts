@@ -13,7 +13,7 @@ import type { OpenSession } from '../shell/command.ts';
 import { UsageError } from '../shell/failure.ts';
 import { recordText } from '../shell/formats.ts';
 import { examples, note } from '../shell/help.ts';
-import { interruption } from '../shell/signals.ts';
+import { interruption } from '../shell/process/signals.ts';
 import { showView, watchOption } from '../shell/watch.ts';
 import { addDiskChanges } from '../storage/disk-changes.ts';
 import { addDiskSet } from '../storage/disk-set.ts';

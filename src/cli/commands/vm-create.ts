@@ -23,9 +23,9 @@ import type { OpenSession } from '../shell/command.ts';
 import { UsageError } from '../shell/failure.ts';
 import { examples } from '../shell/help.ts';
 import { vmName } from '../shell/names.ts';
+import { interruption } from '../shell/process/signals.ts';
 import type { Session } from '../shell/session.ts';
 import { defined, withHome } from '../shell/settings.ts';
-import { interruption } from '../shell/signals.ts';
 import { diskArguments } from '../values/disk-argument.ts';
 import {
   type FirmwareValues,

@@ -5,8 +5,8 @@ import { realpath, rename, rm, stat, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { ConsoleClient } from '../../api/client/console.ts';
 import { UsageError } from '../shell/failure.ts';
+import { interruption } from '../shell/process/signals.ts';
 import type { Session } from '../shell/session.ts';
-import { interruption } from '../shell/signals.ts';
 
 /** `file` is `-` for standard output. */
 export async function saveScreenshot(session: Session, vm: string, file: string): Promise<void> {

@@ -8,8 +8,8 @@ import { pipeline } from 'node:stream/promises';
 import { ConsoleClient } from '../../api/client/console.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import { describeError } from '../shell/failure.ts';
+import { interruption } from '../shell/process/signals.ts';
 import type { Session } from '../shell/session.ts';
-import { interruption } from '../shell/signals.ts';
 
 const address = '127.0.0.1';
 /** The ports of the VNC displays :0 to :99. */

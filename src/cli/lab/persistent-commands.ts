@@ -10,8 +10,8 @@ import { holdfast } from '../../lab/program.ts';
 import type { OpenSession } from '../shell/command.ts';
 import { AlreadyReported, UsageError } from '../shell/failure.ts';
 import { examples } from '../shell/help.ts';
-import { startReaper } from '../shell/reaper.ts';
-import { interruption } from '../shell/signals.ts';
+import { startReaper } from '../shell/process/reaper.ts';
+import { interruption } from '../shell/process/signals.ts';
 import { millisecondsUpTo } from '../values/quantity-arguments.ts';
 import { readLabScenario } from './lab-scenario.ts';
 

@@ -37,7 +37,7 @@ export function processIo(): Io {
   // A command that writes nothing gets no EPIPE, so poll once a second.
   if (output.isFIFO() || output.isSocket()) {
     const poll = async (): Promise<void> => {
-      const { hasReader } = await import('./pipe-reader.ts');
+      const { hasReader } = await import('./process/pipe-reader.ts');
       if (!hasReader(1)) closed.abort();
       if (closed.signal.aborted) clearInterval(watch);
     };

@@ -4,7 +4,7 @@ import { mkdtemp, rm, statfs } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { roundSize } from '../../model/quantities.ts';
 import { UsageError } from '../shell/failure.ts';
-import { type Reaper, startReaper } from '../shell/reaper.ts';
+import { type Reaper, startReaper } from '../shell/process/reaper.ts';
 
 const removal = "require('node:fs').rmSync(process.argv[1], { recursive: true, force: true })";
 /** Stays free for the other users of the file system. */

@@ -3,8 +3,8 @@
 // agent reconciles against the list of running VMs, not against power-on events alone, so neither a daemon restart nor
 // a lost message leaves a VM unprotected.
 
+import { restartFacts } from '../../model/ha/protection.ts';
 import type { Epoch, HostId, VmId } from '../../model/ids.ts';
-import { restartFacts } from '../../model/protection.ts';
 import { isSuspendedByUser } from '../../model/snapshots/checkpoint.ts';
 import type { RunningVm } from '../../runner/api.ts';
 import type { VmView } from '../../storage/api/storage.ts';

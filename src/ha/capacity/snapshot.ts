@@ -1,7 +1,12 @@
 // A snapshot of the cluster as one host knows it: the input of what-if, admission control and balancing.
 
+import {
+  haService,
+  protectionKey,
+  readProtection,
+  restartFacts,
+} from '../../model/ha/protection.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
-import { haService, protectionKey, readProtection, restartFacts } from '../../model/protection.ts';
 import type { Quorum } from '../../model/redundancy.ts';
 import type {
   StorageCatalog,

@@ -4,9 +4,9 @@
 // a while. Only this master knows on which hosts the attempts failed. A VM that has used up its `maxRestarts` gets an
 // error among its counts, which keeps every master from restarting it.
 
+import type { ProtectionState } from '../../model/ha/protection.ts';
+import { type Attempts, isInForce, noAttempts, type RestartError } from '../../model/ha/restart.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
-import type { ProtectionState } from '../../model/protection.ts';
-import { type Attempts, isInForce, noAttempts, type RestartError } from '../../model/restart.ts';
 import type { HaRules } from '../../model/vm/vm.ts';
 import { haLimits } from '../limits.ts';
 

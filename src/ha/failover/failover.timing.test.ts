@@ -3,8 +3,8 @@
 
 import { expect, test } from 'vitest';
 import { HaCluster } from '../../../test/support/ha-cluster.ts';
+import type { VmRecovery } from '../../model/ha/recovery.ts';
 import type { HostId } from '../../model/ids.ts';
-import type { VmRecovery } from '../../model/recovery.ts';
 
 async function died(victim: string, phaseMs: number, leaseMs: number) {
   const cluster = new HaCluster(['h1', 'h2', 'h3'], { seed: phaseMs });

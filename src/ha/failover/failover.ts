@@ -9,8 +9,8 @@
 // The machine is level-triggered: `compare` is given all missing VMs each time. A lost notification only costs time,
 // because each waiting VM is polled as well.
 
+import type { Attempts } from '../../model/ha/restart.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
-import type { Attempts } from '../../model/restart.ts';
 import type { Log } from '../../ports/log.ts';
 import type { Probe } from '../../ports/probe.ts';
 import type { Random } from '../../ports/random.ts';

@@ -2,8 +2,8 @@
 // it asks for. `failover.ts` decides, `master/master.ts` performs the I/O.
 
 import type { ErrorCode } from '../../model/errors.ts';
+import type { WaitReason } from '../../model/ha/recovery.ts';
 import type { Epoch, HostId, VmId } from '../../model/ids.ts';
-import type { WaitReason } from '../../model/recovery.ts';
 import type { Accessibility, LockStatus } from '../../storage/api/storage.ts';
 import type { Condition } from '../membership/membership.ts';
 import type { Target } from '../placement/placement.ts';

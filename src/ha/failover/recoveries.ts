@@ -1,8 +1,8 @@
 // The timelines of the failovers that this host carried out as master, one for each VM and failure. Times are in
 // milliseconds from the failure. A VM that turns out to run elsewhere leaves no record, because that was no failover.
 
+import type { Recovery, VmRecovery } from '../../model/ha/recovery.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
-import type { Recovery, VmRecovery } from '../../model/recovery.ts';
 import { haLimits } from '../limits.ts';
 import type { Note } from './io.ts';
 

@@ -2,8 +2,8 @@
 // the lock alone, so a wrong finding does no harm. It tells an operator afterwards whether the host was dead, cut off,
 // or had only lost its daemon.
 
+import type { RestartCause, RestartReason } from '../../model/ha/restart.ts';
 import type { HostId, Term } from '../../model/ids.ts';
-import type { RestartCause, RestartReason } from '../../model/restart.ts';
 import type { LockStatus } from '../../storage/api/storage.ts';
 import type { Candidate } from './candidate.ts';
 

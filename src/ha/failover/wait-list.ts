@@ -1,8 +1,8 @@
 // The wait list: VMs that cannot be restarted yet (the patent's third flow chart). Each reason to wait has an event
 // that ends it, and a time at which the VM is polled even if no event came.
 
+import type { WaitReason } from '../../model/ha/recovery.ts';
 import type { HostId } from '../../model/ids.ts';
-import type { WaitReason } from '../../model/recovery.ts';
 import type { Probe } from '../../ports/probe.ts';
 import type { Random } from '../../ports/random.ts';
 import type { LockStatus } from '../../storage/api/storage.ts';

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
+import type { ProtectionState } from '../../model/ha/protection.ts';
 import { epoch, hostId, type VmId, vmId } from '../../model/ids.ts';
-import type { ProtectionState } from '../../model/protection.ts';
 import type { GuestState, HaRules } from '../../model/vm/vm.ts';
 import { Dependencies } from './dependencies.ts';
 

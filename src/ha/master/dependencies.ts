@@ -1,9 +1,9 @@
 // Restart dependencies between VMs: their start order (`after`). They are indexed from the protection states that the
 // master has read. What runs where is looked up when it is needed.
 
+import type { ProtectionState } from '../../model/ha/protection.ts';
+import { isInForce } from '../../model/ha/restart.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
-import type { ProtectionState } from '../../model/protection.ts';
-import { isInForce } from '../../model/restart.ts';
 import type { HaRules } from '../../model/vm/vm.ts';
 import type { RunningVm } from '../api.ts';
 import type { HaState } from '../view/protection-view.ts';

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
+import type { ProtectionState } from '../../model/ha/protection.ts';
 import { epoch, hostId, vmId } from '../../model/ids.ts';
-import type { ProtectionState } from '../../model/protection.ts';
 import type { RunningVm } from '../api.ts';
 import { haLimits } from '../limits.ts';
 import { HungGuests } from './hung-guests.ts';

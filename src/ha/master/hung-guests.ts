@@ -3,8 +3,8 @@
 // protected, its rules allow it, its objects are accessible, and it was not restarted too often already. A hung guest
 // that is left alone does no harm, whereas killing one needlessly loses its user's work.
 
+import type { ProtectionState } from '../../model/ha/protection.ts';
 import type { Epoch, HostId, VmId } from '../../model/ids.ts';
-import type { ProtectionState } from '../../model/protection.ts';
 import { haLimits } from '../limits.ts';
 import type { Report } from './dependencies.ts';
 

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
+import type { ProtectionState } from '../../model/ha/protection.ts';
 import { hostId, type VmId, vmId } from '../../model/ids.ts';
 import { timings } from '../../model/limits.ts';
-import type { ProtectionState } from '../../model/protection.ts';
 import { haLimits } from '../limits.ts';
 import { Membership } from '../membership/membership.ts';
 import type { VmAccess } from '../view/vm-access.ts';

@@ -4,8 +4,8 @@
 // that have changed, because there may be 10,000. Every few seconds it covers all, so that no change is missed
 // permanently.
 
+import type { Attempts } from '../../model/ha/restart.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
-import type { Attempts } from '../../model/restart.ts';
 import { rulesOf } from '../../model/vm/vm.ts';
 import type { Candidate } from '../failover/candidate.ts';
 import { haLimits } from '../limits.ts';

@@ -3,9 +3,9 @@
 // The proxies are a few agents that together reach everything that any agent reaches and the master's host does not.
 // The master polls their reachability reports.
 
+import type { ProtectionState } from '../../model/ha/protection.ts';
+import type { Attempts } from '../../model/ha/restart.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
-import type { ProtectionState } from '../../model/protection.ts';
-import type { Attempts } from '../../model/restart.ts';
 import { noPayload } from '../../peer/frame.ts';
 import type { TypedPeer } from '../../peer/typed-peer.ts';
 import type { Clock } from '../../ports/clock.ts';

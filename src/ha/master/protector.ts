@@ -4,8 +4,8 @@
 // powered off, or it has another holder, which reports for itself.
 
 import { asHoldfastError } from '../../model/errors.ts';
+import type { ProtectionState } from '../../model/ha/protection.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
-import type { ProtectionState } from '../../model/protection.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { Log } from '../../ports/log.ts';
 import type { Probe } from '../../ports/probe.ts';

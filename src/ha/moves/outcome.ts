@@ -1,7 +1,7 @@
 // Infers how a move has ended whose source does not report it: the source has failed, its daemon was restarted, or the
 // order never arrived. The hosts' VM lists show where the guest is.
 
-import { readRestartReason, restartKey } from '../../model/restart.ts';
+import { readRestartReason, restartKey } from '../../model/ha/restart.ts';
 import { runnerService } from '../../model/vm/vm.ts';
 import { instanceOf, type MoveContext } from './context.ts';
 import { isQueued, type Move, withMigration } from './move.ts';

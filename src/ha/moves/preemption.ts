@@ -2,8 +2,8 @@
 // restart. Each waiting VM is considered once, when it begins to wait. If it does not use the memory then, something
 // else is in its way, and later moves are left alone.
 
+import { restartFacts } from '../../model/ha/protection.ts';
 import type { VmId } from '../../model/ids.ts';
-import { restartFacts } from '../../model/protection.ts';
 import type { Waiting } from '../api.ts';
 import { fits, placeable } from '../placement/placement.ts';
 import type { MoveContext } from './context.ts';

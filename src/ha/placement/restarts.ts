@@ -1,8 +1,8 @@
 // Predicts which of a set of missing VMs HA cannot restart. It takes the steps that a failover takes
 // (`failover/restart-plan.ts`), for VMs without a history of failed starts, and yields wherever it may be interrupted.
 
+import type { RestartFacts } from '../../model/ha/protection.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
-import type { RestartFacts } from '../../model/protection.ts';
 import { restartPriorities } from '../../model/vm/vm.ts';
 import type { Demand } from './bundles.ts';
 import { noHostText } from './no-host.ts';

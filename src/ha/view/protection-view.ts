@@ -1,15 +1,15 @@
 // The protection states in this host's directory, with the restart attempts so far. The result of reading them all is
 // cached for one turn of the event loop, because many callers in one turn (a list of all VMs) need the same answer.
 
-import type { VmId } from '../../model/ids.ts';
 import {
   haService,
   type ProtectionState,
   type ProtectionStatus,
   protectionKey,
   readProtection,
-} from '../../model/protection.ts';
-import { type Attempts, attemptsKey, isInForce, readAttempts } from '../../model/restart.ts';
+} from '../../model/ha/protection.ts';
+import { type Attempts, attemptsKey, isInForce, readAttempts } from '../../model/ha/restart.ts';
+import type { VmId } from '../../model/ids.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { StorageCatalog, StorageMetadata, ValueOfVm } from '../../storage/api/storage.ts';
 

@@ -2,10 +2,10 @@
 // itself a host sees what its own store reaches. A master sees more, through proxy agents
 // (`master/partition-vm-access.ts`).
 
+import { haService, type ProtectionState, protectionKey } from '../../model/ha/protection.ts';
+import { type Attempts, attemptsKey } from '../../model/ha/restart.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
-import { haService, type ProtectionState, protectionKey } from '../../model/protection.ts';
 import type { Lock } from '../../model/record.ts';
-import { type Attempts, attemptsKey } from '../../model/restart.ts';
 import type {
   Accessibility,
   LockStatus,

@@ -1,8 +1,8 @@
 // The entries of the cluster settings, how two copies are merged, and the file's format. All that a merge needs is in
 // the entries themselves, so a host merges the kinds of a newer release correctly without knowing them.
 
-import { crc32 } from '../../model/crc32.ts';
 import type { JsonValue } from '../../model/json.ts';
+import { crc32 } from '../../model/primitives/crc32.ts';
 
 /** Fields that a newer release adds are kept. */
 export type Entry = {

@@ -2,7 +2,7 @@
 
 import type { VmId } from '../../model/ids.ts';
 import type { Clock, Timer } from '../../ports/clock.ts';
-import type { GuestUsage } from '../../ports/migration.ts';
+import type { GuestUsage } from '../../ports/hypervisor/migration.ts';
 import type { Runner } from '../../runner/api.ts';
 import type { VmLoad } from './messages.ts';
 

@@ -3,9 +3,9 @@
 // failure. For each storage one host does this; two at once do no harm (model/storage/image-metadata.ts).
 
 import { asHoldfastError } from '../../model/errors.ts';
+import { haService, protectionKey, readProtection } from '../../model/ha/protection.ts';
 import type { HostId } from '../../model/ids.ts';
 import type { ClusterSettings } from '../../model/operations/settings.ts';
-import { haService, protectionKey, readProtection } from '../../model/protection.ts';
 import { cephClientsKey, readClients } from '../../model/storage/clients.ts';
 import {
   claimEntry,

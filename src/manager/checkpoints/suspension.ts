@@ -13,7 +13,7 @@ import type { Manager } from '../api.ts';
 import type { VmAction } from '../messages.ts';
 import type { Upgrade } from '../settings/upgrade.ts';
 import type { Tasks } from '../tasks/tasks.ts';
-import type { VmPower } from '../vm/power.ts';
+import type { VmPower } from '../vm/power/power.ts';
 import type { VmViews } from '../vm/views.ts';
 
 interface SuspendMessages {

@@ -5,7 +5,7 @@ import { HoldfastError } from '../../model/errors.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
 import { noPayload } from '../../peer/frame.ts';
 import type { Peer } from '../../peer/peer.ts';
-import type { ConsoleChannel } from '../../ports/consoles.ts';
+import type { ConsoleChannel } from '../../ports/hypervisor/consoles.ts';
 import type { ChannelKind } from './messages.ts';
 import { type ConsoleRpc, chunkBytes, done, overloaded } from './rpc.ts';
 

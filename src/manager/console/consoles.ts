@@ -7,7 +7,11 @@ import type { HostId, VmId } from '../../model/ids.ts';
 import type { Timings } from '../../model/limits.ts';
 import type { Peer } from '../../peer/peer.ts';
 import type { Clock } from '../../ports/clock.ts';
-import type { ConsoleChannel, ConsoleDevice, GuestConsoles } from '../../ports/consoles.ts';
+import type {
+  ConsoleChannel,
+  ConsoleDevice,
+  GuestConsoles,
+} from '../../ports/hypervisor/consoles.ts';
 import type { StorageCatalog, VmView } from '../../storage/api/storage.ts';
 import { openRemoteChannel } from './channels.ts';
 import { type LogPage, type LogQuery, LogReader } from './logs.ts';

@@ -7,7 +7,7 @@ import type { Timings } from '../../model/limits.ts';
 import type { PowerState } from '../../model/vm/vm.ts';
 import { noPayload } from '../../peer/frame.ts';
 import { type Clock, pause } from '../../ports/clock.ts';
-import type { LogSource } from '../../ports/consoles.ts';
+import type { LogSource } from '../../ports/hypervisor/consoles.ts';
 import type { VmView } from '../../storage/api/storage.ts';
 import { advance, type Cursor, formatCursor, parseCursor } from './cursor.ts';
 import type { LogPosition } from './messages.ts';

@@ -2,7 +2,7 @@
 
 import type { VmId } from '../../model/ids.ts';
 import type { Message } from '../../peer/typed-peer.ts';
-import type { ConsoleDevice, LogSource } from '../../ports/consoles.ts';
+import type { ConsoleDevice, LogSource } from '../../ports/hypervisor/consoles.ts';
 
 export type LogPosition = { readonly file: number; readonly offset: number };
 export type ChannelKind = 'vnc' | 'screenshot';

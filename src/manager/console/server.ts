@@ -6,7 +6,11 @@ import type { HostId, VmId } from '../../model/ids.ts';
 import { noPayload } from '../../peer/frame.ts';
 import type { Peer } from '../../peer/peer.ts';
 import { type Clock, pause } from '../../ports/clock.ts';
-import type { ConsoleChannel, ConsoleDevice, GuestConsoles } from '../../ports/consoles.ts';
+import type {
+  ConsoleChannel,
+  ConsoleDevice,
+  GuestConsoles,
+} from '../../ports/hypervisor/consoles.ts';
 import { ChannelTable } from './channels.ts';
 import type { ChannelKind, LogPosition } from './messages.ts';
 import { type Answer, type ConsoleRpc, chunkBytes, done, type RequestOf } from './rpc.ts';

@@ -3,7 +3,7 @@
 
 import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
 import { assertNotReverting, chainOf } from '../../model/snapshots/chain.ts';
-import type { ChainExport, LayerFormat } from '../../ports/disk-layers.ts';
+import type { ChainExport, LayerFormat } from '../../ports/hypervisor/disk-layers.ts';
 import type { OpenDisks, StorageCatalog, StorageDisks } from '../../storage/api/storage.ts';
 import type { ExportDisks, ExportedDisks } from '../ceph/image-exports.ts';
 

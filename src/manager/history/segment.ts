@@ -1,9 +1,9 @@
 // A segment: consecutive events of one run of one host, in one file. A line is the CRC-32 of an event's JSON, a space
 // and that JSON, so a torn or damaged line costs only itself. A summary stays in memory, and spares a search most reads.
 
-import { crc32 } from '../../model/crc32.ts';
 import type { HostId } from '../../model/ids.ts';
 import { type EventFilter, type HistoryEvent, isOfType } from '../../model/operations/history.ts';
+import { crc32 } from '../../model/primitives/crc32.ts';
 
 const encoder = new TextEncoder();
 const checksumOf = (json: string) => crc32(encoder.encode(json)).toString(16).padStart(8, '0');

@@ -1,9 +1,9 @@
 // The host to which a VM returns after maintenance or a reboot of that host. It is kept in the VM's metadata, so it
 // outlives every daemon and master. A user who moves or stops the VM has made a new choice, which ends the return.
 
+import { haService } from '../../model/ha/protection.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
 import type { JsonValue } from '../../model/json.ts';
-import { haService } from '../../model/protection.ts';
 import type { DowntimeContext, LeaveReason } from './context.ts';
 
 const originKey = 'origin';

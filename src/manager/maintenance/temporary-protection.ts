@@ -4,8 +4,13 @@
 // A planned shutdown is no failure, so a VM with a `maxRestarts` of 0 is recorded with one restart. The protection that
 // is recorded at its next start has its own limit again.
 
+import {
+  haService,
+  protectionKey,
+  readProtection,
+  restartFacts,
+} from '../../model/ha/protection.ts';
 import type { VmId } from '../../model/ids.ts';
-import { haService, protectionKey, readProtection, restartFacts } from '../../model/protection.ts';
 import type { RunningVm } from '../../runner/api.ts';
 import type { VmView } from '../../storage/api/storage.ts';
 import type { DowntimeContext } from './context.ts';

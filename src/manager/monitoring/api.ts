@@ -4,7 +4,7 @@ import type { EventType } from '../../model/events.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
 import type { DiskIo } from '../../model/operations/disk-io.ts';
 import type { Migration } from '../../model/operations/migration.ts';
-import type { GuestUsage } from '../../ports/migration.ts';
+import type { GuestUsage } from '../../ports/hypervisor/migration.ts';
 
 export interface GuestMeasurement {
   readonly vm: VmId;

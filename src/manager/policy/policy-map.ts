@@ -4,12 +4,12 @@
 // old message would bring it back. Entries are stored and forwarded as they were received, so that nothing that a newer
 // release has added is lost.
 
-import { crc32 } from '../../model/crc32.ts';
 import { isDeviceClass } from '../../model/device.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import type { JsonValue } from '../../model/json.ts';
 import { limits } from '../../model/limits.ts';
 import type { StoragePolicy } from '../../model/policy.ts';
+import { crc32 } from '../../model/primitives/crc32.ts';
 
 /** Stands for a value that only newer builds understand. */
 const unsupported = Symbol('unsupported');

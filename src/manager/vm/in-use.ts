@@ -2,7 +2,7 @@
 
 import type { Ha } from '../../ha/api.ts';
 import { HoldfastError } from '../../model/errors.ts';
-import { stillProtectedError } from '../../model/protection.ts';
+import { stillProtectedError } from '../../model/ha/protection.ts';
 import type { StorageLocks, VmView } from '../../storage/api/storage.ts';
 import type { Place, VmViews } from './views.ts';
 

@@ -3,9 +3,9 @@
 
 import { scheduleService } from '../../model/backup/schedule.ts';
 import { HoldfastError } from '../../model/errors.ts';
+import { haService } from '../../model/ha/protection.ts';
 import type { VmId } from '../../model/ids.ts';
 import { limits } from '../../model/limits.ts';
-import { haService } from '../../model/protection.ts';
 import { runnerService } from '../../model/vm/vm.ts';
 import type {
   MetadataChange,

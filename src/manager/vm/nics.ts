@@ -1,8 +1,8 @@
 // Builds the network cards of a VM's definition from a request, and checks them against the other VMs.
 
-import { crc32 } from '../../model/crc32.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import type { VmId } from '../../model/ids.ts';
+import { crc32 } from '../../model/primitives/crc32.ts';
 import { maxNics, type Nic, type NicModel, type PortForward } from '../../model/vm/nic.ts';
 import type { VmView } from '../../storage/api/storage.ts';
 import { refused } from './refused.ts';

@@ -3,6 +3,7 @@
 import type { FailoverProgress, Ha, HaHostView, RunningVm } from '../../ha/api.ts';
 import type { RuleViolation } from '../../ha/moves/api.ts';
 import { type Need, placeable, type Target } from '../../ha/placement/placement.ts';
+import { restartFacts } from '../../model/ha/protection.ts';
 import type { HostId } from '../../model/ids.ts';
 import type { Timings } from '../../model/limits.ts';
 import {
@@ -10,7 +11,6 @@ import {
   isDisarmed,
   type SettingValues,
 } from '../../model/operations/settings.ts';
-import { restartFacts } from '../../model/protection.ts';
 import type { VmSpec } from '../../model/vm/vm.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { ObjectView, Storage, VmView } from '../../storage/api/storage.ts';

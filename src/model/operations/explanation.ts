@@ -1,8 +1,8 @@
 // The answers of `vm why` and `host why`. Programs branch on the codes and fields; people read the sentences.
 // docs/operating/why.md explains each code.
 
+import type { ProtectionStatus } from '../ha/protection.ts';
 import type { HostId, VmId } from '../ids.ts';
-import type { ProtectionStatus } from '../protection.ts';
 
 export const vmStates = [
   'running',

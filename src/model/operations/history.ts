@@ -1,8 +1,8 @@
 // The history of a cluster: the events of all hosts, and the timelines of VMs that are derived from them.
 
 import type { ClusterEvent } from '../events.ts';
+import type { RestartReason } from '../ha/restart.ts';
 import type { HostId, VmId } from '../ids.ts';
-import type { RestartReason } from '../restart.ts';
 
 export const maxPageEvents = 1000;
 export const defaultPageEvents = 100;

@@ -1,6 +1,6 @@
 // Entity tags (RFC 9110, section 8.8.3), with which a client makes a change depend on what it has read.
 
-import { crc32 } from '../crc32.ts';
+import { crc32 } from '../primitives/crc32.ts';
 import type { VmSpec } from './vm.ts';
 
 const encoder = new TextEncoder();

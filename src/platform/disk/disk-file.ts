@@ -9,7 +9,7 @@
 
 import { fdatasync, read, writev } from 'node:fs';
 import type { FileHandle } from 'node:fs/promises';
-import { InFlight } from '../../model/in-flight.ts';
+import { InFlight } from '../../model/primitives/in-flight.ts';
 import { DiskError, type DiskFile } from '../../ports/disk.ts';
 import { DeviceLimiters } from '../linux/call-limiter.ts';
 import { dropCached } from '../linux/fadvise.ts';

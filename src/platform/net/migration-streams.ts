@@ -9,8 +9,8 @@ import { connect, type TLSSocket } from 'node:tls';
 import { parseAddress } from '../../model/address.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import type { HostId } from '../../model/ids.ts';
+import type { StreamEndpoint } from '../../ports/hypervisor/migration.ts';
 import type { Log } from '../../ports/log.ts';
-import type { StreamEndpoint } from '../../ports/migration.ts';
 import { readIdentity, type TlsCredentials } from './identity.ts';
 import { installationOf, type Member } from './members.ts';
 

@@ -1,6 +1,6 @@
 // The hypervisor's part of a view of a running guest. See docs/internals/protocols/capture.md.
 
-import type { ServedObject } from '../disk-layers.ts';
+import type { ServedObject } from '../hypervisor/disk-layers.ts';
 
 /** Old data is copied, and changes are tracked, in aligned pieces of this size. */
 export const clusterBytes = 64 * 1024;

@@ -7,7 +7,7 @@
 import { HoldfastError } from '../../model/errors.ts';
 import { type CopyBeforeWrite, clusterBytes } from '../../ports/capture/copy-before-write.ts';
 import { type Clock, pause } from '../../ports/clock.ts';
-import type { ServedObject } from '../../ports/disk-layers.ts';
+import type { ServedObject } from '../../ports/hypervisor/disk-layers.ts';
 import { deviceId } from '../devices/disk-buses.ts';
 import type { LaunchChange } from '../guest/launch-file.ts';
 import { importDisk } from '../jail/sockets.ts';

@@ -6,7 +6,7 @@ import { Duplex, Readable } from 'node:stream';
 import { HoldfastError } from '../../model/errors.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { ServedDisk } from '../../ports/guests.ts';
-import type { LoadProgress, MachineState } from '../../ports/migration.ts';
+import type { LoadProgress, MachineState } from '../../ports/hypervisor/migration.ts';
 import { NbdClient } from './nbd-client.ts';
 
 const magic = 'HFMEM001';

@@ -8,7 +8,7 @@ import { resolve } from 'node:path';
 import { HoldfastError } from '../../model/errors.ts';
 import type { VmId } from '../../model/ids.ts';
 import type { Clock } from '../../ports/clock.ts';
-import type { GuestConsoles, LogSource } from '../../ports/consoles.ts';
+import type { GuestConsoles, LogSource } from '../../ports/hypervisor/consoles.ts';
 import type { Log } from '../../ports/log.ts';
 import { isPlainWord, type RunFiles, runFiles } from '../run-files.ts';
 import { readLog, statLog, tailOffset } from './log-file.ts';

@@ -2,7 +2,7 @@
 // gigabytes of zeros may precede the text. Readers skip the hole without reading it.
 
 import { type FileHandle, open, stat } from 'node:fs/promises';
-import type { LogChunk, LogFile } from '../../ports/consoles.ts';
+import type { LogChunk, LogFile } from '../../ports/hypervisor/consoles.ts';
 
 const newline = 0x0a;
 const blockBytes = 64 * 1024;

@@ -3,7 +3,7 @@
 
 import { type Readable, Writable } from 'node:stream';
 import { HoldfastError } from '../../model/errors.ts';
-import type { ConsoleChannel } from '../../ports/consoles.ts';
+import type { ConsoleChannel } from '../../ports/hypervisor/consoles.ts';
 
 export function streamChannel(stream: Readable): ConsoleChannel {
   let wake = (): void => {};

@@ -6,7 +6,6 @@ import { HoldfastError, isError } from '../../model/errors.ts';
 import type { Epoch, HostId, VmId } from '../../model/ids.ts';
 import type { CdromName } from '../../model/vm/vm.ts';
 import type { Clock } from '../../ports/clock.ts';
-import type { GuestDevices } from '../../ports/guest-devices.ts';
 import type {
   DiskActivity,
   Guest,
@@ -14,14 +13,15 @@ import type {
   GuestEvent,
   ServedDisk,
 } from '../../ports/guests.ts';
-import type { Log } from '../../ports/log.ts';
+import type { GuestDevices } from '../../ports/hypervisor/guest-devices.ts';
 import type {
   GuestUsage,
   IncomingMigration,
   MachineState,
   OutgoingMigration,
   OutgoingRequest,
-} from '../../ports/migration.ts';
+} from '../../ports/hypervisor/migration.ts';
+import type { Log } from '../../ports/log.ts';
 import { Freezer } from '../agent/freezer.ts';
 import { GuestAgent } from '../agent/guest-agent.ts';
 import { HeartbeatReader } from '../agent/heartbeat.ts';

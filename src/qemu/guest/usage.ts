@@ -1,7 +1,7 @@
 // Reads what a guest's process uses of its host from /proc (proc(5)).
 
 import { readFile } from 'node:fs/promises';
-import type { GuestUsage } from '../../ports/migration.ts';
+import type { GuestUsage } from '../../ports/hypervisor/migration.ts';
 import { tapPrefix } from '../devices/taps.ts';
 import type { RunFiles } from '../run-files.ts';
 

@@ -3,7 +3,7 @@
 
 import { HoldfastError, isError } from '../../model/errors.ts';
 import { type Clock, pause } from '../../ports/clock.ts';
-import type { MergeProgress } from '../../ports/disk-layers.ts';
+import type { MergeProgress } from '../../ports/hypervisor/disk-layers.ts';
 import { type QmpClient, type QmpObject, textOf } from '../qmp/qmp.ts';
 import { guestFailed } from '../run-files.ts';
 

@@ -8,7 +8,7 @@ import type {
   ChainExportRequest,
   LayerFormat,
   OfflineMerge,
-} from '../../ports/disk-layers.ts';
+} from '../../ports/hypervisor/disk-layers.ts';
 import type { QmpObject } from '../qmp/qmp.ts';
 import { CommitJob } from './commit-job.ts';
 import { flushLayer } from './nodes.ts';

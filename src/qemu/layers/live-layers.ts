@@ -8,7 +8,7 @@ import type {
   LayerWork,
   MergeProgress,
   ServedObject,
-} from '../../ports/disk-layers.ts';
+} from '../../ports/hypervisor/disk-layers.ts';
 import { nbdNode } from '../devices/disks.ts';
 import type { LaunchChange } from '../guest/launch-file.ts';
 import { importDisk } from '../jail/sockets.ts';

@@ -9,7 +9,7 @@ import { join } from 'node:path';
 import { installHint } from '../../model/debian-packages.ts';
 import { HoldfastError, isError } from '../../model/errors.ts';
 import { type Clock, pause } from '../../ports/clock.ts';
-import type { ServedObject } from '../../ports/disk-layers.ts';
+import type { ServedObject } from '../../ports/hypervisor/disk-layers.ts';
 import type { Log } from '../../ports/log.ts';
 import { QmpClient } from '../qmp/qmp.ts';
 import { settlesWithin } from '../run-files.ts';

@@ -9,13 +9,13 @@ import type { Epoch, HostId } from '../../model/ids.ts';
 import type { MigrationLimits } from '../../model/operations/migration.ts';
 import { type Clock, pause } from '../../ports/clock.ts';
 import type { ServedDisk } from '../../ports/guests.ts';
-import type { Log } from '../../ports/log.ts';
 import type {
   IncomingMigration,
   MachineState,
   OutgoingMigration,
   OutgoingRequest,
-} from '../../ports/migration.ts';
+} from '../../ports/hypervisor/migration.ts';
+import type { Log } from '../../ports/log.ts';
 import { type CheckpointReader, CheckpointWriter } from '../checkpoint/checkpoint-object.ts';
 import { NbdClient } from '../checkpoint/nbd-client.ts';
 import { drivesOf } from '../devices/cdrom.ts';

@@ -2,7 +2,7 @@
 
 import { connect, type Socket } from 'node:net';
 import type { Readable } from 'node:stream';
-import type { StreamEndpoint } from '../../ports/migration.ts';
+import type { StreamEndpoint } from '../../ports/hypervisor/migration.ts';
 import type { ExpectedStream } from './streams.ts';
 
 export class IncomingTransfer {

@@ -6,7 +6,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { HoldfastError } from '../../model/errors.ts';
 import type { Hardware } from '../../model/vm/hardware.ts';
 import type { GuestLaunch } from '../../ports/guests.ts';
-import type { MachineState } from '../../ports/migration.ts';
+import type { MachineState } from '../../ports/hypervisor/migration.ts';
 import { isInDrive } from '../devices/cdrom.ts';
 import { controllersOf, deviceId } from '../devices/disk-buses.ts';
 import { emptyNodeName } from '../devices/disks.ts';

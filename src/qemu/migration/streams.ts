@@ -2,7 +2,7 @@
 
 import type { Duplex } from 'node:stream';
 import type { HostId } from '../../model/ids.ts';
-import type { StreamEndpoint } from '../../ports/migration.ts';
+import type { StreamEndpoint } from '../../ports/hypervisor/migration.ts';
 
 export interface ExpectedStream {
   readonly endpoint: StreamEndpoint;

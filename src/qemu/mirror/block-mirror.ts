@@ -3,8 +3,12 @@
 
 import { HoldfastError, isError } from '../../model/errors.ts';
 import { type Clock, pause } from '../../ports/clock.ts';
-import type { DiskMirror, MirrorProgress, MirrorTarget } from '../../ports/disk-mirror.ts';
 import type { ServedDisk } from '../../ports/guests.ts';
+import type {
+  DiskMirror,
+  MirrorProgress,
+  MirrorTarget,
+} from '../../ports/hypervisor/disk-mirror.ts';
 import { deviceId } from '../devices/disk-buses.ts';
 import { nbdNode, pathNode } from '../devices/disks.ts';
 import type { LaunchChange } from '../guest/launch-file.ts';

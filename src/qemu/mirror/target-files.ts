@@ -2,7 +2,7 @@
 
 import { dirname } from 'node:path';
 import { HoldfastError } from '../../model/errors.ts';
-import type { TargetFiles } from '../../ports/disk-mirror.ts';
+import type { TargetFiles } from '../../ports/hypervisor/disk-mirror.ts';
 import { runTool } from '../tool.ts';
 
 // A hard link never replaces a file, also on NFS.

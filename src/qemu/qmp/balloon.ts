@@ -1,6 +1,6 @@
 // Reads what a guest reports of its memory through its balloon device (QEMU's docs/interop/virtio-balloon-stats.rst).
 
-import type { GuestUsage } from '../../ports/migration.ts';
+import type { GuestUsage } from '../../ports/hypervisor/migration.ts';
 import { balloonId, balloonPollSeconds } from '../devices/machine-settings.ts';
 import type { QmpClient, QmpObject } from './qmp.ts';
 

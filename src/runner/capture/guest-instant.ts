@@ -3,8 +3,8 @@
 import type { ConsistencyReport } from '../../model/capture/view.ts';
 import { HoldfastError, isError } from '../../model/errors.ts';
 import type { CopyBeforeWrite } from '../../ports/capture/copy-before-write.ts';
-import type { ServedObject } from '../../ports/disk-layers.ts';
 import type { Guest } from '../../ports/guests.ts';
+import type { ServedObject } from '../../ports/hypervisor/disk-layers.ts';
 import type { DiskReader } from '../../storage/api/local-nbd.ts';
 import { ClusterSet } from './cluster-set.ts';
 import { whileFrozen } from './freeze.ts';

@@ -17,7 +17,7 @@ import {
   objectDisks,
   type VmSpec,
 } from '../../model/vm/vm.ts';
-import type { ServedObject } from '../../ports/disk-layers.ts';
+import type { ServedObject } from '../../ports/hypervisor/disk-layers.ts';
 import type { DiskReader } from '../../storage/api/local-nbd.ts';
 import type { RunnerContext } from '../context.ts';
 import type { SnapshotVm } from '../snapshots/participant.ts';

@@ -2,7 +2,7 @@
 
 import { HoldfastError } from '../../model/errors.ts';
 import type { RbdDisk } from '../../model/vm/rbd-disk.ts';
-import type { ServedObject } from '../../ports/disk-layers.ts';
+import type { ServedObject } from '../../ports/hypervisor/disk-layers.ts';
 import type { DiskReader } from '../../storage/api/local-nbd.ts';
 import type { RunnerContext } from '../context.ts';
 import type { SnapshotVm } from '../snapshots/participant.ts';

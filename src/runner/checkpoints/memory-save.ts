@@ -5,7 +5,7 @@ import { efivarsName } from '../../model/vm/firmware.ts';
 import { hardDisks, isPathDisk, isScratch, type VmSpec } from '../../model/vm/vm.ts';
 import { pause } from '../../ports/clock.ts';
 import type { Guest, ServedDisk } from '../../ports/guests.ts';
-import type { OutgoingMigration } from '../../ports/migration.ts';
+import type { OutgoingMigration } from '../../ports/hypervisor/migration.ts';
 import type { OpenDisks } from '../../storage/api/storage.ts';
 import type { RunnerContext } from '../context.ts';
 import type { LocalVm } from '../local-vms.ts';

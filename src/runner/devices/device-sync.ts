@@ -9,7 +9,7 @@ import { withCards } from '../../model/vm/hardware.ts';
 import type { Nic } from '../../model/vm/nic.ts';
 import { runnerService, startedWithKey, type VmSpec } from '../../model/vm/vm.ts';
 import { pause } from '../../ports/clock.ts';
-import type { GuestDevices } from '../../ports/guest-devices.ts';
+import type { GuestDevices } from '../../ports/hypervisor/guest-devices.ts';
 import type { VmView } from '../../storage/api/storage.ts';
 import type { RunnerContext } from '../context.ts';
 

@@ -10,7 +10,7 @@ import { freeDiskNames, withAddedDisk, withRemovedDisk } from '../../model/vm/di
 import { imageNameOf } from '../../model/vm/rbd-disk.ts';
 import { type DiskSpec, imagesOf, isRbdDisk, isScratch } from '../../model/vm/vm.ts';
 import { pause } from '../../ports/clock.ts';
-import type { DiskHotplug } from '../../ports/disk-hotplug.ts';
+import type { DiskHotplug } from '../../ports/hypervisor/disk-hotplug.ts';
 import type { OpenDisks, VmView } from '../../storage/api/storage.ts';
 import type { AddedDisk, DiskChanger, FillDisk } from '../api.ts';
 import type { ImageWriters } from '../ceph/image-writers.ts';

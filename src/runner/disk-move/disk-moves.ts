@@ -16,7 +16,11 @@ import { isFirmwareState } from '../../model/vm/firmware.ts';
 import { imageNameOf } from '../../model/vm/rbd-disk.ts';
 import { type DiskSpec, isObjectDisk, isRbdDisk, rbdDisks } from '../../model/vm/vm.ts';
 import { pause } from '../../ports/clock.ts';
-import type { DiskMirror, MirrorProgress, MirrorTarget } from '../../ports/disk-mirror.ts';
+import type {
+  DiskMirror,
+  MirrorProgress,
+  MirrorTarget,
+} from '../../ports/hypervisor/disk-mirror.ts';
 import type { OpenDisks } from '../../storage/api/storage.ts';
 import type { DiskMove, DiskMover } from '../api.ts';
 import type { ImageWriters } from '../ceph/image-writers.ts';

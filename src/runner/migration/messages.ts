@@ -5,7 +5,7 @@ import type { Epoch, VmId } from '../../model/ids.ts';
 import type { JsonValue } from '../../model/json.ts';
 import type { VmSpec } from '../../model/vm/vm.ts';
 import type { Message } from '../../peer/typed-peer.ts';
-import type { MachineState, StreamEndpoint } from '../../ports/migration.ts';
+import type { MachineState, StreamEndpoint } from '../../ports/hypervisor/migration.ts';
 import type { HandoverTicket } from '../../storage/api/storage.ts';
 
 export interface MigrationMessages {

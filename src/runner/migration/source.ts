@@ -10,7 +10,7 @@ import { type DiskSpec, isObjectDisk, objectDisks, type VmSpec } from '../../mod
 import { type TypedPeer, typedPeer } from '../../peer/typed-peer.ts';
 import { pause, type Timer } from '../../ports/clock.ts';
 import type { Guest } from '../../ports/guests.ts';
-import type { OutgoingMigration } from '../../ports/migration.ts';
+import type { OutgoingMigration } from '../../ports/hypervisor/migration.ts';
 import type { MigrationStep } from '../../ports/probe.ts';
 import type { OpenDisks } from '../../storage/api/storage.ts';
 import type { RunnerContext } from '../context.ts';

@@ -8,7 +8,7 @@ import { drainText } from '../../model/operations/drain.ts';
 import { objectDisks, rbdDisks } from '../../model/vm/vm.ts';
 import { pause, type Timer } from '../../ports/clock.ts';
 import type { Guest } from '../../ports/guests.ts';
-import type { IncomingMigration } from '../../ports/migration.ts';
+import type { IncomingMigration } from '../../ports/hypervisor/migration.ts';
 import type { MigrationStep } from '../../ports/probe.ts';
 import type { HandoverTicket, ParkedDisks } from '../../storage/api/storage.ts';
 import type { PowerListener } from '../api.ts';

@@ -3,7 +3,7 @@
 import { expect, it } from 'vitest';
 import { VirtualClock } from '../../../test/support/virtual-clock.ts';
 import { HoldfastError } from '../../model/errors.ts';
-import type { GuestLayers, LayerWork } from '../../ports/disk-layers.ts';
+import type { GuestLayers, LayerWork } from '../../ports/hypervisor/disk-layers.ts';
 import type { RunnerContext } from '../context.ts';
 import type { LocalVm, LocalVms } from '../local-vms.ts';
 import type { Teardown } from '../teardown.ts';

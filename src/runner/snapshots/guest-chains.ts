@@ -4,7 +4,7 @@ import { asHoldfastError, isError } from '../../model/errors.ts';
 import { layersOf } from '../../model/snapshots/chain.ts';
 import { objectDisks } from '../../model/vm/vm.ts';
 import { pause } from '../../ports/clock.ts';
-import type { GuestLayers } from '../../ports/disk-layers.ts';
+import type { GuestLayers } from '../../ports/hypervisor/disk-layers.ts';
 import type { OpenDisks } from '../../storage/api/storage.ts';
 import type { RunnerContext } from '../context.ts';
 import type { LocalVm, LocalVms } from '../local-vms.ts';

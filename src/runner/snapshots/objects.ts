@@ -3,7 +3,7 @@
 import { HoldfastError, isError } from '../../model/errors.ts';
 import { withObject } from '../../model/snapshots/edits.ts';
 import type { ObjectDisk, VmSpec } from '../../model/vm/vm.ts';
-import type { ServedObject } from '../../ports/disk-layers.ts';
+import type { ServedObject } from '../../ports/hypervisor/disk-layers.ts';
 import type { SpecEditor } from '../../storage/api/catalog.ts';
 import type { ObjectIo } from '../../storage/api/disks.ts';
 import type { OpenDisks } from '../../storage/api/storage.ts';

@@ -12,7 +12,7 @@ import {
 import { partName } from '../../model/snapshots/snapshot.ts';
 import { type ObjectDisk, objectDisks, type VmSnapshot } from '../../model/vm/vm.ts';
 import { pause } from '../../ports/clock.ts';
-import type { GuestLayers, LayerFormat, ServedObject } from '../../ports/disk-layers.ts';
+import type { GuestLayers, LayerFormat, ServedObject } from '../../ports/hypervisor/disk-layers.ts';
 import type { SnapshotStep } from '../../ports/probe.ts';
 import { whileFrozen } from '../capture/freeze.ts';
 import type { RunnerContext } from '../context.ts';

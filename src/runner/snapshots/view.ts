@@ -28,7 +28,7 @@ import {
   type VmSnapshot,
   type VmSpec,
 } from '../../model/vm/vm.ts';
-import type { ServedObject } from '../../ports/disk-layers.ts';
+import type { ServedObject } from '../../ports/hypervisor/disk-layers.ts';
 import type { RunnerContext } from '../context.ts';
 import type { SnapshotVm } from './participant.ts';
 

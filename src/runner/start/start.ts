@@ -3,8 +3,8 @@
 // reverse order.
 
 import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
+import { restartKey } from '../../model/ha/restart.ts';
 import type { Epoch, VmId } from '../../model/ids.ts';
-import { restartKey } from '../../model/restart.ts';
 import { checkpointOf } from '../../model/snapshots/checkpoint.ts';
 import { assertNoTemplate } from '../../model/vm/template.ts';
 import { isScratch, rbdDisks, runnerService, type VmSpec } from '../../model/vm/vm.ts';

@@ -2,8 +2,8 @@
 // acknowledgement, and must carry that state or a later one. Protection may end only as in a power-off: in the change
 // that releases the lock, after the guest is gone.
 
+import { haService, protectionKey, readProtection } from '../../model/ha/protection.ts';
 import type { Epoch, HostId, VmId } from '../../model/ids.ts';
-import { haService, protectionKey, readProtection } from '../../model/protection.ts';
 import type { NamespaceRecord } from '../../model/record.ts';
 import { isSuspendedByUser } from '../../model/snapshots/checkpoint.ts';
 import { specOf } from '../../model/vm/vm.ts';

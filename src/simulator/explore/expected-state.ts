@@ -2,8 +2,8 @@
 // objects are reachable), and that no orphans are left. It is derived from the committed records, not from what hosts
 // report.
 
+import { protectionOf } from '../../model/ha/protection.ts';
 import type { VmId } from '../../model/ids.ts';
-import { protectionOf } from '../../model/protection.ts';
 import {
   components,
   isQuorum,

@@ -1,7 +1,7 @@
 // The message that only the strategies with a protection file need.
 
+import type { ProtectionState } from '../../model/ha/protection.ts';
 import type { VmId } from '../../model/ids.ts';
-import type { ProtectionState } from '../../model/protection.ts';
 import type { Message } from '../../peer/typed-peer.ts';
 
 export interface StrategyMessages {

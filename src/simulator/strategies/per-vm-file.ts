@@ -5,13 +5,13 @@
 
 import type { HaStorage } from '../../ha/api.ts';
 import { isError } from '../../model/errors.ts';
-import type { HostId, VmId } from '../../model/ids.ts';
 import {
   haService,
   type ProtectionState,
   protectionKey,
   readProtection,
-} from '../../model/protection.ts';
+} from '../../model/ha/protection.ts';
+import type { HostId, VmId } from '../../model/ids.ts';
 import type { Clock, Timer } from '../../ports/clock.ts';
 import type { SetCondition } from '../../storage/api/storage.ts';
 import { recordOf } from './hidden-vms.ts';

@@ -4,8 +4,8 @@
 // unwritten when a host stops are lost.
 
 import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
+import type { ProtectionState } from '../../model/ha/protection.ts';
 import type { Epoch, HostId, VmId } from '../../model/ids.ts';
-import type { ProtectionState } from '../../model/protection.ts';
 import { noPayload } from '../../peer/frame.ts';
 import type { Peer } from '../../peer/peer.ts';
 import { type TypedPeer, typedPeer } from '../../peer/typed-peer.ts';

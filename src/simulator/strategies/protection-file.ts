@@ -5,14 +5,14 @@
 
 import type { HaStorage } from '../../ha/api.ts';
 import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
-import type { HostId, VmId } from '../../model/ids.ts';
-import type { JsonValue } from '../../model/json.ts';
 import {
   haService,
   type ProtectionState,
   protectionKey,
   readProtection,
-} from '../../model/protection.ts';
+} from '../../model/ha/protection.ts';
+import type { HostId, VmId } from '../../model/ids.ts';
+import type { JsonValue } from '../../model/json.ts';
 import type { SetCondition } from '../../storage/api/storage.ts';
 import type { Shared } from './shared.ts';
 

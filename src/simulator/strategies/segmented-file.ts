@@ -8,9 +8,9 @@
 
 import type { HaStorage } from '../../ha/api.ts';
 import { HoldfastError } from '../../model/errors.ts';
+import { type ProtectionState, readProtection } from '../../model/ha/protection.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
 import type { JsonValue } from '../../model/json.ts';
-import { type ProtectionState, readProtection } from '../../model/protection.ts';
 import type { Clock } from '../../ports/clock.ts';
 import { fileService, HiddenVm, segmentName } from './hidden-vms.ts';
 import {

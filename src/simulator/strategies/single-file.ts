@@ -10,8 +10,8 @@
 
 import type { HaStorage } from '../../ha/api.ts';
 import { HoldfastError, isError } from '../../model/errors.ts';
+import type { ProtectionState } from '../../model/ha/protection.ts';
 import type { Epoch, VmId } from '../../model/ids.ts';
-import type { ProtectionState } from '../../model/protection.ts';
 import { fileName, fileService, HiddenVm } from './hidden-vms.ts';
 import { assertNewer, Differences, type ProtectionFile, statesIn } from './protection-file.ts';
 

@@ -3,8 +3,8 @@
 // older fence. Fencing waits for the requests that older writers have in flight, so that none of them lands afterwards.
 
 import { HoldfastError } from '../../model/errors.ts';
-import { InFlight } from '../../model/in-flight.ts';
 import { limits } from '../../model/limits.ts';
+import { InFlight } from '../../model/primitives/in-flight.ts';
 import { compareFences, type Fence } from '../../model/record.ts';
 import type { DiskError, DiskFile, LocalDisk } from '../../ports/disk.ts';
 import type { ZeroOptions } from '../block/block-device.ts';

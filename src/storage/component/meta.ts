@@ -2,9 +2,9 @@
 // which it last had all acknowledged writes. Two checksummed slots are written alternately, so that a torn write leaves
 // the older state readable.
 
-import { crc32 } from '../../model/crc32.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import type { ComponentId, ObjectId } from '../../model/ids.ts';
+import { crc32 } from '../../model/primitives/crc32.ts';
 import type { Fence } from '../../model/record.ts';
 
 export interface ComponentMeta {

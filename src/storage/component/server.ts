@@ -23,9 +23,9 @@ import {
   type ZeroComponent,
 } from '../block/messages.ts';
 import type { OpenComponent } from './component.ts';
-import type { DeviceScheduler, Ended, RequestKind } from './device-scheduler.ts';
 import type { OpenComponents } from './open-components.ts';
 import { Responder, type ResponderOptions } from './requests/responder.ts';
+import type { DeviceScheduler, Ended, RequestKind } from './scheduling/device-scheduler.ts';
 
 type Reply = TypedReply<null>;
 type Done = (error: HoldfastError | null) => void;

@@ -3,7 +3,7 @@
 // the component's header. Until that succeeds it is also kept outside the file system (`LocalDisk.suspects`), because a
 // failing file system may neither store the header nor let this daemon continue.
 
-import type { InFlight } from '../../model/in-flight.ts';
+import type { InFlight } from '../../model/primitives/in-flight.ts';
 import { DiskError, type DiskFile, type LocalDisk } from '../../ports/disk.ts';
 import type { BlockChecksums } from './block-checksums.ts';
 import type { ComponentHeader } from './header.ts';

@@ -2,8 +2,8 @@
 // file that is replaced atomically, so it decreases only if the whole device is rolled back. The file and the messages
 // call a generation an "age". See docs/internals/protocols/rollback-detection.md.
 
-import { crc32 } from '../../model/crc32.ts';
 import type { HostId, StoreId } from '../../model/ids.ts';
+import { crc32 } from '../../model/primitives/crc32.ts';
 import { DiskError, type LocalDisk } from '../../ports/disk.ts';
 import { readFrom, syncFile, writeTo } from '../../ports/disk-calls.ts';
 

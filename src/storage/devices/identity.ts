@@ -2,9 +2,9 @@
 // operator adds the device, and never by a daemon that finds an empty folder. An empty folder means that the device is
 // not mounted: what was written there would be hidden, and missed, as soon as the device is mounted.
 
-import { crc32 } from '../../model/crc32.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import { type HostId, type StoreId, storeId } from '../../model/ids.ts';
+import { crc32 } from '../../model/primitives/crc32.ts';
 import { identityFile } from '../../ports/device.ts';
 import type { LocalDisk } from '../../ports/disk.ts';
 import { readFrom, syncFile, writeTo } from '../../ports/disk-calls.ts';

@@ -1,7 +1,7 @@
 // Wraps a device to observe the latency of a small write plus its sync, the load, and which operations fail. Nothing is
 // written only to be measured; one write is timed at a time.
 
-import { LinkedList, type ListNode } from '../../model/linked-list.ts';
+import { LinkedList, type ListNode } from '../../model/primitives/linked-list.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { DiskError, DiskFile, LocalDisk } from '../../ports/disk.ts';
 

@@ -7,7 +7,7 @@
 
 import type { HoldfastError } from '../../model/errors.ts';
 import type { ComponentId, ObjectId } from '../../model/ids.ts';
-import { InFlight } from '../../model/in-flight.ts';
+import { InFlight } from '../../model/primitives/in-flight.ts';
 import type { Blueprint, Component, Fence } from '../../model/record.ts';
 import { sumProgress } from '../api/progress.ts';
 import type { ZeroOptions } from '../block/block-device.ts';

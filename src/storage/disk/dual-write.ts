@@ -6,8 +6,8 @@
 // background copy.
 
 import type { HoldfastError } from '../../model/errors.ts';
-import { InFlight } from '../../model/in-flight.ts';
 import { limits } from '../../model/limits.ts';
+import { InFlight } from '../../model/primitives/in-flight.ts';
 import type { ZeroOptions } from '../block/block-device.ts';
 import { zeroRuns } from '../block/zero-runs.ts';
 import { zeroPieceBytes } from '../mirror/mirror.ts';

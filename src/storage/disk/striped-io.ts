@@ -2,7 +2,7 @@
 // touches. Requests in flight are counted, so that a disk can be closed when there are none.
 
 import type { HoldfastError } from '../../model/errors.ts';
-import { InFlight } from '../../model/in-flight.ts';
+import { InFlight } from '../../model/primitives/in-flight.ts';
 import { releaseBuffer, takeBuffer } from '../../ports/buffers.ts';
 import type { ZeroOptions } from '../block/block-device.ts';
 import type { EmptyScope, Mirror } from '../mirror/mirror.ts';

@@ -7,7 +7,7 @@
 // A batch begins at a multiple of 512 bytes and is padded with zeros. So no sector of an acknowledged batch is ever
 // written again with other bytes.
 
-import { crc32 } from '../../model/crc32.ts';
+import { crc32 } from '../../model/primitives/crc32.ts';
 
 export const blockBytes = 512;
 export const headerBytes = 32;

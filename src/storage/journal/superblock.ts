@@ -5,7 +5,6 @@
 // that it lies in one sector. The rest of its block is written with it: else the kernel would first read the block, and
 // a copy that cannot be read could not be rewritten either.
 
-import { crc32 } from '../../model/crc32.ts';
 import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
 import { type Build, buildTooOld, thisBuild } from '../../model/feature-level.ts';
 import {
@@ -15,6 +14,7 @@ import {
   type StoreId,
   storeId,
 } from '../../model/ids.ts';
+import { crc32 } from '../../model/primitives/crc32.ts';
 import type { LocalDisk } from '../../ports/disk.ts';
 import { readFrom, syncFile, writeTo } from '../../ports/disk-calls.ts';
 import type { Log } from '../../ports/log.ts';

@@ -2,10 +2,10 @@
 // the takeover like any other. A ticket in the VM's record ties the takeover to one copy of the guest's memory.
 
 import { HoldfastError, isError } from '../../model/errors.ts';
+import { haService, protectionKey, protectionOf } from '../../model/ha/protection.ts';
 import type { Epoch, HostId, VmId } from '../../model/ids.ts';
 import type { JsonValue } from '../../model/json.ts';
 import type { Timings } from '../../model/limits.ts';
-import { haService, protectionKey, protectionOf } from '../../model/protection.ts';
 import { isQuorum, type NamespaceRecord, votersOf } from '../../model/record.ts';
 import { detachedKey, runnerService, startedWithKey } from '../../model/vm/vm.ts';
 import type { Clock } from '../../ports/clock.ts';

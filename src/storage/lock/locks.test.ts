@@ -2,9 +2,9 @@
 
 import { beforeEach, describe, expect, it } from 'vitest';
 import { type LeaseHost, LeaseWorld } from '../../../test/support/lease-world.ts';
+import { haService, protectionKey } from '../../model/ha/protection.ts';
 import { type Epoch, hostId, incarnation, storeId } from '../../model/ids.ts';
 import type { JsonValue } from '../../model/json.ts';
-import { haService, protectionKey } from '../../model/protection.ts';
 import { type NamespaceRecord, nextJoined, type Voter } from '../../model/record.ts';
 import type { Store } from '../store.ts';
 

@@ -2,10 +2,10 @@
 // record, with a new epoch each time it is taken. Holding it is a lease (holder.ts).
 
 import { asHoldfastError, HoldfastError, isError } from '../../model/errors.ts';
+import { readProtection } from '../../model/ha/protection.ts';
 import type { Epoch, HostId, ObjectId, VmId } from '../../model/ids.ts';
 import type { JsonValue } from '../../model/json.ts';
 import type { Timings } from '../../model/limits.ts';
-import { readProtection } from '../../model/protection.ts';
 import { type NamespaceRecord, type ObjectRecord, votersOf } from '../../model/record.ts';
 import { assertNotSuspended } from '../../model/snapshots/checkpoint.ts';
 import { specOf } from '../../model/vm/vm.ts';

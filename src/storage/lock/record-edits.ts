@@ -2,9 +2,9 @@
 // the register, so they see the committed record and may be called several times.
 
 import { HoldfastError } from '../../model/errors.ts';
+import { haService, protectionKey, protectionOf } from '../../model/ha/protection.ts';
 import { epoch as asEpoch, type Epoch, type HostId } from '../../model/ids.ts';
 import type { JsonValue } from '../../model/json.ts';
-import { haService, protectionKey, protectionOf } from '../../model/protection.ts';
 import type { Lock, LockUse, NamespaceRecord, ObjectRecord } from '../../model/record.ts';
 import type { LockStatus } from '../api/locks.ts';
 

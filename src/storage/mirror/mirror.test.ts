@@ -4,7 +4,7 @@ import { expect, it, vi } from 'vitest';
 import { VirtualClock } from '../../../test/support/virtual-clock.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import { limits } from '../../model/limits.ts';
-import { LinkedList } from '../../model/linked-list.ts';
+import { LinkedList } from '../../model/primitives/linked-list.ts';
 import { RegionSet } from '../block/region-set.ts';
 import { Mirror } from './mirror.ts';
 import type { Replica } from './replica.ts';

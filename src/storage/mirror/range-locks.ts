@@ -1,7 +1,7 @@
 // Locks ranges of a stripe, so that overlapping requests go one after the other, in their order of arrival. Otherwise
 // the replicas would end up with different bytes. Reads share a range; writes and resyncs lock it exclusively.
 
-import { LinkedList, type ListNode } from '../../model/linked-list.ts';
+import { LinkedList, type ListNode } from '../../model/primitives/linked-list.ts';
 
 interface Waiting extends ListNode {
   readonly from: number;

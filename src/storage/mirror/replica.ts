@@ -7,7 +7,7 @@
 
 import { HoldfastError } from '../../model/errors.ts';
 import { limits, type Timings } from '../../model/limits.ts';
-import { LinkedList, type ListNode } from '../../model/linked-list.ts';
+import { LinkedList, type ListNode } from '../../model/primitives/linked-list.ts';
 import type { Component, Fence } from '../../model/record.ts';
 import { noPayload } from '../../peer/frame.ts';
 import type { Peer } from '../../peer/peer.ts';

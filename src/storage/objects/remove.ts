@@ -3,8 +3,8 @@
 // lost its majority is abandoned: it gets a tombstone without a vote.
 
 import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
+import { protectionOf, stillProtectedError } from '../../model/ha/protection.ts';
 import type { HostId, ObjectId, VmId } from '../../model/ids.ts';
-import { protectionOf, stillProtectedError } from '../../model/protection.ts';
 import {
   isQuorum,
   type NamespaceRecord,

@@ -3,9 +3,9 @@
 // guest was started with.
 
 import { HoldfastError } from '../../model/errors.ts';
+import { haService, protectionKey, protectionOf, restartFacts } from '../../model/ha/protection.ts';
 import type { Epoch } from '../../model/ids.ts';
 import type { JsonValue } from '../../model/json.ts';
-import { haService, protectionKey, protectionOf, restartFacts } from '../../model/protection.ts';
 import type { NamespaceRecord } from '../../model/record.ts';
 import {
   assertNotSuspended,

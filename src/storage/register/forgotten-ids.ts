@@ -2,8 +2,8 @@
 // each, so that two hosts find what differs without listing everything. See docs/internals/protocols/register.md,
 // "Forgotten objects".
 
-import { crc32 } from '../../model/crc32.ts';
 import type { ObjectId } from '../../model/ids.ts';
+import { crc32 } from '../../model/primitives/crc32.ts';
 
 export const forgottenBucketCount = 256;
 

@@ -2,9 +2,9 @@
 // Protected VMs are left to HA, which starts them. But a protected VM that nobody has run for `repairDelay` is treated
 // as powered off, so that it does not lose more replicas and votes.
 
+import { protectionOf } from '../../model/ha/protection.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
 import type { Timings } from '../../model/limits.ts';
-import { protectionOf } from '../../model/protection.ts';
 import type { NamespaceRecord } from '../../model/record.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { Absence } from './absence.ts';

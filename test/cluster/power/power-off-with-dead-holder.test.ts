@@ -1,8 +1,8 @@
 // A host records a power-off because the VM's own host is dead, and fails in the middle of that.
 
 import { expect, it } from 'vitest';
+import { protectionOf } from '../../../src/model/ha/protection.ts';
 import { hostId } from '../../../src/model/ids.ts';
-import { protectionOf } from '../../../src/model/protection.ts';
 import { Cluster } from '../../support/cluster.ts';
 
 const MiB = 2 ** 20;

@@ -3,7 +3,7 @@
 
 import { spawn } from 'node:child_process';
 import { onTestFinished } from 'vitest';
-import { startReaper } from '../../../src/cli/shell/reaper.ts';
+import { startReaper } from '../../../src/cli/shell/process/reaper.ts';
 import { LabCluster } from '../../../src/lab/cluster.ts';
 import type { LabHost } from '../../../src/lab/host.ts';
 import { besideHosts, inHost } from '../../../src/lab/infra/namespaces.ts';

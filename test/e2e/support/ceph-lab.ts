@@ -3,7 +3,7 @@
 
 import { afterAll, beforeAll, expect, vi } from 'vitest';
 import { readReports } from '../../../src/cli/demo/guest-reports.ts';
-import { startReaper } from '../../../src/cli/shell/reaper.ts';
+import { startReaper } from '../../../src/cli/shell/process/reaper.ts';
 import { LabCluster } from '../../../src/lab/cluster.ts';
 import { besideHosts } from '../../../src/lab/infra/namespaces.ts';
 import { registerLab, remove } from '../../../src/lab/labs.ts';

@@ -2,7 +2,7 @@
 
 import { expect, it, vi } from 'vitest';
 import { componentId } from '../../../src/model/ids.ts';
-import { DeviceScheduler } from '../../../src/storage/component/device-scheduler.ts';
+import { DeviceScheduler } from '../../../src/storage/component/scheduling/device-scheduler.ts';
 import { DiskInHand } from '../../support/disk-in-hand.ts';
 
 const block = 4096;

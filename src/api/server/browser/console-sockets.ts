@@ -7,7 +7,7 @@ import type { Manager } from '../../../manager/api.ts';
 import type { Consoles } from '../../../manager/console/consoles.ts';
 import { chunkBytes } from '../../../manager/console/rpc.ts';
 import { HoldfastError } from '../../../model/errors.ts';
-import type { ConsoleChannel } from '../../../ports/consoles.ts';
+import type { ConsoleChannel } from '../../../ports/hypervisor/consoles.ts';
 import {
   closeCodeBase,
   maxWebSocketMessageBytes,

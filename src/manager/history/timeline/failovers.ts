@@ -2,13 +2,13 @@
 // died before it could report the end, the events of the VM's new host take its place.
 
 import type { EventType } from '../../../model/events.ts';
+import { readRestartReason } from '../../../model/ha/restart.ts';
 import { type HostId, hostId } from '../../../model/ids.ts';
 import type {
   HistoryEvent,
   TimelineEntry,
   TimelinePartName,
 } from '../../../model/operations/history.ts';
-import { readRestartReason } from '../../../model/restart.ts';
 import {
   cancellationOf,
   endsOutage,

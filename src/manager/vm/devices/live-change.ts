@@ -4,7 +4,7 @@ import { asHoldfastError, HoldfastError, isError } from '../../../model/errors.t
 import type { VmView } from '../../../storage/api/storage.ts';
 import type { Manager, VmChange } from '../../api.ts';
 import type { VmChanges } from '../change.ts';
-import type { createVmControl } from '../control.ts';
+import type { createVmControl } from '../power/control.ts';
 import type { VmViews } from '../views.ts';
 
 type Control = ReturnType<typeof createVmControl>;

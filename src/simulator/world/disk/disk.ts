@@ -4,7 +4,7 @@
 //
 // `VirtualDisk` is the device, which outlives daemons; `attach()` returns the view of one daemon process.
 
-import { crc32 } from '../../../model/crc32.ts';
+import { crc32 } from '../../../model/primitives/crc32.ts';
 import { DiskError, type LocalDisk } from '../../../ports/disk.ts';
 import type { SeededRandom } from '../random.ts';
 import type { Receiver, VirtualTime } from '../time.ts';

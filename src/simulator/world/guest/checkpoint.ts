@@ -4,7 +4,7 @@
 import { HoldfastError } from '../../../model/errors.ts';
 import type { TransferProgress } from '../../../model/operations/migration.ts';
 import type { ServedDisk } from '../../../ports/guests.ts';
-import type { OutgoingMigration } from '../../../ports/migration.ts';
+import type { OutgoingMigration } from '../../../ports/hypervisor/migration.ts';
 import type { Process } from '../process.ts';
 import type { LocalStreams } from '../streams.ts';
 import type { VirtualTime } from '../time.ts';

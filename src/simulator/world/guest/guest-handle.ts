@@ -2,9 +2,6 @@
 // effect.
 
 import { HoldfastError } from '../../../model/errors.ts';
-import type { DiskHotplug } from '../../../ports/disk-hotplug.ts';
-import type { GuestLayers } from '../../../ports/disk-layers.ts';
-import type { DiskMirror } from '../../../ports/disk-mirror.ts';
 import type {
   DiskActivity,
   Guest,
@@ -12,13 +9,16 @@ import type {
   GuestEvent,
   ServedDisk,
 } from '../../../ports/guests.ts';
+import type { DiskHotplug } from '../../../ports/hypervisor/disk-hotplug.ts';
+import type { GuestLayers } from '../../../ports/hypervisor/disk-layers.ts';
+import type { DiskMirror } from '../../../ports/hypervisor/disk-mirror.ts';
 import type {
   GuestUsage,
   IncomingMigration,
   MachineState,
   OutgoingMigration,
   OutgoingRequest,
-} from '../../../ports/migration.ts';
+} from '../../../ports/hypervisor/migration.ts';
 import type { Process } from '../process.ts';
 import type { VirtualGuest } from './guest.ts';
 

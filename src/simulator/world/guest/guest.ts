@@ -11,7 +11,7 @@ import type {
   GuestLaunch,
   ServedDisk,
 } from '../../../ports/guests.ts';
-import type { GuestUsage } from '../../../ports/migration.ts';
+import type { GuestUsage } from '../../../ports/hypervisor/migration.ts';
 import type { VirtualCeph } from '../ceph/ceph.ts';
 import { GuestImage } from '../ceph/guest-image.ts';
 import { VirtualLayers } from '../layers/guest-layers.ts';

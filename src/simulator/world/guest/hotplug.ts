@@ -2,8 +2,8 @@
 
 import { HoldfastError } from '../../../model/errors.ts';
 import { isRbdDisk } from '../../../model/vm/vm.ts';
-import type { DiskHotplug } from '../../../ports/disk-hotplug.ts';
 import type { ServedDisk } from '../../../ports/guests.ts';
+import type { DiskHotplug } from '../../../ports/hypervisor/disk-hotplug.ts';
 import type { Process } from '../process.ts';
 import type { VirtualTime } from '../time.ts';
 

@@ -5,7 +5,7 @@ import { HoldfastError } from '../../../model/errors.ts';
 import type { HostId, VmId } from '../../../model/ids.ts';
 import type { HostCapabilities } from '../../../model/vm/capabilities.ts';
 import type { Guest, GuestDriver, GuestLaunch, ServedDisk } from '../../../ports/guests.ts';
-import type { IncomingRequest, OutgoingRequest } from '../../../ports/migration.ts';
+import type { IncomingRequest, OutgoingRequest } from '../../../ports/hypervisor/migration.ts';
 import { virtualLayerFormat } from '../layers/format.ts';
 import type { Process } from '../process.ts';
 import type { LocalStreams } from '../streams.ts';

@@ -8,7 +8,7 @@ import type {
   IncomingMigration,
   OutgoingMigration,
   StreamEndpoint,
-} from '../../../ports/migration.ts';
+} from '../../../ports/hypervisor/migration.ts';
 import type { Process } from '../process.ts';
 import type { VirtualTime } from '../time.ts';
 import type { VirtualGuest } from './guest.ts';

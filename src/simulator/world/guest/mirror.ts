@@ -2,7 +2,7 @@
 // target is incomplete before that.
 
 import { HoldfastError } from '../../../model/errors.ts';
-import type { DiskMirror } from '../../../ports/disk-mirror.ts';
+import type { DiskMirror } from '../../../ports/hypervisor/disk-mirror.ts';
 import type { DiskClient } from '../disk/shared-disk.ts';
 import type { Process } from '../process.ts';
 import { NbdClient } from './nbd-client.ts';

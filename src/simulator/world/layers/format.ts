@@ -1,7 +1,7 @@
 // Simulated layers apart from any guest. A merge is done by a process that ends with the daemon.
 
 import { HoldfastError } from '../../../model/errors.ts';
-import type { LayerFormat, OfflineMerge } from '../../../ports/disk-layers.ts';
+import type { LayerFormat, OfflineMerge } from '../../../ports/hypervisor/disk-layers.ts';
 import { blockBytes } from '../guest/disk-truth.ts';
 import { NbdClient } from '../guest/nbd-client.ts';
 import { numberOf } from '../guest/program.ts';

@@ -2,8 +2,12 @@
 // changed. The top layer's are copied again when the guest is held.
 
 import { HoldfastError } from '../../../model/errors.ts';
-import type { GuestLayers, LayerWork, ServedObject } from '../../../ports/disk-layers.ts';
 import type { GuestLaunch } from '../../../ports/guests.ts';
+import type {
+  GuestLayers,
+  LayerWork,
+  ServedObject,
+} from '../../../ports/hypervisor/disk-layers.ts';
 import type { DiskClient } from '../disk/shared-disk.ts';
 import { NbdClient } from '../guest/nbd-client.ts';
 import { numberOf, type Program, type ProgramSurroundings } from '../guest/program.ts';

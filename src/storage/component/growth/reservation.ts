@@ -2,7 +2,7 @@
 // request can reach it, so taking or releasing it changes nothing that a writer sees.
 
 import { HoldfastError } from '../../../model/errors.ts';
-import type { InFlight } from '../../../model/in-flight.ts';
+import type { InFlight } from '../../../model/primitives/in-flight.ts';
 import { roundSize } from '../../../model/quantities.ts';
 import { DiskError, type DiskFile } from '../../../ports/disk.ts';
 import { writeTo } from '../../../ports/disk-calls.ts';

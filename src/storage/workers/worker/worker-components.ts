@@ -8,8 +8,8 @@ import type { Peer, Reply } from '../../../peer/peer.ts';
 import { failing, noReply } from '../../../peer/replies.ts';
 import type { WorkerPorts } from '../../../ports/workers.ts';
 import type { FenceComponent } from '../../block/messages.ts';
-import { DeviceScheduler } from '../../component/device-scheduler.ts';
 import { type BorrowedComponent, OpenComponents } from '../../component/open-components.ts';
+import { DeviceScheduler } from '../../component/scheduling/device-scheduler.ts';
 import { ComponentServer } from '../../component/server.ts';
 import { type Calls, plainError } from '../calls.ts';
 import type {

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { fc } from '../../test/support/fast-check.ts';
+import { fc } from '../../../test/support/fast-check.ts';
 import { LinkedList, type ListNode } from './linked-list.ts';
 
 interface Item extends ListNode {

@@ -1,6 +1,6 @@
 // The hypervisor's part of adding and removing disks. See docs/internals/protocols/disk-changes.md.
 
-import type { DiskSpec } from '../model/vm/vm.ts';
+import type { DiskSpec } from '../../model/vm/vm.ts';
 
 /** `leaving`: the guest was asked to release the disk, and may do so at any time. */
 export type DiskPresence = 'attached' | 'leaving' | 'absent';

@@ -2,9 +2,9 @@
 // meanwhile, and tells writers how much they may send. Reads, writes and discards have a queue each, so that a read
 // does not wait behind writes that wait for a sync, nor a write behind a guest that trims its whole disk.
 
-import type { Clock } from '../../ports/clock.ts';
-import type { LocalDisk } from '../../ports/disk.ts';
-import type { OpenComponent } from './component.ts';
+import type { Clock } from '../../../ports/clock.ts';
+import type { LocalDisk } from '../../../ports/disk.ts';
+import type { OpenComponent } from '../component.ts';
 import { costOf, FairQueue } from './fair-queue.ts';
 import { Keepalives } from './keepalives.ts';
 

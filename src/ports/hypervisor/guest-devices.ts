@@ -1,8 +1,8 @@
 // Changes to a running guest that follow its VM's definition: the limits of its disks, and its network cards. Each call
 // can be repeated. After `guest-failed` or `path-unusable` that is of no use.
 
-import type { DiskLimits } from '../model/vm/disk-settings.ts';
-import type { Nic } from '../model/vm/nic.ts';
+import type { DiskLimits } from '../../model/vm/disk-settings.ts';
+import type { Nic } from '../../model/vm/nic.ts';
 
 export interface GuestDevices {
   /** By the name of the disk; the other disks lose their limits. Resolves to false if a disk is not attached yet. */

@@ -1,6 +1,6 @@
 // Turns SIGINT, SIGTERM and SIGHUP into an abort signal, so that a command can clean up before it exits.
 
-import { Interrupted } from './failure.ts';
+import { Interrupted } from '../failure.ts';
 import { watchHangup } from './hangup.ts';
 
 export interface Interruption {

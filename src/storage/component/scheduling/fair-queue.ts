@@ -2,8 +2,8 @@
 // a thousand requests in flight gets no more of the device than one with ten. The device gets only as many requests at
 // once as it completes promptly: the others wait here, where the order is fair and a wait is not mistaken for a hang.
 
-import { LinkedList, type ListNode } from '../../model/linked-list.ts';
-import type { Clock } from '../../ports/clock.ts';
+import { LinkedList, type ListNode } from '../../../model/primitives/linked-list.ts';
+import type { Clock } from '../../../ports/clock.ts';
 
 /** Bounds of the depth, which is the total cost of the requests that the device has. A spinning disk completes the
  * largest depth in about a second. */

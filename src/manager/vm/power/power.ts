@@ -1,29 +1,29 @@
 // `vm start` and `vm stop` on the host that the user has asked. A start is placed and forwarded to its host. A stop
 // follows the VM through failovers until its power-off is recorded. power-server.ts is the receiving end.
 
-import type { Ha } from '../../ha/api.ts';
-import { unknownOutcomes } from '../../ha/messages.ts';
-import { placeable, type Target } from '../../ha/placement/placement.ts';
-import { asHoldfastError, HoldfastError, isError } from '../../model/errors.ts';
-import type { Epoch, HostId, VmId } from '../../model/ids.ts';
-import type { Timings } from '../../model/limits.ts';
-import { drainText } from '../../model/operations/drain.ts';
-import { formatSize } from '../../model/quantities.ts';
-import { checkpointOf } from '../../model/snapshots/checkpoint.ts';
-import { imageProblem, isNotProbed, noAccessText } from '../../model/storage/problem.ts';
-import { unmetRequirement, unmetText } from '../../model/vm/capabilities.ts';
-import { assertNoTemplate } from '../../model/vm/template.ts';
-import { imagesOf, requirementsOf } from '../../model/vm/vm.ts';
-import type { Peer } from '../../peer/peer.ts';
-import { type TypedPeer, typedPeer } from '../../peer/typed-peer.ts';
-import { type Clock, pause } from '../../ports/clock.ts';
-import type { Runner } from '../../runner/api.ts';
-import type { StorageCatalog, VmView } from '../../storage/api/storage.ts';
-import type { AdmissionControl, AdmittedStart, Placement } from '../capacity/admission.ts';
-import type { ManagerMessages } from '../messages.ts';
-import { assertAccessible, type InUseChecks } from './in-use.ts';
-import type { VmInfo } from './info.ts';
-import { isOnline, type VmViews } from './views.ts';
+import type { Ha } from '../../../ha/api.ts';
+import { unknownOutcomes } from '../../../ha/messages.ts';
+import { placeable, type Target } from '../../../ha/placement/placement.ts';
+import { asHoldfastError, HoldfastError, isError } from '../../../model/errors.ts';
+import type { Epoch, HostId, VmId } from '../../../model/ids.ts';
+import type { Timings } from '../../../model/limits.ts';
+import { drainText } from '../../../model/operations/drain.ts';
+import { formatSize } from '../../../model/quantities.ts';
+import { checkpointOf } from '../../../model/snapshots/checkpoint.ts';
+import { imageProblem, isNotProbed, noAccessText } from '../../../model/storage/problem.ts';
+import { unmetRequirement, unmetText } from '../../../model/vm/capabilities.ts';
+import { assertNoTemplate } from '../../../model/vm/template.ts';
+import { imagesOf, requirementsOf } from '../../../model/vm/vm.ts';
+import type { Peer } from '../../../peer/peer.ts';
+import { type TypedPeer, typedPeer } from '../../../peer/typed-peer.ts';
+import { type Clock, pause } from '../../../ports/clock.ts';
+import type { Runner } from '../../../runner/api.ts';
+import type { StorageCatalog, VmView } from '../../../storage/api/storage.ts';
+import type { AdmissionControl, AdmittedStart, Placement } from '../../capacity/admission.ts';
+import type { ManagerMessages } from '../../messages.ts';
+import { assertAccessible, type InUseChecks } from '../in-use.ts';
+import type { VmInfo } from '../info.ts';
+import { isOnline, type VmViews } from '../views.ts';
 
 const responseTimeoutMs = 60_000;
 /** A resume is given the time to load its memory at this speed. */

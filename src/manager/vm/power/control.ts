@@ -1,16 +1,16 @@
 // Forwards reboot, reset and device changes to the host that runs the VM.
 
-import type { Ha } from '../../ha/api.ts';
-import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
-import type { Timings } from '../../model/limits.ts';
-import type { Peer } from '../../peer/peer.ts';
-import { failing } from '../../peer/replies.ts';
-import { typedPeer } from '../../peer/typed-peer.ts';
-import type { Clock } from '../../ports/clock.ts';
-import type { GuestControl } from '../../runner/api.ts';
-import type { StorageCatalog, VmView } from '../../storage/api/storage.ts';
-import type { ManagerMessages } from '../messages.ts';
-import type { VmViews } from './views.ts';
+import type { Ha } from '../../../ha/api.ts';
+import { asHoldfastError, HoldfastError } from '../../../model/errors.ts';
+import type { Timings } from '../../../model/limits.ts';
+import type { Peer } from '../../../peer/peer.ts';
+import { failing } from '../../../peer/replies.ts';
+import { typedPeer } from '../../../peer/typed-peer.ts';
+import type { Clock } from '../../../ports/clock.ts';
+import type { GuestControl } from '../../../runner/api.ts';
+import type { StorageCatalog, VmView } from '../../../storage/api/storage.ts';
+import type { ManagerMessages } from '../../messages.ts';
+import type { VmViews } from '../views.ts';
 
 type Action = keyof GuestControl;
 

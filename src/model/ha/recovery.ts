@@ -1,7 +1,7 @@
 // The timeline of one failover, shared by the API, the demo and the scenarios. Times are in milliseconds; null means
 // not yet. In a master's record they count from the failed host's last heartbeat.
 
-import type { HostId, VmId } from './ids.ts';
+import type { HostId, VmId } from '../ids.ts';
 
 export interface Recovery {
   readonly failedAtMs: number;

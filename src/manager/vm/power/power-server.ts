@@ -1,18 +1,18 @@
 // The receiving end of start and stop requests: hands them to this host's runner. It also passes on the power-offs that
 // the runner cannot record.
 
-import type { Ha, HaHostView } from '../../ha/api.ts';
-import { HoldfastError, isError } from '../../model/errors.ts';
-import type { Timings } from '../../model/limits.ts';
-import type { Peer } from '../../peer/peer.ts';
-import { failing } from '../../peer/replies.ts';
-import { typedPeer } from '../../peer/typed-peer.ts';
-import type { Clock } from '../../ports/clock.ts';
-import type { Runner } from '../../runner/api.ts';
-import type { StorageCatalog } from '../../storage/api/storage.ts';
-import type { ManagerMessages } from '../messages.ts';
-import type { Upgrade } from '../settings/upgrade.ts';
-import { isOnHaNetwork, isOnline } from './views.ts';
+import type { Ha, HaHostView } from '../../../ha/api.ts';
+import { HoldfastError, isError } from '../../../model/errors.ts';
+import type { Timings } from '../../../model/limits.ts';
+import type { Peer } from '../../../peer/peer.ts';
+import { failing } from '../../../peer/replies.ts';
+import { typedPeer } from '../../../peer/typed-peer.ts';
+import type { Clock } from '../../../ports/clock.ts';
+import type { Runner } from '../../../runner/api.ts';
+import type { StorageCatalog } from '../../../storage/api/storage.ts';
+import type { ManagerMessages } from '../../messages.ts';
+import type { Upgrade } from '../../settings/upgrade.ts';
+import { isOnHaNetwork, isOnline } from '../views.ts';
 
 export function servePowerRequests(options: {
   readonly peer: Peer;

@@ -1,8 +1,8 @@
 // HA's restart attempts for a VM, and its reason for the last restart. Both are stored in the VM's metadata, so that a
 // later master can continue and an operator can read why the VM was restarted.
 
-import type { Epoch, HostId, Term } from './ids.ts';
-import type { JsonValue } from './json.ts';
+import type { Epoch, HostId, Term } from '../ids.ts';
+import type { JsonValue } from '../json.ts';
 
 /** Metadata key of the service `ha`, for `Attempts`. */
 export const attemptsKey = 'attempts';

@@ -1,7 +1,7 @@
 // The consoles of this machine's guests: serial port, display and logs. Serial output is always read from the log, so
 // any number of readers can follow it, each at its own speed, and none of them can block the guest.
 
-import type { VmId } from '../model/ids.ts';
+import type { VmId } from '../../model/ids.ts';
 
 /** `serial`: what the guest wrote to its serial port. `qemu`: the messages of QEMU and the guard. */
 export type LogSource = 'serial' | 'qemu';

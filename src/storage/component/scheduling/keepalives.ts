@@ -3,9 +3,9 @@
 // while the device makes progress, and the progress must explain the wait: a dead device's page cache still answers
 // quickly (docs/internals/protocols/disk.md, "Busy devices").
 
-import { LinkedList, type ListNode } from '../../model/linked-list.ts';
-import type { Clock } from '../../ports/clock.ts';
-import type { LocalDisk } from '../../ports/disk.ts';
+import { LinkedList, type ListNode } from '../../../model/primitives/linked-list.ts';
+import type { Clock } from '../../../ports/clock.ts';
+import type { LocalDisk } from '../../../ports/disk.ts';
 import type { FairQueue } from './fair-queue.ts';
 
 /** The interval, as a fraction of the writer's timeout. */

@@ -1,6 +1,6 @@
 // The hypervisor's part of snapshots. See docs/internals/protocols/snapshots.md.
 
-import type { HoldfastError } from '../model/errors.ts';
+import type { HoldfastError } from '../../model/errors.ts';
 
 /** A disk object at the NBD socket of this host. Its export has the same name. */
 export interface ServedObject {

@@ -1,12 +1,12 @@
 // The HA protection state of a VM: the record under service `ha`, key `protection`, in the metadata
 // of the VM's namespace object. It is all that a new master needs to know about the VM.
 
-import { HoldfastError } from './errors.ts';
-import type { Epoch } from './ids.ts';
-import type { JsonValue } from './json.ts';
-import type { NamespaceRecord } from './record.ts';
-import type { Requirements } from './vm/capabilities.ts';
-import { type HaRules, requirementsOf, rulesOf, type VmSpec } from './vm/vm.ts';
+import { HoldfastError } from '../errors.ts';
+import type { Epoch } from '../ids.ts';
+import type { JsonValue } from '../json.ts';
+import type { NamespaceRecord } from '../record.ts';
+import type { Requirements } from '../vm/capabilities.ts';
+import { type HaRules, requirementsOf, rulesOf, type VmSpec } from '../vm/vm.ts';
 
 export const haService = 'ha';
 export const protectionKey = 'protection';
