@@ -197,6 +197,8 @@ function countTests({ ok, output }) {
 const total = { passed: 0, failed: 0, skipped: 0 };
 /** The number of failures of each failed step, by name. */
 const failures = new Map();
+/** The test runners' headings of failed tests. They are repeated at the end, where a shortened log still has them. */
+const failedTests = new Set();
 
 /** @param {Step} step */
 async function perform(step) {
@@ -221,6 +223,7 @@ async function perform(step) {
   total.failed += failed;
   total.skipped += skipped;
   if (failed > 0) failures.set(name, failed);
+  for (const [heading] of result.output.matchAll(/^ FAIL .*/gm)) failedTests.add(heading.trim());
   if (!isLive && (kind === 'tests' || failed > 0)) {
     console.log(`----  ${name}\n${result.output.trimEnd()}`);
   }
@@ -244,6 +247,7 @@ if (isInterrupted) {
   total.failed += 1;
   console.log('\ninterrupted');
 }
+if (failedTests.size > 0) console.log(`\n${[...failedTests].slice(0, 20).join('\n')}`);
 if (failures.size > 0) {
   console.log(`\nfailed: ${[...failures].map(([name, count]) => `${name} (${count})`).join('; ')}`);
 }
