@@ -14,11 +14,16 @@ interface Gathered extends FileCall {
   readonly done: (isWhole: boolean) => void;
 }
 
+/** If none of the file's batches is running, this many calls do not wait for the end of the turn. The thread then works
+ * on them while the event loop prepares the others. */
+const earlyBatch = 8;
+
 export class CallBatcher {
   readonly #kind: 'read' | 'write';
   readonly #handle: FileHandle;
   readonly #limiter: CallLimiter;
   #gathered: Gathered[] = [];
+  #running = 0;
   /** The kernel does not support batches for this file. */
   #isRefused = false;
 
@@ -33,7 +38,9 @@ export class CallBatcher {
   add(offset: number, bytes: Uint8Array, done: (isWhole: boolean) => void): void {
     if (this.#isRefused) return done(false);
     this.#gathered.push({ offset, bytes, done });
-    if (this.#gathered.length === 1) atEndOfTurn(() => this.#submit());
+    const { length } = this.#gathered;
+    if (length === 1) atEndOfTurn(() => this.#submit());
+    else if (length === earlyBatch && this.#running === 0) this.#submit();
   }
 
   #submit(): void {
@@ -48,7 +55,12 @@ export class CallBatcher {
   }
 
   #run(batch: readonly Gathered[]): void {
-    this.#limiter.run((ended) => {
+    this.#running += 1;
+    this.#limiter.run((release) => {
+      const ended = () => {
+        this.#running -= 1;
+        release();
+      };
       const isTaken = runBatch(this.#kind, this.#handle.fd, batch, (whole) => {
         ended();
         if (whole === null) this.#isRefused = true;

@@ -15,6 +15,7 @@ import { DeviceLimiters } from '../linux/call-limiter.ts';
 import { dropCached } from '../linux/fadvise.ts';
 import { punchHole } from '../linux/fallocate.ts';
 import { isHole, nextData } from '../linux/seek-data.ts';
+import { PolledWait } from '../polling.ts';
 import { atEndOfTurn } from '../turn.ts';
 import { CallBatcher } from './batcher.ts';
 
@@ -63,6 +64,7 @@ class NodeDiskFile implements DiskFile {
   readonly #isSeekCheap: boolean;
   readonly #reads: CallBatcher;
   readonly #writes: CallBatcher;
+  readonly #waits = { call: new PolledWait(), nextRequest: new PolledWait() };
   #failure: DiskError | null = null;
   #syncing = false;
   /** The last long read found data, so the next one does not look for a hole first. */
@@ -118,10 +120,22 @@ class NodeDiskFile implements DiskFile {
       return this.#readUnlessHole(offset, target, landed);
     }
     if (target.length > maxSmallBytes) return this.#readSingly(offset, target, done);
+    this.#waits.nextRequest.end();
     this.#reads.add(offset, target, (isWhole) => {
       if (isWhole) done(null);
-      else this.#readSingly(offset, target, done);
+      else this.#readSingly(offset, target, this.#polled(done));
     });
+  }
+
+  /** Polls for the end of a small call that has no batch, and then for the request that follows it. */
+  #polled(done: Done): Done {
+    const { call, nextRequest } = this.#waits;
+    call.begin();
+    return (error) => {
+      call.end();
+      nextRequest.begin();
+      done(error);
+    };
   }
 
   #readUnlessHole(offset: number, target: Uint8Array, done: Done): void {
@@ -180,8 +194,9 @@ class NodeDiskFile implements DiskFile {
     if (only === undefined || chunks.length > 1 || length > maxSmallBytes) {
       return this.#writeSingly(offset, chunks, length, done);
     }
+    this.#waits.nextRequest.end();
     this.#writes.add(offset, only, (isWhole) => {
-      if (!isWhole) return this.#writeSingly(offset, chunks, length, done);
+      if (!isWhole) return this.#writeSingly(offset, chunks, length, this.#polled(done));
       this.#reaches(offset + length);
       done(null);
     });
