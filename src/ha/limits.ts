@@ -23,7 +23,7 @@ export const haLimits = {
   /** Starts in flight per target: initially, at least, and at most. */
   startsAtFirst: 4,
   startsAtLeast: 2,
-  startsAtMost: 16,
+  startsAtMost: 32,
   /** A start that takes longer is slow. It counts from the order to the answer: lock, disks and process. */
   slowStartMs: 3000,
   /** Standby guests per target, and how long one is kept after the lease should have expired. */
