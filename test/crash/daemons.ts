@@ -86,6 +86,9 @@ export class Daemons {
     const gone = new Promise((resolve) => child.once('exit', resolve));
     child.kill('SIGKILL');
     await gone;
+    // SIGKILL can end a write halfway. That last piece is skipped, or the next daemon's first line would continue it.
+    this.listen();
+    this.#read.set(host, readFileSync(this.cluster.log(host), 'utf8').length);
   }
 
   /** Resolves when it answers, or was killed again. */
@@ -134,7 +137,7 @@ export class Daemons {
     for (const host of this.hosts) {
       const text = readFileSync(this.cluster.log(host), 'utf8');
       const from = this.#read.get(host) ?? 0;
-      const whole = text.lastIndexOf('\n') + 1;
+      const whole = Math.max(from, text.lastIndexOf('\n') + 1);
       this.#read.set(host, whole);
       for (const line of text.slice(from, whole).split('\n')) {
         if (line !== '') this.#judge(host, line);
