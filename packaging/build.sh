@@ -3,7 +3,7 @@
 # builds the program and the guest. It needs no root.
 #
 # The package mirrors the built checkout under /usr/lib/holdfast, so paths relative to the program keep working. This
-# script lays out the files in build/package/work/source/tree, and debhelper does the rest (packaging/debian).
+# script lays out the files in `$tree`, and debhelper does the rest (packaging/debian).
 #
 #   NODE_DIR               An unpacked Node release to ship, instead of conda-forge's.
 #   DEB_VERSION            The package's version. Default: the program's, followed by the time of the last commit.

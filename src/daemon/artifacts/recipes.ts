@@ -39,10 +39,10 @@ export const recipes: Readonly<Record<ArtifactName, ArtifactRecipe>> = {
     sourceFolders: ['guest'],
     needs: ['gcc', 'libc.a', 'apt-get'],
     // build.sh works beside its sources, so it runs in a copy of them.
-    script: `mkdir -p "$out/work/guest"
-cp guest/*.* "$out/work/guest"
-WERROR= sh "$out/work/guest/build.sh"
-mv "$out"/work/build/guest/* "$out"
-rm -rf "$out/work"`,
+    script: `mkdir -p "$out/scratch/guest"
+cp guest/*.* "$out/scratch/guest"
+WERROR= sh "$out/scratch/guest/build.sh"
+mv "$out"/scratch/build/guest/* "$out"
+rm -rf "$out/scratch"`,
   },
 };
