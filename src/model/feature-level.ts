@@ -14,7 +14,7 @@ import { templateNeed } from './vm/template.ts';
 import { scratchNeed } from './vm/vm.ts';
 
 /** The highest level that this build supports. */
-export const supportedLevel = 2;
+export const supportedLevel = 3;
 
 /** The entries of a record's `needs` that this build understands. */
 export const knownNeeds: readonly string[] = [

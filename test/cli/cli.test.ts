@@ -169,7 +169,7 @@ describe('exit status 2, one line what, one line what to do', () => {
     const { status, out, err } = await run(['vm', 'create', '--help']);
     expect({ status, err }).toEqual({ status: 0, err: '' });
     expect(out).toMatch(/--memory <size>/);
-    expect(await run(['--version'])).toMatchObject({ status: 0, out: '0.3.0\n' });
+    expect(await run(['--version'])).toMatchObject({ status: 0, out: '0.4.0\n' });
   });
 });
 
