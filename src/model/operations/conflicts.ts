@@ -1,0 +1,232 @@
+// The table of operations on a VM, and what happens when two of them meet. A VM is busy with at most one. The runner
+// enforces the table (src/runner/operations/), and docs/reference/operations.md is generated from it.
+
+/** From the lowest. Of those that wait for a VM, the highest goes first. A failover, start or stop outranks them all. */
+export const ranks = ['background', 'scheduled', 'user', 'evacuation'] as const;
+export type Rank = (typeof ranks)[number];
+
+export interface OperationRule {
+  /** Its name in the manual. */
+  readonly title: string;
+  /** Completes "VM web has to wait: ...". */
+  readonly busy: string;
+  readonly power: 'running' | 'off' | 'any';
+  /** `open`: it lasts until its user ends it. */
+  readonly duration: 'short' | 'long' | 'open';
+  /** What it does to the content of a stopped VM's disks. `changes` is refused while the VM is suspended. */
+  readonly content: 'reads' | 'keeps' | 'changes';
+  /** The disks that must answer, because QEMU drains them and cannot be interrupted then. */
+  readonly drains?: 'ceph' | 'all';
+  /** It copies the VM as a whole, so no other operation may be left half done. */
+  readonly copiesVm?: true;
+  /** It copies the guest's memory, so the guest's devices must stay as they are. */
+  readonly copiesMemory?: true;
+  /** It gives way to every other operation, and continues afterwards. */
+  readonly yields?: true;
+  /** It has no task in which it could wait. */
+  readonly neverWaits?: true;
+  /** A second one would have nothing left to do. */
+  readonly isSingle?: true;
+  /** The step from which it cannot be cancelled; absent: there is none. */
+  readonly finalStep?: string;
+}
+
+const rules = {
+  migration: {
+    title: 'migration',
+    busy: 'it is being migrated',
+    power: 'running',
+    duration: 'long',
+    content: 'keeps',
+    copiesVm: true,
+    copiesMemory: true,
+    isSingle: true,
+    finalStep: 'the lock has been offered to the target',
+  },
+  backup: {
+    title: 'backup',
+    busy: 'it is being backed up',
+    power: 'any',
+    duration: 'long',
+    content: 'reads',
+    drains: 'all',
+    copiesVm: true,
+  },
+  clone: {
+    title: 'clone',
+    busy: 'it is being cloned',
+    power: 'any',
+    duration: 'long',
+    content: 'reads',
+    drains: 'all',
+    copiesVm: true,
+  },
+  suspend: {
+    title: 'suspend',
+    busy: 'it is being suspended',
+    power: 'running',
+    duration: 'long',
+    content: 'keeps',
+    drains: 'all',
+    copiesVm: true,
+    copiesMemory: true,
+    isSingle: true,
+    finalStep: 'the memory has been saved',
+  },
+  memoryDiscard: {
+    title: 'discard of saved memory',
+    busy: 'its saved memory is being discarded',
+    power: 'off',
+    duration: 'short',
+    content: 'keeps',
+    neverWaits: true,
+  },
+  snapshot: {
+    title: 'snapshot',
+    busy: 'a snapshot is being created',
+    power: 'any',
+    duration: 'short',
+    content: 'keeps',
+    drains: 'all',
+    copiesVm: true,
+    finalStep: 'the snapshot has been taken',
+  },
+  memorySnapshot: {
+    title: 'snapshot with memory',
+    busy: 'its memory is being saved in a snapshot',
+    power: 'any',
+    duration: 'long',
+    content: 'keeps',
+    drains: 'all',
+    copiesVm: true,
+    copiesMemory: true,
+    finalStep: 'the snapshot has been taken',
+  },
+  revert: {
+    title: 'revert',
+    busy: 'it is being reverted to a snapshot',
+    power: 'any',
+    duration: 'short',
+    content: 'keeps', // it discards saved memory before it changes anything
+    drains: 'all',
+    finalStep: 'the present state is being discarded',
+  },
+  snapshotRemoval: {
+    title: 'snapshot removal',
+    busy: 'a snapshot is being removed',
+    power: 'any',
+    duration: 'short',
+    content: 'keeps',
+    drains: 'all',
+    finalStep: 'the snapshot has been given up',
+  },
+  merge: {
+    title: 'merge of a removed snapshot',
+    busy: 'a removed snapshot is being merged',
+    power: 'any',
+    duration: 'long',
+    content: 'keeps',
+    drains: 'all',
+    yields: true,
+  },
+  snapshotCopy: {
+    title: 'backup or clone of a snapshot',
+    busy: 'one of its snapshots is being copied',
+    power: 'any',
+    duration: 'long',
+    content: 'reads',
+    drains: 'all',
+  },
+  snapshotExport: {
+    title: 'export of a snapshot',
+    busy: 'one of its snapshots is being read',
+    power: 'any',
+    duration: 'open',
+    content: 'reads',
+    drains: 'all',
+    neverWaits: true,
+  },
+  diskMove: {
+    title: 'disk move',
+    busy: 'a disk is being moved',
+    power: 'running',
+    duration: 'long',
+    content: 'changes',
+    finalStep: 'the VM is switching to the new disk',
+  },
+  diskResize: {
+    title: 'disk resize',
+    busy: 'a disk is being resized',
+    power: 'any',
+    duration: 'short',
+    content: 'changes',
+    drains: 'ceph',
+    finalStep: 'the disk has begun to grow',
+  },
+  diskAdd: {
+    title: 'disk add',
+    busy: 'a disk is being added',
+    power: 'any',
+    duration: 'long', // it may import an image
+    content: 'changes',
+    drains: 'ceph',
+    finalStep: 'the disk is being attached',
+  },
+  diskRemove: {
+    title: 'disk remove',
+    busy: 'a disk is being removed',
+    power: 'any',
+    duration: 'short',
+    content: 'changes',
+    drains: 'ceph',
+    finalStep: 'the disk is being detached',
+  },
+  firmware: {
+    title: 'change of firmware or TPM',
+    busy: 'its firmware is being changed',
+    power: 'off',
+    duration: 'short',
+    content: 'changes',
+    neverWaits: true,
+  },
+  recovery: {
+    title: 'clean-up after a failure',
+    busy: 'an interrupted operation is being cleaned up',
+    power: 'any',
+    duration: 'short',
+    content: 'keeps',
+    drains: 'all',
+  },
+} as const satisfies Record<string, OperationRule>;
+
+export type OperationKind = keyof typeof rules;
+export const operationRules: Readonly<Record<OperationKind, OperationRule>> = rules;
+
+/** What a user asks of the guest itself. It takes no turn, and does not keep the VM busy. `devices`: a reset, or a change
+ * of network cards, CD-ROMs or I/O limits. */
+export type GuestRequest = 'start' | 'stop' | 'reboot' | 'devices';
+
+/** `cancel`: the active operation is ended in favour of the new one. */
+export type Outcome = 'overlap' | 'wait' | 'cancel' | 'refuse';
+
+export function operationOutcome(kind: OperationKind, rank: Rank, active: OperationKind): Outcome {
+  const wanted = operationRules[kind];
+  const { yields, duration } = operationRules[active];
+  if (rank === 'background') return 'refuse';
+  if (yields) return 'cancel';
+  if (kind === active && wanted.isSingle) return 'refuse';
+  if (duration === 'short') return 'wait';
+  // Nobody would read the refusal of an automatic migration.
+  if (kind === 'migration' && rank !== 'user') return 'wait';
+  return wanted.neverWaits || duration === 'open' ? 'refuse' : 'wait';
+}
+
+export function requestOutcome(request: GuestRequest, active: OperationKind): Outcome {
+  const { copiesMemory, yields, duration, content } = operationRules[active];
+  if (request === 'stop') return 'cancel';
+  if (copiesMemory) return 'refuse';
+  if (request === 'devices') return 'overlap';
+  if (duration === 'short') return 'wait';
+  const canBeRepeated = yields || (duration === 'long' && content === 'reads');
+  return request === 'reboot' || canBeRepeated ? 'cancel' : 'refuse';
+}
