@@ -7,6 +7,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { createClient } from '../../src/api/client/client.ts';
 import { upgradeStatus } from '../../src/api/client/upgrade.ts';
+import { supportedLevel } from '../../src/model/feature-level.ts';
 import { version } from '../../src/model/version.ts';
 import { DiskServices, Tools } from './support/disk-service.ts';
 import { until } from './support/real-cluster.ts';
@@ -126,7 +127,10 @@ describe('an upgrade from 0.1.0', () => {
       err: expect.stringMatching(/needs feature level 1.*cluster upgrade finish/s),
     });
     const finished = await cluster.json('host-2', 'cluster', 'upgrade', 'finish');
-    expect(finished).toMatchObject({ state: 'complete', hosts: hosts.map(() => ({ level: 2 })) });
+    expect(finished).toMatchObject({
+      state: 'complete',
+      hosts: hosts.map(() => ({ level: supportedLevel })),
+    });
     await cluster.ask('host-3', ...createWithNic);
     await untilGuestWrites('host-1');
     expect(guest).not.toBeNull();
@@ -146,7 +150,7 @@ describe('an upgrade from 0.1.0', () => {
   });
 
   it('locks the old build out: from its store, from the network and from joining', async () => {
-    expect(await upgradeStatus(api('host-3'))).toMatchObject({ level: 2 });
+    expect(await upgradeStatus(api('host-3'))).toMatchObject({ level: supportedLevel });
     await cluster.stopDaemon('host-3');
     const daemon = await cluster.using(oldProgram, async () => cluster.spawn('host-3'));
     await until('the old daemon exits', () => daemon.exitCode !== null);
@@ -184,7 +188,7 @@ describe('an upgrade from 0.1.0', () => {
     );
     expect(joined).toMatchObject({
       status: 1,
-      err: expect.stringContaining('requires feature level 2'),
+      err: expect.stringContaining(`requires feature level ${supportedLevel}`),
     });
   });
 });

@@ -546,7 +546,9 @@ describe('the feature level', () => {
 
   it('keeps the first release from joining, except at level 0', async () => {
     const first = await newCluster(await temporaryFolder());
-    await expect(joinAsFirstRelease(first)).rejects.toThrow('requires feature level 2');
+    await expect(joinAsFirstRelease(first)).rejects.toThrow(
+      `requires feature level ${supportedLevel}`,
+    );
     expect(first.members.list()).toHaveLength(1);
     first.cluster.levels = () => noLevels;
     expect(await joinAsFirstRelease(first)).toHaveProperty('certificate');

@@ -2,18 +2,19 @@
 
 import { describe, expect, it } from 'vitest';
 import { HoldfastError } from '../../../src/model/errors.ts';
-import { firstRelease, thisBuild } from '../../../src/model/feature-level.ts';
+import { firstRelease, supportedLevel, thisBuild } from '../../../src/model/feature-level.ts';
 import { Cluster } from '../../support/cluster.ts';
 import { install, levelsOf, upgradedCluster, withLateHost } from '../../support/upgrades.ts';
 
 const MiB = 2 ** 20;
+const allNewest = [supportedLevel, supportedLevel, supportedLevel];
 
 const finish = (cluster: Cluster, on = 'host-1') =>
   cluster.wait(cluster.machine(on).manager.upgrade.finish());
 const status = (cluster: Cluster, on = 'host-1') =>
   cluster.wait(cluster.machine(on).manager.upgrade.status());
 const untilNewestLevel = (cluster: Cluster) =>
-  cluster.until(() => levelsOf(cluster).every((level) => level === 2), 60_000);
+  cluster.until(() => levelsOf(cluster).every((level) => level === supportedLevel), 60_000);
 
 /** Starts an older release on a host, and returns whether its daemon came up. */
 async function rollBack(cluster: Cluster, name: string, build = firstRelease): Promise<boolean> {
@@ -29,12 +30,12 @@ describe('a new cluster', () => {
   it('is at the newest level without a step, also on a lone host whose store is emptied', async () => {
     const cluster = new Cluster({ hosts: 3 });
     await cluster.start();
-    expect(levelsOf(cluster)).toEqual([2, 2, 2]);
+    expect(levelsOf(cluster)).toEqual(allNewest);
     expect(await finish(cluster)).toMatchObject({ state: 'complete', nextStep: null });
     cluster.world.isolate('both', 'host-2');
     cluster.machine('host-2').virtual.replaceDisk();
     await cluster.machine('host-2').boot();
-    expect(levelsOf(cluster)).toEqual([2, 2, 2]);
+    expect(levelsOf(cluster)).toEqual(allNewest);
     expect(await rollBack(cluster, 'host-2')).toBe(false);
   });
 });
@@ -80,22 +81,24 @@ describe('before finish', () => {
   });
 });
 
-describe('a cluster at level 1', () => {
-  it('keeps its features and can be rolled back to 0.2.0, until it is raised to level 2', async () => {
-    const second = { version: '0.2.0', supportedLevel: 1 };
+describe.each([
+  { version: '0.2.0', supportedLevel: 1 },
+  { version: '0.3.0', supportedLevel: 2 },
+])('a cluster of $version', (older) => {
+  it('keeps its features and can be rolled back, until its level is raised', async () => {
     const cluster = new Cluster({ hosts: 3, isFirstRelease: true });
-    for (const { virtual } of cluster.machines) virtual.build = second;
+    for (const { virtual } of cluster.machines) virtual.build = older;
     await cluster.start();
     await finish(cluster);
     for (const { name } of cluster.machines) await install(cluster, name, thisBuild);
-    await install(cluster, 'host-3', second);
-    expect(levelsOf(cluster)).toEqual([1, 1, 1]);
-    await expect(finish(cluster)).rejects.toThrow('host-3 runs 0.2.0');
+    await install(cluster, 'host-3', older);
+    expect(levelsOf(cluster)).toEqual(cluster.machines.map(() => older.supportedLevel));
+    await expect(finish(cluster)).rejects.toThrow(`host-3 runs ${older.version}`);
 
     await install(cluster, 'host-3', thisBuild);
     await finish(cluster);
-    expect(levelsOf(cluster)).toEqual([2, 2, 2]);
-    expect(await rollBack(cluster, 'host-3', second)).toBe(false);
+    expect(levelsOf(cluster)).toEqual(allNewest);
+    expect(await rollBack(cluster, 'host-3', older)).toBe(false);
   });
 });
 
@@ -104,21 +107,23 @@ describe('finish', () => {
     const cluster = await upgradedCluster();
     const both = ['host-1', 'host-3'].map((name) => cluster.machine(name).manager.upgrade.finish());
     await cluster.wait(Promise.all(both));
-    expect(levelsOf(cluster)).toEqual([2, 2, 2]);
+    expect(levelsOf(cluster)).toEqual(allNewest);
     expect(await finish(cluster, 'host-2')).toMatchObject({ state: 'complete' });
     for (const { events } of cluster.machines) {
-      expect(events.filter(({ text }) => text.includes('feature level 2'))).toHaveLength(1);
+      expect(
+        events.filter(({ text }) => text.includes(`feature level ${supportedLevel}`)),
+      ).toHaveLength(1);
     }
     for (const machine of cluster.machines) machine.crash();
     await cluster.machine('host-2').boot();
-    expect(cluster.machine('host-2').manager.upgrade.level).toBe(2);
+    expect(cluster.machine('host-2').manager.upgrade.level).toBe(supportedLevel);
   });
 
   it.each(['storage', 'ha'] as const)('works with the %s network down', async (network) => {
     const cluster = await upgradedCluster();
     cluster.world.isolate(network, 'host-1');
     await finish(cluster);
-    expect(levelsOf(cluster)).toEqual([2, 2, 2]);
+    expect(levelsOf(cluster)).toEqual(allNewest);
   });
 
   it('changes nothing while a member is dead, and works once it is removed', async () => {
@@ -152,7 +157,7 @@ describe('finish', () => {
     broken.virtual.replaceDisk();
     await cluster.run(3000);
     await finish(cluster);
-    expect(levelsOf(cluster)).toEqual([2, 2, 2]);
+    expect(levelsOf(cluster)).toEqual(allNewest);
   });
 
   it('names a host that cannot write its level file, and completes when it can', async () => {
@@ -181,7 +186,9 @@ describe('after finish', () => {
     const cluster = await upgradedCluster();
     await finish(cluster);
     expect(await rollBack(cluster, 'host-2')).toBe(false);
-    expect(cluster.log.join('\n')).toContain('requires feature level 2, and Holdfast 0.1.0');
+    expect(cluster.log.join('\n')).toContain(
+      `requires feature level ${supportedLevel}, and Holdfast 0.1.0`,
+    );
 
     cluster.machine('host-2').virtual.replaceDisk();
     await cluster.run(10_000);
@@ -193,7 +200,7 @@ describe('after finish', () => {
     ]);
 
     await install(cluster, 'host-2', thisBuild);
-    expect(levelsOf(cluster)).toEqual([2, 2, 2]);
+    expect(levelsOf(cluster)).toEqual(allNewest);
     expect(await rollBack(cluster, 'host-2')).toBe(false);
   });
 
