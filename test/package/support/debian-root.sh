@@ -1,26 +1,27 @@
 #!/bin/bash
-# Builds build/package-root: a minimal Debian with systemd, a kernel, and what the package depends on, without
-# recommendations. The tests install the package into copy-on-write views of it, which have no route to the archive.
-#
+# Builds build/package-root/RELEASE: a minimal Debian with systemd, a kernel, and what the package depends on and
+# recommends. The tests install the package into copy-on-write views of it, which have no route to the archive.
 # It is rebuilt when this script or the package's dependencies change.
+#
+# Usage: test/package/support/debian-root.sh bookworm|trixie
 set -euo pipefail
 
 cd "$(dirname "$0")/../../.."
-out=$PWD/build/package-root
-packages=systemd-sysv,dbus,man-db,linux-image-cloud-amd64,tiny-initramfs,udev,qemu-guest-agent
+release=$1
+out=$PWD/build/package-root/$release
+packages=systemd-sysv,dbus,man-db,linux-image-cloud-amd64,tiny-initramfs,udev,qemu-guest-agent,needrestart,apparmor
 
 if [ "$(id -u)" != 0 ]; then
     echo 'only root can run the package tests' >&2
     exit 1
 fi
-depends=$(dpkg-deb --field build/package/holdfast.deb Depends)
+depends=$(sed -En 's/, \$\{.*//; s/^(Depends|Recommends): //p' packaging/debian/control | paste -sd ,)
 stamp=$(echo "$depends" | cat - test/package/support/debian-root.sh | sha256sum)
 [ "$stamp" != "$(cat "$out/stamp" 2>/dev/null)" ] || exit 0
 
-echo 'package: building a Debian root, which takes a minute or two' >&2
+echo "package: building a root of Debian $release, which takes a minute or two" >&2
 rm -rf --one-file-system "$out"
 mkdir -p "$out"
-release=$(. /etc/os-release && echo "$VERSION_CODENAME")
 guest/debian/sources.sh "$release" "$out"
 # In a mount namespace of its own, so that /proc and /dev do not stay mounted in the tree if the build is killed.
 if ! depends=$depends unshare --mount mmdebstrap --mode=root --variant=apt --include="$packages" \
