@@ -2,7 +2,8 @@
 # All output goes to dist/ (the program), build/ (guest images and tools) and node_modules/.
 
 NODE := node
-NODE24 := build/node24/bin/node
+# A Node that loads TypeScript.
+TS_NODE := scripts/node.sh
 VITEST := node_modules/vitest/vitest.mjs run
 # Removes the processes, mounts and temporary files of a test run, however it ends.
 SANDBOX := $(NODE) scripts/sandbox.mjs
@@ -19,7 +20,7 @@ build: dist/.built dist/web/index.html dist/qemu/guard dist/process-guest/proces
 help: ## list the targets
 	@sed -n 's/^\([a-z0-9-]*\):.* ## /\1|/p' Makefile | awk -F'|' '{ printf "  %-15s %s\n", $$1, $$2 }'
 
-setup: packages-test node_modules/.stamp node24 ## install the Debian and npm packages, and Node 24 for the tests
+setup: packages-test node_modules/.stamp node24 ## install the Debian and npm packages, and Node 24 if micromamba is there
 
 demo: packages build guest $(if $(filter --debian,$(ARGS)),debian-image) ## show a failover with real daemons and guests; ARGS="--hosts 3 --vms 2", ARGS=--debian, ARGS=--ceph
 	@$(if $(filter --ceph,$(ARGS)),scripts/setup.sh ceph)
@@ -39,10 +40,11 @@ lint: ## the static checks: format, lint, types, import rules, unused code
 	@$(NODE) scripts/test.mjs lint
 
 test-unit: packages-test node24 build guest ## unit tests; ARGS=src/storage
-	@$(SANDBOX) $(NODE24) $(VITEST) --project virtual --project 'machine*' $(ARGS)
+	@$(SANDBOX) $(TS_NODE) $(VITEST) --project virtual --project 'machine*' $(ARGS)
 
 test-e2e: packages-test build guest ## end-to-end tests, without Debian guests; ARGS=demo
-	@$(SANDBOX) $(NODE) $(VITEST) --project e2e --exclude='test/e2e/debian*' --exclude=test/e2e/backup.test.ts $(ARGS)
+	@$(SANDBOX) $(NODE) $(VITEST) --project e2e --exclude='test/e2e/debian*' --exclude=test/e2e/backup.test.ts \
+		$(if $(wildcard build/node24/bin/node),,--exclude=test/e2e/older-node.test.ts) $(ARGS)
 
 test-debian: packages-test build guest debian-image ## end-to-end tests with Debian guests; `make test` has only ARGS=e2e/backup
 	@$(SANDBOX) $(NODE) $(VITEST) --project e2e --maxWorkers=1 $(or $(ARGS),test/e2e/debian test/e2e/backup.test.ts)
@@ -51,14 +53,14 @@ test-package: packages-test build guest $(if $(filter npm% checkout%,$(ARGS)),,p
 	@$(SANDBOX) $(NODE) $(VITEST) --project package --maxWorkers=1 $(ARGS)
 
 test-long: node24 node_modules/.stamp ## property tests with more seeds, and every strategy on every patent scenario
-	@SEEDS=200 COMPARE=all $(NODE24) $(VITEST) --project virtual .property.test registers.test compare.test
-	@SEEDS=20 $(NODE24) $(VITEST) --project machine routes.property.test
+	@SEEDS=200 COMPARE=all $(TS_NODE) $(VITEST) --project virtual .property.test registers.test compare.test
+	@SEEDS=20 $(TS_NODE) $(VITEST) --project machine routes.property.test
 
 golden: node24 node_modules/.stamp ## rewrite the golden logs in scenarios/; read the diff before you commit it
-	@UPDATE_GOLDEN=1 $(NODE24) $(VITEST) --project virtual test/simulator/scenarios.test.ts $(ARGS)
+	@UPDATE_GOLDEN=1 $(TS_NODE) $(VITEST) --project virtual test/simulator/scenarios.test.ts $(ARGS)
 
 planted-bugs: node24 build ## check that the simulator finds each planted bug; ARGS="voter margin" selects by name
-	@$(SANDBOX) $(NODE24) scripts/planted-bugs.mjs $(ARGS)
+	@$(SANDBOX) $(TS_NODE) scripts/planted-bugs.mjs $(ARGS)
 
 bench-sim: build ## measure the speed of the simulator; ARGS="small" for the quick half
 	@$(NODE) --max-semi-space-size=64 bench/sim-speed.mjs $(ARGS)
@@ -89,7 +91,7 @@ bench-api: packages-test build ## measure how much API clients delay heartbeats;
 	@$(NODE) bench/api.mjs $(ARGS)
 
 bench-web: packages-test node24 build ## measure the frame times of the web UI's list with 10,000 VMs
-	@$(NODE24) --no-warnings bench/vm-list.mjs
+	@$(TS_NODE) --no-warnings bench/vm-list.mjs
 
 screenshots: packages-test build guest ## take the README's pictures in the browser test; all are in build/screenshots
 	@SCREENSHOTS=$(CURDIR)/build/screenshots $(SANDBOX) $(NODE) $(VITEST) --project e2e test/e2e/web-ui.test.ts
@@ -114,13 +116,13 @@ test-migration: packages-test build guest ## each fault at each step of a live m
 	@$(SANDBOX) $(NODE) $(VITEST) --project migration --disable-console-intercept $(ARGS)
 
 test-ceph: packages-test node24 build guest ## faults of a real Ceph, and QEMU guests that migrate on it
-	@$(SANDBOX) $(NODE24) $(VITEST) --project ceph $(ARGS)
+	@$(SANDBOX) $(TS_NODE) $(VITEST) --project ceph $(ARGS)
 
 test-monitoring: packages-test build guest ## Prometheus scrapes three real daemons, and alerts when one dies
 	@$(SANDBOX) $(NODE) $(VITEST) --project monitoring
 
 reference: node_modules/.stamp node24 ## generate docs/reference from the code
-	@build/node24/bin/node --no-warnings scripts/reference.mjs
+	@$(TS_NODE) --no-warnings scripts/reference.mjs
 
 format: node_modules/.stamp ## format the code and sort the imports
 	@$(NODE) node_modules/@biomejs/biome/bin/biome check --write .
@@ -128,10 +130,11 @@ format: node_modules/.stamp ## format the code and sort the imports
 clean: ## remove dist/ and build/
 	rm -rf dist build coverage
 
-# The clean Debian into which `make test-package` installs the package.
+# The clean Debian 12 and 13 into which `make test-package` installs the package.
 package-root: package
 	@scripts/setup.sh test-package
-	@test/package/support/debian-root.sh
+	@test/package/support/debian-root.sh bookworm
+	@test/package/support/debian-root.sh trixie
 
 packages:
 	@scripts/setup.sh demo
@@ -148,8 +151,7 @@ node_modules/.stamp: package-lock.json
 	@touch $@
 
 # Not an npm package: one that installs a program called `node` would replace the machine's in every npm script.
-node24: $(NODE24)
-$(NODE24):
+node24:
 	@scripts/node24.sh
 
 dist/.built: $(SOURCES) src/platform/disk/block-crc.c tsconfig.json tsconfig.build.json scripts/bundle.mjs bin/cache.mjs node_modules/.stamp | packages

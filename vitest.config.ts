@@ -1,7 +1,7 @@
 // The groups of tests. Use the make targets (`make help`): they pick the Node version and clean up afterwards.
 //
-// virtual  Unit tests on virtual time. Needs Node 24.
-// machine  Unit tests that use real sockets, files and processes. Needs Node 24.
+// virtual  Unit tests on virtual time. Needs scripts/node.sh.
+// machine  Unit tests that use real sockets, files and processes. Needs scripts/node.sh.
 //          Those that mock a module or change the process get a worker each, in the group machine-mocks.
 // unit     Both of these on any supported Node, for editors and spot checks. Virtual time is much slower this way.
 // e2e      Real daemons, guests and clients, against the output of `make build guest`.

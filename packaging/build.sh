@@ -5,7 +5,7 @@
 # The package mirrors the built checkout under /usr/lib/holdfast, so paths relative to the program keep working. This
 # script lays out the files in `$tree`, and debhelper does the rest (packaging/debian).
 #
-#   NODE_DIR               An unpacked Node release to ship, instead of conda-forge's.
+#   NODE_DIR               An unpacked Node release to ship. Default: conda-forge's with micromamba, else the machine's.
 #   DEB_VERSION            The package's version. Default: the program's, followed by the time of the last commit.
 #   DEBFULLNAME, DEBEMAIL  The maintainer. Default: the last committer.
 set -euo pipefail
@@ -32,8 +32,6 @@ last_commit() {
 # Kept between builds. Remove build/package to take conda-forge's newest Node 24.
 fetch_runtime() {
     [ ! -d "$work/runtime" ] || return 0
-    command -v micromamba >/dev/null ||
-        fail 'the package needs a Node runtime. Install micromamba, or unpack a Node 24 release and set NODE_DIR'
     echo 'package: fetching Node 24'
     rm -rf "$work/conda" "$work/runtime" "$work/runtime.new"
     # OpenSSL has its prefix compiled in, and loads its configuration and modules from there.
@@ -45,15 +43,17 @@ fetch_runtime() {
 }
 
 typescript() {
-    build/node24/bin/node --no-warnings "$@"
+    scripts/node.sh --no-warnings "$@"
 }
 
 add_runtime() {
     if [ -n "${NODE_DIR:-}" ]; then
         typescript packaging/runtime.ts "$NODE_DIR" "$home/node"
-    else
+    elif command -v micromamba >/dev/null; then
         fetch_runtime
         cp -a "$work/runtime" "$home/node"
+    else
+        typescript packaging/runtime.ts "$(node -p 'path.resolve(process.execPath, "../..")')" "$home/node"
     fi
     mv "$home/node/licenses" "$doc/licenses"
 }

@@ -1,5 +1,5 @@
 // Copies the part of a Node installation that the package needs: `bin/node`, the installation's own shared libraries
-// that it loads, and their licences. The installation is an unpacked Node release or a conda environment.
+// that it loads, and their licences. The installation is a Node release, unpacked or installed, or a conda environment.
 //
 // Usage: node packaging/runtime.ts INSTALLATION TARGET
 
@@ -39,7 +39,7 @@ function librariesOf(installation: string): string[] {
   const listing = output('ldd', join(installation, 'bin/node'));
   return [...listing.matchAll(/ => (\/.*) \(0x/g)]
     .map(([, path = '']) => relative(installation, path))
-    .filter((path) => !path.startsWith('..'));
+    .filter((path) => !path.startsWith('..') && !path.includes('x86_64-linux-gnu/'));
 }
 
 /** conda writes its prefix into OpenSSL, which loads its configuration and modules from there. Whoever could create
@@ -57,7 +57,7 @@ function copyCondaLicenses(installation: string, files: readonly string[], targe
     .filter((name) => name.endsWith('.json'))
     .map((name) => JSON.parse(readFileSync(join(records, name), 'utf8')) as CondaPackage)
     .filter((record) => record.files.some((file) => files.includes(file)));
-  for (const { name, version, license, extracted_package_dir: cache } of shipped) {
+  for (const { name, version, license: terms, extracted_package_dir: cache } of shipped) {
     if (!existsSync(cache)) fail(`the licence of ${name} is in ${cache}, which no longer exists`);
     // SQLite is in the public domain, and has no such file.
     const texts = ['info/licenses', 'share/licenses']
@@ -66,7 +66,7 @@ function copyCondaLicenses(installation: string, files: readonly string[], targe
       .flatMap((folder) => readdirSync(folder, { recursive: true, withFileTypes: true }))
       .filter((entry) => entry.isFile())
       .map((entry) => readFileSync(join(entry.parentPath, entry.name), 'utf8'));
-    const title = `${name} ${version}, as built by conda-forge\nLicence: ${license}\n`;
+    const title = `${name} ${version}, as built by conda-forge\nLicence: ${terms}\n`;
     writeFileSync(join(target, `${name}.txt`), [title, ...texts].join('\n'));
   }
 }
@@ -75,14 +75,23 @@ const [given = '', target = ''] = process.argv.slice(2);
 if (!existsSync(join(given, 'bin/node'))) fail(`${given} has no bin/node`);
 const installation = realpathSync(given);
 const isConda = existsSync(join(installation, 'conda-meta'));
-if (!isConda && !existsSync(join(installation, 'LICENSE'))) {
-  fail(`${given} has no LICENSE: it is neither a Node release nor a conda environment`);
+const license = ['LICENSE', 'share/doc/nodejs/LICENSE', 'share/doc/nodejs/copyright']
+  .map((name) => join(installation, name))
+  .find((file) => existsSync(file));
+if (!isConda && license === undefined) {
+  fail(`${given} has no LICENSE: set NODE_DIR to an unpacked Node release`);
 }
 const [version = '', lts = ''] = output(
   join(installation, 'bin/node'),
   ...['-p', 'process.version + " " + (process.release.lts ?? "")'],
 ).split(' ');
-if (lts === '') fail(`${given} has Node ${version}, which is not an LTS release`);
+if (lts === '')
+  fail(`${given} has Node ${version}, which is not an LTS release: set NODE_DIR to one`);
+if (Number.parseInt(version.slice(1), 10) < 22) {
+  console.error(
+    `package: shipping Node ${version}, which gets no security updates. For production, set NODE_DIR to an unpacked Node 24.`,
+  );
+}
 
 const files = ['bin/node', ...librariesOf(installation)];
 for (const file of files) {
@@ -92,4 +101,4 @@ for (const file of files) {
 const licenses = join(target, 'licenses');
 mkdirSync(licenses);
 if (isConda) copyCondaLicenses(installation, files, licenses);
-else cpSync(join(installation, 'LICENSE'), join(licenses, 'nodejs.txt'));
+else if (license !== undefined) cpSync(realpathSync(license), join(licenses, 'nodejs.txt'));

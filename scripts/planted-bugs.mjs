@@ -1,5 +1,5 @@
 // `make planted-bugs`: searches for each planted bug from seed 1, on all cores, and reports the seed and the invariant
-// that found it. Needs Node 24, which runs TypeScript.
+// that found it. Run it with scripts/node.sh, because it imports TypeScript.
 //
 // Usage: planted-bugs.mjs [--seeds LIMIT] [WORD...]   search for the bugs whose names contain one of the words
 //        planted-bugs.mjs --check                     only verify that the patches apply and use names that exist

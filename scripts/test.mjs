@@ -12,13 +12,13 @@
 // boot and for timeouts. The lane `compute` runs at the lowest priority and takes the CPU time that they leave.
 
 import { spawn } from 'node:child_process';
-import { resolve as absolute, delimiter, dirname } from 'node:path';
+import { existsSync } from 'node:fs';
+import { resolve as absolute } from 'node:path';
 import { olderNodeEndToEnd, olderNodeSample, slowVirtualTests } from './test-groups.mjs';
 
 const MINUTE_MS = 60_000;
 const node = process.execPath;
-const node24 = 'build/node24/bin/node';
-const hasOlderNode = Number.parseInt(process.versions.node, 10) < 24;
+const tsNode = 'scripts/node.sh';
 const exploreTest = 'test/e2e/explore.test.ts';
 const backupTest = 'test/e2e/backup.test.ts';
 
@@ -28,7 +28,6 @@ const backupTest = 'test/e2e/backup.test.ts';
  * @property {'set-up' | 'check' | 'tests'} kind  `tests` end with a count of their own.
  * @property {string[]} command
  * @property {string[]} needs  Names of the set-up steps that must have succeeded.
- * @property {string} [runtime]  The Node that `node` names for the programs that the step starts.
  * @property {boolean} [isLive]  Output is shown as it comes, not when the step ends.
  * @property {boolean} [isLowPriority]
  */
@@ -50,18 +49,17 @@ function tests(name, runtime, project, options, needs = []) {
   return {
     name,
     kind: 'tests',
-    runtime,
     command: [node, 'scripts/sandbox.mjs', ...vitest, ...options],
-    needs: ['npm packages', ...(runtime === node24 ? ['Node 24'] : []), ...needs],
+    needs: ['npm packages', ...(runtime === tsNode ? ['Node'] : []), ...needs],
   };
 }
 
-const tool = (name, program, ...args) => check(name, node24, `node_modules/${program}`, ...args);
+const tool = (name, program, ...args) => check(name, tsNode, `node_modules/${program}`, ...args);
 const excluding = (patterns) => patterns.map((pattern) => `--exclude=${pattern}`);
 const live = (step) => ({ ...step, isLive: true });
 const lowPriority = (step) => ({ ...step, isLowPriority: true });
 
-const nodeSetUp = [setUp('npm packages', 'node_modules/.stamp'), setUp('Node 24', 'node24')];
+const nodeSetUp = [setUp('npm packages', 'node_modules/.stamp'), setUp('Node', 'node24')];
 const built = ['build', 'guest image'];
 
 const cruiser = 'dependency-cruiser/bin/dependency-cruise.mjs';
@@ -75,29 +73,31 @@ const staticChecks = [
   tool('import rules', cruiser, 'src', 'test'),
   tool('import rules of the web UI', cruiser, '--config', 'web/.dependency-cruiser.mjs', 'web/src'),
   tool('unused code', 'knip/bin/knip.js', '--no-progress', '--no-config-hints'),
-  check('planted bugs apply', node24, 'scripts/planted-bugs.mjs', '--check'),
+  check('planted bugs apply', tsNode, 'scripts/planted-bugs.mjs', '--check'),
 ];
 
 const virtualTests = (...options) =>
-  tests('unit tests on virtual time', node24, 'virtual', ['--maxWorkers=100%', ...options]);
+  tests('unit tests on virtual time', tsNode, 'virtual', ['--maxWorkers=100%', ...options]);
 
-function wholeSuite() {
+function allLanes() {
+  const hasOlderNode =
+    Number.parseInt(process.versions.node, 10) < 24 && existsSync('build/node24/bin/node');
   const elsewhere = [
     exploreTest,
     backupTest,
     'test/e2e/debian*',
-    ...(hasOlderNode ? olderNodeEndToEnd : []),
+    ...(hasOlderNode ? olderNodeEndToEnd : ['test/e2e/older-node.test.ts']),
   ];
-  const daemons = [live(tests('end-to-end tests', node24, 'e2e', excluding(elsewhere), built))];
+  const daemons = [live(tests('end-to-end tests', tsNode, 'e2e', excluding(elsewhere), built))];
   const machine = [
-    tests('unit tests on the machine', node24, 'machine*', [], built),
+    tests('unit tests on the machine', tsNode, 'machine*', [], built),
     setUp('Debian image', 'debian-image', ['Debian packages']),
-    tests('backups of a Debian guest', node24, 'e2e', [backupTest], [...built, 'Debian image']),
+    tests('backups of a Debian guest', tsNode, 'e2e', [backupTest], [...built, 'Debian image']),
   ];
   const compute = [
     ...staticChecks,
     virtualTests(),
-    tests('fault exploration', node24, 'e2e', [exploreTest], ['build']),
+    tests('fault exploration', tsNode, 'e2e', [exploreTest], ['build']),
   ];
   if (hasOlderNode) {
     const onOlderNode = (what, ...rest) =>
@@ -107,24 +107,27 @@ function wholeSuite() {
       onOlderNode('end-to-end tests', 'e2e', olderNodeEndToEnd, built),
     );
   }
-  return {
+  return [daemons, machine, compute.map(lowPriority)];
+}
+
+/**
+ * The lanes are chosen after the set-up, which may or may not provide Node 24.
+ * @type {Record<string, { first: (Step | Step[])[], lanes: () => Step[][] }>}
+ */
+const suites = {
+  test: {
     first: [
       setUp('Debian packages', 'packages-test'),
       [...nodeSetUp, setUp('guest image', 'guest', ['Debian packages'])],
       setUp('build', 'build', ['npm packages', 'Debian packages']),
     ],
-    lanes: [daemons, machine, compute.map(lowPriority)],
-  };
-}
-
-/** @type {Record<string, { first: (Step | Step[])[], lanes: Step[][] }>} */
-const suites = {
-  test: wholeSuite(),
+    lanes: allLanes,
+  },
   check: {
     first: nodeSetUp,
-    lanes: [staticChecks, [live(virtualTests(...excluding(slowVirtualTests)))]],
+    lanes: () => [staticChecks, [live(virtualTests(...excluding(slowVirtualTests)))]],
   },
-  lint: { first: nodeSetUp, lanes: [staticChecks] },
+  lint: { first: nodeSetUp, lanes: () => [staticChecks] },
 };
 
 /** For each running step, the function that stops it. */
@@ -143,7 +146,7 @@ process.stdout.on('error', () => undefined);
  * @param {Step} step
  * @returns {Promise<{ ok: boolean, output: string }>}
  */
-function run({ kind, command, runtime, isLive, isLowPriority }) {
+function run({ kind, command, isLive, isLowPriority }) {
   const [program, ...args] = isLowPriority ? ['nice', '-n', '19', ...command] : command;
   // The sandbox ends the processes of tests. They stay in this session, because Linux's autogroup scheduling applies
   // `nice` only within one. Any other step gets a process group, so that one signal reaches all of it.
@@ -151,7 +154,6 @@ function run({ kind, command, runtime, isLive, isLowPriority }) {
   const env = {
     ...process.env,
     ...(process.stdout.isTTY ? {} : { NO_COLOR: '1' }),
-    PATH: [...(runtime ? [dirname(absolute(runtime))] : []), process.env.PATH].join(delimiter),
     // The tests start hundreds of processes that load the same code.
     NODE_COMPILE_CACHE: absolute('build/compile-cache'),
   };
@@ -241,7 +243,7 @@ if (suite === undefined) {
   process.exit(2);
 }
 await inOrder(suite.first);
-await Promise.all(suite.lanes.map(inOrder));
+await Promise.all(suite.lanes().map(inOrder));
 
 if (isInterrupted) {
   total.failed += 1;

@@ -5,7 +5,7 @@ import { afterAll, describe, expect, it } from 'vitest';
 import { eventually } from './support/machine.ts';
 import { VirtualMachine } from './support/virtual-machine.ts';
 
-const machine = new VirtualMachine();
+const machine = new VirtualMachine('bookworm');
 /** Emulated, on a busy machine. */
 const timeout = 1_200_000;
 

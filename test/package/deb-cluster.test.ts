@@ -12,11 +12,9 @@ import { eventually, here, packageFile } from './support/machine.ts';
 
 const leaseSeconds = 10;
 const containers = new Containers();
-const [alpha, beta, gamma] = ['alpha', 'beta', 'gamma'].map((name) => containers.define(name)) as [
-  Container,
-  Container,
-  Container,
-];
+const [alpha, beta, gamma] = ['alpha', 'beta', 'gamma'].map((name) =>
+  containers.define(name, 'bookworm'),
+) as [Container, Container, Container];
 const hosts = [alpha, beta, gamma];
 /** Where the VM runs after its failover. */
 let survivor: Container;

@@ -5,7 +5,7 @@ import { describe, expect, it } from 'vitest';
 import type { Ran } from '../e2e/support/real-cluster.ts';
 import { execute, here, packageFile } from './support/machine.ts';
 
-const node24 = join(import.meta.dirname, '../../build/node24/bin/node');
+const tsNode = join(import.meta.dirname, '../../scripts/node.sh');
 const runtimeScript = join(import.meta.dirname, '../../packaging/runtime.ts');
 
 it('has no lintian errors or warnings', async () => {
@@ -25,7 +25,7 @@ describe('a runtime that the builder names', () => {
     const folder = await here.sh('mktemp -d');
     try {
       await here.sh(`cd ${folder}; mkdir -p given/bin; ${prepare}`);
-      const ran = await execute(node24, runtimeScript, `${folder}/given`, `${folder}/copy`);
+      const ran = await execute(tsNode, runtimeScript, `${folder}/given`, `${folder}/copy`);
       return { ...ran, files: (await here.run(`cd ${folder}/copy; find . -type f | sort`)).out };
     } finally {
       await here.sh(`rm -r ${folder}`);
@@ -34,14 +34,14 @@ describe('a runtime that the builder names', () => {
 
   it('is shipped with its licence, and without the rest of the release', async () => {
     const copied = await copyRuntime(
-      `ln -s "${node24}" given/bin; touch given/LICENSE given/bin/npm`,
+      `ln -s "${process.execPath}" given/bin; touch given/LICENSE given/bin/npm`,
     );
     expect(copied).toMatchObject({ status: 0, files: './bin/node\n./licenses/nodejs.txt\n' });
   });
 
   it.each([
     ['has no bin/node', 'touch given/LICENSE'],
-    ['has no LICENSE', `ln -s "${node24}" given/bin`],
+    ['has no LICENSE', `ln -s "${process.execPath}" given/bin`],
   ])('is refused if it %s', async (reason, prepare) => {
     expect(await copyRuntime(prepare)).toMatchObject({
       status: 1,

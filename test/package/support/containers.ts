@@ -7,7 +7,15 @@ import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync }
 import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
 import { type Ran, until } from '../../e2e/support/real-cluster.ts';
-import { eventually, execute, here, loginEnvironment, Machine, mountRoot } from './machine.ts';
+import {
+  eventually,
+  execute,
+  here,
+  loginEnvironment,
+  Machine,
+  mountRoot,
+  type Release,
+} from './machine.ts';
 
 function read(path: string): string {
   try {
@@ -29,22 +37,24 @@ export class Container extends Machine {
   readonly name: string;
   readonly netns: string;
   readonly #folder: string;
+  readonly #release: Release;
   readonly #shared: string;
   readonly #cgroup: string;
   #nspawn: ChildProcess | null = null;
 
-  constructor(name: string, shared: string) {
+  constructor(name: string, release: Release, shared: string) {
     super();
     this.name = name;
     this.netns = `${basename(shared)}-${name}`;
     this.#folder = `${shared}-${name}`;
+    this.#release = release;
     this.#shared = shared;
     this.#cgroup = join(ownCgroup(), this.netns);
   }
 
   async boot(): Promise<void> {
     // systemd-nspawn gets a cgroup tree, a process 1 and a /run of its own, so that it leaves the machine's alone.
-    const script = `${mountRoot(this.#folder)}
+    const script = `${mountRoot(this.#folder, this.#release)}
       echo ${this.name} >${this.#folder}/root/etc/hostname
       mount -t cgroup2 none /sys/fs/cgroup
       mount -t tmpfs none /run
@@ -119,8 +129,8 @@ export class Containers {
   readonly #all: Container[] = [];
 
   /** The container is off. The nth one has the address 192.0.2.n. */
-  define(name: string): Container {
-    const container = new Container(name, this.shared);
+  define(name: string, release: Release): Container {
+    const container = new Container(name, release, this.shared);
     this.#all.push(container);
     return container;
   }

@@ -7,8 +7,12 @@ import type { Ran } from '../../e2e/support/real-cluster.ts';
 const build = join(import.meta.dirname, '../../../build');
 
 export const packageFile = join(build, 'package/holdfast.deb');
+/** Debian 12 and 13. */
+export const releases = ['bookworm', 'trixie'] as const;
+export type Release = (typeof releases)[number];
 /** Built by debian-root.sh. Never written to. */
-export const debianRoot = join(build, 'package-root/root');
+export const debianRoot = (release: Release): string =>
+  join(build, 'package-root', release, 'root');
 /** All of the environment of root's commands on a machine. */
 export const loginEnvironment = ['PATH=/usr/sbin:/usr/bin', 'HOME=/root', 'LANG=C.UTF-8'];
 
@@ -63,9 +67,9 @@ class ThisMachine extends Machine {
 export const here: Machine = new ThisMachine();
 
 /** Mounts a copy-on-write view of the Debian root at `FOLDER/root`. Run it in a private mount namespace. */
-export const mountRoot = (folder: string): string =>
+export const mountRoot = (folder: string, release: Release): string =>
   `mkdir -p ${folder}/root ${folder}/changes ${folder}/work
-  mount -t overlay -o "lowerdir=${debianRoot},upperdir=${folder}/changes,workdir=${folder}/work" none ${folder}/root`;
+  mount -t overlay -o "lowerdir=${debianRoot(release)},upperdir=${folder}/changes,workdir=${folder}/work" none ${folder}/root`;
 
 /** Waits for a condition whose test starts processes, and so must not be repeated at once. */
 export async function eventually(what: string, condition: () => Promise<boolean>): Promise<void> {

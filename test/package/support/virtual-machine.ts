@@ -17,6 +17,7 @@ import {
   Machine,
   mountRoot,
   packageFile,
+  type Release,
 } from './machine.ts';
 
 const kernelLine =
@@ -37,11 +38,17 @@ interface ExecStatus {
 
 export class VirtualMachine extends Machine {
   readonly #folder = mkdtempSync(join(tmpdir(), 'holdfast-test-'));
+  readonly #release: Release;
   #qemu: ChildProcess | null = null;
+
+  constructor(release: Release) {
+    super();
+    this.#release = release;
+  }
 
   /** Builds the disk, and resolves with the outcome of the package's installation. */
   install(name: string): Promise<Ran> {
-    const script = `${mountRoot(this.#folder)}
+    const script = `${mountRoot(this.#folder, this.#release)}
       cd ${this.#folder}
       cp "${packageFile}" root/tmp/holdfast.deb
       mount -t proc none root/proc
@@ -65,7 +72,8 @@ export class VirtualMachine extends Machine {
       -nic user,model=virtio-net-pci,restrict=on -device virtio-rng-pci
       -chardev socket,id=agent,path=agent,server=on,wait=off
       -device virtio-serial -device virtserialport,chardev=agent,name=org.qemu.guest_agent.0`;
-    const kernel = ['-kernel', `${debianRoot}/vmlinuz`, '-initrd', `${debianRoot}/initrd.img`];
+    const root = debianRoot(this.#release);
+    const kernel = ['-kernel', `${root}/vmlinuz`, '-initrd', `${root}/initrd.img`];
     const command = ['qemu-system-x86_64', ...options.split(/\s+/), ...kernel];
     const qemu = spawn('unshare', ['--net', ...command, '-append', kernelLine], {
       cwd: this.#folder,
