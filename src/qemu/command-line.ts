@@ -15,7 +15,7 @@ import { controllerArguments, controllersOf, ioThreadId } from './devices/disk-b
 import { diskArguments, diskPortCount, type ImageLayer } from './devices/disks.ts';
 import { firmwareArguments } from './devices/firmware.ts';
 import { cpuFlags, optionalDevices, rtcOption, smpOption } from './devices/machine-settings.ts';
-import { nicArguments } from './devices/nics.ts';
+import { nicArguments, type TapDescriptors } from './devices/nics.ts';
 import { device, escaped, optionValue, type Properties } from './devices/options.ts';
 import { fixedAddresses, hardwareOf, sparePorts } from './devices/pci.ts';
 import { seedArguments } from './devices/seed.ts';
@@ -35,7 +35,7 @@ export interface Inherited {
   /** By the name of a disk at a path. */
   readonly images: ReadonlyMap<string, ImageLayer>;
   /** Descriptors by the name of a network card. */
-  readonly taps: ReadonlyMap<string, number>;
+  readonly taps: ReadonlyMap<string, TapDescriptors>;
 }
 
 /** The virtio ports on which a guest reports: Holdfast's own, and that of the QEMU guest agent. */

@@ -229,7 +229,7 @@ class QemuDriver implements GuestDriver {
       const jailed = (await this.#machine.jailedCommand?.(launch, files, image, kinds)) ?? null;
       const command = jailed ?? {
         jailOptions: [],
-        argv: this.#machine.commandLine(launch, files, image, kinds),
+        argv: await this.#machine.commandLine(launch, files, image, kinds),
       };
       const record = await this.#prepare(launch, files, jailed !== null);
       return await this.#launch(launch, files, record, command);

@@ -41,7 +41,7 @@ export interface GuestMachine {
     files: RunFiles,
     image: BootImage | null,
     kinds: ReadonlyMap<string, PathKind>,
-  ): string[];
+  ): string[] | Promise<string[]>;
   /** Takes the place of `commandLine`, unless it resolves with null because this host does not jail its guests. */
   jailedCommand?(
     launch: MachineLaunch,

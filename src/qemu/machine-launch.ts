@@ -31,6 +31,8 @@ export interface MachineLaunch extends GuestLaunch {
   readonly controllers?: DiskControllers;
   readonly nicLayout?: NicLayout;
   readonly diskLayout?: DiskLayout;
+  /** This host has vhost-net. A migration's source and target may differ. */
+  readonly hasVhost?: boolean;
   /** Set if the guest waits for its state from another host. It has what the source's definition does not tell. */
   readonly incoming?: {
     /** The exact size of the RAM; undefined for a process guest. */

@@ -16,6 +16,7 @@ import { installedFirmware } from './devices/firmware.ts';
 import { checkNics } from './devices/nic-problems.ts';
 import { writeSeed } from './devices/seed.ts';
 import { seedFiles } from './devices/seed-files.ts';
+import { canUseVhost } from './devices/vhost.ts';
 import type { GuestCommand, GuestMachine } from './guest-machine.ts';
 import { jailedCommand, toolJailOptions } from './jail/jailed-command.ts';
 import { Jailer, type JailSettings } from './jail/jailer.ts';
@@ -117,13 +118,13 @@ export class QemuMachine implements GuestMachine {
     });
   }
 
-  commandLine(
+  async commandLine(
     launch: MachineLaunch,
     files: RunFiles,
     image: BootImage | null,
     kinds: ReadonlyMap<string, PathKind>,
-  ): string[] {
-    return commandLine(launch, files, this.#accelerator, image, kinds);
+  ): Promise<string[]> {
+    return commandLine(await this.#withVhost(launch), files, this.#accelerator, image, kinds);
   }
 
   async jailedCommand(
@@ -141,7 +142,11 @@ export class QemuMachine implements GuestMachine {
       program: this.program,
       accelerator: this.#accelerator,
     };
-    return jailedCommand(machine, launch, files, image, kinds);
+    return jailedCommand(machine, await this.#withVhost(launch), files, image, kinds);
+  }
+
+  async #withVhost(launch: MachineLaunch): Promise<MachineLaunch> {
+    return { ...launch, hasVhost: await canUseVhost(this.#accelerator) };
   }
 
   /** While the features are unknown, QEMU itself decides. */

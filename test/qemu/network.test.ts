@@ -6,10 +6,21 @@ import { once } from 'node:events';
 import { connect, createServer } from 'node:net';
 import koffi from 'koffi';
 import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
+import { newHardware } from '../../src/model/vm/hardware.ts';
+import { createQemuDriver } from '../../src/qemu/driver.ts';
 import { patience } from '../support/guest-conformance.ts';
-import { clock, expectNothingLeft, farMs, guardPid, launchOf } from '../support/guests.ts';
+import { migrate, twoHosts } from '../support/guest-migration.ts';
+import {
+  bootImages,
+  clock,
+  expectNothingLeft,
+  farMs,
+  guardPid,
+  launchOf,
+  log,
+} from '../support/guests.ts';
 import { qemuHost } from './hardware-support.ts';
-import { cleanUp, removeFolders, until } from './support.ts';
+import { cleanUp, compileGuard, removeFolders, until } from './support.ts';
 
 afterEach(cleanUp);
 afterAll(removeFolders);
@@ -20,7 +31,7 @@ const withNic = (nic) => launchOf(null, { nics: [{ name: 'nic0', mac, model: 'vi
 
 const ip = (line) => execFileSync('ip', line.split(' '), { encoding: 'utf8' });
 const taps = () =>
-  JSON.parse(ip('-json link show')).filter(({ ifname }) => ifname.startsWith('hf'));
+  JSON.parse(ip('-json -details link show')).filter(({ ifname }) => ifname.startsWith('hf'));
 const learned = () => execFileSync('bridge', ['fdb', 'show'], { encoding: 'utf8' }).includes(mac);
 const forget = () => ip('link set br0 type bridge fdb_flush');
 
@@ -54,6 +65,44 @@ describe.runIf(isRoot)('a bridged card', { timeout: patience }, () => {
     await guest.kill();
     expect(taps()).toEqual([]);
   });
+
+  test.each([true, false])(
+    'keeps its queues through hot-plug and migration (jail: %s)',
+    async (isEnabled) => {
+      addBridge();
+      const guardPath = compileGuard();
+      const [one, two] = await twoHosts((options) =>
+        createQemuDriver({
+          clock,
+          log,
+          bootImages,
+          guardPath,
+          accelerator: 'tcg',
+          ...options,
+          jail: { isEnabled },
+        }),
+      );
+      const queues = () =>
+        taps().map(({ linkinfo: { info_data: tap } }) =>
+          tap.multi_queue ? tap.numqueues + tap.numdisabled : 1,
+        );
+      const hardware = newHardware('pc-q35-7.2', 'qemu64', { disks: [], nics: ['nic0'] });
+      const launch = {
+        ...withNic({ bridge: 'br0' }),
+        boot: 'disk',
+        cpus: 3,
+        hardware: { ...hardware, spareNicPorts: 2, nicQueueLimit: 2 },
+      };
+      const guest = await one.driver.start(launch);
+      const card = { model: 'virtio', bridge: 'br0' };
+      await guest.devices.addNic({ ...card, name: 'nic1', mac: '52:54:00:00:00:01', queues: 16 });
+      await guest.devices.addNic({ ...card, name: 'nic2', mac: '52:54:00:00:00:02', queues: 1 });
+      expect(queues()).toEqual([2, 16, 1]);
+      await migrate(guest, one, two, { ...launch, cpus: 1 });
+      await until(() => taps().length === 3);
+      expect(queues()).toEqual([2, 16, 1]);
+    },
+  );
 
   test('has its own tap under each daemon, and leaves none after a crash', async () => {
     addBridge();

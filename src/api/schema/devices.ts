@@ -3,7 +3,7 @@
 import { type Static, Type } from 'typebox';
 import { cpuModels } from '../../model/vm/hardware.ts';
 import { ipv4Pattern } from '../../model/vm/ip.ts';
-import { maxNics, nicModels } from '../../model/vm/nic.ts';
+import { maxNicQueues, maxNics, nicModels } from '../../model/vm/nic.ts';
 import { bootDevices } from '../../model/vm/vm.ts';
 import {
   between,
@@ -61,6 +61,11 @@ const nic = {
   mtu: optional(
     between(576, 65_520, 'an MTU'),
     "MTU of the card. It must not exceed the bridge's.",
+  ),
+  queues: optional(
+    between(1, maxNicQueues, 'a number of queues'),
+    'Queue pairs of a virtio card on a bridge.',
+    'one per vCPU, at most 8',
   ),
   forwards: optional(
     Type.Array(Forward, { maxItems: 32, description: 'a list of at most 32 forwarded ports' }),
@@ -176,6 +181,10 @@ export const HardwareReply = closed({
   spareNicPorts: optional(
     Type.Integer(),
     'Free ports for hot-plugged network cards; absent: cards change only at a start.',
+  ),
+  nicQueueLimit: optional(
+    Type.Integer(),
+    'A virtio card on a bridge has a queue pair per vCPU, up to this many; absent: one, without vhost-net. A card with `queues` has that many.',
   ),
 });
 

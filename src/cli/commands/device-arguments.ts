@@ -3,7 +3,7 @@
 import { InvalidArgumentError } from '@commander-js/extra-typings';
 import type { NicRequestBody } from '../../api/schema/devices.ts';
 import type { IpConfig } from '../../model/vm/cloud-init.ts';
-import { nicModels } from '../../model/vm/nic.ts';
+import { maxNicQueues, nicModels } from '../../model/vm/nic.ts';
 import { type BootDevice, bootDevices } from '../../model/vm/vm.ts';
 import { wholeNumber } from '../shell/arguments.ts';
 import { oneOf, Settings } from '../shell/settings.ts';
@@ -21,7 +21,7 @@ export function nicArgument(text: string): NicRequestBody {
   const others = parts.filter((part) => part !== 'user');
   const settings = isUser
     ? new Settings(others, ['restrict', ...common], ['forward'])
-    : new Settings(others, ['bridge', 'vlan', ...common]);
+    : new Settings(others, ['bridge', 'vlan', 'queues', ...common]);
   const forwards = settings.all('forward').map(forward);
   return {
     ...(isUser ? { user: true } : settings.field('bridge', String, 'bridge')),
@@ -29,6 +29,7 @@ export function nicArgument(text: string): NicRequestBody {
     ...settings.field('mac', String, 'mac'),
     ...settings.field('model', oneOf(nicModels), 'model'),
     ...settings.field('mtu', wholeNumber(576, 65_520), 'mtu'),
+    ...settings.field('queues', wholeNumber(1, maxNicQueues), 'queues'),
     ...settings.field('restrict', yesOrNo, 'restrict'),
     ...(forwards.length === 0 ? {} : { forwards }),
   };

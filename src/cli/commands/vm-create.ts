@@ -63,7 +63,7 @@ Disks:
   Write a comma in a file name as two commas.
 
 Network cards:
-  bridge=NAME[,vlan=N]                    attach to a Linux bridge
+  bridge=NAME[,vlan=N][,queues=N]         attach to a Linux bridge
   user[,forward=[udp:][ADDRESS:]HOSTPORT:GUESTPORT][,restrict=yes]
                                           QEMU user-mode networking
   Both take [,mac=MAC][,model=virtio|e1000e][,mtu=N].`;

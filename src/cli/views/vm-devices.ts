@@ -13,7 +13,8 @@ type Nic = NonNullable<Spec['nics']>[number];
 type Row = readonly [label: string, value: string];
 
 /** In the syntax of `--nic`, so that it can be copied into `vm set`. */
-export function nicText({ bridge, vlan, mac, model, mtu, forwards = [], restrict }: Nic): string {
+export function nicText(nic: Nic): string {
+  const { bridge, vlan, mac, model, mtu, queues, forwards = [], restrict } = nic;
   return [
     bridge === undefined ? 'user' : `bridge=${bridge}`,
     ...(vlan === undefined ? [] : [`vlan=${vlan}`]),
@@ -23,6 +24,7 @@ export function nicText({ bridge, vlan, mac, model, mtu, forwards = [], restrict
     ...(restrict === true ? ['restrict=yes'] : []),
     ...[`mac=${mac}`, `model=${model}`],
     ...(mtu === undefined ? [] : [`mtu=${mtu}`]),
+    ...(queues === undefined ? [] : [`queues=${queues}`]),
   ].join(',');
 }
 

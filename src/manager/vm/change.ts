@@ -117,9 +117,9 @@ export function createVmChanges(options: {
       }
       assertFirmware(spec, spec.boot);
       assertTopology(spec);
+      if (touchesNics) spec = withCards(spec, changedNics(vm, spec.nics ?? [], change, owners));
       assertMachineLevel(spec, upgrade);
       assertPlacementRules(spec, upgrade);
-      if (touchesNics) spec = withCards(spec, changedNics(vm, spec.nics ?? [], change, owners));
       if (touchesNics || machineType !== undefined || cpuModel !== undefined) {
         spec = withChangedHardware(spec, change, hosts);
         if (touchesNics) spec = withSpareNicPorts(spec, upgrade.level);

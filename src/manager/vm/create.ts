@@ -13,7 +13,7 @@ import type { Upgrade } from '../settings/upgrade.ts';
 import { assertCloudInit } from './cloud-init.ts';
 import { assertMachineLevel, assertUuidFree } from './devices/machine.ts';
 import { assertSomeHostCanRun, withNewHardware, withSpareNicPorts } from './hardware.ts';
-import { changedNics, macOwners } from './nics.ts';
+import { changedNics, macOwners, withNicQueues } from './nics.ts';
 import { assertFitsOtherRules, assertPlacementRules, normalised } from './placement-rules.ts';
 import { assertUnowned, withDefaultStorage, withImages } from './rbd-disks.ts';
 import { assertBootOrder, assertNotMedium, assertPathFormats, assertRules } from './rules.ts';
@@ -79,7 +79,7 @@ export function createVmCreation(options: {
     assertBootOrder(spec);
     assertMachineLevel(spec, upgrade);
     assertSomeHostCanRun(spec, hosts);
-    return spec;
+    return withNicQueues(spec, upgrade.level);
   }
 
   async function define(

@@ -4,6 +4,7 @@ import { HoldfastError } from '../../model/errors.ts';
 import type { VmId } from '../../model/ids.ts';
 import { crc32 } from '../../model/primitives/crc32.ts';
 import { maxNics, type Nic, type NicModel, type PortForward } from '../../model/vm/nic.ts';
+import type { VmSpec } from '../../model/vm/vm.ts';
 import type { VmView } from '../../storage/api/storage.ts';
 import { refused } from './refused.ts';
 
@@ -15,6 +16,7 @@ export interface NicRequest {
   readonly mac?: string;
   readonly model?: NicModel;
   readonly mtu?: number;
+  readonly queues?: number;
   readonly forwards?: readonly (Pick<PortForward, 'hostPort' | 'guestPort'> &
     Partial<PortForward>)[];
   readonly restrict?: boolean;
@@ -70,15 +72,30 @@ export function changedNics(
   return result;
 }
 
+/** From feature level 3 on, a new VM's cards have several queues and may use vhost-net. */
+export function withNicQueues(spec: VmSpec, level: number): VmSpec {
+  if (spec.hardware === undefined || level < 3) return spec;
+  return { ...spec, hardware: { ...spec.hardware, nicQueueLimit: 8 } };
+}
+
 function toNic(name: string, mac: string, request: NicRequest): Nic {
   const { bridge, user = false, vlan, model = 'virtio', mtu, forwards = [], restrict } = request;
   if ((bridge === undefined) !== user) throw refused(name, 'expected either a bridge or `user`');
   const common = { name, mac, model, ...(mtu === undefined ? {} : { mtu }) };
+  const { queues } = request;
+  if (queues !== undefined && (user || model !== 'virtio')) {
+    throw refused(name, 'only a virtio card on a bridge has `queues`');
+  }
   if (bridge !== undefined) {
     if (forwards.length > 0 || restrict !== undefined) {
       throw refused(name, 'only user networking has forwards and `restrict`');
     }
-    return { ...common, bridge, ...(vlan === undefined ? {} : { vlan }) };
+    return {
+      ...common,
+      bridge,
+      ...(vlan === undefined ? {} : { vlan }),
+      ...(queues === undefined ? {} : { queues }),
+    };
   }
   if (vlan !== undefined) throw refused(name, 'only a card on a bridge has a VLAN');
   const complete = forwards.map(

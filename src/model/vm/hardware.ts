@@ -23,6 +23,8 @@ export interface Hardware {
   readonly pci: Readonly<Record<string, PciPlace>>;
   /** Free root ports behind the last network card. Absent: cards can neither be added nor removed while the guest runs. */
   readonly spareNicPorts?: number;
+  /** A virtio card on a bridge has a queue pair per vCPU, up to this many. Absent: it has one, and no vhost-net. */
+  readonly nicQueueLimit?: number;
 }
 
 /** Names of a VM's PCI devices, each list in the order in which the guest must find them. */

@@ -5,6 +5,7 @@ export const nicModels = ['virtio', 'e1000e'] as const;
 export type NicModel = (typeof nicModels)[number];
 
 export const maxNics = 8;
+export const maxNicQueues = 16;
 
 /** A port of the host that leads to a port of the guest. */
 export interface PortForward {
@@ -28,6 +29,8 @@ export interface BridgeNic extends NicBase {
   readonly bridge: string;
   /** The card is an untagged port of this VLAN. The bridge must have VLAN filtering on. */
   readonly vlan?: number;
+  /** Queue pairs of a virtio card. Absent: as the VM's hardware says. */
+  readonly queues?: number;
 }
 
 export interface UserNic extends NicBase {

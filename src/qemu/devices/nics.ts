@@ -1,5 +1,4 @@
-// The guest's NICs. All their traffic passes through QEMU's own process (no vhost), so a guest that its guard has
-// paused sends nothing.
+// The guest's NICs: their devices, and the taps and user-mode networks behind them.
 
 import { nicAddress } from '../../model/vm/hardware.ts';
 import {
@@ -11,11 +10,25 @@ import {
 } from '../../model/vm/nic.ts';
 import type { GuestLaunch } from '../../ports/guests.ts';
 import type { MachineLaunch, NicLayout } from '../machine-launch.ts';
-import type { RunFiles } from '../run-files.ts';
+import type { RunFiles, Tap } from '../run-files.ts';
 import type { BootIndexes } from './boot-order.ts';
 import { device, escaped, optionValue, type Properties } from './options.ts';
 import { gapPorts, pciDevice, placeOf, rootPort, slotId } from './pci.ts';
 import { tapsOf } from './taps.ts';
+import { portableFeatures } from './vhost.ts';
+
+type NicMachine = Pick<MachineLaunch, 'cpus' | 'hardware' | 'nics' | 'hasVhost'>;
+
+export interface TapMode {
+  readonly queues: number;
+  readonly vhost: boolean;
+}
+
+/** What a jailed guest inherits for a tap: a descriptor for each queue, and as many of vhost-net or none. */
+export interface TapDescriptors {
+  readonly queues: readonly number[];
+  readonly vhost: readonly number[];
+}
 
 export const netdevId = (nic: string): string => `net-${nic}`;
 export const cardId = (nic: string): string => `card-${nic}`;
@@ -64,21 +77,42 @@ function userBackend(nic: UserNic, index: number): string {
   return [backend, ...forwards].join(',');
 }
 
+/** Undefined for a card that has one queue and cannot use vhost-net. */
+function queuesOf(nic: Nic, { cpus, hardware }: NicMachine): number | undefined {
+  if (!isBridged(nic) || nic.model !== 'virtio') return undefined;
+  const limit = hardware?.nicQueueLimit;
+  return nic.queues ?? (limit === undefined ? undefined : Math.min(cpus, limit));
+}
+
+export function tapMode(tap: Tap, machine: NicMachine): TapMode {
+  const nic = machine.nics?.find(({ name }) => name === tap.nic);
+  const queues = nic && queuesOf(nic, machine);
+  return { queues: queues ?? 1, vhost: queues !== undefined && machine.hasVhost === true };
+}
+
+/** The properties of a tap that QEMU creates itself. */
+export function createdTap({ name }: Tap, { queues, vhost }: TapMode): Properties {
+  return { ifname: name, script: 'no', downscript: 'no', queues, vhost };
+}
+
+function inheritedTap({ queues, vhost }: TapDescriptors): Properties {
+  const fds = queues.join(':');
+  return vhost.length === 0
+    ? { fds, vhost: false }
+    : { fds, vhost: true, vhostfds: vhost.join(':') };
+}
+
 function backends(
-  launch: GuestLaunch,
+  launch: MachineLaunch,
   files: RunFiles,
   { networks }: NicLayout,
-  tapFds?: ReadonlyMap<string, number>,
+  tapFds?: ReadonlyMap<string, TapDescriptors>,
 ): string[] {
-  const taps = tapsOf(launch, files).map(({ nic, name }) =>
-    optionValue('tap', {
-      id: netdevId(nic),
-      ...(tapFds === undefined
-        ? { ifname: name, script: 'no', downscript: 'no' }
-        : { fd: tapFds.get(nic) }),
-      vhost: false,
-    }),
-  );
+  const taps = tapsOf(launch, files).map((tap) => {
+    const fds = tapFds?.get(tap.nic);
+    const backend = fds === undefined ? createdTap(tap, tapMode(tap, launch)) : inheritedTap(fds);
+    return optionValue('tap', { id: netdevId(tap.nic), ...backend });
+  });
   const users = (launch.nics ?? []).flatMap((nic) =>
     isBridged(nic) ? [] : [userBackend(nic, networks[nic.name] ?? 0)],
   );
@@ -86,7 +120,11 @@ function backends(
 }
 
 /** The driver and the properties of a card in its root port, for the command line and for hot-plug alike. */
-export function cardDevice(nic: Nic, bootindex?: number): readonly [string, Properties] {
+export function cardDevice(
+  nic: Nic,
+  machine: NicMachine,
+  bootindex?: number,
+): readonly [string, Properties] {
   const properties: Properties = {
     id: cardId(nic.name),
     netdev: netdevId(nic.name),
@@ -95,9 +133,15 @@ export function cardDevice(nic: Nic, bootindex?: number): readonly [string, Prop
     ...(bootindex === undefined ? { romfile: '' } : { bootindex }),
   };
   const bus = slotId(nic.name);
-  return nic.model === 'e1000e'
-    ? ['e1000e', { ...properties, bus }]
-    : ['virtio-net-pci', { ...properties, host_mtu: nic.mtu, bus }];
+  if (nic.model === 'e1000e') return ['e1000e', { ...properties, bus }];
+  const queues = queuesOf(nic, machine);
+  // Each queue has an interrupt vector, and so have the control queue and configuration changes.
+  const multiqueue = queues !== undefined && {
+    mq: queues > 1,
+    vectors: 2 * queues + 2,
+    ...portableFeatures(machine.hardware?.machineType),
+  };
+  return ['virtio-net-pci', { ...properties, ...multiqueue, host_mtu: nic.mtu, bus }];
 }
 
 const portProperties = (hasIoWindow: boolean): Properties =>
@@ -108,11 +152,15 @@ export function nicArguments(
   launch: MachineLaunch,
   files: RunFiles,
   bootIndexes: BootIndexes,
-  tapFds?: ReadonlyMap<string, number>,
+  tapFds?: ReadonlyMap<string, TapDescriptors>,
 ): string[] {
   const { nics = [], nicLayout: layout = firstNicLayout(launch) } = launch;
   const card = (nic: Nic) =>
-    cardDevice(nic, layout.plugged.includes(nic.name) ? undefined : bootIndexes.get(nic.name));
+    cardDevice(
+      nic,
+      launch,
+      layout.plugged.includes(nic.name) ? undefined : bootIndexes.get(nic.name),
+    );
   const devices =
     layout.ports.length === 0
       ? [

@@ -814,8 +814,8 @@ int main(int count, char **values)
 		check_jail(values[2]);
 	if (count == 5 && strcmp(values[1], "--pass-file") == 0)
 		return pass_file(values[2], values[3], values[4]);
-	if (count == 5 && strcmp(values[1], "--pass-tap") == 0)
-		return pass_tap(values[2], values[3], values[4]);
+	if (count >= 5 && count <= 7 && strcmp(values[1], "--pass-tap") == 0)
+		return pass_tap(values[2], values[3], values[4], count > 5 ? atoi(values[5]) : 1, count > 6 ? values[6] : NULL);
 	if (count > 1 && strcmp(values[1], "--tool") == 0)
 		run_tool(values + 2);
 	char **arguments = read_arguments(count, values);

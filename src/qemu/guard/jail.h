@@ -23,9 +23,12 @@
 /* The new root is built on top of /proc. That is a mount point even in a chroot, so it can always be made private. */
 #define NEW_ROOT "/proc"
 
-enum grant_kind { SHARE, DEVICE, BOOT_FILE, OPEN_RW, OPEN_RO, OPEN_LOG, TAP, IMPORT, IMPORT_LATER, EXPORT, GRANT_KINDS };
+enum grant_kind {
+	SHARE, DEVICE, BOOT_FILE, OPEN_RW, OPEN_RO, OPEN_LOG, OPEN_DEVICE, TAP, TAP_QUEUE,
+	IMPORT, IMPORT_LATER, EXPORT, GRANT_KINDS
+};
 static const char *const grant_options[GRANT_KINDS] = {
-	"--share", "--device", "--boot-file", "--open-rw", "--open-ro", "--open-log", "--tap",
+	"--share", "--device", "--boot-file", "--open-rw", "--open-ro", "--open-log", "--open-device", "--tap", "--tap-queue",
 	"--import", "--import-later", "--export",
 };
 
@@ -91,9 +94,17 @@ static char *joined(char *path, const char *first, const char *second)
 
 /* ---- descriptors ---------------------------------------------------------------------------- */
 
-static int open_tap(const char *name)
+static int open_device(const char *path)
 {
-	struct ifreq request = { .ifr_flags = IFF_TAP | IFF_NO_PI | IFF_VNET_HDR };
+	int fd = open(path, O_RDWR);
+	must(fd >= 0, "open", path);
+	return fd;
+}
+
+/* The first call creates the tap. With `is_multiqueue`, each further one adds a queue to it. */
+static int open_tap(const char *name, bool is_multiqueue)
+{
+	struct ifreq request = { .ifr_flags = IFF_TAP | IFF_NO_PI | IFF_VNET_HDR | (is_multiqueue ? IFF_MULTI_QUEUE : 0) };
 	snprintf(request.ifr_name, sizeof request.ifr_name, "%s", name);
 	int fd = open("/dev/net/tun", O_RDWR);
 	must(fd >= 0 && ioctl(fd, TUNSETIFF, &request) == 0, "create tap", name);
@@ -129,8 +140,10 @@ static void open_descriptors(void)
 			must(open_backing_file(path) >= 0, "open", path);
 		else if (grant->kind == OPEN_LOG)
 			must(open(path, O_WRONLY | O_APPEND | O_CREAT | O_NOFOLLOW, 0600) >= 0, "open", path);
-		else if (grant->kind == TAP)
-			open_tap(path);
+		else if (grant->kind == OPEN_DEVICE)
+			open_device(path);
+		else if (grant->kind == TAP || grant->kind == TAP_QUEUE)
+			open_tap(path, grant->kind == TAP_QUEUE);
 	}
 }
 

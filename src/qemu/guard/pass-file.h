@@ -2,8 +2,10 @@
  * `guard --pass-file MONITOR SET PATH` opens a file, and adds it to a descriptor set of the QEMU that listens at MONITOR.
  * A jailed guest can open no file itself, and Node.js cannot send a descriptor.
  *
- * `guard --pass-tap MONITOR ID NAME` creates a tap, and makes it the network back end ID of that QEMU.
+ * `guard --pass-tap MONITOR ID NAME [QUEUES [VHOST-DEVICE]]` creates a tap, and makes it the network back end ID of that
+ * QEMU.
  */
+#define MAX_QUEUES 16
 
 /* Sends a QMP command, with a descriptor unless `file` is negative. Returns whether QEMU has accepted it. */
 static bool execute_qmp(FILE *monitor, char *command, int file)
@@ -41,16 +43,35 @@ static FILE *open_monitor(const char *socket_path)
 	return monitor;
 }
 
-static int pass_tap(const char *socket_path, const char *id, const char *name)
+/* Gives QEMU the descriptor under the name KIND + QUEUE, or closes the one of that name if `file` is negative. */
+static bool name_descriptor(FILE *monitor, const char *kind, int queue, int file)
 {
-	char pass[128], add[192], drop[128];
-	snprintf(pass, sizeof pass, "{\"execute\":\"getfd\",\"arguments\":{\"fdname\":\"%s\"}}\n", id);
-	snprintf(add, sizeof add,
-	         "{\"execute\":\"netdev_add\",\"arguments\":{\"type\":\"tap\",\"id\":\"%s\",\"fd\":\"%s\"}}\n", id, id);
-	snprintf(drop, sizeof drop, "{\"execute\":\"closefd\",\"arguments\":{\"fdname\":\"%s\"}}\n", id);
+	char command[128];
+	snprintf(command, sizeof command, "{\"execute\":\"%s\",\"arguments\":{\"fdname\":\"%s%d\"}}\n",
+	         file < 0 ? "closefd" : "getfd", kind, queue);
+	return execute_qmp(monitor, command, file);
+}
+
+static int pass_tap(const char *socket_path, const char *id, const char *name, int queues, const char *vhost)
+{
+	char taps[MAX_QUEUES * 16] = "", vhosts[sizeof taps] = "", more[sizeof taps + 32] = "", add[1024];
+	errno = ERANGE;
+	must(queues >= 1 && queues <= MAX_QUEUES, "create the queues of", name);
 	FILE *monitor = open_monitor(socket_path);
-	execute_qmp(monitor, drop, -1); /* the tap of an interrupted attempt, which may have this name */
-	must(execute_qmp(monitor, pass, open_tap(name)) && execute_qmp(monitor, add, -1), "pass", name);
+	for (int queue = 0; queue < MAX_QUEUES; queue++)
+		name_descriptor(monitor, "tap", queue, -1); /* the tap of an interrupted attempt, which may have this name */
+	for (int queue = 0; queue < queues; queue++) {
+		must(name_descriptor(monitor, "tap", queue, open_tap(name, queues > 1)), "pass", name);
+		if (vhost != NULL)
+			must(name_descriptor(monitor, "vhost", queue, open_device(vhost)), "pass", vhost);
+		sprintf(strchr(taps, '\0'), ":tap%d", queue);
+		sprintf(strchr(vhosts, '\0'), ":vhost%d", queue);
+	}
+	if (vhost != NULL)
+		snprintf(more, sizeof more, ",\"vhost\":true,\"vhostfds\":\"%s\"", vhosts + 1);
+	snprintf(add, sizeof add, "{\"execute\":\"netdev_add\",\"arguments\":{\"type\":\"tap\",\"id\":\"%s\",\"fds\":\"%s\"%s}}\n",
+	         id, taps + 1, more);
+	must(execute_qmp(monitor, add, -1), "pass", name);
 	return 0;
 }
 

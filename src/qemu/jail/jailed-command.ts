@@ -12,8 +12,10 @@ import type { GuestLaunch } from '../../ports/guests.ts';
 import { type BootImage, commandLine } from '../command-line.ts';
 import type { Accelerator } from '../devices/cpu.ts';
 import type { ImageFile, ImageLayer } from '../devices/disks.ts';
+import { type TapDescriptors, type TapMode, tapMode } from '../devices/nics.ts';
 import { cephFileNames, rbdDisksOf } from '../devices/rbd.ts';
 import { tapsOf } from '../devices/taps.ts';
+import { vhostDevice } from '../devices/vhost.ts';
 import type { GuestCommand } from '../guest-machine.ts';
 import { type MachineLaunch, servedObjects } from '../machine-launch.ts';
 import type { PathKind } from '../path-kind.ts';
@@ -54,6 +56,15 @@ class Grants {
     const fd = this.descriptor(option, path);
     this.fdSets.push('-add-fd', `fd=${fd},set=${fd}`);
     return `/dev/fdset/${fd}`;
+  }
+
+  tap(name: string, { queues, vhost }: TapMode): TapDescriptors {
+    const perQueue = (option: string, value: string): number[] =>
+      Array.from({ length: queues }, () => this.descriptor(option, value));
+    return {
+      queues: perQueue(queues > 1 ? '--tap-queue' : '--tap', name),
+      vhost: vhost ? perQueue('--open-device', vhostDevice) : [],
+    };
   }
 
   bootFile(name: string, path: string): string {
@@ -187,7 +198,7 @@ export async function jailedCommand(
     diskFiles.set(disk.name, filesOf(chain));
   }
   const taps = new Map(
-    tapsOf(launch, files).map(({ nic, name }) => [nic, grants.descriptor('--tap', name)]),
+    tapsOf(launch, files).map((tap) => [tap.nic, grants.tap(tap.name, tapMode(tap, launch))]),
   );
   const disks = launch.disks.map((disk) =>
     'socket' in disk ? diskInJail(files.jail, disk) : disk,

@@ -64,6 +64,7 @@ it.each([
   [{ nics: [{ bridge: 'br0', mtu: 9000 }] }, 'host-1 has no MTU of 9000 on bridge br0'],
   [{ nics: [{ bridge: 'br0', user: true }] }, 'expected either a bridge or `user`'],
   [{ nics: [{ user: true, mac: '01:00:00:00:00:01' }] }, 'is not a unicast MAC address'],
+  [{ nics: [{ user: true, queues: 2 }] }, 'only a virtio card on a bridge has `queues`'],
   [{ machineType: 'pc-q35-99.0' }, 'have no machine type pc-q35-99.0'],
   [{ boot: 'disk', bootOrder: ['cdrom'] }, 'the VM has no CD-ROM'],
   [{ cloudInit: { ip: { nic0: 'dhcp' } } }, 'the VM has no network card nic0'],
@@ -99,6 +100,7 @@ it('pins the newest machine type and the best CPU model that all hosts have', as
     machineType: 'pc-q35-10.0',
     cpuModel: 'x86-64-v2',
     physicalBlockBytes: 4096,
+    nicQueueLimit: 8,
   });
 });
 

@@ -63,6 +63,7 @@ export function assertMachineLevel(spec: VmSpec, upgrade: Pick<Upgrade, 'require
   if (usesGuestDevices(spec)) upgrade.require(2, 'This setting of the virtual hardware');
   if ((spec.tags ?? spec.description) !== undefined) upgrade.require(2, 'A tag or a description');
   if (spec.template === true) upgrade.require(2, 'A template');
+  if (spec.nics?.some((nic) => 'queues' in nic)) upgrade.require(3, 'A network card with `queues`');
 }
 
 /** The directory may lag, so this catches mistakes, such as a second import, and guarantees nothing. */

@@ -14,13 +14,17 @@ import { checkNics } from '../nic-problems.ts';
 import {
   cardDevice,
   cardId,
+  createdTap,
   firstNicLayout,
   forwardRule,
   netdevId,
   nicNumber,
+  type TapMode,
+  tapMode,
   userNetwork,
 } from '../nics.ts';
 import { attachTap, tapPrefix, tapsOf } from '../taps.ts';
+import { canUseVhost, vhostDevice } from '../vhost.ts';
 
 export interface LiveNicsOptions {
   /** Names of the VM and of this host, for messages. */
@@ -32,6 +36,8 @@ export interface LiveNicsOptions {
   record(): LaunchRecord | null;
   save(change: Partial<LaunchRecord>): Promise<void>;
 }
+
+const noFreePort = 'the guest was started without a free port for it';
 
 const layoutOf = (machine: StartedMachine): NicLayout =>
   machine.nicLayout ?? firstNicLayout(machine);
@@ -72,7 +78,10 @@ export class LiveNics {
     const { vm, host, files, qmp, record } = this.#options;
     const nics = await this.settle();
     if (nics.some(({ name }) => name === nic.name)) return;
-    const layout = this.#layoutWith(nic, nics);
+    const machine = record()?.machine;
+    if (machine === undefined) throw guestFailed(noFreePort);
+    const layout = this.#layoutWith(nic, nics, layoutOf(machine));
+    const hasVhost = await canUseVhost(machine.accelerator);
     await checkNics({ name: vm, nics: [nic] }, files, host);
     const taps = record()?.taps ?? [];
     const tapName = (index: number): string => `${tapPrefix(files)}${index}`;
@@ -81,8 +90,9 @@ export class LiveNics {
     await this.#save([...nics, nic], layout, [...taps, ...added]);
     try {
       if (!isBridged(nic)) await this.#addUserBackend(nic, layout.networks[nic.name] ?? 0);
-      for (const tap of added) await this.#addTap(tap);
-      const [driver, properties] = cardDevice(nic);
+      for (const tap of added)
+        await this.#addTap(tap, tapMode(tap, { ...machine, nics: [nic], hasVhost }));
+      const [driver, properties] = cardDevice(nic, machine);
       await qmp().execute('device_add', { driver, ...properties });
     } catch (error) {
       await this.settle().catch(() => undefined); // the next call does it
@@ -101,13 +111,10 @@ export class LiveNics {
   }
 
   /** Throws `guest-failed` if this machine cannot take the card. */
-  #layoutWith(nic: Nic, nics: readonly Nic[]): NicLayout {
-    const { machine, jail } = this.#options.record() ?? {};
-    const layout = machine === undefined ? undefined : layoutOf(machine);
-    const port = layout?.ports[nicNumber(nic.name)];
-    if (layout === undefined || port === undefined) {
-      throw guestFailed('the guest was started without a free port for it');
-    }
+  #layoutWith(nic: Nic, nics: readonly Nic[], layout: NicLayout): NicLayout {
+    const jail = this.#options.record()?.jail;
+    const port = layout.ports[nicNumber(nic.name)];
+    if (port === undefined) throw guestFailed(noFreePort);
     if (nic.model === 'e1000e' && !port.hasIoWindow) {
       throw guestFailed('only a virtio card can be hot-plugged into a free port');
     }
@@ -132,14 +139,16 @@ export class LiveNics {
     });
   }
 
-  /** A jailed guest cannot create a tap, so it gets a descriptor, through the monitor that is usually free. */
-  async #addTap(tap: Tap): Promise<void> {
+  /** A jailed guest cannot create a tap, so it gets descriptors, through the monitor that is usually free. */
+  async #addTap(tap: Tap, mode: TapMode): Promise<void> {
     const { files, guardPath, qmp, record } = this.#options;
     const id = netdevId(tap.nic);
     if (record()?.jail === undefined) {
-      const backend = { type: 'tap', id, ifname: tap.name, script: 'no', downscript: 'no' };
-      await qmp().execute('netdev_add', { ...backend, vhost: false });
-    } else await runTool(guardPath, ['--pass-tap', files.screenSocket, id, tap.name]);
+      await qmp().execute('netdev_add', { type: 'tap', id, ...createdTap(tap, mode) });
+    } else {
+      const queues = [String(mode.queues), ...(mode.vhost ? [vhostDevice] : [])];
+      await runTool(guardPath, ['--pass-tap', files.screenSocket, id, tap.name, ...queues]);
+    }
     await attachTap(tap);
   }
 

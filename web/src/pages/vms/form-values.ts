@@ -54,7 +54,11 @@ export function cardChanges(present: readonly Nic[], cards: readonly Card[]): Vm
     const card = cards[at] ?? old;
     if (card.network === old.network && card.vlan === old.vlan) return [];
     if (card.network === userNetwork && old.network === userNetwork) return [];
-    const kept = { model: nic.model, ...(nic.mtu === undefined ? {} : { mtu: nic.mtu }) };
+    const kept = {
+      model: nic.model,
+      ...(nic.mtu === undefined ? {} : { mtu: nic.mtu }),
+      ...(nic.queues === undefined || card.network === userNetwork ? {} : { queues: nic.queues }),
+    };
     return [[nic.name, card.network === '' ? null : { ...attachment(card), ...kept }] as const];
   });
   const { nics: addNics } = cardRequests(cards.slice(present.length));
