@@ -14,6 +14,7 @@ import type { DrainReason } from '../model/operations/drain.ts';
 import type { Migration } from '../model/operations/migration.ts';
 import type { Task } from '../model/operations/task.ts';
 import type { StoragePolicy } from '../model/policy.ts';
+import type { FreezeSetting } from '../model/snapshots/consistency.ts';
 import type { SizeChange } from '../model/storage/disk-resize.ts';
 import type { HostCapabilities, Offer } from '../model/vm/capabilities.ts';
 import type { CloudInit } from '../model/vm/cloud-init.ts';
@@ -150,6 +151,7 @@ export interface VmRequest
   extends VmPlacement,
     MachineRequest,
     VmLabels,
+    FreezeSetting,
     FirmwareRequest,
     HardwareRequest,
     Partial<HaRules> {
@@ -183,11 +185,12 @@ type Removable = Omit<HaRules, 'priority'> &
 /** Absent fields stay as they are; null removes a setting. */
 export type VmChange = Partial<Settable> & {
   readonly [Key in keyof Removable]?: NonNullable<Removable[Key]> | null;
-} & Pick<VmRequest, 'skipRuleCheck' | 'template'> &
+} & Pick<VmRequest, 'skipRuleCheck' | 'template' | 'freeze'> &
   NicChanges &
   FirmwareChange &
   Omit<MachineRequest, 'uuid' | 'topology'> &
   VmLabels & {
+    readonly newGeneration?: boolean;
     readonly addTags?: readonly string[];
     readonly removeTags?: readonly string[];
     readonly disks?: DiskSettingsChanges;

@@ -58,6 +58,8 @@ export const eventTypes = {
   'vm.panicked': 'A guest reported a kernel panic.',
   'vm.ready': 'A guest sent its first heartbeat, or resumed sending them.',
   'vm.silent': 'A guest has sent no heartbeat for `guestSilentAfter`, or its guest agent stopped.',
+  'vm.thawFailed':
+    'A guest agent has not thawed the file systems after a backup, snapshot or clone.',
   'vm.hung': 'A silent guest has also done no disk I/O for `guestHungAfter`.',
   'vm.paused': 'A guest was paused because its host could not renew the lease.',
   'vm.resumed': 'A paused guest was resumed because the lease is valid again.',

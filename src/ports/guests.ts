@@ -69,7 +69,8 @@ export interface GuestLaunch {
   readonly attachments?: Readonly<Record<string, DiskAttachment>>;
   readonly diskLimits?: Readonly<Record<string, DiskLimits>>;
   readonly settings?: MachineSettings;
-  /** These four are those of the VM's definition. */
+  /** These five are those of the VM's definition. */
+  readonly generation?: number;
   readonly hardware?: Hardware;
   readonly nics?: readonly Nic[];
   readonly cloudInit?: CloudInit;
@@ -87,7 +88,12 @@ export interface GuestLaunch {
 export type GuestEvent =
   /** The process exited; `clean` if the guest powered itself off. */
   | { readonly type: 'exited'; readonly clean: boolean; readonly detail: string }
+  /** The guest's kernel has panicked, and may be writing a crash dump. The guest keeps running. */
+  | { readonly type: 'dumping' }
+  /** The guest's kernel has panicked, and there is nothing more to wait for. */
   | { readonly type: 'panicked' }
+  /** The guest agent keeps refusing or ignoring the request to thaw the file systems. */
+  | { readonly type: 'thawFailed'; readonly detail: string }
   /** The guest has let its watchdog device expire since its last reset. It keeps running. */
   | { readonly type: 'watchdog' }
   /** The guest has reset itself. */

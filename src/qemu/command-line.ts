@@ -14,7 +14,13 @@ import { type Accelerator, cpuOption } from './devices/cpu.ts';
 import { controllerArguments, controllersOf, ioThreadId } from './devices/disk-buses.ts';
 import { diskArguments, diskPortCount, type ImageLayer } from './devices/disks.ts';
 import { firmwareArguments } from './devices/firmware.ts';
-import { cpuFlags, optionalDevices, rtcOption, smpOption } from './devices/machine-settings.ts';
+import {
+  cpuFlags,
+  generationDevice,
+  optionalDevices,
+  rtcOption,
+  smpOption,
+} from './devices/machine-settings.ts';
 import { nicArguments, type TapDescriptors } from './devices/nics.ts';
 import { device, escaped, optionValue, type Properties } from './devices/options.ts';
 import { fixedAddresses, hardwareOf, sparePorts } from './devices/pci.ts';
@@ -150,6 +156,7 @@ export function commandLine(
     ...reportArguments(files),
     ...device('virtio-rng-pci', { addr: fixedAddresses.rng }),
     ...optionalDevices(launch.settings),
+    ...generationDevice(launch),
     ...['-object', optionValue('iothread', { id: ioThreadId })],
     ...controllerArguments(controllersOf(launch)),
     ...diskArguments(launch, bootIndexes, files, kinds, inherited?.images),

@@ -63,6 +63,7 @@ export type StartedMachine = Pick<
   | 'boot'
   | 'absentDisks'
   | 'hardware'
+  | 'generation'
   | 'nics'
   | 'cloudInit'
   | 'bootOrder'

@@ -113,6 +113,8 @@ export interface LaunchRecord {
   readonly cdrom2?: GuestLaunch['cdrom'];
   /** The limits that the disks should have. A disk whose limits were lifted stays, with none. */
   readonly diskLimits?: GuestLaunch['diskLimits'];
+  /** The guest has panicked, and runs only to write its crash dump. */
+  readonly hasPanicked?: true;
   /** The guest has let its watchdog device expire since its last reset. */
   readonly watchdogExpired?: boolean;
   /** The guest has sent a heartbeat since its start or last reset; absent if not. */

@@ -71,6 +71,7 @@ export class GuestEvents {
     switch (event.type) {
       case 'heartbeat':
         entry.heartbeat.beat();
+        entry.hang.heard();
         return;
       case 'addresses':
         entry.addresses = event.addresses;
@@ -85,7 +86,7 @@ export class GuestEvents {
       case 'reset':
         log.info(`guest of ${entry.name} was reset`, { vm: entry.vm });
         entry.heartbeat.reset();
-        entry.hang.setWatchdogExpired(false);
+        entry.hang.reset();
         entry.addresses = [];
         this.#suspendHangWatch(entry);
         return;
@@ -97,10 +98,19 @@ export class GuestEvents {
       case 'watchdog':
         entry.hang.setWatchdogExpired(true);
         return;
+      case 'dumping':
+        this.#reportPanic(entry, ', and may write a crash dump');
+        entry.hang.expectDump();
+        return;
       case 'panicked':
-        emit('vm.panicked', `The guest of VM ${entry.name} has panicked`, entry);
+        this.#reportPanic(entry, '');
         teardown.crashed(entry);
         return;
+      case 'thawFailed': {
+        const text = `The file systems of VM ${entry.name} may still be frozen: ${event.detail}`;
+        emit('vm.thawFailed', text, entry);
+        return;
+      }
       case 'ioError': {
         const text = `VM ${entry.name} stopped after an I/O error on ${event.disk}: ${event.detail}`;
         emit('vm.exited', text, entry);
@@ -116,6 +126,11 @@ export class GuestEvents {
           teardown.crashed(entry);
         }
     }
+  }
+
+  #reportPanic(entry: LocalVm, sequel: string): void {
+    if (entry.hang.isDumpExpected) return;
+    this.#context.emit('vm.panicked', `The guest of VM ${entry.name} has panicked${sequel}`, entry);
   }
 
   /** Until the guest's next heartbeat, its silence means nothing. */

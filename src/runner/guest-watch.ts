@@ -62,13 +62,15 @@ export function watchGuest(options: {
 }
 
 /** Returns a guest's disk activity; null if that is unknown now. A guest without disks gives null, too: its silence
- * alone does not prove that it is hung. So does one that may be waiting for a path or for Ceph. */
+ * alone does not prove that it is hung. So does one that may be waiting for a path or for Ceph, or whose agent is
+ * busy with a freeze. */
 export async function activityOf(
   guest: Guest,
   disks: OpenDisks,
   defined: readonly DiskSpec[],
   { guests, storages }: Pick<RunnerContext, 'guests' | 'storages'>,
 ): Promise<DiskActivity | null> {
+  if (guest.freezer?.isAgentBusy === true) return null;
   const isAllServed = defined.every(isObjectDisk);
   if (isAllServed && disks.disks.length === 0) return null;
   const served = disks.activity();

@@ -126,3 +126,27 @@ it('hangs from the expiry of its watchdog until it is reset, even if it sends he
   watch.setWatchdogExpired(false);
   expect(said).toEqual([true, false]);
 });
+
+it('gives a crash dump ten quiet minutes, whatever agent and watchdog do', async () => {
+  const { said, watch, go } = watched();
+  watch.expectDump();
+  watch.heard();
+  watch.end();
+  watch.setWatchdogExpired(true);
+  await go(590_000);
+  expect(said).toEqual([]);
+  await go(20_000);
+  expect(said).toEqual([true]);
+});
+
+it.each(['reset', 'heard'] as const)('forgets the panic of a guest that is %s', async (sign) => {
+  const { said, watch, go } = watched();
+  watch.expectDump();
+  await go(10_000);
+  watch[sign]();
+  await go(700_000);
+  expect(said).toEqual([]);
+  watch.begin();
+  await go(40_000);
+  expect(said).toEqual([true]);
+});

@@ -4,6 +4,9 @@
 // and would be on any other host. Unknown activity (the guest is paused, its disks are not open) counts as activity.
 //
 // A guest whose watchdog device has expired is hung whatever else it does, until it is reset.
+//
+// A guest that writes a crash dump serves neither agent nor watchdog, and may scan its memory or use the network for
+// minutes. Only a long time without disk I/O makes it hung.
 
 import { type Clock, pause, type Timer } from '../ports/clock.ts';
 import type { DiskActivity } from '../ports/guests.ts';
@@ -13,6 +16,9 @@ const polls = 6;
 /** Delay before the last poll. A daemon that has briefly stalled may read the request to kill a guest before it reads
  * the heartbeats that the guest sent meanwhile. */
 const lastChanceMs = 100;
+const dumpQuietMs = 10 * 60_000;
+/** Heartbeats from before a panic may be read this much later than its report. */
+const lateHeartbeatMs = 5000;
 
 export class HangWatch {
   readonly #clock: Clock;
@@ -27,6 +33,7 @@ export class HangWatch {
   #polledAtMs = 0;
   #isHung = false;
   #isExpired = false;
+  #panickedAtMs: number | null = null;
 
   constructor(options: {
     readonly clock: Clock;
@@ -54,9 +61,32 @@ export class HangWatch {
     this.#set(false);
   }
 
+  get isDumpExpected(): boolean {
+    return this.#panickedAtMs !== null;
+  }
+
+  /** The guest has panicked. It is watched until it is reset or heard again. */
+  expectDump(): void {
+    if (this.isDumpExpected) return;
+    this.#panickedAtMs = this.#clock.now();
+    this.begin();
+  }
+
+  heard(): void {
+    if (this.#clock.now() > (this.#panickedAtMs ?? Infinity) + lateHeartbeatMs) this.reset();
+  }
+
+  /** The guest has booted again. */
+  reset(): void {
+    this.#panickedAtMs = null;
+    this.#isExpired = false;
+    this.end();
+  }
+
   /** The guest is silent from now on. */
   begin(): void {
-    this.end();
+    this.stop();
+    this.#set(false);
     this.#requests = null;
     this.#polledAtMs = this.#clock.now();
     void this.#pollRepeatedly();
@@ -64,6 +94,7 @@ export class HangWatch {
 
   /** The guest has sent a heartbeat, or its silence no longer means anything. */
   end(): void {
+    if (this.isDumpExpected) return;
     this.stop();
     this.#set(false);
   }
@@ -101,11 +132,12 @@ export class HangWatch {
     this.#polledAtMs = nowMs;
     this.#requests = activity?.requests ?? null;
     if (isLate || !isQuiet) this.#quietSinceMs = nowMs;
-    this.#set(nowMs - this.#quietSinceMs >= this.#hungAfterMs);
+    const patienceMs = Math.max(this.#hungAfterMs, this.isDumpExpected ? dumpQuietMs : 0);
+    this.#set(nowMs - this.#quietSinceMs >= patienceMs);
   }
 
   #set(isQuiet: boolean): void {
-    const hangs = isQuiet || this.#isExpired;
+    const hangs = isQuiet || (this.#isExpired && !this.isDumpExpected);
     if (hangs === this.#isHung) return;
     this.#isHung = hangs;
     this.#changed(hangs);

@@ -60,6 +60,7 @@ describe('a QEMU guest', { timeout: patience }, () => {
       hardware: newHardware('pc-q35-7.2', 'qemu64', { disks: names, nics: ['nic0'] }),
       nics: [{ name: 'nic0', mac: '52:54:00:12:34:56', model: 'virtio', restrict: true }],
       cloudInit: {},
+      generation: 1,
     });
     const guest = await one.driver.start(launch);
     const seen = events(guest);
@@ -67,6 +68,9 @@ describe('a QEMU guest', { timeout: patience }, () => {
     for (const late of [disk1, disk3, cdrom]) await guest.attachDisk(late);
     await until(() => lines(seen).some((line) => /^disks .*disk3/.test(line)));
 
+    const generationId = async ({ runDir }: { runDir: string }) =>
+      (await askQemu(runFiles(runDir, launch.vm), 'query-vm-generation-id')).guid;
+    const firstId = await generationId(one);
     const changed = launchOf(null, { cpus: 2, disks: [disk0, disk1, disk2, disk3, cdrom] });
     const there = await migrate(guest, one, two, changed);
     await untilItCounts(there.seen);
@@ -75,9 +79,13 @@ describe('a QEMU guest', { timeout: patience }, () => {
     expect(readFileSync(runFiles(two.runDir, launch.vm).serialLog, 'utf8')).toContain('wrote');
     expect((await there.guest.usage()).cpuMs).toBeGreaterThan(0);
 
+    expect(await generationId(two)).toBe(firstId);
+
     await there.guest.attachDisk(disk2);
     await there.guest.setCdromEjected(true);
-    const back = await migrate(there.guest, two, one, changed);
+    // Saved memory is loaded in the same way after a revert.
+    const back = await migrate(there.guest, two, one, { ...changed, generation: 2 });
+    expect(await generationId(one)).not.toBe(firstId);
     await untilItCounts(back.seen);
     for (const { seen: arrived } of [there, back]) {
       expect(lines(arrived).filter((line) => /^(read|error|verify)/.test(line))).toEqual([]);

@@ -60,6 +60,10 @@ export const VmChangeSchema = closed({
   addTags: optional(vmLabels.tags, 'Tags to add.'),
   removeTags: optional(vmLabels.tags, 'Tags to remove.'),
   description: optional(vmLabels.description, 'As at creation; empty text removes it.'),
+  newGeneration: optional(
+    Flag,
+    'Gives the guest a new VM generation id, or its first one, at the next start.',
+  ),
   template: optional(Flag, 'Marks a VM that is off as a template, or unmarks it.'),
   disks: optional(
     Type.Record(Type.String(), DiskChange),

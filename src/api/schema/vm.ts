@@ -112,6 +112,10 @@ export const VmSpecSchema = closed({
   ...vmLabels,
   template: optional(Type.Literal(true), 'The VM is a template, and cannot be started.'),
   snapshots: optional(Type.Array(SnapshotSchema), 'Its snapshots, the oldest first.'),
+  generation: optional(
+    Type.Integer(),
+    "Grows whenever the guest's VM generation id changes; absent if it has none.",
+  ),
   version: optional(Type.Integer(), 'Counts the changes that HA must know of.'),
   idempotency: optional(
     closed({

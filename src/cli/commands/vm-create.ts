@@ -34,7 +34,7 @@ import {
 } from '../values/firmware-options.ts';
 import { machineOptions, tagsArgument } from '../values/machine-options.ts';
 import { accumulated } from '../values/option-rules.ts';
-import { memorySize } from '../values/quantity-arguments.ts';
+import { memorySize, yesOrNo } from '../values/quantity-arguments.ts';
 import { readSshKeys, readUserData } from './cloud-init-files.ts';
 import {
   bootArgument,
@@ -135,6 +135,11 @@ export function addCreate(vm: Command, open: OpenSession): void {
     .addOption(machineOptions.uuid)
     .option('--balloon', 'add a balloon device, through which the guest reports its use of memory')
     .option('--watchdog', 'add a watchdog device; a guest that lets it expire counts as hung')
+    .option(
+      '--freeze <yes|no>',
+      'whether backups, snapshots and clones freeze its file systems (default: yes)',
+      yesOrNo,
+    )
     .option('--tags <tags>', 'tags, such as prod,team=web', tagsArgument)
     .addOption(machineOptions.description)
     .option('--template', 'mark it as a template, which is only cloned and cannot be started')
@@ -265,6 +270,7 @@ interface CreateOptions extends RuleValues, FirmwareValues {
   readonly uuid?: string | undefined;
   readonly balloon?: true | undefined;
   readonly watchdog?: true | undefined;
+  readonly freeze?: boolean | undefined;
   readonly tags?: readonly string[] | undefined;
   readonly description?: string | undefined;
   readonly template?: true | undefined;
@@ -310,7 +316,7 @@ async function sourceOf(name: string | undefined, options: CreateOptions): Promi
     ...defined({ cpus, nics: nic, cdrom, policy, boot, bootOrder, cpuModel, machineType }),
     ...defined({ hosts, priority, after, cloudInit: await cloudInitOf(options) }),
     ...defined({ cdrom2, os, topology, uuid, balloon, watchdog, tags, description }),
-    ...defined({ template: options.template }),
+    ...defined({ template: options.template, freeze: options.freeze }),
     ...ruleFields(options),
     ...firmwareFields(options),
     ...(unprotected ? { protected: false } : {}),

@@ -95,6 +95,15 @@ export function addSet(vm: Command, open: OpenSession): void {
     .addOption(machineOptions.uuid)
     .option('--balloon <yes|no>', 'whether it has a balloon device, for memory statistics', yesOrNo)
     .option('--watchdog <yes|no>', 'whether it has a watchdog device', yesOrNo)
+    .option(
+      '--freeze <yes|no>',
+      'whether backups, snapshots and clones freeze its file systems',
+      yesOrNo,
+    )
+    .option(
+      '--new-generation',
+      'give it a new VM generation id, or its first one, at the next start',
+    )
     .option('--tags <tags>', 'replace its tags, such as prod,team=web', tagsArgument)
     .option('--add-tags <tags>', 'add tags', tagsArgument)
     .option('--remove-tags <tags>', 'remove tags', tagsArgument)

@@ -56,6 +56,8 @@ export function machineRows({ id, spec }: Pick<VmReply, 'spec'> & { readonly id?
     ['UUID', uuid ?? uuidOf(id ?? '') ?? undefined],
     ['Balloon', balloon ? 'yes' : undefined],
     ['Watchdog', watchdog ? 'yes' : undefined],
+    ['Generation', spec.generation?.toString()],
+    ['Freeze', spec.freeze === false ? 'no' : undefined],
     ...special.map((disk): Row => [disk.name, diskSettingsText(disk)]),
   ];
 }

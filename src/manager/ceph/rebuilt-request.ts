@@ -2,6 +2,7 @@
 // request passes all checks that a user's would, and no path is ever taken from it.
 
 import { HoldfastError } from '../../model/errors.ts';
+import { freezeSettingOf } from '../../model/snapshots/consistency.ts';
 import { diskSettingsOf } from '../../model/vm/disk-settings.ts';
 import { firmwareSettingsOf } from '../../model/vm/firmware.ts';
 import { labelsOf, machineSettingsOf } from '../../model/vm/machine-settings.ts';
@@ -83,6 +84,7 @@ function literalRequest(
       ...diskSettingsOf(spec.disks.find((disk) => disk.name === former) ?? {}),
     })),
     ...{ ...machineSettingsOf(spec), ...labelsOf(spec), ...templateMarkOf(spec) },
+    ...freezeSettingOf(spec),
     nics: nics.map(({ name: _name, ...nic }) => nic),
     ...(bootOrder.length === 0 ? {} : { bootOrder }),
     ...(hardware === undefined

@@ -5,6 +5,7 @@
 import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
 import type { VmId } from '../../model/ids.ts';
 import { limits } from '../../model/limits.ts';
+import { freezeSettingOf } from '../../model/snapshots/consistency.ts';
 import { builtInStorage } from '../../model/storage/storage.ts';
 import type { CloudInit } from '../../model/vm/cloud-init.ts';
 import { diskSettingsOf } from '../../model/vm/disk-settings.ts';
@@ -104,6 +105,7 @@ function copyOf(source: CopySource, options: CopyOptions): VmCopy {
     // The built-in guest would overwrite the disk that is the first now.
     boot: boot === 'counter' && disks[0] !== hardDisks(spec.disks)[0] ? 'disk' : boot,
     ...{ ...machine, ...labelsOf(spec), ...templateMarkOf(spec), ...firmwareSettingsOf(spec) },
+    ...freezeSettingOf(spec),
     ...(options.identity === 'keep' && uuid !== null ? { uuid } : {}),
     disks: disks.map((disk, index) => {
       const isBoot = index === 0 && boot === 'disk';

@@ -56,7 +56,7 @@ function targets(differences: readonly Difference[]): object {
 function machineValues(vm: VmSpec | VmRequest): Values {
   const defaults = { os: 'linux', uuid: null, topology: null, balloon: false, watchdog: false };
   const labels = { tags: [], description: '', ...labelsOf(vm), template: vm.template === true };
-  return { ...defaults, ...machineSettingsOf(vm), ...labels };
+  return { ...defaults, ...machineSettingsOf(vm), ...labels, freeze: vm.freeze ?? true };
 }
 
 function diskValues(disk: DiskSettings): Values {

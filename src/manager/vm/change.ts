@@ -5,6 +5,7 @@ import type { Ha } from '../../ha/api.ts';
 import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
 import type { VmId } from '../../model/ids.ts';
 import { limits } from '../../model/limits.ts';
+import { withNextGeneration } from '../../model/snapshots/consistency.ts';
 import { cpusOf, maxTags } from '../../model/vm/machine-settings.ts';
 import { cdromName, cdromOf, type VmSpec } from '../../model/vm/vm.ts';
 import type { Runner } from '../../runner/api.ts';
@@ -98,7 +99,7 @@ export function createVmChanges(options: {
   /** Returns a pure function, because the register may call it several times. */
   function editor(vm: VmId, change: VmChange): (current: VmSpec) => VmSpec {
     const { nics, addNics, machineType, cpuModel, skipRuleCheck: _skip, ...rest } = change;
-    const { disks, addTags = [], removeTags = [], ...withFirmware } = rest;
+    const { disks, addTags = [], removeTags = [], newGeneration, ...withFirmware } = rest;
     const { firmware: _f, secureBoot: _s, tpm: _t, resetEfivars: _r, ...values } = withFirmware;
     const plain = { ...(values.topology ? { cpus: cpusOf(values.topology) } : {}), ...values };
     const hosts = ha.hosts();
@@ -115,6 +116,7 @@ export function createVmChanges(options: {
         spec = withChangedFirmware(spec, change);
         assertSomeHostCanRun(spec, hosts);
       }
+      if (newGeneration === true) spec = withNextGeneration(spec);
       assertFirmware(spec, spec.boot);
       assertTopology(spec);
       if (touchesNics) spec = withCards(spec, changedNics(vm, spec.nics ?? [], change, owners));

@@ -2,6 +2,7 @@
 
 import type { Ha } from '../../ha/api.ts';
 import type { VmId } from '../../model/ids.ts';
+import { consistencyLevel, withNextGeneration } from '../../model/snapshots/consistency.ts';
 import { isFirmwareState } from '../../model/vm/firmware.ts';
 import { pathDisks, rbdDisks, type VmSpec } from '../../model/vm/vm.ts';
 import type { Runner } from '../../runner/api.ts';
@@ -112,6 +113,7 @@ export function createVmCreation(options: {
     if (hasImages && origin.isTakeOver !== true)
       await assertUnowned(base, id as VmId, runner.storages);
     if (request.cloudInit?.instanceId !== undefined) upgrade.require(2, 'A cloud-init instance id');
+    if (upgrade.level >= consistencyLevel) base = withNextGeneration(base);
     return { spec: upgrade.level >= 1 ? withDevices(base, request, id) : base, id };
   }
 

@@ -4,6 +4,7 @@
 
 import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
 import { hasLayers } from '../../model/snapshots/chain.ts';
+import { freezeSettingOf } from '../../model/snapshots/consistency.ts';
 import { diskSettingsOf } from '../../model/vm/disk-settings.ts';
 import { efivarsName, firmwareSettingsOf, isFirmwareState } from '../../model/vm/firmware.ts';
 import { labelsOf, machineSettingsOf } from '../../model/vm/machine-settings.ts';
@@ -118,6 +119,7 @@ function requestLike(spec: VmSpec, survey: VmSurvey, { name, policy }: RecoveryR
     ...{ name, cpus, memoryBytes, boot, protected: spec.protected, allowDegraded: true },
     ...rulesOf(spec),
     ...{ ...machine, ...labelsOf(spec), ...templateMarkOf(spec) },
+    ...freezeSettingOf(spec),
     ...(cdrom2 === null
       ? {}
       : { cdrom2: { sizeBytes: cdrom2.sizeBytes }, policy: policy ?? cdrom2.policy }),

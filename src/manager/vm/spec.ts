@@ -6,6 +6,7 @@ import { limits } from '../../model/limits.ts';
 import { vmNameRule } from '../../model/names.ts';
 import type { StoragePolicy } from '../../model/policy.ts';
 import { formatSize } from '../../model/quantities.ts';
+import { freezeSettingOf } from '../../model/snapshots/consistency.ts';
 import { builtInStorage } from '../../model/storage/storage.ts';
 import { diskSettingsOf } from '../../model/vm/disk-settings.ts';
 import { firmwareSettingsOf } from '../../model/vm/firmware.ts';
@@ -74,6 +75,7 @@ export async function toSpec(request: VmRequest, policies: PolicyResolver): Prom
     ...rulesOf({ ...request, priority: request.priority ?? 'medium' }),
     ...machine,
     ...labelsOf(request),
+    ...freezeSettingOf(request),
     ...templateMarkOf(request),
   };
 }

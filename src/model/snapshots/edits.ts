@@ -13,6 +13,7 @@ import {
 } from '../vm/vm.ts';
 import { assertNotReverting, coveredDisks, readySnapshot, withHardwareOf } from './chain.ts';
 import { assertNotSuspended, withoutCheckpoint } from './checkpoint.ts';
+import { withNextGeneration } from './consistency.ts';
 import { maxSnapshots, type SnapshotState } from './snapshot.ts';
 
 export type SnapshotRequest = {
@@ -120,7 +121,8 @@ export function withRevertBegun(spec: VmSpec, name: string, removeLater: boolean
     if (one.id < target.id) return one;
     return { ...one, state: one === target ? 'reverting' : 'removing' };
   });
-  return { ...withHardwareOf(withoutCheckpoint(spec), target), snapshots };
+  const reverted = { ...withHardwareOf(withoutCheckpoint(spec), target), snapshots };
+  return spec.generation === undefined ? reverted : withNextGeneration(reverted);
 }
 
 export function withMerged(spec: VmSpec, layer: string): VmSpec {

@@ -4,6 +4,7 @@ import type { ObjectId } from '../ids.ts';
 import { limits } from '../limits.ts';
 import type { StoragePolicy } from '../policy.ts';
 import type { NamespaceRecord } from '../record.ts';
+import type { FreezeSetting, Generation } from '../snapshots/consistency.ts';
 import type { Snapshot, SnapshotMedia, SnapshotPart } from '../snapshots/snapshot.ts';
 import type { ImagesByStorage } from '../storage/problem.ts';
 import type { Requirements } from './capabilities.ts';
@@ -192,7 +193,14 @@ export function affinityScore(affinity: HostAffinity | undefined, host: string):
   return typeof rank === 'number' ? 1 + rank : 1;
 }
 
-export interface VmSpec extends HaRules, MachineSettings, VmLabels, TemplateMark, FirmwareSettings {
+export interface VmSpec
+  extends HaRules,
+    MachineSettings,
+    VmLabels,
+    TemplateMark,
+    FirmwareSettings,
+    FreezeSetting,
+    Generation {
   readonly name: string;
   readonly cpus: number;
   readonly memoryBytes: number;

@@ -5,9 +5,11 @@
 export interface GuestFreezer {
   /** From the request to freeze until the agent has confirmed the thaw. */
   readonly mayBeFrozen: boolean;
+  /** The agent is within its time for a freeze or its thaw, and sends no heartbeats meanwhile. */
+  readonly isAgentBusy: boolean;
   /** Resolves with null when the guest is frozen, or with why it is not. `thaw` must follow in both cases. The guest is
    * thawed after `maxMs` at the latest. */
   freeze(maxMs: number): Promise<string | null>;
-  /** Resolves with whether the guest had stayed frozen until this call. */
-  thaw(): Promise<boolean>;
+  /** Resolves with null if the guest had stayed frozen until this call, or with why that is not certain. */
+  thaw(): Promise<string | null>;
 }

@@ -51,6 +51,11 @@ export class AgentSession {
     return this.#ask({ execute: command }, timeoutMs, () => true);
   }
 
+  /** Sends the pending command again, for an agent that has restarted. The connection is of no use for other commands then. */
+  repeat(command: string): void {
+    if (this.#onReply !== null) this.#socket.write(JSON.stringify({ execute: command }));
+  }
+
   close(): void {
     this.#isClosed = true;
     this.#socket.close();

@@ -11,9 +11,14 @@ import { type AgentReply, AgentSession } from './agent-session.ts';
 const answerMs = 5000;
 /** The guest first writes all that it has cached, and may run hooks. */
 const freezeMs = 30_000;
+/** The agent answers only when its hooks or the VSS writers have finished, long after the file systems are thawed. */
+const thawMs = 180_000;
+const repeatMs = 10_000;
 const retryMs = 1000;
 /** An agent that refuses to thaw so often is left alone. */
 const maxRefusals = 10;
+const thawCommand = 'guest-fsfreeze-thaw';
+const thawedEarly = 'the guest was thawed too early';
 
 export interface FreezerOptions {
   readonly vm: string;
@@ -27,6 +32,8 @@ export interface FreezerOptions {
   /** The guest has ended, or this daemon has let go of it. */
   readonly isGone: () => boolean;
   readonly onAnswer: () => void;
+  /** Called once if the agent keeps refusing or ignoring a thaw. */
+  readonly onThawFailed: (why: string) => void;
   readonly mayBeFrozen: () => boolean;
   /** Takes effect in memory at once. */
   readonly record: (mayBeFrozen: boolean) => Promise<void>;
@@ -37,8 +44,9 @@ export class Freezer implements GuestFreezer {
   #session: AgentSession | null = null;
   /** Set while the guest is known to be frozen. */
   #deadline: Timer | null = null;
-  /** The attempt to thaw that is in progress, or was the last. It resolves with whether anything was frozen. */
-  #attempt: Promise<boolean> = Promise.resolve(false);
+  /** The attempt to thaw that is in progress, or was the last. It resolves like `thaw`. */
+  #attempt: Promise<string | null> = Promise.resolve(thawedEarly);
+  #isAgentBusy = false;
   #isThawing = false;
   #refusals = 0;
 
@@ -48,6 +56,10 @@ export class Freezer implements GuestFreezer {
 
   get mayBeFrozen(): boolean {
     return this.#options.mayBeFrozen();
+  }
+
+  get isAgentBusy(): boolean {
+    return this.#isAgentBusy;
   }
 
   async freeze(maxMs: number): Promise<string | null> {
@@ -70,12 +82,13 @@ export class Freezer implements GuestFreezer {
   }
 
   /** Also for a guest that an earlier daemon has left. */
-  async thaw(): Promise<boolean> {
+  async thaw(): Promise<string | null> {
     const wasFrozen = this.#deadline !== null;
     this.#deadline?.cancel();
     this.#deadline = null;
-    if (!this.#isThawing) void this.#thawUntilConfirmed();
-    return (await this.#attempt) && wasFrozen;
+    if (!this.#isThawing) void this.#thawUntilConfirmed(wasFrozen ? thawMs : answerMs);
+    const problem = await this.#attempt;
+    return wasFrozen ? problem : thawedEarly;
   }
 
   /** To be called when the guest has been reset. */
@@ -83,6 +96,7 @@ export class Freezer implements GuestFreezer {
     this.#deadline?.cancel();
     this.#deadline = null;
     if (this.mayBeFrozen) this.#recordThawed();
+    this.disconnect();
   }
 
   /** To be called when this daemon lets go of the guest. */
@@ -91,15 +105,18 @@ export class Freezer implements GuestFreezer {
     this.#session = null;
   }
 
-  async #thawUntilConfirmed(): Promise<void> {
-    const { vm, clock, log, polling, isGone } = this.#options;
+  async #thawUntilConfirmed(firstTimeoutMs: number): Promise<void> {
+    const { vm, clock, log, polling, isGone, onThawFailed } = this.#options;
     this.#isThawing = true;
     this.#refusals = 0;
-    this.#attempt = Promise.resolve(false);
+    this.#attempt = Promise.resolve(thawedEarly);
     for (let attempts = 0; this.mayBeFrozen && !isGone(); attempts++) {
       if (attempts === 1) log.warn(`VM ${vm} may still be frozen; retrying the thaw`);
-      this.#attempt = this.#tryThaw();
-      await this.#attempt;
+      this.#attempt = this.#tryThaw(attempts === 0 ? firstTimeoutMs : answerMs);
+      const problem = await this.#attempt;
+      if (problem !== null && this.mayBeFrozen && attempts + 1 === maxRefusals)
+        onThawFailed(problem);
+      if (this.#refusals >= maxRefusals) this.#recordThawed();
       if (this.mayBeFrozen) await pause(clock, retryMs);
     }
     this.disconnect();
@@ -107,11 +124,23 @@ export class Freezer implements GuestFreezer {
     if (!isGone()) polling.start();
   }
 
-  async #tryThaw(): Promise<boolean> {
-    const reply = await this.#ask('guest-fsfreeze-thaw', answerMs).catch(() => null);
-    if (reply === null) return false;
-    if ('value' in reply || ++this.#refusals >= maxRefusals) this.#recordThawed();
-    return 'value' in reply && reply.value !== 0;
+  /** Only the first answer tells whether the guest was still frozen, so it is awaited on one connection. */
+  async #tryThaw(timeoutMs: number): Promise<string | null> {
+    const { clock } = this.#options;
+    const repeat = (): void => {
+      this.#session?.repeat(thawCommand);
+      timer = clock.after(repeatMs, repeat);
+    };
+    let timer = clock.after(repeatMs, repeat);
+    const reply = await this.#ask(thawCommand, timeoutMs).catch(() => null);
+    timer.cancel();
+    if (reply === null) return 'the guest agent has not confirmed the thaw';
+    if ('error' in reply) {
+      this.#refusals += 1;
+      return `the guest agent has refused the thaw: ${reply.error}`;
+    }
+    this.#recordThawed();
+    return reply.value === 0 ? thawedEarly : null;
   }
 
   #recordThawed(): void {
@@ -122,6 +151,7 @@ export class Freezer implements GuestFreezer {
   async #ask(command: string, timeoutMs: number): Promise<AgentReply> {
     const { path, clock, polling, onAnswer } = this.#options;
     polling.stop();
+    this.#isAgentBusy = timeoutMs > answerMs;
     try {
       this.#session ??= await AgentSession.open(path, clock, answerMs);
       const reply = await this.#session.ask(command, timeoutMs);
@@ -130,6 +160,8 @@ export class Freezer implements GuestFreezer {
     } catch (error) {
       this.disconnect();
       throw error;
+    } finally {
+      this.#isAgentBusy = false;
     }
   }
 }

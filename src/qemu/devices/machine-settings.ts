@@ -1,6 +1,8 @@
-// What a VM's machine settings add to QEMU's command line: the needs of Windows, CPU topology, balloon and watchdog.
+// What a VM's machine settings add to QEMU's command line: the needs of Windows, CPU topology, balloon, watchdog and
+// generation id.
 
-import type { MachineSettings } from '../../model/vm/machine-settings.ts';
+import { createHash } from 'node:crypto';
+import { type MachineSettings, uuidOf } from '../../model/vm/machine-settings.ts';
 import type { GuestLaunch } from '../../ports/guests.ts';
 import type { Accelerator } from './cpu.ts';
 import { device, optionValue } from './options.ts';
@@ -45,4 +47,11 @@ export function optionalDevices({ balloon, watchdog }: MachineSettings = {}): st
       ? [...device('i6300esb', { addr: fixedAddresses.watchdog }), '-action', 'watchdog=pause']
       : []),
   ];
+}
+
+/** The derivation must never change: a guest takes another id for a sign that it was restored. */
+export function generationDevice({ vm, generation }: GuestLaunch): string[] {
+  if (generation === undefined) return [];
+  const digest = createHash('sha256').update(`${vm} ${generation}`).digest('hex');
+  return device('vmgenid', { guid: uuidOf(digest.slice(0, 32)) as string });
 }

@@ -49,6 +49,7 @@ import {
   removeRunFiles,
   settlesWithin,
 } from '../run-files.ts';
+import { runUntilDumped } from './crash-dump.ts';
 import { GuestEventQueue } from './event-queue.ts';
 import { type Exited, exitEvent } from './exit.ts';
 import type { GuardStatus, GuestExit } from './guard-client.ts';
@@ -120,6 +121,7 @@ export class QemuGuest implements Guest {
   /** Killed, powered off or detached: no more events, no more reconnects. */
   #isReleased = false;
   #hasResponded = false;
+  #isPanicReported = false;
   #killing: Promise<void> | null = null;
 
   constructor(identity: Pick<Guest, 'vm' | 'name' | 'epoch'>, context: GuestContext) {
@@ -216,6 +218,7 @@ export class QemuGuest implements Guest {
     if (record?.ends !== undefined) this.#watchdog.watchExit();
     if (record?.restarts === true) this.#repeatPowerDown();
     if (record?.watchdogExpired === true) this.#events.emit({ type: 'watchdog' });
+    this.#endDump();
   }
 
   /** For an adopted guest whose processors a migration may have stopped. Only the holder of the lease may start them, so
@@ -238,16 +241,17 @@ export class QemuGuest implements Guest {
   }
 
   async machineState(): Promise<MachineState> {
-    this.#assertThawed();
+    this.#assertMayLeave();
     return this.#migration.machineState();
   }
 
-  migrate(request: OutgoingRequest): Promise<OutgoingMigration> {
+  async migrate(request: OutgoingRequest): Promise<OutgoingMigration> {
+    this.#assertMayLeave();
     return this.#migration.send(request);
   }
 
   async saveMemory(to: ServedDisk): Promise<OutgoingMigration> {
-    this.#assertThawed();
+    this.#assertMayLeave();
     return this.#migration.save(to);
   }
 
@@ -440,8 +444,40 @@ export class QemuGuest implements Guest {
     this.freezer?.disconnect();
   }
 
-  /** Wherever its memory went, nobody would thaw it. */
-  #assertThawed(): void {
+  async #onPanic(canContinue: boolean): Promise<void> {
+    const { machine, clock, log } = this.#context;
+    // A migration or a snapshot may rely on the processors staying stopped.
+    const isHeld = () =>
+      this.#migration.isActive || this.#launch.record?.layerWork?.kind === 'hold';
+    if (canContinue && machine.hasAgentPort && !this.#isReleased) {
+      this.#events.emit({ type: 'dumping' });
+      try {
+        await this.#saveOrThrow({ hasPanicked: true });
+        if (!isHeld()) await runUntilDumped(this.#requireQmp(), clock);
+      } catch (error) {
+        log.debug('no longer waiting for a crash dump', { vm: this.name, error: String(error) });
+      }
+    }
+    this.#reportPanic();
+  }
+
+  /** A guest that was continued after a panic has crashed, whatever it does next. */
+  #endDump(): void {
+    if (this.#launch.record?.hasPanicked === true) this.#reportPanic();
+  }
+
+  #reportPanic(): void {
+    if (!this.#isPanicReported) this.#events.emit({ type: 'panicked' });
+    this.#isPanicReported = true;
+  }
+
+  /** Wherever its memory went, nobody would thaw it, or know of its panic. */
+  #assertMayLeave(): void {
+    if (this.#launch.record?.hasPanicked === true) {
+      throw new HoldfastError('conflict', `The guest of VM ${this.name} has panicked`, {
+        todo: '',
+      });
+    }
     if (this.freezer?.mayBeFrozen !== true) return;
     const text = `The file systems of VM ${this.name} may be frozen: its guest agent has not confirmed the thaw`;
     throw new HoldfastError('conflict', text, { todo: 'Wait for that, or reset the VM.' });
@@ -545,12 +581,14 @@ export class QemuGuest implements Guest {
           this.#save({ mute: true });
           this.#events.emit({ type: 'mute' });
         },
-        panicked: () => this.#events.emit({ type: 'panicked' }),
+        panicked: (canContinue) => void this.#onPanic(canContinue),
+        dumpAnnounced: () => this.#events.emit({ type: 'dumping' }),
         watchdogExpired: () => {
           this.#save({ watchdogExpired: true });
           this.#events.emit({ type: 'watchdog' });
         },
         reset: () => {
+          this.#endDump();
           if (this.#launch.record?.watchdogExpired === true) this.#save({ watchdogExpired: false });
           if (this.hasSentHeartbeat) this.#save({ heard: false, mute: false });
           this.#events.emit({ type: 'reset' });
@@ -564,6 +602,7 @@ export class QemuGuest implements Guest {
         },
         migration: (status) => this.#migration.report(status),
         shutdown: (ends) => {
+          this.#endDump();
           this.#save({ ends });
           this.#watchdog.watchExit();
         },
@@ -586,6 +625,7 @@ export class QemuGuest implements Guest {
       isPortOpen: () => isAgentPortOpen(this.#requireQmp()),
       isGone: () => this.#isReleased || this.state === 'exited',
       onAnswer: () => this.#onHeartbeat('the guest agent answers'),
+      onThawFailed: (detail) => this.#events.emit({ type: 'thawFailed', detail }),
       mayBeFrozen: () => this.#launch.record?.mayBeFrozen === true,
       record: async (mayBeFrozen) => {
         if (this.#launch.record === null || this.#isReleased) {

@@ -55,6 +55,7 @@ export function startedMachine(launch: MachineLaunch, accelerator: string): Star
     ...(launch.attachments && { attachments: launch.attachments }),
     ...((launch.attachments ?? launch.controllers) && { controllers: controllersOf(launch) }),
     ...(launch.nicLayout && { nicLayout: launch.nicLayout }),
+    ...(launch.generation !== undefined && { generation: launch.generation }),
     ...(launch.uefi && { uefi: launch.uefi }),
     ...(launch.tpm && { tpm: true }),
     diskOrder: diskOrderOf(launch),
@@ -161,6 +162,10 @@ export function incomingLaunch(
     ...(machine.cdrom && { cdrom: machine.cdrom }),
     ...(machine.cdrom2 && { cdrom2: machine.cdrom2 }),
     ...(launch.diskLimits && { diskLimits: launch.diskLimits }),
+    // QEMU tells the guest its id when it has loaded the memory, which may be that of a snapshot.
+    ...(started.generation !== undefined && {
+      generation: Math.max(started.generation, launch.generation ?? 0),
+    }),
     absentDisks: started.absentDisks.filter((disk) => !machine.disks.includes(disk)),
   };
   return {

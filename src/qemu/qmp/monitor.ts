@@ -22,7 +22,10 @@ export interface MonitorOptions {
     connected(): void;
     /** The guest has neither its heartbeat port nor its agent port open. */
     portsClosed(): void;
-    panicked(): void;
+    /** The guest's processors have stopped after a panic, or after an error of the hypervisor. */
+    panicked(canContinue: boolean): void;
+    /** The guest has panicked, and goes on to write a crash dump. */
+    dumpAnnounced(): void;
     watchdogExpired(): void;
     reset(): void;
     /** The guest's processors have stopped after an error of this block node. */
@@ -163,7 +166,7 @@ export class Monitor {
   async #queryState(client: QmpClient): Promise<void> {
     const { vm, log } = this.#options;
     const { status } = (await client.execute('query-status')) as QmpObject;
-    if (status === 'guest-panicked') this.#panicked();
+    if (status === 'guest-panicked') this.#panicked(true);
     if (status === 'io-error') this.#stoppedByError({});
     if (status === 'watchdog') {
       // What follows is for HA to decide, as for any hung guest.
@@ -178,7 +181,7 @@ export class Monitor {
     }
     if (status !== 'internal-error') return;
     log.error('the guest stopped on an internal error of the hypervisor', { vm });
-    this.#panicked();
+    this.#panicked(false);
   }
 
   #onEvent(name: string, data: QmpObject): void {
@@ -199,16 +202,18 @@ export class Monitor {
     } else if (name === 'MIGRATION') {
       on.migration(textOf(data['status'], 'none'));
     } else if (name === 'GUEST_PANICKED') {
-      this.#panicked();
+      this.#panicked(true);
+    } else if (name === 'GUEST_CRASHLOADED') {
+      on.dumpAnnounced();
     } else if (name === 'BLOCK_IO_ERROR' && data['action'] !== 'report') {
       this.#stoppedByError(data);
     }
   }
 
-  #panicked(): void {
+  #panicked(canContinue: boolean): void {
     if (this.#hasPanicked) return;
     this.#hasPanicked = true;
-    this.#options.on.panicked();
+    this.#options.on.panicked(canContinue);
   }
 
   #stoppedByError(data: QmpObject): void {

@@ -1,6 +1,7 @@
 // Runs a short step while the guest's file systems are frozen, if it has a guest agent.
 
 import type { ConsistencyReport } from '../../model/capture/view.ts';
+import type { FreezeSetting } from '../../model/snapshots/consistency.ts';
 import type { Guest } from '../../ports/guests.ts';
 
 /** Windows thaws its volumes by itself after this time. */
@@ -10,17 +11,20 @@ const maxFrozenMs = 10_000;
  * away meanwhile. */
 export async function whileFrozen<Value>(
   { freezer }: Pick<Guest, 'freezer'>,
+  { freeze }: FreezeSetting,
   work: () => Promise<Value>,
 ): Promise<ConsistencyReport & { readonly value: Value }> {
+  if (freeze === false)
+    return crashConsistent(await work(), 'the freeze is turned off for this VM');
   if (freezer === undefined) return crashConsistent(await work(), 'the guest has no guest agent');
   const problem = await freezer.freeze(maxFrozenMs);
   const value = await work().catch(async (error: unknown) => {
     await freezer.thaw();
     throw error;
   });
-  const hasHeld = await freezer.thaw();
+  const thawProblem = await freezer.thaw();
   if (problem !== null) return crashConsistent(value, problem);
-  if (!hasHeld) return crashConsistent(value, 'the guest was thawed too early');
+  if (thawProblem !== null) return crashConsistent(value, thawProblem);
   return { value, consistency: 'filesystem', consistencyNote: null };
 }
 

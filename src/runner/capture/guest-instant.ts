@@ -36,7 +36,8 @@ export class GuestInstant {
     for (const disk of disks) targets[disk] = await this.#serveTarget(disk);
     await this.#filter.prepare(targets);
     const instant = async () => void (await Promise.all([this.#filter.insert(), atInstant()]));
-    const { value: _, ...report } = await whileFrozen(this.#guest, () => whileHeld(instant));
+    const { spec } = this.#scope.held.objects;
+    const { value: _, ...report } = await whileFrozen(this.#guest, spec, () => whileHeld(instant));
     return report;
   }
 

@@ -146,7 +146,7 @@ export class SnapshotSteps {
       await layers.prepare(served);
       // A guest that resumed from memory with frozen file systems would have nobody to thaw them.
       const guest = snapshot.hasMemory === true ? {} : (entry.guest ?? {});
-      return (await whileFrozen(guest, instant)).consistency === 'filesystem';
+      return (await whileFrozen(guest, held.objects.spec, instant)).consistency === 'filesystem';
     } finally {
       await release();
     }

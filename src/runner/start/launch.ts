@@ -31,6 +31,7 @@ export function launchOf(
     diskOrder: hardDisks(spec.disks).map((disk) => disk.name),
     ...(cdrom === null ? {} : { cdrom: { disk: cdrom.name, ejected: cdrom.ejected === true } }),
     ...(hardware === undefined ? {} : { hardware }),
+    ...(spec.generation === undefined ? {} : { generation: spec.generation }),
     ...(uefi === undefined ? {} : { uefi }),
     ...(spec.tpm === true ? { tpm: true } : {}),
     ...(nics === undefined ? {} : { nics }),

@@ -44,6 +44,7 @@ async function openView(guest, folder: string, scratchFiles: ScratchFiles) {
   const failures: HoldfastError[] = [];
   const scope = {
     context: { self: 'h1', clock, nbd, scratchFiles },
+    held: { objects: { spec: {} } },
     newSocket: () => join(folder, `v${sockets++}`),
     own: (resource) => owned[owned.push(resource) - 1],
     fail: (error) => failures.push(error),

@@ -50,6 +50,11 @@ export const machineSettings = {
     'Add an i6300esb watchdog. A guest that lets it expire counts as hung; see `whenHung`.',
     '`false`',
   ),
+  freeze: optional(
+    Flag,
+    'Have the guest agent freeze the file systems for a backup, snapshot or clone. Without that, the copy is as after a power cut.',
+    '`true`',
+  ),
 };
 
 const tagSyntax =

@@ -2,6 +2,7 @@
 
 import { HoldfastError } from '../../../model/errors.ts';
 import type { VmId } from '../../../model/ids.ts';
+import { consistencyLevel, freezeSettingOf } from '../../../model/snapshots/consistency.ts';
 import {
   bandwidthKeys,
   type DiskBus,
@@ -63,6 +64,8 @@ export function assertMachineLevel(spec: VmSpec, upgrade: Pick<Upgrade, 'require
   if (usesGuestDevices(spec)) upgrade.require(2, 'This setting of the virtual hardware');
   if ((spec.tags ?? spec.description) !== undefined) upgrade.require(2, 'A tag or a description');
   if (spec.template === true) upgrade.require(2, 'A template');
+  if (spec.freeze === false) upgrade.require(consistencyLevel, 'Turning off the freeze');
+  if (spec.generation !== undefined) upgrade.require(consistencyLevel, 'A generation id');
   if (spec.nics?.some((nic) => 'queues' in nic)) upgrade.require(3, 'A network card with `queues`');
 }
 
@@ -78,8 +81,13 @@ export function assertUuidFree(uuid: string, others: readonly VmView[], self?: V
 
 /** Returns the definition with its machine settings and labels in their stored form. Other keys keep their order. */
 export function withStoredSettings(spec: VmSpec): VmSpec {
-  const stored = { ...machineSettingsOf(spec), ...labelsOf(spec), ...templateMarkOf(spec) };
-  const own: readonly string[] = [...machineKeys, 'tags', 'description', 'template'];
+  const stored = {
+    ...machineSettingsOf(spec),
+    ...labelsOf(spec),
+    ...templateMarkOf(spec),
+    ...freezeSettingOf(spec),
+  };
+  const own: readonly string[] = [...machineKeys, 'tags', 'description', 'template', 'freeze'];
   const entries = Object.entries({ ...spec, ...stored });
   const kept = entries.filter(([key]) => !own.includes(key) || key in stored);
   return Object.fromEntries(kept) as Partial<VmSpec> as VmSpec;

@@ -13,7 +13,7 @@ import './history.css';
 const tones: readonly (readonly [Tone, RegExp])[] = [
   [
     'danger',
-    /\.(failed|exited|panicked|hung|lost|abandoned|damaged|deviceFailed|full|hostFull|unreadable|migrationFailed)$/,
+    /\.(failed|exited|panicked|hung|thawFailed|lost|abandoned|damaged|deviceFailed|full|hostFull|unreadable|migrationFailed)$/,
   ],
   [
     'warning',

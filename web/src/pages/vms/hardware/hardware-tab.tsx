@@ -44,6 +44,8 @@ function Machine({ vm }: { vm: VmReply }) {
           items={[
             ['Balloon device', spec.balloon ? 'Yes' : 'No'],
             ['Watchdog', spec.watchdog ? 'Yes' : 'No'],
+            ['Freeze file systems', spec.freeze === false ? 'No' : 'Yes'],
+            spec.generation !== undefined && ['Generation', `${spec.generation}`],
             spec.hardware !== undefined && ['CPU model', spec.hardware.cpuModel],
             spec.bootOrder !== undefined && ['Boot order', spec.bootOrder.join(', ')],
             spec.uuid !== undefined && ['UUID', <span class="mono">{spec.uuid}</span>],

@@ -74,6 +74,11 @@ export function MachineFields({ value, onChange, isOpen, isRunning, children }: 
           hint="A guest that lets it expire counts as hung."
           {...bind('watchdog')}
         />
+        <CheckField
+          label="Freeze file systems"
+          hint="Without the freeze, backups, snapshots and clones are as after a power cut."
+          {...bind('freeze')}
+        />
         {children}
       </div>
     </details>

@@ -15,6 +15,7 @@ export interface Machine {
   readonly threads: string;
   readonly balloon: boolean;
   readonly watchdog: boolean;
+  readonly freeze: boolean;
   readonly tags: string;
   readonly description: string;
 }
@@ -26,6 +27,7 @@ export function machineOf(spec: Spec): Machine {
   const { secureBoot = false, tpm = false, balloon = false, watchdog = false } = spec;
   return {
     ...{ os, firmware, secureBoot, tpm, balloon, watchdog, description },
+    freeze: spec.freeze ?? true,
     sockets: `${topology?.sockets ?? ''}`,
     cores: `${topology?.cores ?? ''}`,
     threads: `${topology?.threads ?? ''}`,
@@ -52,6 +54,7 @@ function valuesOf(form: Machine) {
   const { os, firmware, tpm, balloon, watchdog, description } = form;
   return {
     ...{ os, firmware, tpm, balloon, watchdog, description },
+    freeze: form.freeze,
     secureBoot: form.secureBoot && firmware === 'uefi',
     topology: topologyOf(form),
     tags: [...new Set(form.tags.match(/[^\s,]+/g))],
