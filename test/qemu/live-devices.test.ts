@@ -7,7 +7,7 @@ import { newHardware } from '../../src/model/vm/hardware.ts';
 import { createQemuDriver } from '../../src/qemu/driver.ts';
 import { runFiles } from '../../src/qemu/run-files.ts';
 import { patience } from '../support/guest-conformance.ts';
-import { migrate, twoHosts } from '../support/guest-migration.ts';
+import { beginMigration, migrate, twoHosts } from '../support/guest-migration.ts';
 import { bootImages, clock, events, launchOf, log, typed } from '../support/guests.ts';
 import { askQemu } from './hardware-support.ts';
 import { cleanUp, compileGuard, removeFolders, tempFolder, until } from './support.ts';
@@ -88,8 +88,20 @@ describe('a QEMU guest', { timeout: patience }, () => {
 
     const there = await migrate(guest, one, two, { ...launch, diskLimits });
     expect(await cardsOf(there.guest)).toEqual(['nic0', 'nic2']);
-    expect(await monitor(two, 'info network')).toMatch(/net-nic2: .*net=10\.0\.4\.0/);
+    expect(await monitor(two, 'info network')).toMatch(/user-nic2: .*net=10\.0\.4\.0/);
     expect(await iops(two)).toEqual([0, 200, 300]);
+  });
+
+  test('sends one user-mode network, and gets the others back if it stays', async () => {
+    const [one, two] = await hosts();
+    const launch = machine({ nics: [card(0), card(1)] });
+    const guest = await one.driver.start(launch);
+    const networks = async () => (await monitor(one, 'info network')).match(/type=user/g).length;
+    const { transfer, outgoing } = await beginMigration(guest, one, two, launch);
+    await transfer();
+    expect(await networks()).toBe(1);
+    await outgoing.abort();
+    expect(await networks()).toBe(2);
   });
 
   test('boots from SCSI, and reports a watchdog that expired without a daemon', async () => {

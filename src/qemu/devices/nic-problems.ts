@@ -9,8 +9,8 @@ import { isBridged, type PortForward } from '../../model/vm/nic.ts';
 import type { GuestLaunch } from '../../ports/guests.ts';
 import type { RunFiles } from '../run-files.ts';
 import { type Bridge, listBridges } from './links.ts';
-import { forwardRule } from './nics.ts';
 import { bridgeFor, tapsOf } from './taps.ts';
+import { forwardRule } from './user-networks.ts';
 
 export function nicUnusable(vm: string, nic: string, host: string, why: string): HoldfastError {
   return new HoldfastError('path-unusable', `VM ${vm}: ${nic} cannot be used on ${host}: ${why}`);

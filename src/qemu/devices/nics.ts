@@ -1,20 +1,15 @@
 // The guest's NICs: their devices, and the taps and user-mode networks behind them.
 
 import { nicAddress } from '../../model/vm/hardware.ts';
-import {
-  isBridged,
-  maxNics,
-  type Nic,
-  type PortForward,
-  type UserNic,
-} from '../../model/vm/nic.ts';
+import { isBridged, maxNics, type Nic } from '../../model/vm/nic.ts';
 import type { GuestLaunch } from '../../ports/guests.ts';
 import type { MachineLaunch, NicLayout } from '../machine-launch.ts';
 import type { RunFiles, Tap } from '../run-files.ts';
 import type { BootIndexes } from './boot-order.ts';
-import { device, escaped, optionValue, type Properties } from './options.ts';
+import { device, optionValue, type Properties } from './options.ts';
 import { gapPorts, pciDevice, placeOf, rootPort, slotId } from './pci.ts';
 import { tapsOf } from './taps.ts';
+import { netdevId, type UserNetwork, userNetdevs, userNetworks } from './user-networks.ts';
 import { portableFeatures } from './vhost.ts';
 
 type NicMachine = Pick<MachineLaunch, 'cpus' | 'hardware' | 'nics' | 'hasVhost'>;
@@ -30,13 +25,8 @@ export interface TapDescriptors {
   readonly vhost: readonly number[];
 }
 
-export const netdevId = (nic: string): string => `net-${nic}`;
 export const cardId = (nic: string): string => `card-${nic}`;
 export const nicNumber = (nic: string): number => Number(nic.slice('nic'.length));
-
-export function forwardRule({ protocol, hostAddress, hostPort, guestPort }: PortForward): string {
-  return `${protocol}:${hostAddress}:${hostPort}-:${guestPort}`;
-}
 
 /** The layout of a guest that starts with these cards. */
 export function firstNicLayout({
@@ -60,21 +50,13 @@ export function firstNicLayout({
   };
 }
 
-/** The first network is QEMU's usual 10.0.2.0/24 and fec0::/64. */
-export function userNetwork(index: number): { readonly ipv4: string; readonly ipv6: string } {
-  return { ipv4: `10.0.${2 + index}.0/24`, ipv6: `fec0:0:0:${index}::` };
-}
-
-function userBackend(nic: UserNic, index: number): string {
-  const { ipv4, ipv6 } = userNetwork(index);
-  const backend = optionValue('user', {
-    id: netdevId(nic.name),
-    net: ipv4,
-    'ipv6-net': `${ipv6}/64`,
-    restrict: nic.restrict === true,
-  });
-  const forwards = (nic.forwards ?? []).map((one) => `hostfwd=${escaped(forwardRule(one))}`);
-  return [backend, ...forwards].join(',');
+/** The user-mode networks that must stay out of a migration stream. The only one that a guest has had is number 0. */
+export function unsentNetworks(
+  machine: Pick<MachineLaunch, 'nics' | 'hardware' | 'nicLayout'>,
+): UserNetwork[] {
+  const { nics = [], nicLayout = firstNicLayout(machine) } = machine;
+  if (Object.keys(nicLayout.networks).length < 2) return [];
+  return userNetworks(nics, nicLayout).filter(({ hasHub }) => hasHub);
 }
 
 /** Undefined for a card that has one queue and cannot use vhost-net. */
@@ -105,7 +87,7 @@ function inheritedTap({ queues, vhost }: TapDescriptors): Properties {
 function backends(
   launch: MachineLaunch,
   files: RunFiles,
-  { networks }: NicLayout,
+  layout: NicLayout,
   tapFds?: ReadonlyMap<string, TapDescriptors>,
 ): string[] {
   const taps = tapsOf(launch, files).map((tap) => {
@@ -113,9 +95,7 @@ function backends(
     const backend = fds === undefined ? createdTap(tap, tapMode(tap, launch)) : inheritedTap(fds);
     return optionValue('tap', { id: netdevId(tap.nic), ...backend });
   });
-  const users = (launch.nics ?? []).flatMap((nic) =>
-    isBridged(nic) ? [] : [userBackend(nic, networks[nic.name] ?? 0)],
-  );
+  const users = userNetworks(launch.nics ?? [], layout).flatMap(userNetdevs);
   return [...taps, ...users].flatMap((backend) => ['-netdev', backend]);
 }
 

@@ -19,6 +19,8 @@ import type { Log } from '../../ports/log.ts';
 import { type CheckpointReader, CheckpointWriter } from '../checkpoint/checkpoint-object.ts';
 import { NbdClient } from '../checkpoint/nbd-client.ts';
 import { drivesOf } from '../devices/cdrom.ts';
+import { unsentNetworks } from '../devices/nics.ts';
+import { restoreBackend, type UserNetwork, unplugBackend } from '../devices/user-networks.ts';
 import type { LaunchChange } from '../guest/launch-file.ts';
 import type { GuestMachine } from '../guest-machine.ts';
 import { layerNames } from '../layers/nodes.ts';
@@ -195,6 +197,10 @@ export class GuestMigration {
       converged: () => status.until('pre-switchover'),
       finish: async () => {
         await status.until('pre-switchover');
+        await this.#forUnsentNetworks(async ({ nic }) => {
+          status.assertAlive();
+          await unplugBackend(qmp(), nic.name);
+        });
         await qmp()
           .execute('migrate-continue', { state: 'pre-switchover' })
           .catch((error: Error) => status.fail(error.message));
@@ -281,6 +287,7 @@ export class GuestMigration {
     for (let refusedAtMs: number | null = null; isRunning(); await pause(clock, retryMs)) {
       try {
         if (!(await tryToRun(this.#options.qmp()))) continue;
+        await this.#forUnsentNetworks((network) => this.#restoreNetwork(network));
         this.#shouldRun = false;
         // If the phase stays on disk, a later daemon merely repeats this.
         void save({ migration: undefined }).catch(() => undefined);
@@ -294,6 +301,29 @@ export class GuestMigration {
         throw error;
       }
     }
+  }
+
+  /** Most guests have none, and then their switchover waits for nothing. */
+  async #forUnsentNetworks(change: (network: UserNetwork) => Promise<void>): Promise<void> {
+    const { machine, record, betweenChanges } = this.#options;
+    const networks = () => unsentNetworks(record()?.machine ?? {});
+    if (!machine.hasAgentPort || networks().length === 0) return;
+    await betweenChanges(async () => {
+      for (const network of networks()) await change(network);
+    });
+  }
+
+  /** Another program may have taken a forwarded port meanwhile. */
+  async #restoreNetwork(network: UserNetwork): Promise<void> {
+    const { vm, log, qmp } = this.#options;
+    await restoreBackend(qmp(), network).catch((error: unknown) => {
+      if (!isError(error, 'guest-failed')) throw error;
+      log.warn('cannot reconnect a user-mode card', {
+        vm,
+        nic: network.nic.name,
+        error: String(error),
+      });
+    });
   }
 
   async #describe(): Promise<RunningMachine> {

@@ -4,7 +4,7 @@
 
 import { isError } from '../../../model/errors.ts';
 import { withCards } from '../../../model/vm/hardware.ts';
-import { isBridged, type Nic, type UserNic } from '../../../model/vm/nic.ts';
+import { isBridged, type Nic } from '../../../model/vm/nic.ts';
 import type { NicLayout, StartedMachine } from '../../machine-launch.ts';
 import type { QmpClient } from '../../qmp/qmp.ts';
 import { deviceIds } from '../../qmp/queries.ts';
@@ -16,14 +16,12 @@ import {
   cardId,
   createdTap,
   firstNicLayout,
-  forwardRule,
-  netdevId,
   nicNumber,
   type TapMode,
   tapMode,
-  userNetwork,
 } from '../nics.ts';
 import { attachTap, tapPrefix, tapsOf } from '../taps.ts';
+import { addUserNetwork, netdevId, unplugBackend, userNetworks } from '../user-networks.ts';
 import { canUseVhost, vhostDevice } from '../vhost.ts';
 
 export interface LiveNicsOptions {
@@ -66,6 +64,7 @@ export class LiveNics {
     const kept = nics.filter(({ name }) => devices.includes(cardId(name)));
     if (kept.length === nics.length) return nics;
     for (const { name } of nics.filter((nic) => !kept.includes(nic))) {
+      await unplugBackend(qmp(), name);
       await qmp()
         .execute('netdev_del', { id: netdevId(name) })
         .catch(ifRefused);
@@ -89,7 +88,7 @@ export class LiveNics {
     const added = tapsOf({ nics: [nic] }, files).map((tap) => ({ ...tap, name }));
     await this.#save([...nics, nic], layout, [...taps, ...added]);
     try {
-      if (!isBridged(nic)) await this.#addUserBackend(nic, layout.networks[nic.name] ?? 0);
+      for (const network of userNetworks([nic], layout)) await addUserNetwork(qmp(), network);
       for (const tap of added)
         await this.#addTap(tap, tapMode(tap, { ...machine, nics: [nic], hasVhost }));
       const [driver, properties] = cardDevice(nic, machine);
@@ -128,15 +127,6 @@ export class LiveNics {
     const taken = nics.flatMap((one) => (isBridged(one) ? [] : [layout.networks[one.name]]));
     const network = firstFree((index) => taken.includes(index));
     return { ...layout, plugged, networks: { ...layout.networks, [nic.name]: network } };
-  }
-
-  async #addUserBackend(nic: UserNic, network: number): Promise<void> {
-    const { ipv4, ipv6 } = userNetwork(network);
-    await this.#options.qmp().execute('netdev_add', {
-      ...{ type: 'user', id: netdevId(nic.name), restrict: nic.restrict === true },
-      ...{ net: ipv4, 'ipv6-prefix': ipv6, 'ipv6-prefixlen': 64 },
-      hostfwd: (nic.forwards ?? []).map((forward) => ({ str: forwardRule(forward) })),
-    });
   }
 
   /** A jailed guest cannot create a tap, so it gets descriptors, through the monitor that is usually free. */
