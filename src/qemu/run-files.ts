@@ -8,6 +8,7 @@ import type { Epoch, VmId } from '../model/ids.ts';
 import { bootId } from '../platform/linux/boot-id.ts';
 import type { Clock } from '../ports/clock.ts';
 import type { GuestLaunch } from '../ports/guests.ts';
+import { writeSecureBootTemplate } from './firmware/secure-boot.ts';
 import { type MachineLaunch, type StartedMachine, waitsAtStart } from './machine-launch.ts';
 import { withReservedSpace } from './reserved-space.ts';
 
@@ -34,6 +35,8 @@ export interface RunFiles {
   readonly seedFolder: string;
   /** The ceph.conf and the key of each RBD image, until the guest has opened it. */
   readonly cephFolder: string;
+  /** What the guard fills blank UEFI variables with, for secure boot. */
+  readonly efivarsTemplate: string;
   /** swtpm's copy of its state. A jailed guest has it in `jail`. */
   readonly tpmFolder: string;
   /** The only directory that a jailed guest can write. It sees it at `dir`. */
@@ -60,6 +63,7 @@ export function runFiles(runDir: string, vm: VmId): RunFiles {
     seedImage: join(dir, 'seed.iso'),
     seedFolder: join(dir, 'seed'),
     cephFolder: join(dir, 'ceph'),
+    efivarsTemplate: join(dir, 'efivars-template'),
     tpmFolder: join(dir, 'tpm'),
     jail: join(dir, 'jail'),
     launch: join(dir, 'launch.json'),
@@ -211,6 +215,7 @@ export async function writeLaunch(
     await withReservedSpace(dirname(files.dir), () => mkdir(files.jail, { mode: 0o700 }));
   }
   await writeRecord(files, record);
+  if (launch.uefi === 'uefi-secure-boot') await writeSecureBootTemplate(files.efivarsTemplate);
   return record;
 }
 
@@ -244,7 +249,8 @@ export async function removeRunFiles(files: RunFiles): Promise<void> {
   const passing = [guardSocket, qmpSocket, heartbeatSocket, agentSocket, ...consoles, ...streams];
   for (const folder of [files.cephFolder, files.seedFolder, files.tpmFolder, files.jail])
     await rm(folder, { recursive: true, force: true });
-  for (const path of [...passing, files.seedImage, files.launch, `${files.launch}.new`])
+  const images = [files.seedImage, files.efivarsTemplate];
+  for (const path of [...passing, ...images, files.launch, `${files.launch}.new`])
     await rm(path, { force: true });
 }
 

@@ -17,17 +17,20 @@ export function doctorCommand(open: OpenSession) {
     .addHelpText(
       'after',
       note(
-        'This checks the daemon, KVM, QEMU, bridges, file systems, fsync latency, ports, and the round trips and MTU to the other hosts. It changes nothing, and also works before `cluster init` and while the daemon is down. The exit status is 1 if a check has failed, and 0 if there are only warnings.',
+        'This checks the daemon, KVM, QEMU, firmware, swtpm, bridges, file systems, fsync latency, ports, and the round trips and MTU to the other hosts. It changes nothing, and also works before `cluster init` and while the daemon is down. The exit status is 1 if a check has failed, and 0 if there are only warnings.',
       ),
     )
     .addHelpText('after', examples('holdfast doctor', 'holdfast doctor --json'))
     .action(async (options, command) => {
       const globals = { ...command.optsWithGlobals(), ...(options.json ? { output: 'json' } : {}) };
       const session = open({ optsWithGlobals: () => globals });
-      const { subject, findings } = await findSubject(session, options);
+      const search = findSubject(session, options);
+      const { subject, findings: checks } = await session.during('checking the daemon', search);
       // Imported here, because loading QEMU's driver takes time.
-      const { examine } = await import('../../daemon/doctor/doctor.ts');
-      const checks = [...findings, ...(await session.during('checking', examine(subject)))];
+      const { checksOf, runCheck } = await import('../../daemon/doctor/doctor.ts');
+      for (const check of checksOf(subject)) {
+        checks.push(...(await session.during(`checking ${check.title}`, runCheck(check))));
+      }
       const ok = checks.every(({ status }) => status !== 'failed');
       const host = subject.config?.name ?? subject.status?.answeredBy ?? null;
       session.print({ host, ok, checks }, () => findingsText(session.io, checks));

@@ -6,67 +6,87 @@ import { statePaths } from '../config.ts';
 import { readMachineNetwork } from '../setup/machine-network.ts';
 import { checkCeph } from './ceph-checks.ts';
 import { type CheckName, type Finding, findingsOf, installFix, type Subject } from './finding.ts';
-import { checkFirmware } from './firmware-checks.ts';
+import { checkFirmware, checkTpm } from './firmware-checks.ts';
 import { checkBridges, checkJail, checkKvm, checkQemu } from './guest-checks.ts';
 import { checkMtu, checkPorts, checkRoundTrips } from './network-checks.ts';
 import { checkStorage } from './storage-checks.ts';
+import { within } from './time-limit.ts';
 
-type Check = () => Promise<Finding[]>;
+export interface Check {
+  readonly name: CheckName;
+  /** Completes "checking ...". */
+  readonly title: string;
+  readonly limitMs?: number;
+  readonly run: () => Promise<Finding[]>;
+}
 
-/** Runs one check after the other, so that none disturbs the times that another measures. */
-export async function examine(subject: Subject): Promise<Finding[]> {
+const defaultLimitMs = 60_000;
+/** Longer than the two test guests may take to boot. */
+const kvmLimitMs = 150_000;
+
+const machine = () =>
+  readMachineNetwork().catch((error: Error) => {
+    throw new CannotCheck(error.message, installFix('ip'));
+  });
+
+const skip = async (name: CheckName, why: string) => [findingsOf(name).skipped(why)];
+
+function guestChecks(subject: Subject): Check[] {
   const { config } = subject;
-  const machine = () =>
-    readMachineNetwork().catch((error: Error) => {
-      throw new CannotCheck(error.message, installFix('ip'));
-    });
-  const forGuests = (name: CheckName, check: Check): [CheckName, Check] => {
-    const isNeeded =
-      config === null || (config.kind === 'full' && config.hypervisor.driver === 'qemu');
-    return [
-      name,
-      isNeeded ? check : async () => [findingsOf(name).skipped('This host runs no QEMU guests')],
-    ];
-  };
-  const withPeers = (
-    name: CheckName,
-    check: (peers: readonly Member[]) => Promise<Finding[]>,
-  ): [CheckName, Check] => [
-    name,
-    async () => {
-      const peers = await peersOf(subject);
-      return peers.length > 0 ? check(peers) : [findingsOf(name).skipped('No other host is known')];
-    },
-  ];
-  const checks: [CheckName, Check][] = [
-    forGuests('kvm', () => checkKvm(subject)),
-    forGuests('qemu', async () => [
-      ...(await checkQemu()),
-      ...checkFirmware(),
-      ...(await checkJail(subject)),
-    ]),
-    forGuests('bridges', async () => checkBridges(subject, (await machine()).interfaces)),
-    ['file-system', () => checkStorage(subject)],
-    [
-      'ports',
-      async () =>
-        subject.isUnknown
-          ? [
-              findingsOf('ports').skipped(
-                "The host's addresses are unknown without its configuration",
-              ),
-            ]
-          : checkPorts(subject, await machine()),
-    ],
-    withPeers('round-trip', checkRoundTrips),
-    withPeers('mtu', async (peers) => checkMtu(subject, peers, await machine())),
-    ['ceph', () => checkCeph(subject)],
-  ];
-  const findings: Finding[] = [];
-  for (const [name, check] of checks) {
-    findings.push(...(await check().catch((error: Error) => [cannotCheck(name, error)])));
+  if (config !== null && (config.kind !== 'full' || config.hypervisor.driver !== 'qemu')) {
+    const why = 'This host runs no QEMU guests';
+    const names = ['kvm', 'qemu', 'bridges'] as const;
+    return names.map((name) => ({ name, title: name, run: () => skip(name, why) }));
   }
-  return findings;
+  const bridges = async () => checkBridges(subject, (await machine()).interfaces);
+  return [
+    { name: 'kvm', title: 'KVM', limitMs: kvmLimitMs, run: () => checkKvm(subject) },
+    { name: 'qemu', title: 'QEMU', run: checkQemu },
+    { name: 'qemu', title: 'the firmware', run: checkFirmware },
+    { name: 'qemu', title: 'swtpm', run: () => checkTpm(subject) },
+    { name: 'qemu', title: 'the jail', run: () => checkJail(subject) },
+    { name: 'bridges', title: 'the bridges', run: bridges },
+  ];
+}
+
+/** Run one after the other, so that none disturbs the times that another measures. */
+export function checksOf(subject: Subject): Check[] {
+  const withPeers =
+    (name: CheckName, check: (peers: readonly Member[]) => Promise<Finding[]>) => async () => {
+      const peers = await peersOf(subject);
+      return peers.length > 0 ? check(peers) : skip(name, 'No other host is known');
+    };
+  const ports = async () =>
+    subject.isUnknown
+      ? skip('ports', "The host's addresses are unknown without its configuration")
+      : checkPorts(subject, await machine());
+  const mtu = withPeers('mtu', async (peers) => checkMtu(subject, peers, await machine()));
+  return [
+    ...guestChecks(subject),
+    { name: 'file-system', title: 'the file systems', run: () => checkStorage(subject) },
+    { name: 'ports', title: 'the ports', run: ports },
+    { name: 'round-trip', title: 'the round trips', run: withPeers('round-trip', checkRoundTrips) },
+    { name: 'mtu', title: 'the MTU', run: mtu },
+    { name: 'ceph', title: 'Ceph', run: () => checkCeph(subject) },
+  ];
+}
+
+/** A check that throws or hangs becomes a finding. */
+export function runCheck({
+  name,
+  title,
+  limitMs = defaultLimitMs,
+  run,
+}: Check): Promise<Finding[]> {
+  const late = new CannotCheck(
+    `no result within ${limitMs / 1000} s`,
+    'Look for load with `uptime` and for hung devices with `dmesg`, and run the command again.',
+  );
+  return within(limitMs, run(), late).catch((error: Error) => {
+    const fix =
+      error instanceof CannotCheck ? error.fix : 'Correct that, and run the command again.';
+    return [findingsOf(name).failed(`Cannot check ${title}: ${error.message}`, fix)];
+  });
 }
 
 async function peersOf({ config }: Subject): Promise<Member[]> {
@@ -81,9 +101,4 @@ class CannotCheck extends Error {
     super(message);
     this.fix = fix;
   }
-}
-
-function cannotCheck(name: CheckName, error: Error): Finding {
-  const fix = error instanceof CannotCheck ? error.fix : 'Correct that, and run the command again.';
-  return findingsOf(name).failed(`Cannot check this: ${error.message}`, fix);
 }

@@ -1,17 +1,58 @@
 // Checks what guests with UEFI or a TPM need of the machine.
 
+import { existsSync } from 'node:fs';
+import { join } from 'node:path';
+import { uefiBuilds } from '../../model/vm/firmware.ts';
 import { installedFirmware } from '../../qemu/devices/firmware.ts';
-import { type Finding, findingsOf, installFix } from './finding.ts';
+import { missingFiles } from '../../qemu/firmware/ovmf.ts';
+import { certificateFolder, secureBootTemplate } from '../../qemu/firmware/secure-boot.ts';
+import { type Jail, tpmProblem } from '../../qemu/firmware/tpm-probe.ts';
+import { jailProblem } from '../../qemu/jail/jailer.ts';
+import { locate } from '../artifacts/artifacts.ts';
+import { jailSettings } from '../jail-settings.ts';
+import { type Finding, findingsOf, installFix, type Subject } from './finding.ts';
 
-export function checkFirmware({ firmwares, hasTpm } = installedFirmware()): Finding[] {
-  const { ok, warning } = findingsOf('qemu');
-  const hasUefi = firmwares.includes('uefi') && firmwares.includes('uefi-secure-boot');
-  return [
-    hasUefi
-      ? ok('OVMF is installed, for UEFI and secure boot')
-      : warning('OVMF is not installed; VMs with UEFI cannot run here', installFix('OVMF')),
-    hasTpm
-      ? ok('swtpm is installed, for TPMs')
-      : warning('swtpm is not installed; VMs with a TPM cannot run here', installFix('swtpm')),
-  ];
+const { ok, warning } = findingsOf('qemu');
+const swtpmProfile = '/etc/apparmor.d/usr.bin.swtpm';
+
+export async function checkFirmware(): Promise<Finding[]> {
+  const missing = [...missingFiles('uefi'), ...missingFiles('uefi-secure-boot')];
+  if (missing.length > 0) {
+    const what = missingFiles('uefi').length > 0 ? 'UEFI' : 'secure boot';
+    return [
+      warning(`There is no ${missing[0]}; VMs with ${what} cannot run here`, installFix('OVMF')),
+    ];
+  }
+  const hasAll = uefiBuilds.every((build) => missingFiles(build).length === 0);
+  const limit = hasAll ? '' : ', but not its 2 MiB build, which some imported VMs need';
+  return [ok(`OVMF is installed, for UEFI and secure boot${limit}`), await checkCertificates()];
+}
+
+async function checkCertificates(): Promise<Finding> {
+  const { missing } = await secureBootTemplate();
+  if (missing.length === 0)
+    return ok("Secure boot in new VMs trusts Microsoft's 2023 certificates");
+  return warning(
+    `Secure boot in new VMs lacks ${missing.join(', ')}; recent boot loaders may be refused`,
+    `Copy these certificates into ${certificateFolder}, or on Debian 13 run \`apt-get install python3-virt-firmware\`.`,
+  );
+}
+
+export async function checkTpm(subject: Subject): Promise<Finding[]> {
+  if (!installedFirmware().hasTpm) {
+    return [warning('swtpm is not installed; VMs with a TPM cannot run here', installFix('swtpm'))];
+  }
+  const problem = await tpmProblem(await usableJail(subject).catch(() => null));
+  if (problem === null) return [ok('swtpm starts, for TPMs')];
+  const fix = existsSync(swtpmProfile)
+    ? `If \`dmesg\` shows that AppArmor denies it, add Holdfast's rules to ${swtpmProfile}: run \`dpkg-reconfigure holdfast\`, or see "Installing" in the manual.`
+    : 'Run `apt-get install --reinstall swtpm libtpms0`.';
+  return [warning(`swtpm does not start, so VMs with a TPM cannot run here: ${problem}`, fix)];
+}
+
+/** Rejects if the guard is not built yet. */
+async function usableJail({ config }: Subject): Promise<Jail | null> {
+  const guardPath = join(locate('guard').folder, 'guard');
+  const settings = config === null ? {} : jailSettings(config);
+  return (await jailProblem(guardPath, settings)) === null ? { guardPath, settings } : null;
 }

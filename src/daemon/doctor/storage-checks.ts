@@ -6,6 +6,7 @@ import { dirname, join } from 'node:path';
 import { limits, timings } from '../../model/limits.ts';
 import { roundSize } from '../../model/quantities.ts';
 import { type Finding, findingsOf, formatMs, median, type Subject } from './finding.ts';
+import { within } from './time-limit.ts';
 
 interface FileSystem {
   readonly name: string;
@@ -132,18 +133,12 @@ async function nearestExisting(path: string): Promise<string> {
 
 /** One hung or missing device must not hide the other findings. */
 async function withinLimit(path: string, work: Promise<Finding[]>): Promise<Finding[]> {
-  let timer: NodeJS.Timeout | undefined;
-  const hung = new Promise<never>((_resolve, reject) => {
-    const error = new Error(`no answer within ${hungAfterMs / 1000} s`);
-    timer = setTimeout(() => reject(error), hungAfterMs);
-  });
+  const hung = new Error(`no answer within ${hungAfterMs / 1000} s`);
   try {
-    return await Promise.race([work, hung]);
+    return await within(hungAfterMs, work, hung);
   } catch (error) {
     const text = `Cannot use ${path}: ${(error as Error).message}`;
     const fix = 'Check that its disk is mounted, and `dmesg` for disk errors.';
     return [findingsOf('file-system').failed(text, fix)];
-  } finally {
-    clearTimeout(timer);
   }
 }

@@ -74,7 +74,8 @@ export function unmetRequirement(
     if (missing !== undefined) return `${what} ${missing}`;
   }
   if (requires.firmware !== undefined && offer?.firmwares?.includes(requires.firmware) !== true) {
-    return `firmware ${requires.firmware} (package ovmf)`;
+    const source = requires.firmware.includes('2m') ? "Debian 12's package ovmf" : 'package ovmf';
+    return `firmware ${requires.firmware} (${source})`;
   }
   if (requires.tpm === true && offer?.hasTpm !== true) return 'TPM emulator (package swtpm)';
   for (const [bridge, mtu] of Object.entries(requires.bridgeMtus ?? {})) {

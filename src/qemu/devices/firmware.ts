@@ -6,23 +6,12 @@ import { delimiter, join } from 'node:path';
 import type { HostCapabilities } from '../../model/vm/capabilities.ts';
 import { efivarsName, tpmName, type UefiBuild, uefiBuilds } from '../../model/vm/firmware.ts';
 import type { GuestLaunch, ServedDisk } from '../../ports/guests.ts';
+import { missingFiles, ovmfFiles } from '../firmware/ovmf.ts';
 import { diskInJail } from '../jail/sockets.ts';
 import type { MachineLaunch } from '../machine-launch.ts';
 import { guestFailed, type RunFiles } from '../run-files.ts';
 import { nbdNode } from './disks.ts';
 import { blockdev, device } from './options.ts';
-
-const ovmf = (code: string, template: string) => ({
-  code: `/usr/share/OVMF/OVMF_CODE${code}.fd`,
-  template: `/usr/share/OVMF/OVMF_VARS${template}.fd`,
-});
-
-const ovmfFiles: Readonly<Record<UefiBuild, ReturnType<typeof ovmf>>> = {
-  uefi: ovmf('_4M', '_4M'),
-  'uefi-secure-boot': ovmf('_4M.secboot', '_4M.ms'),
-  'uefi-2m': ovmf('', ''),
-  'uefi-2m-secure-boot': ovmf('.secboot', '.ms'),
-};
 
 /** `TPM_FD` of the guard. */
 const tpmDescriptor = 1000;
@@ -30,7 +19,7 @@ const tpmDescriptor = 1000;
 export function installedFirmware(): Required<Pick<HostCapabilities, 'firmwares' | 'hasTpm'>> {
   const folders = (process.env['PATH'] ?? '').split(delimiter);
   return {
-    firmwares: uefiBuilds.filter((build) => Object.values(ovmfFiles[build]).every(existsSync)),
+    firmwares: uefiBuilds.filter((build) => missingFiles(build).length === 0),
     hasTpm: folders.some((folder) => existsSync(join(folder, 'swtpm'))),
   };
 }
@@ -78,7 +67,8 @@ export function firmwareGuardOptions(
   const options: string[] = [];
   if (uefi !== undefined && incoming === undefined) {
     options.push('--efivars', stateObject(launch, efivarsName).socket);
-    options.push('--efivars-template', ovmfFiles[uefi].template);
+    const template = uefi === 'uefi-secure-boot' ? files.efivarsTemplate : ovmfFiles[uefi].template;
+    options.push('--efivars-template', template);
   }
   if (launch.tpm === true) {
     const state = stateObject(launch, tpmName);

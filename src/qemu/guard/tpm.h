@@ -135,7 +135,7 @@ static bool relay_control_message(int from, int to, bool is_from_qemu)
 
 static void on_tpm_process_exit(int signal)
 {
-	static const char text[] = "tpm: swtpm or its relay has exited\n";
+	static const char text[] = "tpm: swtpm or its relay has exited; `holdfast doctor` checks swtpm\n";
 	(void)signal;
 	if (tpm_may_exit)
 		return;

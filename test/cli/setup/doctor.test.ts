@@ -5,6 +5,7 @@ import { randomInt } from 'node:crypto';
 import { once } from 'node:events';
 import {
   appendFileSync,
+  chmodSync,
   mkdtempSync,
   readdirSync,
   readFileSync,
@@ -14,10 +15,12 @@ import {
 import { type AddressInfo, createServer, type Server } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterEach, describe, expect, it, onTestFinished } from 'vitest';
+import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { parseDocument } from 'yaml';
 import { statePaths } from '../../../src/daemon/config.ts';
+import { runCheck } from '../../../src/daemon/doctor/doctor.ts';
 import type { Finding, Subject } from '../../../src/daemon/doctor/finding.ts';
+import { checkTpm } from '../../../src/daemon/doctor/firmware-checks.ts';
 import { checkBridges, checkKvm } from '../../../src/daemon/doctor/guest-checks.ts';
 import { checkMtu, judgeRoundTrip } from '../../../src/daemon/doctor/network-checks.ts';
 import { judgeFileSystem, judgeSyncs } from '../../../src/daemon/doctor/storage-checks.ts';
@@ -69,6 +72,7 @@ describe('with the daemon down', () => {
     expect(said('daemon')).toMatch(/^failed: h1 does not answer/);
     expect(said('kvm')).toMatch(/^warning: KVM is turned off/);
     expect(said('qemu')).toMatch(/^ok: QEMU \d/);
+    expect(said('qemu')).toMatch(/^ok: OVMF.*\n.*2023.*\nok: swtpm starts/m);
     expect(said('bridges')).not.toBe('');
     expect(said('file-system')).toContain(join(dir, 'data'));
     expect(said('fsync')).toMatch(/median [\d.]+ ms/);
@@ -79,13 +83,36 @@ describe('with the daemon down', () => {
     expect(readdirSync(dir, { recursive: true })).toEqual(before);
 
     appendFileSync(config, 'colour: red\n');
-    expect((await run('doctor', '--dir', dir)).out).toMatch(/^failed +daemon .*colour/m);
+    const invalid = await run('doctor', '--dir', dir);
+    expect(invalid.out).toMatch(/^failed +daemon .*colour/m);
+    expect(invalid.err).toContain('checking KVM ...\nchecking QEMU ...\n');
   });
 });
 
 const withHosts = (...hosts: object[]): Subject => ({
   ...{ dir: '/', config: null, kernel: null, isUnknown: false },
   status: { answeredBy: 'h1', hosts } as never,
+});
+
+it('a check that hangs is named', async () => {
+  const hang = () => new Promise<never>(() => undefined);
+  expect(await runCheck({ name: 'qemu', title: 'the jail', limitMs: 10, run: hang })).toMatchObject(
+    [{ check: 'qemu', status: 'failed', text: 'Cannot check the jail: no result within 0.01 s' }],
+  );
+});
+
+it('a swtpm that is installed but does not start is reported with its complaint', async () => {
+  const folder = mkdtempSync(join(tmpdir(), 'hf-doctor-'));
+  onTestFinished(() => {
+    vi.unstubAllEnvs();
+    rmSync(folder, { recursive: true });
+  });
+  chmodSync(folder, 0o755);
+  writeFileSync(join(folder, 'swtpm'), '#!/bin/sh\necho no libtpms >&2', { mode: 0o755 });
+  vi.stubEnv('PATH', `${folder}:${process.env['PATH']}`);
+  expect(await checkTpm(withHosts())).toMatchObject([
+    { status: 'warning', text: expect.stringMatching(/does not start.*: no libtpms$/) },
+  ]);
 });
 
 it("KVM is judged by the daemon's test", async () => {

@@ -42,7 +42,10 @@ it('refuses what cannot work, and creates nothing', async () => {
     [{ secureBoot: true, boot: 'counter' }, 'boots the image counter directly'],
     [{ efivars: { sizeBytes: 540_672 } }, 'only a VM with the firmware `uefi`'],
     [{ firmware: 'uefi', efivars: { sizeBytes: MiB } }, 'expected 540672 or 131072'],
-    [{ firmware: 'uefi', efivars: { sizeBytes: 131_072 } }, 'no firmware uefi-2m (package ovmf)'],
+    [
+      { firmware: 'uefi', efivars: { sizeBytes: 131_072 } },
+      "no firmware uefi-2m (Debian 12's package ovmf)",
+    ],
   ] as const) {
     await expect(cluster.makeWeb({ disks, ...request })).rejects.toThrow(refusal);
   }
