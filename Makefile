@@ -50,7 +50,7 @@ test-debian: packages-test build guest debian-image ## end-to-end tests with Deb
 	@$(SANDBOX) $(NODE) $(VITEST) --project e2e --maxWorkers=1 $(or $(ARGS),test/e2e/debian test/e2e/backup.test.ts)
 
 test-package: packages-test build guest $(if $(filter npm% checkout%,$(ARGS)),,package-root) ## install the packages and use them; not part of `make test`; ARGS=npm
-	@$(SANDBOX) $(NODE) $(VITEST) --project package --maxWorkers=1 $(ARGS)
+	@$(SANDBOX) $(NODE) $(VITEST) --project 'package*' --maxWorkers=1 $(ARGS)
 
 test-long: node24 node_modules/.stamp ## property tests with more seeds, and every strategy on every patent scenario
 	@SEEDS=200 COMPARE=all $(TS_NODE) $(VITEST) --project virtual .property.test registers.test compare.test

@@ -5,7 +5,7 @@
 //          Those that mock a module or change the process get a worker each, in the group machine-mocks.
 // unit     Both of these on any supported Node, for editors and spot checks. Virtual time is much slower this way.
 // e2e      Real daemons, guests and clients, against the output of `make build guest`.
-// package  Installs the Debian package and the npm package, and uses them.
+// package  Installs the Debian package and the npm package, and uses them. package-trixie repeats some on Debian 13.
 // crash    The long kill -9 loop of `make crash-test`.
 // migration  The faults of `make test-migration`.
 // backup   The faults of `make test-backup`.
@@ -97,6 +97,15 @@ export default defineConfig({
         test: {
           name: 'package',
           include: [`${packageTests}**/*.test.ts`],
+          testTimeout: 15 * MINUTE_MS,
+          hookTimeout: 15 * MINUTE_MS,
+        },
+      },
+      {
+        test: {
+          name: 'package-trixie',
+          include: [`${packageTests}deb-{boot,cluster}.test.ts`],
+          env: { DEBIAN_RELEASE: 'trixie' },
           testTimeout: 15 * MINUTE_MS,
           hookTimeout: 15 * MINUTE_MS,
         },

@@ -130,6 +130,8 @@ add_runtime
 add_program
 add_manual
 install -D -m 644 -t "$tree/usr/share/holdfast/monitoring" monitoring/*
+install -D -m 644 -t "$tree/usr/share/holdfast" packaging/swtpm.apparmor
+install -D -m 644 packaging/needrestart.conf "$tree/etc/needrestart/conf.d/holdfast.conf"
 add_completion
 add_control_files
 if ! (cd "$source" && env -u MAKEFLAGS dpkg-buildpackage --build=binary --no-sign --no-pre-clean) >"$work/log" 2>&1; then

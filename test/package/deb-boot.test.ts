@@ -2,10 +2,10 @@
 // The steps build on each other.
 
 import { afterAll, describe, expect, it } from 'vitest';
-import { eventually } from './support/machine.ts';
+import { eventually, testedRelease } from './support/machine.ts';
 import { VirtualMachine } from './support/virtual-machine.ts';
 
-const machine = new VirtualMachine('bookworm');
+const machine = new VirtualMachine(testedRelease);
 /** Emulated, on a busy machine. */
 const timeout = 1_200_000;
 
@@ -19,6 +19,16 @@ const untilDaemonAnswers = () =>
       sleep 8
     done
     journalctl --boot --unit holdfast; exit 1`);
+
+/** No more generous than Ubuntu 24.04's. Debian has none. */
+const swtpmProfile = `include <tunables/global>
+  profile swtpm /usr/bin/swtpm {
+    include <abstractions/base>
+    include <abstractions/openssl>
+    include <local/usr.bin.swtpm>
+    /usr/bin/swtpm rm,
+    /tmp/** rwk,
+  }`;
 
 afterAll(() => machine.remove());
 
@@ -65,6 +75,25 @@ describe('a host that boots with systemd', { timeout }, () => {
       async () => ![0, guest].includes(await pidOf('holdfast:web')),
     );
     expect(await machine.daemonPid()).toBe(daemon);
+  });
+
+  it('runs a TPM under an AppArmor profile, and `doctor` notices if its rules are missing', async () => {
+    await machine.sh(`holdfast vm stop web --force
+      cd /etc/apparmor.d
+      echo '${swtpmProfile}' >usr.bin.swtpm
+      : >local/usr.bin.swtpm
+      apparmor_parser --replace usr.bin.swtpm`);
+    expect((await machine.run('holdfast doctor')).out).toMatch(
+      /swtpm does not start.*\n.*AppArmor/,
+    );
+
+    await machine.sh('dpkg-reconfigure holdfast');
+    await untilDaemonAnswers();
+    expect((await machine.run('holdfast doctor')).out).toContain('swtpm starts');
+    await machine.sh('holdfast vm set web --tpm yes; holdfast vm start web');
+    const swtpm = `/proc/${await pidOf('swtpm')}`;
+    expect(await machine.sh(`cat ${swtpm}/attr/current`)).toBe('swtpm (enforce)');
+    expect(await machine.sh(`ls ${swtpm}/cwd/`)).toContain('tpm2-00.permall');
   });
 
   it('starts the daemon at boot', async () => {

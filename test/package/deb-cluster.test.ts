@@ -4,16 +4,15 @@
 import { copyFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import type { HostReply } from '../../src/api/schema/cluster.ts';
 import type { VmReply } from '../../src/api/schema/vm.ts';
 import { stateOf, until } from '../e2e/support/real-cluster.ts';
 import { type Container, Containers } from './support/containers.ts';
-import { eventually, here, packageFile } from './support/machine.ts';
+import { eventually, here, packageFile, testedRelease } from './support/machine.ts';
 
 const leaseSeconds = 10;
 const containers = new Containers();
 const [alpha, beta, gamma] = ['alpha', 'beta', 'gamma'].map((name) =>
-  containers.define(name, 'bookworm'),
+  containers.define(name, testedRelease),
 ) as [Container, Container, Container];
 const hosts = [alpha, beta, gamma];
 /** Where the VM runs after its failover. */
@@ -47,18 +46,7 @@ async function untilGuestWrites(host: Container): Promise<void> {
   await eventually('the guest writes', async () => (await counter(host)).wrote > wrote + 1);
 }
 
-const untilHealthy = (host: Container) =>
-  eventually('all hosts are connected and all replicas in sync', async () => {
-    const listed = await host.json<HostReply[]>('host list').catch(() => []);
-    const connected = listed.filter(
-      ({ state, storage }) =>
-        (state === 'master' || state === 'connectedToMaster') && storage === 'reachable',
-    );
-    return (
-      connected.length === hosts.length &&
-      (await host.json<unknown[]>('object list --problems')).length === 0
-    );
-  });
+const untilHealthy = (host: Container) => host.untilHealthy(hosts.length);
 
 /** Samples the guest's process from outside. A guard pauses it with SIGSTOP, which shows as the state `T`. */
 async function statesDuring(pid: number, action: () => Promise<void>): Promise<(string | null)[]> {
@@ -117,6 +105,8 @@ describe('the Debian package', () => {
   it('restarts a VM elsewhere when its host loses power, and the host rejoins at boot', async () => {
     for (const host of hosts) await host.relaxTimings(leaseSeconds);
     await untilHealthy(alpha);
+    // Copies QEMU up into the overlay, so that needrestart will see its replacement.
+    for (const host of hosts) await host.sh('touch /usr/bin/qemu-system-x86_64');
     await alpha.sh(`holdfast vm create web --memory 128M --disk 64M --nic bridge=br0 --ip 192.0.2.50/24
       holdfast vm start web --on beta`);
     await untilGuestWrites(beta);
@@ -133,6 +123,13 @@ describe('the Debian package', () => {
     await beta.boot();
     await untilHealthy(beta);
     expect(await beta.json<VmReply>('vm show web')).toMatchObject({ host: survivor.name });
+  });
+
+  it('is not restarted by needrestart after an update of QEMU', async () => {
+    const daemon = await survivor.daemonPid();
+    await survivor.sh('cd /usr/bin; cp qemu-system-x86_64 new; mv new qemu-system-x86_64');
+    expect(await survivor.sh('needrestart -l -r a 2>&1')).toMatch(/deferred:.*holdfast\.service/s);
+    expect(await survivor.daemonPid()).toBe(daemon);
   });
 
   it('is upgraded without pausing a guest, even if the restart outlasts the lease', async () => {

@@ -13,10 +13,10 @@ it('has no lintian errors or warnings', async () => {
   expect(await execute('lintian', ...options, packageFile)).toMatchObject({ status: 0, out: '' });
 }, 900_000);
 
-it('owns nothing under /var or /etc that dpkg could delete', async () => {
+it('owns no data or configuration of the host, which dpkg could delete', async () => {
   const paths = await here.sh(`dpkg-deb --fsys-tarfile "${packageFile}" | tar --list`);
-  const tops = new Set(paths.split('\n').map((path) => path.split('/')[1] ?? ''));
-  expect([...tops].sort()).toEqual(['', 'lib', 'usr']);
+  const others = paths.split('\n').filter((path) => !/^\.\/(lib|usr)\/|\/$/.test(path));
+  expect(others).toEqual(['./etc/needrestart/conf.d/holdfast.conf']);
 });
 
 describe('a runtime that the builder names', () => {

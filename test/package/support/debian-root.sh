@@ -10,12 +10,14 @@ cd "$(dirname "$0")/../../.."
 release=$1
 out=$PWD/build/package-root/$release
 packages=systemd-sysv,dbus,man-db,linux-image-cloud-amd64,tiny-initramfs,udev,qemu-guest-agent,needrestart,apparmor
+recommends=ovmf,swtpm
+[ "$release" = bookworm ] || recommends+=,python3-virt-firmware
 
 if [ "$(id -u)" != 0 ]; then
     echo 'only root can run the package tests' >&2
     exit 1
 fi
-depends=$(sed -En 's/, \$\{.*//; s/^(Depends|Recommends): //p' packaging/debian/control | paste -sd ,)
+depends=$(sed -En 's/, \$\{.*//; s/^Depends: //p' packaging/debian/control),$recommends
 stamp=$(echo "$depends" | cat - test/package/support/debian-root.sh | sha256sum)
 [ "$stamp" != "$(cat "$out/stamp" 2>/dev/null)" ] || exit 0
 

@@ -2,14 +2,16 @@
 
 import { execFile } from 'node:child_process';
 import { join } from 'node:path';
+import type { HostReply } from '../../../src/api/schema/cluster.ts';
 import type { Ran } from '../../e2e/support/real-cluster.ts';
 
 const build = join(import.meta.dirname, '../../../build');
 
 export const packageFile = join(build, 'package/holdfast.deb');
 /** Debian 12 and 13. */
-export const releases = ['bookworm', 'trixie'] as const;
-export type Release = (typeof releases)[number];
+export type Release = 'bookworm' | 'trixie';
+/** For the files that vitest.config.ts runs once for each. */
+export const testedRelease = (process.env['DEBIAN_RELEASE'] ?? 'bookworm') as Release;
 /** Built by debian-root.sh. Never written to. */
 export const debianRoot = (release: Release): string =>
   join(build, 'package-root', release, 'root');
@@ -41,6 +43,20 @@ export abstract class Machine {
 
   async json<T>(command: string): Promise<T> {
     return JSON.parse(await this.sh(`holdfast --output json ${command}`)) as T;
+  }
+
+  untilHealthy(hosts: number): Promise<void> {
+    return eventually('all hosts are connected and all replicas in sync', async () => {
+      const listed = await this.json<HostReply[]>('host list').catch(() => []);
+      const connected = listed.filter(
+        ({ state, storage }) =>
+          (state === 'master' || state === 'connectedToMaster') && storage === 'reachable',
+      );
+      return (
+        connected.length === hosts &&
+        (await this.json<unknown[]>('object list --problems')).length === 0
+      );
+    });
   }
 
   /** Zero if the service has no daemon. */
