@@ -31,8 +31,11 @@ export const haLimits = {
   standbyKeptMs: 10_000,
   /** For how many VMs the lock is queried at once. */
   lockQueriesInFlight: 64,
-  /** Timeout of `ha.start`; longer than a change of a record and the start of a process together. */
+  /** Timeout of `ha.start`, unless the target reports that it is still starting the VM. */
   startTimeoutMs: 15_000,
+  /** How long the answer to any start is awaited at most. It exceeds the sum of the target's own limits for preparing,
+   * launching and continuing the guest's process, so that the target reports the outcome. */
+  longestStartMs: 120_000,
   /** Timeout of `ha.canReach`, which is answered from memory. It is doubled, up to the second value, each time that a
    * host which may be needed has not answered in time: the network may be slow. */
   reachTimeoutMs: 300,

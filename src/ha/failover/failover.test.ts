@@ -49,7 +49,9 @@ class Bench implements World {
   others: RuledVm[] = [];
   /** VMs that the host which lists them is still starting. */
   starting = new Set<VmId>();
-  isStarting = (vm: VmId) => this.starting.has(vm);
+  stopping = new Set<VmId>();
+  listedState: World['listedState'] = (vm) =>
+    this.starting.has(vm) ? 'starting' : this.stopping.has(vm) ? 'stopping' : 'running';
   unmetDependency = ({ after = [] }: Candidate) => after.find((name) => !this.up.has(name)) ?? null;
   rules: World['rules'] = (vms, locate) =>
     new RuleCheck([...this.others, ...vms.map((it) => ({ ...it, hosts: locate(it.vm) ?? [] }))]);
@@ -544,6 +546,16 @@ describe('a start that fails', () => {
     expect(it.machine.stageOf(v)).toBe('unsettled');
     expect(it.runs(v, 'h1').machine.stageOf(v)).toBeNull();
   });
+
+  test.each(['already-running', 'timeout'] as const)(
+    '%s, and listed as stopping -> no restart',
+    (code) => {
+      const it = started().startAnswer(code);
+      it.stopping.add(v);
+      expect(it.runs(v, 'h1').machine.stageOf(v)).toBeNull();
+      expect([it.said('started'), it.said('over')]).toEqual([0, 1]);
+    },
+  );
 
   test('otherwise, and inaccessible now -> wait list for storage', () => {
     const it = started();

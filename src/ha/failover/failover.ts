@@ -112,6 +112,10 @@ export class Failover {
     this.#starts.answered(vm, result, nowMs);
   }
 
+  startIsSlow(vm: VmId, nowMs: number): void {
+    this.#starts.noteSlow(vm, nowMs);
+  }
+
   attemptsSaved(save: AttemptsToSave, isDone: boolean, nowMs: number): void {
     this.#attempts.saved(save, isDone, nowMs);
   }
@@ -219,13 +223,15 @@ export class Failover {
     if (host !== null && nowMs < (presence.ignoreUntilMs.get(host) ?? 0)) return;
     presence.isMissing = false;
     if (stage.name === 'starting') return; // the answer to its start order is on the way
+    const state = this.#world.listedState(entry.vm);
     if (stage.name === 'unsettled' && host === stage.target) {
-      if (this.#world.isStarting(entry.vm)) return; // the start may still fail
-      this.#starts.confirmed(entry, stage, nowMs);
+      if (state === 'starting') return; // the start may still fail
+      // A host also lists a VM without a guest, while it records a user's power-off.
+      if (state !== 'stopping') this.#starts.confirmed(entry, stage, nowMs);
     }
     this.#entries.remove(
       entry,
-      host === null ? 'it is no longer protected' : `it is running on ${host}`,
+      host === null ? 'it is no longer protected' : `it is ${state ?? 'running'} on ${host}`,
       nowMs,
     );
   }

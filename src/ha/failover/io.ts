@@ -4,6 +4,7 @@
 import type { ErrorCode } from '../../model/errors.ts';
 import type { WaitReason } from '../../model/ha/recovery.ts';
 import type { Epoch, HostId, VmId } from '../../model/ids.ts';
+import type { GuestState } from '../../model/vm/vm.ts';
 import type { Accessibility, LockStatus } from '../../storage/api/storage.ts';
 import type { Condition } from '../membership/membership.ts';
 import type { Target } from '../placement/placement.ts';
@@ -39,8 +40,8 @@ export interface World {
   targets(): readonly Target[];
   dataHosts(vm: VmId): readonly HostId[];
   condition(host: HostId): Condition;
-  /** True while the host that lists the VM is still starting it. */
-  isStarting(vm: VmId): boolean;
+  /** The VM's state on the host that lists it; null if none does. */
+  listedState(vm: VmId): GuestState | null;
   /** Describes which VM the candidate starts after and must still wait for; null if there is none. */
   unmetDependency(candidate: Candidate): string | null;
   /** The rules that bear on these VMs. `locate` overrides where the hosts' lists have a VM, unless it returns null. */

@@ -41,6 +41,13 @@ export class StartOutcomes {
     else this.#notAcknowledged(entry, stage, result, nowMs);
   }
 
+  /** The target is still starting the VM. Other VMs should not queue behind it. */
+  noteSlow(vm: VmId, nowMs: number): void {
+    const stage = this.#context.entries.get(vm)?.stage;
+    if (stage?.name === 'starting')
+      this.#throttle.answered(stage.target, stage.orderedAtMs, nowMs, 'timeout');
+  }
+
   /** The target lists the VM as running. */
   confirmed(entry: Entry, { target, isAcknowledged }: Unsettled, nowMs: number): void {
     if (!isAcknowledged) this.#reportStarted(entry, target, nowMs);
@@ -94,7 +101,7 @@ export class StartOutcomes {
       entry.enter(
         { name: 'unsettled', target, isAcknowledged: false, failureReason: text, sinceMs: nowMs },
         code === 'already-running'
-          ? `it is running on ${target}`
+          ? `${target} has it already: ${text}`
           : `its start on ${target} has an unknown outcome: ${text}`,
       );
     } else if (code === 'not-protected') entries.dismiss(entry, 'it was powered off', nowMs);

@@ -30,6 +30,7 @@ import { type HungGuest, HungGuests } from './hung-guests.ts';
 import { Monitor } from './monitor.ts';
 import { PartitionVmAccess } from './partition-vm-access.ts';
 import { Protector } from './protector.ts';
+import { awaitStart } from './start-order.ts';
 import { StorageAccessView } from './storage-access.ts';
 
 interface MasterOptions {
@@ -113,7 +114,7 @@ export class Master {
         targets: () => targets.list(clock.now(), self),
         dataHosts: (vm) => vmAccess.vm(vm)?.dataHosts ?? [],
         condition: (host) => this.#condition(host),
-        isStarting: (vm) => membership.vms.report(vm)?.row.state === 'starting',
+        listedState: (vm) => membership.vms.report(vm)?.row.state ?? null,
         unmetDependency: (candidate) => this.#monitor.dependencies.unmet(candidate),
         rules: (vms, locate) =>
           targets.rules(vms, clock.now(), (vm) => locate(vm) ?? this.#inOtherPartition(vm)),
@@ -355,7 +356,7 @@ export class Master {
   }
 
   #start({ vm, host, candidate, lock }: Extract<Action, { kind: 'start' }>): void {
-    const { probe, self, term, clock } = this.#options;
+    const { probe, self, term, clock, membership } = this.#options;
     const evidence = candidate.from === null ? null : this.#evidence(candidate.from);
     const proof = proofOfDeath({
       candidate,
@@ -366,13 +367,14 @@ export class Master {
       at: clock.wallTime(),
     });
     probe.reached({ at: 'ha.restarting', vm, on: host });
-    this.#peer.request(
+    const onAnswer = awaitStart(clock, {
       host,
-      'ha.start',
-      { vm, proof },
-      noPayload,
-      haLimits.startTimeoutMs,
-      (error) => {
+      isStillStarting: () => {
+        const report = this.#isClosed ? null : membership.vms.report(vm);
+        return report?.host === host && report.row.state === 'starting';
+      },
+      onSlow: () => this.#answered((nowMs) => this.#failover.startIsSlow(vm, nowMs)),
+      onAnswer: (error) => {
         if (error !== null) {
           probe.reached({ at: 'ha.restartFailed', vm, on: host, code: error.code });
         }
@@ -382,6 +384,14 @@ export class Master {
             : { ok: false as const, code: error.code, text: error.message };
         this.#answered((nowMs) => this.#failover.startAnswered(vm, result, nowMs));
       },
+    });
+    this.#peer.request(
+      host,
+      'ha.start',
+      { vm, proof },
+      noPayload,
+      haLimits.longestStartMs,
+      onAnswer,
     );
   }
 

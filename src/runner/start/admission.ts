@@ -54,7 +54,8 @@ export class Admission {
       throw new HoldfastError('guest-failed', `VM ${view.name}: ${text}`);
     }
     if (existing !== undefined) {
-      throw new HoldfastError('already-running', `VM ${view.name} is already running on this host`);
+      const text = `VM ${view.name} is already ${existing.life.state} on this host`;
+      throw new HoldfastError('already-running', text);
     }
     if (this.#parts.vms.isIncoming(vm)) {
       throw new HoldfastError('conflict', `VM ${view.name} is migrating to this host`);

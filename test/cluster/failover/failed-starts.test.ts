@@ -65,3 +65,19 @@ it.each(['no-capacity', 'path-unusable'] as const)(
     expect(cluster.running('web')).toEqual(['host-2']);
   },
 );
+
+it.each([
+  { problem: null, type: 'failover.started', text: 'was restarted' },
+  { problem: 'No such file', type: 'failover.failed', text: 'No such file' },
+])('a start that takes 40 s ends with its own outcome: $text', async ({ problem, type, text }) => {
+  for (const { virtual } of cluster.machines.slice(1)) virtual.sharedStorageProblem = problem;
+  await lose({ path: '/mnt/nfs/web.img' });
+  for (const { virtual } of cluster.machines) virtual.pathLookMs = 40_000;
+  const outcome = () =>
+    cluster.machines
+      .flatMap(({ events }) => events)
+      .find((event) => /^failover.(started|failed)/.test(event.type));
+  await cluster.until(() => outcome() !== undefined, 60_000, 500);
+  expect(outcome()).toMatchObject({ type, text: expect.stringContaining(text) });
+  expect(cluster.log.join('\n')).not.toContain('unknown outcome');
+});

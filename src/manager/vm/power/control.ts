@@ -1,6 +1,7 @@
 // Forwards reboot, reset and device changes to the host that runs the VM.
 
 import type { Ha } from '../../../ha/api.ts';
+import { haLimits } from '../../../ha/limits.ts';
 import { asHoldfastError, HoldfastError } from '../../../model/errors.ts';
 import type { Timings } from '../../../model/limits.ts';
 import type { Peer } from '../../../peer/peer.ts';
@@ -15,7 +16,7 @@ import type { VmViews } from '../views.ts';
 type Action = keyof GuestControl;
 
 const actions: readonly Action[] = ['reboot', 'reset', 'syncCdrom', 'syncDevices'];
-const answerTimeoutMs = 60_000;
+const answerTimeoutMs = haLimits.longestStartMs;
 
 /** The returned function rejects with `not-running` if no host runs the VM. Only `syncDevices` has a result. */
 export function createVmControl(options: {

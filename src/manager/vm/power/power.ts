@@ -2,6 +2,7 @@
 // follows the VM through failovers until its power-off is recorded. power-server.ts is the receiving end.
 
 import type { Ha } from '../../../ha/api.ts';
+import { haLimits } from '../../../ha/limits.ts';
 import { unknownOutcomes } from '../../../ha/messages.ts';
 import { placeable, type Target } from '../../../ha/placement/placement.ts';
 import { asHoldfastError, HoldfastError, isError } from '../../../model/errors.ts';
@@ -25,7 +26,7 @@ import { assertAccessible, type InUseChecks } from '../in-use.ts';
 import type { VmInfo } from '../info.ts';
 import { isOnline, type VmViews } from '../views.ts';
 
-const responseTimeoutMs = 60_000;
+const responseTimeoutMs = haLimits.longestStartMs;
 /** A resume is given the time to load its memory at this speed. */
 const slowestLoadBytesPerMs = 10_000;
 const firstProbeWaitMs = 4000;
