@@ -36,6 +36,8 @@ export type Progress = Parameters<OnProgress>[0];
 
 /** Progress is also the sign of life. */
 export type Reply =
+  /** The worker has the request, and has not touched the repository yet. */
+  | { readonly hasBegun: true }
   | { readonly progress: Progress }
   /** The worker waits for `confirmed` or `cancel`. */
   | { readonly wantsConfirmation: true }

@@ -13,6 +13,8 @@ import type {
 import type { Calls, Reply } from './calls.ts';
 
 const defaultTimes = {
+  /** For a worker to take up a call. That depends on this host's load, and not on the share. */
+  startMs: 300_000,
   /** Without a sign of life, in a call that reads little, and in one that moves data. */
   shortStallMs: 30_000,
   longStallMs: 120_000,
@@ -24,6 +26,28 @@ const defaultTimes = {
 
 /** It includes workers that were killed but cannot exit. */
 const maxWorkers = 32;
+
+function notStarted(ms: number): HoldfastError {
+  const text = `The backup worker has not started within ${ms / 1000} s`;
+  return new HoldfastError('timeout', text, {
+    todo: 'Check the load and the free memory of the host.',
+  });
+}
+
+function stalled({ path }: RepositoryAddress, ms: number): HoldfastError {
+  const text = `The work on the repository ${path} has made no progress for ${ms / 1000} s`;
+  return new HoldfastError('timeout', text, { todo: 'Check that the share responds.' });
+}
+
+/** A timer that lets a daemon which has stalled itself read its messages first. Returns the function that cancels it. */
+function afterSilence(ms: number, callback: () => void): () => void {
+  let immediate: NodeJS.Immediate | undefined;
+  const timer = setTimeout(() => (immediate = setImmediate(callback)), ms);
+  return () => {
+    clearTimeout(timer);
+    clearImmediate(immediate);
+  };
+}
 
 class Workers {
   readonly #times: typeof defaultTimes;
@@ -41,7 +65,7 @@ class Workers {
     onProgress?: OnProgress,
     confirm = async (): Promise<void> => {},
   ): RepositoryJob<Calls[Name]['result']> {
-    const { shortStallMs, longStallMs, cancelMs } = this.#times;
+    const { startMs, shortStallMs, longStallMs, cancelMs } = this.#times;
     const stallMs = onProgress === undefined ? shortStallMs : longStallMs;
     let cancel = (): void => {};
     const done = new Promise<Calls[Name]['result']>((resolve, reject) => {
@@ -49,7 +73,7 @@ class Workers {
       let cancelTimer: NodeJS.Timeout | undefined;
       let refusal: HoldfastError | undefined;
       const end = (): void => {
-        clearTimeout(stallTimer);
+        stopWaiting();
         clearTimeout(cancelTimer);
         cancel = () => {};
         child.off('message', onReply).off('close', onClose).off('error', onError);
@@ -59,10 +83,7 @@ class Workers {
         child.kill('SIGKILL');
         reject(refusal ?? error);
       };
-      const stallTimer = setTimeout(() => {
-        const text = `The work on the repository ${at.path} has made no progress for ${stallMs / 1000} s`;
-        kill(new HoldfastError('timeout', text, { todo: 'Check that the share responds.' }));
-      }, stallMs);
+      let stopWaiting = afterSilence(startMs, () => kill(notStarted(startMs)));
       const onError = ({ message }: { message: string }): void =>
         kill(
           new HoldfastError('repository-unusable', `The backup worker ${message}`, { todo: '' }),
@@ -75,7 +96,9 @@ class Workers {
         cancel();
       };
       const onReply = (reply: Reply): void => {
-        stallTimer.refresh();
+        stopWaiting();
+        stopWaiting = afterSilence(stallMs, () => kill(stalled(at, stallMs)));
+        if ('hasBegun' in reply) return;
         if ('progress' in reply) return onProgress?.(reply.progress);
         if ('wantsConfirmation' in reply) return void confirm().then(onConfirmed, onRefused);
         if ('code' in reply) return kill(new HoldfastError(reply.code, reply.message, reply));

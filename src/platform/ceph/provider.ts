@@ -110,6 +110,7 @@ class RbdProvider implements ImageProvider {
   /** No image is reported as unaffected: one of 1 GiB already has objects in most placement groups. */
   async probe(_images: readonly string[], timeoutMs: number): Promise<ProbeResult> {
     try {
+      await this.#worker.started(); // a slow start says nothing about Ceph
       const problem = await this.#worker.call('probe', [timeoutMs], timeoutMs + probeGraceMs);
       return { problem, unaffected: [] };
     } catch (error) {

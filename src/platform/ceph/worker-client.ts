@@ -34,6 +34,8 @@ interface Pending {
 
 /** A call that is this late has blocked one of the worker's threads permanently. */
 const stuckAfterMs = 120_000;
+/** A starved host may take this long to load the worker's program. */
+const startTimeoutMs = 60_000;
 /** Each call into the libraries blocks a thread. The worker limits its calls to fewer than these. */
 const threads = 64;
 
@@ -41,11 +43,20 @@ export class WorkerClient {
   readonly #options: WorkerOptions;
   readonly #pending = new Map<number, Pending>();
   #child: ChildProcess | null = null;
+  /** Null once the worker has loaded its program. */
+  #starting: Promise<void> | null = null;
   #lastId = 0;
   #isClosed = false;
 
   constructor(options: WorkerOptions) {
     this.#options = options;
+  }
+
+  /** Resolves when the worker takes calls, has failed, or has had its time to start. */
+  async started(): Promise<void> {
+    if (this.#isClosed) return;
+    this.#child ??= this.#start();
+    await this.#starting;
   }
 
   call<Name extends CallName>(
@@ -58,7 +69,9 @@ export class WorkerClient {
       const child = (this.#child ??= this.#start());
       const id = (this.#lastId += 1);
       const timeOut = (): void => {
-        const text = `Storage ${this.#options.storage}: Ceph did not answer within ${timeoutMs / 1000} s`;
+        const what =
+          this.#starting === null ? 'Ceph did not answer' : 'the Ceph worker did not start';
+        const text = `Storage ${this.#options.storage}: ${what} within ${timeoutMs / 1000} s`;
         reject(new HoldfastError(timeoutCodeOf(name), text));
         pending.timer = setTimeout(() => this.#end(child, 'is stuck'), stuckAfterMs).unref();
       };
@@ -85,7 +98,18 @@ export class WorkerClient {
       serialization: 'advanced',
       stdio: ['ignore', 'ignore', 'ignore', 'ipc'],
     });
-    child.on('message', (reply: Reply) => this.#onReply(reply));
+    this.#starting = new Promise((resolve) => {
+      const timer = setTimeout(resolve, startTimeoutMs);
+      const done = (): void => {
+        clearTimeout(timer);
+        resolve();
+      };
+      child.once('message', done).once('error', done).once('exit', done);
+    });
+    child.on('message', (reply: Reply | 'started') => {
+      if (reply !== 'started') this.#onReply(reply);
+      else if (this.#child === child) this.#starting = null;
+    });
     child.on('error', (error) => this.#end(child, `has failed (${error.message})`));
     child.on('exit', (code, signal) => this.#end(child, `has exited (${signal ?? code})`));
     // While a call is pending, its timer keeps this process alive.

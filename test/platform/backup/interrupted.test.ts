@@ -226,3 +226,16 @@ test('a backup whose view has broken is not published', async () => {
   await expect(job.done).rejects.toBe(broken);
   expect(await checkAndEmpty(at)).toEqual([first]);
 });
+
+test('a worker that starts slowly is not taken for a stalled share', async () => {
+  const { at } = await withBackup(await Site.create());
+  vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
+  cleanUp(() => vi.useRealTimers());
+  function listAfter(startMs: number): Promise<unknown> {
+    const listing = createBackupRepositories().list(at);
+    vi.advanceTimersByTime(startMs);
+    return listing;
+  }
+  await expect(listAfter(200_000)).resolves.toEqual(await call(at, 'list', null));
+  await expect(listAfter(300_000)).rejects.toThrow('The backup worker has not started');
+});

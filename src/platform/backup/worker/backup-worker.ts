@@ -52,6 +52,7 @@ const die = (): void => void process.kill(process.pid, 'SIGKILL');
 
 async function answer(request: Request): Promise<void> {
   running = new AbortController();
+  send({ hasBegun: true });
   try {
     send({ value: await carryOut(request, newJob(running.signal)) });
   } catch (error) {

@@ -19,6 +19,7 @@ process.on('message', (message: Setup | Request) => {
   if (service === null) service = new Service(message as Setup);
   else void answer(service, message as Request).then((reply) => process.send?.(reply));
 });
+process.send?.('started');
 // An ordinary exit would wait for the threads, which may be blocked.
 process.on('disconnect', () => process.kill(process.pid, 'SIGKILL'));
 process.on('error', () => process.kill(process.pid, 'SIGKILL'));
