@@ -17,7 +17,7 @@ import { readFirmware } from './firmware.ts';
 const knownElements = new Set([
   ...['name', 'uuid', 'title', 'description', 'metadata', 'memory', 'currentMemory', 'vcpu', 'os'],
   ...['features', 'cpu', 'clock', 'pm', 'devices', 'seclabel', 'resource'],
-  ...['on_poweroff', 'on_reboot', 'on_crash'],
+  ...['on_poweroff', 'on_reboot', 'on_crash', 'genid'],
 ]);
 const knownFeatures = new Set(['acpi', 'apic', 'pae', 'smm', 'vmport', 'hyperv']);
 const essentialElements = new Map([

@@ -22,6 +22,7 @@ const knownKeys = new Set([
     'tags',
     'ostype',
     'smbios1',
+    'vmgenid',
     'sockets',
     'cores',
     'vcpus',
