@@ -1,10 +1,10 @@
 // Converts the definition of a VM from libvirt, Proxmox or OVF into a Holdfast request. It opens no file, so the CLI
 // and the API share it. See docs/operating/import.md.
 
+import { basicCpuModels } from '../model/cpu/cpu.ts';
 import { limits } from '../model/limits.ts';
 import { vmNameRule } from '../model/names.ts';
 import { type FirmwareSettings, firmwareSettingsOf } from '../model/vm/firmware.ts';
-import { type CpuModel, cpuModels } from '../model/vm/hardware.ts';
 import {
   cpusOf,
   labelsOf,
@@ -54,7 +54,7 @@ type ConvertedNic = Partial<{
 export interface ConvertedVm extends MachineSettings, VmLabels, FirmwareSettings {
   readonly name: string;
   readonly cpus: number;
-  readonly cpuModel?: CpuModel;
+  readonly cpuModel?: string;
   readonly memoryBytes: number;
   readonly boot: 'disk';
   readonly bootOrder?: readonly BootDevice[];
@@ -185,7 +185,7 @@ function machineOf(vm: ForeignVm, omissions: Omissions) {
   const fits = cpusOf(vm.topology) === cpus && Number.isInteger(vm.topology?.sockets);
   if (vm.topology !== undefined && !fits)
     omissions.add('CPU topology', `it does not match the ${cpus} vCPUs in use`);
-  const cpuModel = cpuModels.find((model) => model === vm.cpuModel);
+  const cpuModel = basicCpuModels.find((model) => model === vm.cpuModel);
   if (vm.cpuModel !== cpuModel)
     omissions.add(`CPU model ${vm.cpuModel}`, 'replaced by one that every host can run');
   return {

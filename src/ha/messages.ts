@@ -91,6 +91,9 @@ export interface VmList {
   /** Hosts of the storage network that the sender reaches, itself included. */
   readonly reaches: readonly HostId[];
   readonly offer?: Offer;
+  /** The version of the list in which `offer.cpu` last changed. It has several kilobytes, so later broadcasts leave it
+   * out, and a receiver that has missed it asks for the whole list. */
+  readonly cpuVersion?: number;
 }
 
 export interface ProtectReport extends RestartFacts {

@@ -95,6 +95,7 @@ export function createStatus(options: {
     };
     return {
       ...status,
+      hosts: all.map(withoutCpu),
       warnings: [
         ...settingWarnings(options.settings, self, options.clock.wallTime()),
         ...clusterWarnings({
@@ -110,4 +111,11 @@ export function createStatus(options: {
   }
 
   return { status, hosts };
+}
+
+/** The status is polled often, and the lists of CPU models and flags would be most of it. */
+function withoutCpu(host: HostInfo): HostInfo {
+  if (host.capabilities === null) return host;
+  const { cpu: _, ...capabilities } = host.capabilities;
+  return { ...host, capabilities };
 }

@@ -90,9 +90,10 @@ export const limits = {
   maxDiskBytes: 62 * 2 ** 40,
   minDiskBytes: 1024 * 1024,
   minMemoryBytes: 16 * 1024 * 1024,
-  maxMemoryBytes: 16 * 2 ** 40,
-  /** Of a VM: the most that QEMU's machine type `pc-q35-7.2` takes. */
-  maxCpus: 288,
+  /** QEMU puts the memory above 4 GiB into one memory slot, and KVM limits a slot to just under 8 TiB. */
+  maxMemoryBytes: 8 * 2 ** 40,
+  /** Of a VM. More need an IOMMU for their interrupts, and SMBIOS 3, which `pc-q35-7.2` lacks. */
+  maxCpus: 254,
   maxHostCpus: 512,
   maxDisks: 16,
   /** Path of a disk on storage that all hosts see. */

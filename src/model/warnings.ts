@@ -13,6 +13,7 @@ export const warningCodes = [
   'host-quarantined',
   'path-black-hole',
   'host-emulating',
+  'host-lacks-cpu',
   'store-failed',
   'device-failed',
   'device-full',

@@ -88,13 +88,14 @@ function socketChardev(id: string, path: string, more: Properties = {}): string[
 }
 
 function machineArguments(launch: MachineLaunch, accelerator: Accelerator): string[] {
-  const { machineType, cpuModel } = hardwareOf(launch);
+  const { machineType } = hardwareOf(launch);
+  const cpu = cpuOption(hardwareOf(launch), accelerator, launch.hiddenCpuFeatures);
   const uuid = launch.settings?.uuid ?? uuidOf(launch.vm);
   return [
     ...['-name', `guest=${escaped(launch.name)},process=holdfast:${escaped(launch.name)}`],
     ...(uuid === null ? [] : ['-uuid', uuid]),
     ...['-M', escaped(machineType), '-accel', acceleratorOption(accelerator, launch.memoryBytes)],
-    ...['-cpu', [cpuOption(cpuModel, accelerator), ...cpuFlags(launch, accelerator)].join(',')],
+    ...['-cpu', [cpu, ...cpuFlags(launch, accelerator)].join(',')],
     ...['-smp', smpOption(launch), '-m', memoryOption(launch, accelerator)],
     ...['-nodefaults', '-no-user-config', '-display', 'none', '-rtc', rtcOption(launch)],
     ...['-sandbox', 'on,obsolete=deny,elevateprivileges=deny,spawn=deny,resourcecontrol=deny'],

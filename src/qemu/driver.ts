@@ -208,7 +208,8 @@ class QemuDriver implements GuestDriver {
     // Snapshots are taken and merged between a save and its resume. The guest cannot tell.
     const same =
       typeof source === 'string' ? machine : { ...machine, layers: layerNamesOf(launch) };
-    const guest = await this.start(incomingLaunch(launch, same, host));
+    const hiddenCpuFeatures = (await this.#machine.surplusCpuFeatures?.(machine.facts)) ?? [];
+    const guest = await this.start({ ...incomingLaunch(launch, same, host), hiddenCpuFeatures });
     try {
       await guest.receive(source, machine);
     } catch (error) {

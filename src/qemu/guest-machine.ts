@@ -31,6 +31,8 @@ export interface GuestMachine {
   capabilities?(): HostCapabilities;
   /** Asks a running machine for what a migration's target must reproduce. */
   facts?(qmp: QmpClient, started: StartedMachine): Promise<MachineFacts>;
+  /** The features of this host's processor that a guest with these facts must not gain. */
+  surplusCpuFeatures?(facts: MachineFacts | undefined): Promise<string[]>;
   /** Checks that the host has what the guest needs, and writes the files that the command line names. No earlier guest
    * of the VM is left on this host by then. */
   prepare?(launch: GuestLaunch, files: RunFiles): Promise<void>;

@@ -33,6 +33,8 @@ export interface MachineLaunch extends GuestLaunch {
   readonly diskLayout?: DiskLayout;
   /** This host has vhost-net. A migration's source and target may differ. */
   readonly hasVhost?: boolean;
+  /** For a guest that arrives with the CPU model `host`: what this host has, and it has not had. */
+  readonly hiddenCpuFeatures?: readonly string[];
   /** Set if the guest waits for its state from another host. It has what the source's definition does not tell. */
   readonly incoming?: {
     /** The exact size of the RAM; undefined for a process guest. */

@@ -1,18 +1,21 @@
 // The machine types and CPU models that this host's QEMU can run with an accelerator, and whether it can open RBD images.
-// QEMU is asked once; the answer is cached in the run directory until the host reboots or QEMU is replaced.
+// QEMU is asked once; the answer is cached in the run directory until the host reboots or a program is replaced.
 
 import { spawn } from 'node:child_process';
 import { readFile, stat, writeFile } from 'node:fs/promises';
 import { resolve } from 'node:path';
 import { createInterface } from 'node:readline';
+import { type CpuOffer } from '../model/cpu/cpu.ts';
+import { version } from '../model/version.ts';
 import { bootId } from '../platform/linux/boot-id.ts';
-import { type Accelerator, runnableCpuModels } from './devices/cpu.ts';
+import { type Accelerator, cpuOffer, featuresOf } from './devices/cpu.ts';
 import { type QmpObject, textOf } from './qmp/qmp.ts';
 
-export interface QemuFeatures {
+export interface QemuFeatures extends CpuOffer {
   /** Newest first. */
   readonly machineTypes: readonly string[];
-  readonly cpuModels: readonly string[];
+  /** All features of the CPU model `host`. They are not announced. */
+  readonly hostCpuFeatures: readonly string[];
   readonly hasRbdDriver: boolean;
 }
 
@@ -24,6 +27,7 @@ const commands = [
   { execute: 'qmp_capabilities' },
   { execute: 'query-machines' },
   { execute: 'query-cpu-model-expansion', arguments: { type: 'static', model: { name: 'max' } } },
+  { execute: 'query-cpu-definitions' },
   // QEMU also lists drivers whose module is missing. This fails before it connects, and the error tells which it is.
   {
     execute: 'blockdev-add',
@@ -63,15 +67,23 @@ async function query(qemu: string, accelerator: Accelerator): Promise<unknown[]>
 
 const byVersion = (a: string, b: string): number => a.localeCompare(b, 'en', { numeric: true });
 
+/** The widest physical address that a guest can use. */
+async function addressBitsOf(accelerator: Accelerator): Promise<number> {
+  if (accelerator === 'tcg') return 52;
+  return Number(/(\d+) bits physical/.exec(await readFile('/proc/cpuinfo', 'utf8'))?.[1] ?? 40);
+}
+
 async function askQemu(qemu: string, accelerator: Accelerator): Promise<QemuFeatures> {
-  const [, machines, expansion, rbdError] = await query(qemu, accelerator);
+  const [, machines, expansion, definitions, rbdError] = await query(qemu, accelerator);
   const machineTypes = (machines as readonly QmpObject[])
     .map(({ name }) => textOf(name, ''))
     .filter((name) => /^pc-q35-\d+\.\d+$/.test(name) && byVersion(name, oldestMachine) >= 0)
     .sort((a, b) => byVersion(b, a));
   const { props } = (expansion as { model: { props: QmpObject } }).model;
   const hasRbdDriver = textOf(rbdError, '').includes(noConf);
-  return { machineTypes, cpuModels: runnableCpuModels(props), hasRbdDriver };
+  const addressBits = await addressBitsOf(accelerator);
+  const offer = cpuOffer(props, definitions as readonly QmpObject[], { accelerator, addressBits });
+  return { machineTypes, ...offer, hostCpuFeatures: featuresOf(props), hasRbdDriver };
 }
 
 /** Changes when the program is replaced. */
@@ -94,13 +106,13 @@ export async function qemuFeatures(
   cacheFile: string,
 ): Promise<QemuFeatures> {
   const identities = await Promise.all([qemu, ...moduleFolders].map(identityOf));
-  const key = [bootId(), accelerator, ...identities].join(' ');
+  const key = [version, bootId(), accelerator, ...identities].join(' ');
   const cached = await readFile(cacheFile, 'utf8')
     .then((text) => JSON.parse(text) as Cached | null)
     .catch(() => null);
   if (cached?.key === key) {
-    const { machineTypes, cpuModels, hasRbdDriver } = cached;
-    return { machineTypes, cpuModels, hasRbdDriver };
+    const { key: _, ...features } = cached;
+    return features;
   }
   const features = await askQemu(qemu, accelerator);
   // On a full device the answer is not cached, and the next daemon asks again.

@@ -2,6 +2,8 @@
 // needs besides the command line.
 
 import { join, resolve } from 'node:path';
+import { isDeepStrictEqual } from 'node:util';
+import { unmetCpu } from '../model/cpu/cpu.ts';
 import { HoldfastError } from '../model/errors.ts';
 import type { HostCapabilities } from '../model/vm/capabilities.ts';
 import type { Clock } from '../ports/clock.ts';
@@ -23,7 +25,8 @@ import { Jailer, type JailSettings } from './jail/jailer.ts';
 import { createLayerFormat } from './layers/layer-format.ts';
 import { storageDaemonProgram } from './layers/storage-daemon.ts';
 import type { MachineLaunch } from './machine-launch.ts';
-import { queryFacts } from './migration/machine-state.ts';
+import { featuresBeyond } from './migration/guest-cpu.ts';
+import { type MachineFacts, queryFacts } from './migration/machine-state.ts';
 import type { PathKind } from './path-kind.ts';
 import { vmsWithProcesses } from './processes.ts';
 import { type QemuFeatures, qemuFeatures } from './qemu-features.ts';
@@ -57,7 +60,11 @@ export class QemuMachine implements GuestMachine {
   readonly #jailer: Jailer;
   #accelerator: Accelerator;
   #fallbackReason: string | null = null;
-  #features: Pick<HostCapabilities, keyof QemuFeatures> = { machineTypes: [], cpuModels: [] };
+  #features: Pick<HostCapabilities, keyof QemuFeatures & keyof HostCapabilities> = {
+    machineTypes: [],
+    cpuModels: [],
+  };
+  #hostCpuFeatures: readonly string[] = [];
   #firmware = installedFirmware();
   #featuresProblem: string | null = null;
 
@@ -107,6 +114,12 @@ export class QemuMachine implements GuestMachine {
     };
   }
 
+  async surplusCpuFeatures(facts: MachineFacts | undefined): Promise<string[]> {
+    if (facts?.hostCpu === undefined) return [];
+    await this.#readFeatures(); // QEMU may have been upgraded a moment ago
+    return featuresBeyond(this.#hostCpuFeatures, facts.hostCpu.features);
+  }
+
   async prepare(launch: GuestLaunch, files: RunFiles): Promise<void> {
     const { host } = this.#options;
     this.#checkHardware(launch);
@@ -151,15 +164,16 @@ export class QemuMachine implements GuestMachine {
 
   /** While the features are unknown, QEMU itself decides. */
   #checkHardware({ name, hardware }: GuestLaunch): void {
-    const { machineTypes, cpuModels } = this.#features;
+    const { machineTypes } = this.#features;
     if (hardware === undefined || machineTypes.length === 0) return;
-    const check = (what: string, wanted: string, offered: readonly string[]): void => {
-      if (offered.includes(wanted)) return;
-      const text = `VM ${name} needs ${what} ${wanted}; ${this.#options.host} has ${offered.join(', ')}`;
+    const { host } = this.#options;
+    if (!machineTypes.includes(hardware.machineType)) {
+      const text = `VM ${name} needs machine type ${hardware.machineType}; ${host} has ${machineTypes.join(', ')}`;
       throw new HoldfastError('path-unusable', text);
-    };
-    check('machine type', hardware.machineType, machineTypes);
-    check('CPU model', hardware.cpuModel, cpuModels);
+    }
+    const unmet = unmetCpu(hardware, this.#features);
+    if (unmet !== null)
+      throw new HoldfastError('path-unusable', `VM ${name}: ${host} has no ${unmet}`);
   }
 
   async #chooseAccelerator(guestsRun?: () => Promise<boolean>): Promise<void> {
@@ -195,7 +209,14 @@ export class QemuMachine implements GuestMachine {
     const { runDir, log } = this.#options;
     try {
       const cacheFile = join(runDir, '.qemu-features');
-      this.#features = await qemuFeatures(this.program, this.#accelerator, cacheFile);
+      const { hostCpuFeatures, ...features } = await qemuFeatures(
+        this.program,
+        this.#accelerator,
+        cacheFile,
+      );
+      // The driver compares capabilities very often, which is cheap while the lists are the same objects.
+      if (!isDeepStrictEqual(features, this.#features)) this.#features = features;
+      this.#hostCpuFeatures = hostCpuFeatures;
       this.#featuresProblem = null;
     } catch (error) {
       const { message } = error as Error;

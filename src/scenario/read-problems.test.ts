@@ -172,7 +172,7 @@ describe('VMs', () => {
     ['{name: web-2}', 'name: duplicate VM name web-2'],
     ['{name: v, count: 0}', 'count: expected a whole number from 1 to 100000, found 0'],
     ['{name: v, count: 99999}', null],
-    ['{name: v, cpus: 1.5}', 'cpus: expected a whole number from 1 to 288, found 1.5'],
+    ['{name: v, cpus: 1.5}', 'cpus: expected a whole number from 1 to 254, found 1.5'],
     [
       '{name: v, memoryMiB: 8}',
       'memoryMiB: expected a number from 16 to 16777216, in whole bytes, found 8',
@@ -416,7 +416,7 @@ name: ""
       'line 2: expect[0].vm: there is no VM "nobody"',
       'line 4: steps[0].crash: there is no host "h7", did you mean h1?',
       'line 6: vms[0].prio: unknown key; expected one of name, count, on, cpus, memory, disks, policy, storageHosts, objectHosts, required, storage, protected, priority, after, antiAffinity, separateRequired, together, maxRestarts, readyWhen, affinity, isolationResponse, whenHung, powered',
-      'line 6: vms[0].cpus: expected a whole number from 1 to 288, found "many"',
+      'line 6: vms[0].cpus: expected a whole number from 1 to 254, found "many"',
       'line 7: cluster.colour: unknown key; expected one of hosts, networks, options, drift, loss, backend, guest',
       'line 7: cluster.drift.h4: there is no host "h4", did you mean h1?',
       'line 8: name: expected a line of text, found ""',

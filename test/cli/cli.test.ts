@@ -94,7 +94,7 @@ describe('exit status 2, one line what, one line what to do', () => {
     [
       'too little memory',
       ['vm', 'create', 'a', '--memory', '1', '--disk', '1GiB'],
-      /from 16MiB to 16TiB/,
+      /from 16MiB to 8TiB/,
     ],
     [
       'an odd disk',
@@ -112,8 +112,8 @@ describe('exit status 2, one line what, one line what to do', () => {
       ['vm', 'create', '--memory', '96MiB', '--disk', '1GiB'],
       /name of the VM is missing/,
     ],
-    ['more vCPUs than QEMU takes', [...create, '--cpus', '289'], /whole number from 1 to 288/],
-    ['no processor', [...create, '--cpus', '0'], /whole number from 1 to 288/],
+    ['more vCPUs than QEMU takes', [...create, '--cpus', '255'], /whole number from 1 to 254/],
+    ['no processor', [...create, '--cpus', '0'], /whole number from 1 to 254/],
     ['too few hosts', ['demo', '--hosts', '2'], /whole number from 3 to 9/],
     ['a stop of nothing', ['demo', '--stop'], /--stop needs --context/],
     [

@@ -4,7 +4,7 @@ import { readFileSync, truncateSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, afterEach, describe, expect, test } from 'vitest';
 import { legacyHardware, newHardware, withNics } from '../../src/model/vm/hardware.ts';
-import { runnableCpuModels } from '../../src/qemu/devices/cpu.ts';
+import { cpuOffer } from '../../src/qemu/devices/cpu.ts';
 import { patience } from '../support/guest-conformance.ts';
 import { disk, events, launchOf, lines, typed, untilItCounts } from '../support/guests.ts';
 import { qemuHost } from './hardware-support.ts';
@@ -162,7 +162,8 @@ describe('the machine', { timeout: patience }, () => {
 
   test('is offered without the CPU models whose flags the host lacks', () => {
     const allButAes = new Proxy({}, { get: (_, flag) => flag !== 'aes' });
-    expect(runnableCpuModels(allButAes)).toEqual(['qemu64', 'x86-64-v2', 'host']);
+    const offer = cpuOffer(allButAes, [], { accelerator: 'tcg', addressBits: 40 });
+    expect(offer.cpuModels).toEqual(['qemu64', 'x86-64-v2', 'host']);
   });
 
   test('has the recorded type, and a host without that type refuses it', async () => {

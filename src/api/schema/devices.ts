@@ -1,7 +1,8 @@
 // Schemas of a VM's network cards, cloud-init settings and virtual hardware.
 
 import { type Static, Type } from 'typebox';
-import { cpuModels } from '../../model/vm/hardware.ts';
+import { cpuModelPattern } from '../../model/cpu/cpu.ts';
+import { cpuFlagPattern, maxCpuFlags } from '../../model/cpu/flags.ts';
 import { ipv4Pattern } from '../../model/vm/ip.ts';
 import { maxNicQueues, maxNics, nicModels } from '../../model/vm/nic.ts';
 import { bootDevices } from '../../model/vm/vm.ts';
@@ -143,14 +144,24 @@ export const BootOrder = Type.Array(
   { minItems: 1, maxItems: bootDevices.length, description: 'a list of boot devices' },
 );
 
-const CpuModel = Type.Enum([...cpuModels], { description: `one of ${cpuModels.join(', ')}` });
+export const CpuFlags = Type.Array(
+  Type.String({
+    pattern: cpuFlagPattern,
+    description: 'a CPU flag with its sign, such as +pcid or -hle',
+  }),
+  { maxItems: maxCpuFlags, description: `a list of at most ${maxCpuFlags} CPU flags` },
+);
 
 export const hardwareChoice = {
   cpuModel: optional(
-    CpuModel,
+    Type.String({
+      pattern: cpuModelPattern,
+      description: 'a CPU model such as auto, host, x86-64-v3 or EPYC-Rome-v2',
+    }),
     'CPU model of the guest. The VM runs only on hosts that offer it.',
-    '`x86-64-v2-AES`, or an older one if a host lacks it',
+    '`auto`: the best that all hosts can run, with their mitigation flags',
   ),
+  cpuFlags: optional(CpuFlags, 'Flags to add to the CPU model or to remove from it.'),
   machineType: optional(
     Type.String({
       pattern: '^pc-q35-[A-Za-z0-9.]{1,32}$',
@@ -163,7 +174,13 @@ export const hardwareChoice = {
 
 export const HardwareReply = closed({
   machineType: text('QEMU machine type.'),
-  cpuModel: field(CpuModel, 'CPU model.'),
+  cpuModel: text('CPU model.'),
+  baseCpuFlags: optional(Type.Array(Type.String()), 'The CPU flags that were chosen for the VM.'),
+  cpuFlags: optional(Type.Array(Type.String()), "The user's CPU flags, which override those."),
+  addressBits: optional(
+    Type.Integer(),
+    'Width of a physical address, if its memory needs more than 40 bits.',
+  ),
   physicalBlockBytes: integer('Physical block size that the disks report.'),
   pci: field(
     Type.Record(
@@ -215,7 +232,17 @@ export const CapabilitiesReply = closed({
     'MTU by bridge; 1500 if not listed.',
   ),
   machineTypes: texts('Machine types that its QEMU has.'),
-  cpuModels: texts('CPU models that it can run.'),
+  cpuModels: texts('Basic CPU models that it can run.'),
+  cpu: optional(
+    closed({
+      vendor: text('Such as `GenuineIntel`.'),
+      models: texts('The other CPU models that it can run.'),
+      flags: texts('CPU flags that a VM can add or remove.'),
+      missingFlags: texts('CPU flags that a VM can only remove.'),
+      addressBits: integer('Width of a physical address.'),
+    }),
+    'Its processor, as guests see it. The cluster status leaves it out.',
+  ),
   bootImages: optional(Type.Array(Type.String()), 'Boot images in its configuration.'),
   hasRbdDriver: optional(Type.Boolean(), 'Its guests can open RBD images.'),
   firmwares: optional(

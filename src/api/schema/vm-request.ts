@@ -16,7 +16,7 @@ import {
   VmName,
   VmNameOrId,
 } from './common.ts';
-import { BootOrder, CloudInit, hardwareChoice, NicRequests } from './devices.ts';
+import { BootOrder, CloudInit, CpuFlags, hardwareChoice, NicRequests } from './devices.ts';
 import { diskSettings, machineSettings, vmLabels } from './hardware/machine.ts';
 import { efivarsKey, firmwareChoice } from './operations/firmware.ts';
 
@@ -207,7 +207,7 @@ export const VmRequestSchema = closed({
     Type.Integer({
       minimum: limits.minMemoryBytes,
       maximum: limits.maxMemoryBytes,
-      description: 'a whole number of bytes from 16 MiB to 16 TiB',
+      description: 'a whole number of bytes from 16 MiB to 8 TiB',
     }),
     'Memory size.',
   ),
@@ -239,6 +239,10 @@ export const VmRequestSchema = closed({
     'Gives the guest a NoCloud seed, with the name of the VM as host name. It cannot be changed later, and operators can read it.',
   ),
   ...hardwareChoice,
+  baseCpuFlags: optional(
+    CpuFlags,
+    'With `cpuModel`, to copy the processor of another VM: its `hardware.baseCpuFlags`.',
+  ),
   ...machineSettings,
   ...vmLabels,
   template: optional(Flag, 'A template is only cloned, and cannot be started.', '`false`'),

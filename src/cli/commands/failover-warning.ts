@@ -1,12 +1,15 @@
 // Warns of a VM whose boot image no host has, and of a protected VM that cannot fail over, because only one host can run
-// it. Neither is refused, because the hosts may be configured later.
+// it. Neither is refused, because the hosts may be configured later. A processor that some hosts lack is
+// reported too.
 
 import type { ApiClient } from '../../api/client/client.ts';
 import type { HostReply } from '../../api/schema/cluster.ts';
 import type { VmReply } from '../../api/schema/vm.ts';
+import { betterCpu } from '../../model/cpu/baseline.ts';
+import { guestCpuOf } from '../../model/cpu/cpu.ts';
 import { imageProblem } from '../../model/storage/problem.ts';
 import { printable } from '../../model/text/printable.ts';
-import { type Offer, unmetRequirement } from '../../model/vm/capabilities.ts';
+import { type Offer, unmetRequirement, unmetText } from '../../model/vm/capabilities.ts';
 import { requirementsOf, type VmSpec } from '../../model/vm/vm.ts';
 import type { Session } from '../shell/session.ts';
 
@@ -16,7 +19,8 @@ export async function warnIfOneHost(
   { name, spec }: VmReply,
 ): Promise<void> {
   if (session.json) return;
-  const hosts = (await client.hosts().catch(() => [])).filter((host) => host.capabilities);
+  const all = await client.hosts().catch(() => []);
+  const hosts = all.filter((host) => host.capabilities);
   if (hosts.length > 0 && hosts.every((host) => lacksImage(host, spec.boot))) {
     const images = new Set(hosts.flatMap((host) => host.capabilities?.bootImages ?? []));
     return session.io.err(
@@ -32,7 +36,37 @@ export async function warnIfOneHost(
     .find(({ hostAddress = '' }) => !/^(127\.|0\.0\.0\.0$)/.test(hostAddress));
   if (bound !== undefined) return warn(`it forwards a port of ${bound.hostAddress}; use 0.0.0.0`);
   const lacks = hosts.flatMap((host) => lackOf(host, spec) ?? []);
-  if (lacks.length > 0 && lacks.length === hosts.length - 1) warn(lacks.slice(0, 3).join('; '));
+  if (lacks.length > 0 && lacks.length === hosts.length - 1)
+    return warn(lacks.slice(0, 3).join('; '));
+  const ofCpu = cpuWarning(name, spec, all);
+  if (ofCpu !== null) session.io.err(`warning: ${ofCpu}.\n`);
+}
+
+function cpuWarning(
+  name: string,
+  { hardware }: VmReply['spec'],
+  hosts: readonly HostReply[],
+): string | null {
+  if (hardware === undefined) return null;
+  const known = hosts
+    .filter((it) => it.capabilities)
+    .map((it) => ({ host: it.name, offer: offerOf(it) }));
+  const unmet = unmetText(guestCpuOf(hardware), known);
+  if (unmet !== null) return `${name} cannot run on every host: ${unmet}`;
+  const unseen = hosts.filter(({ state }) => state === 'unknown').map((it) => it.name);
+  const better = betterCpu(
+    hardware,
+    known.flatMap(({ offer }) => offer ?? []),
+  );
+  if (unseen.length === 0 || better === null) return null;
+  return (
+    `${name} has the basic CPU model ${hardware.cpuModel}, and the processor of ${unseen.join(', ')} is unknown. ` +
+    `When all hosts are up, run \`holdfast vm set ${name} --cpu-model auto\``
+  );
+}
+
+function offerOf({ capabilities }: HostReply): Offer | undefined {
+  return capabilities === null ? undefined : ({ features: [], ...capabilities } as Offer);
 }
 
 function lacksImage({ capabilities }: HostReply, boot: string): boolean {
@@ -40,8 +74,8 @@ function lacksImage({ capabilities }: HostReply, boot: string): boolean {
 }
 
 function lackOf(host: HostReply, spec: VmReply['spec']): string | null {
-  const { name, cpus, memoryBytes, capabilities } = host;
-  const offer = capabilities === null ? undefined : ({ features: [], ...capabilities } as Offer);
+  const { name, cpus, memoryBytes } = host;
+  const offer = offerOf(host);
   const requires = requirementsOf(spec as VmSpec);
   // Other problems of a storage pass by themselves.
   const isLasting =

@@ -6,7 +6,6 @@ import type { CloudInitBody, NicRequestBody } from '../../api/schema/devices.ts'
 import type { VmReply } from '../../api/schema/vm.ts';
 import { limits } from '../../model/limits.ts';
 import type { IpConfig } from '../../model/vm/cloud-init.ts';
-import { type CpuModel, cpuModels } from '../../model/vm/hardware.ts';
 import type { MachineRequest } from '../../model/vm/machine-settings.ts';
 import { type BootDevice, type RestartPriority, restartPriorities } from '../../model/vm/vm.ts';
 import { createEach, planEach } from '../create/several-vms.ts';
@@ -120,12 +119,8 @@ export function addCreate(vm: Command, open: OpenSession): void {
       'boot order of disk, cdrom, cdrom2, net, or single devices such as disk1 and nic0 (default: disk,cdrom)',
       accumulated(bootOrderArgument),
     )
-    .addOption(
-      new Option(
-        '--cpu-model <model>',
-        'CPU model; without it, one that every host can run',
-      ).choices(cpuModels),
-    )
+    .addOption(machineOptions.cpuModel)
+    .addOption(machineOptions.cpuFlags)
     .option(
       '--machine-type <type>',
       'QEMU machine type, such as pc-q35-7.2 (default: the newest that every host has)',
@@ -280,7 +275,8 @@ interface CreateOptions extends RuleValues, FirmwareValues {
   readonly policy?: string | undefined;
   readonly boot?: string | undefined;
   readonly bootOrder?: readonly BootDevice[] | undefined;
-  readonly cpuModel?: CpuModel | undefined;
+  readonly cpuModel?: string | undefined;
+  readonly cpuFlags?: string[] | undefined;
   readonly machineType?: string | undefined;
   readonly hosts?: readonly string[] | undefined;
   readonly storageHosts?: readonly string[] | undefined;
@@ -316,7 +312,7 @@ async function sourceOf(name: string | undefined, options: CreateOptions): Promi
     ...defined({ cpus, nics: nic, cdrom, policy, boot, bootOrder, cpuModel, machineType }),
     ...defined({ hosts, priority, after, cloudInit: await cloudInitOf(options) }),
     ...defined({ cdrom2, os, topology, uuid, balloon, watchdog, tags, description }),
-    ...defined({ template: options.template, freeze: options.freeze }),
+    ...defined({ template: options.template, cpuFlags: options.cpuFlags, freeze: options.freeze }),
     ...ruleFields(options),
     ...firmwareFields(options),
     ...(unprotected ? { protected: false } : {}),

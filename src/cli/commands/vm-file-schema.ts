@@ -97,7 +97,7 @@ const CloudInit = closed({
 export const VmFileSchema = closed({
   name: api.name,
   cpus: api.cpus,
-  memory: field(Size, 'Memory size: 16 MiB to 16 TiB.'),
+  memory: field(Size, 'Memory size: 16 MiB to 8 TiB.'),
   disks: field(
     Type.Array(Disk, {
       minItems: 1,
@@ -121,6 +121,7 @@ export const VmFileSchema = closed({
   ),
   bootOrder: api.bootOrder,
   cpuModel: api.cpuModel,
+  cpuFlags: api.cpuFlags,
   machineType: api.machineType,
   firmware: api.firmware,
   secureBoot: api.secureBoot,

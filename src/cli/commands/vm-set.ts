@@ -5,7 +5,6 @@ import type { NicRequestBody } from '../../api/schema/devices.ts';
 import type { VmChangeBody } from '../../api/schema/vm-change.ts';
 import { limits } from '../../model/limits.ts';
 import { firmwareKinds } from '../../model/vm/firmware.ts';
-import { cpuModels } from '../../model/vm/hardware.ts';
 import { wholeNumber } from '../shell/arguments.ts';
 import type { OpenSession } from '../shell/command.ts';
 import { UsageError } from '../shell/failure.ts';
@@ -29,6 +28,7 @@ const removable = {
   affinity: 'affinity',
   'max-restarts': 'maxRestarts',
   'boot-order': 'bootOrder',
+  'cpu-flags': 'cpuFlags',
   topology: 'topology',
   uuid: 'uuid',
   tags: 'tags',
@@ -36,7 +36,11 @@ const removable = {
 } as const;
 
 /** The value that removes a setting; null for the others. */
-const emptyValues: Readonly<Record<string, unknown>> = { tags: [], description: '' };
+const emptyValues: Readonly<Record<string, unknown>> = {
+  'cpu-flags': [],
+  tags: [],
+  description: '',
+};
 
 function removableOption(text: string): keyof typeof removable {
   if (text === 'separate') return 'anti-affinity'; // its former name
@@ -71,7 +75,8 @@ export function addSet(vm: Command, open: OpenSession): void {
       'boot order, such as cdrom,disk',
       accumulated(bootOrderArgument),
     )
-    .addOption(new Option('--cpu-model <model>', 'CPU model').choices(cpuModels))
+    .addOption(machineOptions.cpuModel)
+    .addOption(machineOptions.cpuFlags)
     .option('--machine-type <type>', 'QEMU machine type, such as pc-q35-7.2')
     .addOption(
       new Option('--firmware <firmware>', 'firmware of a VM that is off').choices(firmwareKinds),

@@ -1,6 +1,8 @@
 // The options of `vm create` and `vm set` for a VM's machine settings, tags and description, and the settings of a disk.
 
 import { InvalidArgumentError, Option } from '@commander-js/extra-typings';
+import { cpuModelPattern } from '../../model/cpu/cpu.ts';
+import { cpuFlagPattern } from '../../model/cpu/flags.ts';
 import { limits } from '../../model/limits.ts';
 import { readSize } from '../../model/quantities.ts';
 import {
@@ -23,6 +25,14 @@ export const machineOptions = {
     '--os <system>',
     'operating system of the guest; windows gets a local-time clock and Hyper-V enlightenments',
   ).choices(guestSystems),
+  cpuModel: new Option(
+    '--cpu-model <model>',
+    'CPU model: auto (the best that every host can run), host, or one from `host show`, such as x86-64-v3',
+  ).argParser(cpuModelArgument),
+  cpuFlags: new Option(
+    '--cpu-flags <flags>',
+    'flags to add to the CPU model or to remove from it, such as +vmx,-hle',
+  ).argParser(cpuFlagsArgument),
   uuid: new Option('--uuid <uuid>', "SMBIOS UUID; without it, the VM's id"),
   topology: new Option(
     '--topology <topology>',
@@ -30,6 +40,19 @@ export const machineOptions = {
   ).argParser(topologyArgument),
   description: new Option('--description <text>', 'notes for people'),
 };
+
+function cpuModelArgument(text: string): string {
+  if (new RegExp(cpuModelPattern).test(text)) return text;
+  throw new InvalidArgumentError(
+    'Expected the name of a model, such as x86-64-v3. Flags go in --cpu-flags.',
+  );
+}
+
+function cpuFlagsArgument(text: string, earlier: readonly string[] = []): string[] {
+  const flags = text.split(',').map((flag) => flag.trim().toLowerCase());
+  if (flags.every((flag) => new RegExp(cpuFlagPattern).test(flag))) return [...earlier, ...flags];
+  throw new InvalidArgumentError('Expected flags that each start with + or -, such as +vmx,-hle.');
+}
 
 function topologyArgument(text: string): Partial<Topology> {
   const settings = new Settings(text.split(','), ['sockets', 'cores', 'threads']);

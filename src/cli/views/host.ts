@@ -1,6 +1,7 @@
 // Hosts and the cluster's status as text.
 
 import type { ClusterReply, HostReply } from '../../api/schema/cluster.ts';
+import { offeredModels } from '../../model/cpu/cpu.ts';
 import { blackHoleText } from '../../model/link-health.ts';
 import { roundSize } from '../../model/quantities.ts';
 import type { Io } from '../shell/io.ts';
@@ -126,8 +127,7 @@ function provisionedText(io: Io, { devices }: HostReply): string {
 
 function capabilityRows({ capabilities }: HostReply): [string, string][] {
   if (capabilities == null) return [];
-  const { accelerator, fallbackReason, bridges, vlanBridges, machineTypes, cpuModels } =
-    capabilities;
+  const { accelerator, fallbackReason, bridges, vlanBridges, machineTypes, cpu } = capabilities;
   const named = bridges.map((name) => (vlanBridges.includes(name) ? `${name} (VLANs)` : name));
   return [
     [
@@ -135,7 +135,9 @@ function capabilityRows({ capabilities }: HostReply): [string, string][] {
       fallbackReason === undefined ? accelerator : `${accelerator}: ${fallbackReason}`,
     ],
     ['Bridges', named.join(', ') || 'none'],
-    ['CPU models', cpuModels.join(', ') || 'none'],
+    ['CPU vendor', accelerator === 'tcg' ? 'emulated' : (cpu?.vendor ?? 'unknown')],
+    ['CPU models', offeredModels(capabilities).join(', ') || 'none'],
+    ['CPU flags', cpu?.flags.join(' ') ?? 'unknown'],
     ['Machine types', machineTypes.join(', ') || 'none'],
     ['Firmware', ['bios', ...(capabilities.firmwares ?? [])].join(', ')],
     ['TPM', capabilities.hasTpm === true ? 'yes' : 'no'],

@@ -56,6 +56,8 @@ export function deviceRows(vm: AnyVm): Row[] {
     ['TPM', spec.tpm && '2.0'],
     ['Machine type', hardware?.machineType],
     ['CPU model', hardware?.cpuModel],
+    ['Base CPU flags', hardware?.baseCpuFlags?.join(' ')],
+    ['CPU flags', hardware?.cpuFlags?.join(' ')],
     ...machineRows(vm),
     ...nics.map((nic): Row => [nic.name, nicText(nic)]),
     ['Addresses', addresses.length === 0 ? undefined : addresses.join(', ')],
@@ -73,6 +75,8 @@ function startSettings(spec: Spec): Map<string, string | undefined> {
     ['boot order', spec.bootOrder?.join(',')],
     ['machine type', spec.hardware?.machineType],
     ['CPU model', spec.hardware?.cpuModel],
+    ['base CPU flags', spec.hardware?.baseCpuFlags?.join(',')],
+    ['CPU flags', spec.hardware?.cpuFlags?.join(',')],
     ...machineStartSettings(spec),
     ...(spec.nics ?? []).map((nic) => [nic.name, nicText(nic)] as const),
   ]);

@@ -6,7 +6,6 @@ import { vmRequestProblem } from '../../api/schema/vm-request-check.ts';
 import { isSpecialTarget, type Mapping } from '../../conversion/mappings.ts';
 import { OfflineCheck } from '../../manager/vm/offline-check.ts';
 import { diskBuses } from '../../model/vm/disk-settings.ts';
-import { cpuModels } from '../../model/vm/hardware.ts';
 import { each } from '../commands/device-arguments.ts';
 import { warnIfOneHost } from '../commands/failover-warning.ts';
 import { createPlanned, planCreation } from '../commands/vm-create.ts';
@@ -19,6 +18,7 @@ import { vmName } from '../shell/names.ts';
 import { interruption } from '../shell/process/signals.ts';
 import type { Session } from '../shell/session.ts';
 import { defined, withHome } from '../shell/settings.ts';
+import { machineOptions } from '../values/machine-options.ts';
 import { ScratchFolder } from './scratch-folder.ts';
 import { assertStatedSizes, type ForeignSource, readSource } from './source.ts';
 import { omissionLines, vmFileOf, vmFileText } from './vm-file-text.ts';
@@ -58,7 +58,8 @@ export function addImport(vm: Command, open: OpenSession): void {
         diskBuses,
       ),
     )
-    .addOption(new Option('--cpu-model <model>', 'CPU model instead of its own').choices(cpuModels))
+    .addOption(machineOptions.cpuModel)
+    .addOption(machineOptions.cpuFlags)
     .option(
       '--allow-backing <dir>',
       'let disks take data from backing files in this folder (repeatable)',
@@ -108,7 +109,10 @@ export function addImport(vm: Command, open: OpenSession): void {
             },
             { session, scratch, signal: stop.signal },
           );
-          const wanted = { ...source.vm, ...defined({ policy, cpuModel, allowDegraded }) };
+          const wanted = {
+            ...source.vm,
+            ...defined({ policy, cpuModel, cpuFlags: options.cpuFlags, allowDegraded }),
+          };
           const plan = await planCreation(wanted);
           assertStatedSizes(source, plan);
           await assertAcceptable(plan);

@@ -104,23 +104,35 @@ export class HeartbeatSender {
     const vms = this.#runner.running();
     const offer = this.#runner.offer();
     const incoming = this.#runner.incoming();
+    const cpuVersion =
+      offer?.cpu === this.#sent.offer?.cpu ? (this.#sent.cpuVersion ?? version) : version;
     this.#sent = {
       ...{ instance: this.#instance, version, vms, reaches: this.#reaches },
       ...(offer === undefined ? {} : { offer }),
+      ...(offer?.cpu === undefined ? {} : { cpuVersion }),
       ...(incoming.length === 0 ? {} : { incoming }),
     };
-    this.sendList([...this.#membership.hosts()]);
+    this.sendList(
+      [...this.#membership.hosts()],
+      cpuVersion === version ? this.#sent : withoutCpu(this.#sent),
+    );
   }
 
-  sendList(to: readonly HostId[]): void {
+  sendList(to: readonly HostId[], list = this.#sent): void {
     const connected = to.filter((host) => this.#peer.isConnected(host));
-    this.#peer.sendAll(connected, 'ha.vms', this.#sent);
+    this.#peer.sendAll(connected, 'ha.vms', list);
   }
 
   /** Asks another host for its list. */
   requestList(from: HostId): void {
     this.#peer.send(from, 'ha.wantVms', null);
   }
+}
+
+function withoutCpu(list: VmList): VmList {
+  if (list.offer === undefined) return list;
+  const { cpu: _, ...offer } = list.offer;
+  return { ...list, offer };
 }
 
 const noCapacity = { cpus: 0, memoryBytes: 0 };

@@ -150,7 +150,8 @@ export class Membership {
         changed = true;
       }
     }
-    return { changed, answer, wantsList: member.list?.version !== beat.listVersion };
+    const wantsList = member.list?.version !== beat.listVersion || lacksCpu(member.list);
+    return { changed, answer, wantsList };
   }
 
   /** The host's kernel closed the session: the host is up, its daemon most likely is not. */
@@ -163,9 +164,11 @@ export class Membership {
   receiveList(from: HostId, list: VmList, nowMs: number): boolean {
     const member = this.#members.get(from);
     if (member === undefined) return false;
-    const before = member.list;
-    if (before?.instance === list.instance && before.version >= list.version) return false;
-    member.list = list;
+    const before = member.list?.instance === list.instance ? member.list : null;
+    if (before !== null && before.version > list.version) return false;
+    if (before?.version === list.version && !lacksCpu(before)) return false;
+    const cpu = before?.cpuVersion === list.cpuVersion ? before?.offer?.cpu : undefined;
+    member.list = cpu && list.offer ? { ...list, offer: { ...list.offer, cpu } } : list;
     this.version += 1;
     this.vms.update(from, list.vms, nowMs);
     return true;
@@ -246,4 +249,8 @@ function saysTheSame(a: Heartbeat, b: Heartbeat): boolean {
     a.memoryBytes === b.memoryBytes &&
     a.instance === b.instance
   );
+}
+
+function lacksCpu({ cpuVersion, offer }: VmList): boolean {
+  return cpuVersion !== undefined && offer?.cpu === undefined;
 }

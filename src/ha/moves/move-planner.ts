@@ -224,9 +224,13 @@ export class MovePlanner {
     const { host, offer, cpus } = target;
     const unmet = unmetRequirement(requirementsOf(view.activeSpec, view.needs), offer);
     if (unmet !== null) return { code: 'conflict', text: `${host} has no ${unmet}` };
-    const accelerator = this.#targets.get(from)?.offer?.accelerator;
+    const { accelerator, cpu } = this.#targets.get(from)?.offer ?? {};
     if (accelerator !== offer?.accelerator) {
       const text = `${host} uses the accelerator ${offer?.accelerator}, and ${from} uses ${accelerator}`;
+      return { code: 'conflict', text };
+    }
+    if (cpu !== undefined && offer?.cpu !== undefined && cpu.vendor !== offer.cpu.vendor) {
+      const text = `${host} has a processor of ${offer.cpu.vendor}, and a guest that runs on ${cpu.vendor} moves there only by a stop and a start`;
       return { code: 'conflict', text };
     }
     if (row.cpus > cpus) {

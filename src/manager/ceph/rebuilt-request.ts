@@ -1,6 +1,7 @@
 // Turns a definition from image metadata into a request for a new VM of this cluster. The definition is untrusted, so the
 // request passes all checks that a user's would, and no path is ever taken from it.
 
+import { cpuChoiceOf } from '../../model/cpu/cpu.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import { freezeSettingOf } from '../../model/snapshots/consistency.ts';
 import { diskSettingsOf } from '../../model/vm/disk-settings.ts';
@@ -10,6 +11,7 @@ import { templateMarkOf } from '../../model/vm/template.ts';
 import { cdromName, rulesOf, type VmSpec } from '../../model/vm/vm.ts';
 import type { HostInfo, VmRequest } from '../api.ts';
 import { renumberedBootOrder } from '../vm/devices/machine.ts';
+import { withOfferedHardware } from '../vm/hardware.ts';
 import type { RequestCheck } from './api.ts';
 import type { ScannedDisk, ScannedVm } from './image-scan.ts';
 
@@ -35,7 +37,11 @@ export function rebuiltRequest(
   }
   const problem = check(request);
   if (problem !== null) throw invalid(problem);
-  request = withKnownHosts(withOfferedHardware(request, hosts, notes), hosts, notes);
+  const offers = hosts.flatMap(({ capabilities }) => capabilities ?? []);
+  request = withOfferedHardware(request, offers, (what, value) =>
+    notes.push(`no host has ${what} ${value}, so it gets the default`),
+  );
+  request = withKnownHosts(request, hosts, notes);
   return { request, notes: [...notes, ...hostReachNotes(request)] };
 }
 
@@ -89,7 +95,7 @@ function literalRequest(
     ...(bootOrder.length === 0 ? {} : { bootOrder }),
     ...(hardware === undefined
       ? {}
-      : { machineType: hardware.machineType, cpuModel: hardware.cpuModel }),
+      : { machineType: hardware.machineType, ...cpuChoiceOf(hardware) }),
     ...(cloudInit === undefined
       ? {}
       : {
@@ -101,21 +107,6 @@ function literalRequest(
           },
         }),
   };
-}
-
-function withOfferedHardware(
-  request: VmRequest,
-  hosts: readonly HostInfo[],
-  notes: string[],
-): VmRequest {
-  const { machineType, cpuModel, ...rest } = request;
-  if (machineType === undefined || cpuModel === undefined) return request;
-  const offers = hosts.flatMap(({ capabilities }) => capabilities ?? []);
-  const hasType = offers.some(({ machineTypes }) => machineTypes.includes(machineType));
-  const hasModel = offers.some(({ cpuModels }) => cpuModels.includes(cpuModel));
-  if (!hasType) notes.push(`no host has machine type ${machineType}, so it gets the default`);
-  if (!hasModel) notes.push(`no host has CPU model ${cpuModel}, so it gets the default`);
-  return { ...rest, ...(hasType ? { machineType } : {}), ...(hasModel ? { cpuModel } : {}) };
 }
 
 function withKnownHosts(

@@ -2,6 +2,7 @@
 // The definition becomes a request, so it passes all checks that a user's would, and nothing is taken over that a request
 // cannot say, such as snapshots and schedules. The new VM is an import, which leaves nothing if it fails.
 
+import { cpuChoiceOf } from '../../model/cpu/cpu.ts';
 import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
 import type { VmId } from '../../model/ids.ts';
 import { limits } from '../../model/limits.ts';
@@ -115,7 +116,7 @@ function copyOf(source: CopySource, options: CopyOptions): VmCopy {
     ...(efivarsBytes === undefined ? {} : { efivars: { sizeBytes: efivarsBytes } }),
     ...(policy === undefined ? {} : { policy }),
     nics: nicRequests(spec, options, notes),
-    ...(hardware && { machineType: hardware.machineType, cpuModel: hardware.cpuModel }),
+    ...(hardware && { machineType: hardware.machineType, ...cpuChoiceOf(hardware) }),
     ...(bootOrder.length === 0 ? {} : { bootOrder }),
     ...(cloudInit && { cloudInit }),
   };

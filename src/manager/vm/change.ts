@@ -3,7 +3,7 @@
 
 import type { Ha } from '../../ha/api.ts';
 import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
-import type { VmId } from '../../model/ids.ts';
+import type { HostId, VmId } from '../../model/ids.ts';
 import { limits } from '../../model/limits.ts';
 import { withNextGeneration } from '../../model/snapshots/consistency.ts';
 import { cpusOf, maxTags } from '../../model/vm/machine-settings.ts';
@@ -27,6 +27,7 @@ import {
 import { assertFirmware } from '../firmware/request.ts';
 import type { Upgrade } from '../settings/upgrade.ts';
 import { specCheck, type VmCondition } from './condition.ts';
+import { assertApicIds, hypervisorsOf, maxNarrowMemoryBytes } from './devices/cpu.ts';
 import {
   assertMachineLevel,
   assertTopology,
@@ -39,6 +40,7 @@ import {
   assertSomeHostCanRun,
   assertSomeHostIsLargeEnough,
   type HardwareRequest,
+  withChangedCpu,
   withChangedHardware,
   withSpareNicPorts,
 } from './hardware.ts';
@@ -72,6 +74,7 @@ export function createVmChanges(options: {
   readonly views: VmViews;
   readonly inUse: InUseChecks;
   readonly emit: Emit;
+  readonly isWitness: (host: HostId) => boolean;
 }): VmChanges {
   const { storage, ha, runner, upgrade, emit } = options;
 
@@ -98,11 +101,20 @@ export function createVmChanges(options: {
 
   /** Returns a pure function, because the register may call it several times. */
   function editor(vm: VmId, change: VmChange): (current: VmSpec) => VmSpec {
-    const { nics, addNics, machineType, cpuModel, skipRuleCheck: _skip, ...rest } = change;
+    const {
+      nics,
+      addNics,
+      machineType,
+      cpuModel,
+      cpuFlags,
+      skipRuleCheck: _skip,
+      ...rest
+    } = change;
     const { disks, addTags = [], removeTags = [], newGeneration, ...withFirmware } = rest;
     const { firmware: _f, secureBoot: _s, tpm: _t, resetEfivars: _r, ...values } = withFirmware;
     const plain = { ...(values.topology ? { cpus: cpusOf(values.topology) } : {}), ...values };
     const hosts = ha.hosts();
+    const hypervisors = hypervisorsOf(hosts, options);
     const touchesNics = nics !== undefined || addNics !== undefined;
     const owners = macOwners(touchesNics ? storage.vms().filter((one) => one.vm !== vm) : []);
     return (current) => {
@@ -119,14 +131,17 @@ export function createVmChanges(options: {
       if (newGeneration === true) spec = withNextGeneration(spec);
       assertFirmware(spec, spec.boot);
       assertTopology(spec);
+      if (plain.topology) assertApicIds(spec);
       if (touchesNics) spec = withCards(spec, changedNics(vm, spec.nics ?? [], change, owners));
       assertMachineLevel(spec, upgrade);
       assertPlacementRules(spec, upgrade);
-      if (touchesNics || machineType !== undefined || cpuModel !== undefined) {
-        spec = withChangedHardware(spec, change, hosts);
-        if (touchesNics) spec = withSpareNicPorts(spec, upgrade.level);
-        assertSomeHostCanRun(spec, hosts);
-      }
+      const touchesHardware = touchesNics || (machineType ?? cpuModel ?? cpuFlags) !== undefined;
+      if (touchesHardware) spec = withChangedHardware(spec, change, hosts);
+      if (touchesNics) spec = withSpareNicPorts(spec, upgrade.level);
+      const isLarge = Math.max(current.memoryBytes, spec.memoryBytes) > maxNarrowMemoryBytes;
+      const touchesCpu = cpuModel ?? cpuFlags ?? plain.topology ?? (isLarge && plain.memoryBytes);
+      if (touchesCpu) spec = withChangedCpu(spec, change, hypervisors);
+      if (touchesHardware || touchesCpu) assertSomeHostCanRun(spec, hosts);
       if (plain.cpus ?? plain.memoryBytes ?? plain.affinity)
         assertSomeHostIsLargeEnough(spec, hosts);
       // Only a new affinity is checked: an older one may name a host that was removed since.

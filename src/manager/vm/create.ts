@@ -1,7 +1,7 @@
 // Turns a request into the complete definition of a new VM, and creates the VM.
 
 import type { Ha } from '../../ha/api.ts';
-import type { VmId } from '../../model/ids.ts';
+import type { HostId, VmId } from '../../model/ids.ts';
 import { consistencyLevel, withNextGeneration } from '../../model/snapshots/consistency.ts';
 import { isFirmwareState } from '../../model/vm/firmware.ts';
 import { pathDisks, rbdDisks, type VmSpec } from '../../model/vm/vm.ts';
@@ -12,6 +12,7 @@ import type { Policies, VmRequest } from '../api.ts';
 import { withDiskLayout, withDiskPlaces } from '../clone/layout.ts';
 import type { Upgrade } from '../settings/upgrade.ts';
 import { assertCloudInit } from './cloud-init.ts';
+import { hypervisorsOf } from './devices/cpu.ts';
 import { assertMachineLevel, assertUuidFree } from './devices/machine.ts';
 import { assertSomeHostCanRun, withNewHardware, withSpareNicPorts } from './hardware.ts';
 import { changedNics, macOwners, withNicQueues } from './nics.ts';
@@ -47,6 +48,7 @@ const levelOneFeatures = {
   cloudInit: 'cloud-init',
   bootOrder: 'A boot order',
   cpuModel: 'A CPU model',
+  cpuFlags: 'A CPU flag',
   machineType: 'A machine type',
 } as const;
 
@@ -57,6 +59,7 @@ export function createVmCreation(options: {
   readonly policies: Policies;
   readonly upgrade: Upgrade;
   readonly emit: Emit;
+  readonly isWitness: (host: HostId) => boolean;
 }): VmCreation {
   const { storage, ha, runner, policies, upgrade, emit } = options;
 
@@ -74,7 +77,10 @@ export function createVmCreation(options: {
     };
     const hosts = ha.hosts();
     const spec = withSpareNicPorts(
-      withDiskPlaces(withNewHardware({ ...base, ...devices }, request, hosts), layout),
+      withDiskPlaces(
+        withNewHardware({ ...base, ...devices }, request, hypervisorsOf(hosts, options)),
+        layout,
+      ),
       upgrade.level,
     );
     assertBootOrder(spec);

@@ -1,25 +1,24 @@
 // Chooses a VM's machine type and CPU model so that every host can run it, and checks that some host can.
 
 import type { HaHostView } from '../../ha/api.ts';
+import { cpuChoiceOf, offeredModels, unmetCpu } from '../../model/cpu/cpu.ts';
 import { formatSize } from '../../model/quantities.ts';
-import { type Offer, unmetRequirement, unmetText } from '../../model/vm/capabilities.ts';
-import { type CpuModel, legacyHardware, newHardware, withCards } from '../../model/vm/hardware.ts';
+import {
+  type HostCapabilities,
+  type Offer,
+  unmetRequirement,
+  unmetText,
+} from '../../model/vm/capabilities.ts';
+import { legacyHardware, newHardware, withCards, withCpu } from '../../model/vm/hardware.ts';
 import { hardDisks, objectDisks, requirementsOf, type VmSpec } from '../../model/vm/vm.ts';
+import { type CpuRequest, chooseCpu, type Hypervisors, offersOf } from './devices/cpu.ts';
 import { refused } from './refused.ts';
 
-export interface HardwareRequest {
+export interface HardwareRequest extends CpuRequest {
   readonly machineType?: string;
-  readonly cpuModel?: CpuModel;
 }
 
 type Hosts = readonly Pick<HaHostView, 'host' | 'offer'>[];
-
-/** Best first. Newer models are left to the user: a host that joins later might not have them. */
-const defaultCpuModels: readonly CpuModel[] = ['x86-64-v2-AES', 'x86-64-v2', 'qemu64'];
-
-function hypervisors(hosts: Hosts): Offer[] {
-  return hosts.flatMap(({ offer }) => (offer?.machineTypes.length ? [offer] : []));
-}
 
 /** The newest of the machine types that most hosts have; null if no host runs virtual machines. */
 function commonMachineType(offers: readonly Offer[]): string | null {
@@ -42,25 +41,71 @@ function diskNames(spec: VmSpec): string[] {
 }
 
 /** Returns a new VM's definition with its hardware; without, if no host runs virtual machines. */
-export function withNewHardware(spec: VmSpec, wanted: HardwareRequest, hosts: Hosts): VmSpec {
-  const offers = hypervisors(hosts);
-  const machineType = wanted.machineType ?? commonMachineType(offers);
+export function withNewHardware(spec: VmSpec, wanted: HardwareRequest, hosts: Hypervisors): VmSpec {
+  const machineType = wanted.machineType ?? commonMachineType(hosts.offers);
   if (machineType === null) return spec;
-  const isCommon = (model: CpuModel): boolean =>
-    offers.every(({ cpuModels }) => cpuModels.includes(model));
-  const cpuModel = wanted.cpuModel ?? defaultCpuModels.find(isCommon) ?? 'qemu64';
-  const hardware = newHardware(machineType, cpuModel, { disks: diskNames(spec), nics: [] });
-  return { ...spec, hardware: withCards(hardware, spec.nics ?? []) };
+  const cpu = chooseCpu(spec, wanted, hosts);
+  const hardware = newHardware(machineType, cpu.cpuModel, { disks: diskNames(spec), nics: [] });
+  return { ...spec, hardware: withCards(withCpu(hardware, cpu), spec.nics ?? []) };
 }
 
 /** Returns the definition with hardware that has its cards. A VM from feature level 0 keeps what its guest knows. */
 export function withChangedHardware(spec: VmSpec, wanted: HardwareRequest, hosts: Hosts): VmSpec {
   const machineType =
-    wanted.machineType ?? spec.hardware?.machineType ?? commonMachineType(hypervisors(hosts));
+    wanted.machineType ?? spec.hardware?.machineType ?? commonMachineType(offersOf(hosts));
   if (machineType === null) return spec;
   const before = spec.hardware ?? legacyHardware(machineType, diskNames(spec));
-  const cpuModel = wanted.cpuModel ?? before.cpuModel;
-  return { ...spec, hardware: withCards({ ...before, machineType, cpuModel }, spec.nics ?? []) };
+  return { ...spec, hardware: withCards({ ...before, machineType }, spec.nics ?? []) };
+}
+
+/** Returns the definition with the processor that the request and the VM's size call for. */
+export function withChangedCpu(spec: VmSpec, wanted: CpuRequest, hosts: Hypervisors): VmSpec {
+  const { hardware } = spec;
+  if (hardware === undefined) return spec;
+  return { ...spec, hardware: withCpu(hardware, chooseCpu(spec, wanted, hosts, hardware)) };
+}
+
+/** For a VM from another cluster: leaves out what no host offers, so that it gets the default, and reports that. */
+export function withOfferedHardware<Request extends HardwareRequest>(
+  request: Request,
+  offers: readonly HostCapabilities[],
+  report: (what: string, value: string) => void,
+): Omit<Request, keyof HardwareRequest> & HardwareRequest {
+  const { machineType, cpuModel, baseCpuFlags = [], cpuFlags = [], ...rest } = request;
+  if (machineType === undefined || cpuModel === undefined) return request;
+  let able = offers;
+  function isKept(what: string, value: string, has: (offer: HostCapabilities) => boolean): boolean {
+    const having = able.filter(has);
+    if (having.length === 0) report(what, value);
+    else able = having;
+    return having.length > 0;
+  }
+  const hasType = isKept('machine type', machineType, (it) =>
+    it.machineTypes.includes(machineType),
+  );
+  const removed = cpuFlags.filter((flag) => baseCpuFlags.includes(flag.replace(/^-/, '+')));
+  const model = { cpuModel, baseCpuFlags, cpuFlags: removed };
+  const name = baseCpuFlags.length === 0 ? cpuModel : `${cpuModel} with its flags`;
+  const hasModel = isKept('CPU model', name, (it) => unmetCpu(model, it) === null);
+  const flags = cpuFlags.filter((flag) =>
+    isKept('CPU flag', flag, (it) => unmetCpu({ cpuFlags: [flag] }, it) === null),
+  );
+  return {
+    ...rest,
+    ...(hasType && { machineType }),
+    ...(hasModel && cpuChoiceOf({ cpuModel, baseCpuFlags })),
+    ...(flags.length > 0 && { cpuFlags: flags }),
+  };
+}
+
+/** Names the versions of a model that hosts do have. A bare name is version 1, which microcode updates often rule out. */
+function similarModelsHint({ hardware }: VmSpec, hosts: Hosts): string {
+  const wanted = hardware?.cpuModel ?? '';
+  const models = new Set(hosts.flatMap(({ offer }) => (offer ? offeredModels(offer) : [])));
+  if (wanted === '' || models.has(wanted)) return '';
+  const stem = wanted.replace(/-(v\d+|noTSX|IBRS|IBPB).*/, '').toLowerCase();
+  const similar = [...models].filter((model) => model.toLowerCase().startsWith(stem));
+  return similar.length === 0 ? '' : `Similar models: ${similar.slice(-6).join(', ')}. `;
 }
 
 /** From feature level 2 on, a VM gets free ports when it is created, or when its cards change anyway. */
@@ -82,7 +127,7 @@ export function assertSomeHostCanRun(spec: VmSpec, hosts: Hosts): void {
     ? 'Turn it on, on each host: `ip link set BRIDGE type bridge vlan_filtering 1`.'
     : why.includes('no bridge')
       ? `Create the bridge on the hosts, or name another. ${existing}.`
-      : '`holdfast host show NAME` lists what a host offers.';
+      : `${similarModelsHint(spec, online)}\`holdfast host show NAME\` lists what a host offers.`;
   throw refused(`No host can run VM ${spec.name}`, why, todo);
 }
 

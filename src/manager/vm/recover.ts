@@ -2,6 +2,7 @@
 // are copies of the surviving components. The original is only read. Nothing overrides its quorum, so it stays valid if
 // its hosts come back, and the new VM is an ordinary import, which leaves nothing if it fails.
 
+import { cpuChoiceOf } from '../../model/cpu/cpu.ts';
 import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
 import { hasLayers } from '../../model/snapshots/chain.ts';
 import { freezeSettingOf } from '../../model/snapshots/consistency.ts';
@@ -141,7 +142,7 @@ function requestLike(spec: VmSpec, survey: VmSurvey, { name, policy }: RecoveryR
       : { cdrom: { sizeBytes: cdrom.sizeBytes }, policy: policy ?? cdrom.policy }),
     ...(hardware === undefined
       ? {}
-      : { machineType: hardware.machineType, cpuModel: hardware.cpuModel }),
+      : { machineType: hardware.machineType, ...cpuChoiceOf(hardware) }),
     ...(cloudInit === undefined ? {} : { cloudInit }),
     ...(bootOrder.length === 0 ? {} : { bootOrder }),
   };

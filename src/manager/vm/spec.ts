@@ -29,6 +29,7 @@ import type { VmView } from '../../storage/api/storage.ts';
 import type { DiskRequest, Policies, VmRequest } from '../api.ts';
 import { asScratchRequest } from '../disk/scratch.ts';
 import { assertFirmware, firmwareObjects } from '../firmware/request.ts';
+import { assertApicIds } from './devices/cpu.ts';
 import { assertDiskSettings, assertTopology } from './devices/machine.ts';
 import { refused } from './refused.ts';
 
@@ -41,6 +42,7 @@ export async function toSpec(request: VmRequest, policies: PolicyResolver): Prom
   const cpus = request.cpus ?? cpusOf(machine.topology);
   assertTopology({ ...machine, cpus });
   within(request.cpus === undefined ? 'topology' : 'cpus', cpus, 1, limits.maxCpus);
+  assertApicIds(machine);
   within('number of disks', request.disks.length, 1, limits.maxDisks);
   const common = await policies.resolve('policy', request.policy);
   const disks = await Promise.all(

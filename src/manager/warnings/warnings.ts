@@ -10,6 +10,7 @@ import { backupWarnings } from './backups.ts';
 import { caKeyWarnings } from './ca-key.ts';
 import { hostWarnings } from './hosts.ts';
 import { downtimeWarnings } from './maintenance.ts';
+import { processorWarnings } from './processors.ts';
 import { ruleWarnings } from './rules.ts';
 import { storageWarnings } from './storages.ts';
 import { vmWarnings } from './vms.ts';
@@ -29,6 +30,7 @@ export interface ClusterFacts {
 const sources: readonly ((facts: ClusterFacts) => Warning[])[] = [
   ({ status, isShutDown }) => downtimeWarnings(status.hosts, isShutDown),
   ({ status }) => hostWarnings(status),
+  ({ status, vms }) => processorWarnings(status.hosts, vms),
   ({ status }) => storageWarnings(status.hosts),
   ({ status, vms }) => vmWarnings(vms, status.waiting),
   ({ violations }) => ruleWarnings(violations),

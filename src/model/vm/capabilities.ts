@@ -1,5 +1,6 @@
 // What a host can offer to guests, what a VM requires of its host, and whether the two match.
 
+import { type CpuOffer, type GuestCpu, unmetCpu } from '../cpu/cpu.ts';
 import {
   type ImagesByStorage,
   imageProblem,
@@ -7,7 +8,7 @@ import {
   type StorageStates,
 } from '../storage/problem.ts';
 
-export type HostCapabilities = {
+export type HostCapabilities = CpuOffer & {
   /** `kvm`, or `tcg` for emulation. Drivers without QEMU use other words. */
   readonly accelerator: string;
   /** Why the host emulates although it was not configured to; absent if it does not. */
@@ -19,7 +20,6 @@ export type HostCapabilities = {
   readonly bridgeMtus?: Readonly<Record<string, number>>;
   /** Versioned q35 machine types. Empty if the host's guests are not virtual machines. */
   readonly machineTypes: readonly string[];
-  readonly cpuModels: readonly string[];
   /** The names of its boot images. Only for warnings: release 0.2.0 does not announce them. */
   readonly bootImages?: readonly string[];
   /** Its guests can open RBD images. QEMU needs the package `qemu-block-extra` for that. */
@@ -30,13 +30,12 @@ export type HostCapabilities = {
   readonly hasTpm?: boolean;
 };
 
-export type Requirements = {
+export type Requirements = Partial<GuestCpu> & {
   readonly bridges?: readonly string[];
   readonly vlanBridges?: readonly string[];
   /** The least MTU that these bridges must have. */
   readonly bridgeMtus?: Readonly<Record<string, number>>;
   readonly machineType?: string;
-  readonly cpuModel?: string;
   readonly firmware?: string;
   readonly tpm?: boolean;
   /** The `needs` of the VM's record: features that the host's build must know. */
@@ -60,19 +59,20 @@ export function unmetRequirement(
   offer: Offer | undefined,
 ): string | null {
   if (requires === undefined) return null;
-  const { bridges, vlanBridges, machineType, cpuModel, needs } = requires;
+  const { bridges, vlanBridges, machineType, needs } = requires;
   const checks: [string, readonly string[] | string | undefined, readonly string[] | undefined][] =
     [
       ['support for', needs, offer?.features],
       ['bridge', bridges, offer?.bridges],
       ['VLAN filtering on bridge', vlanBridges, offer?.vlanBridges],
       ['machine type', machineType, offer?.machineTypes],
-      ['CPU model', cpuModel, offer?.cpuModels],
     ];
   for (const [what, wanted = [], offered = []] of checks) {
     const missing = [wanted].flat().find((one) => !offered.includes(one));
     if (missing !== undefined) return `${what} ${missing}`;
   }
+  const ofCpu = unmetCpu(requires, offer);
+  if (ofCpu !== null) return ofCpu;
   if (requires.firmware !== undefined && offer?.firmwares?.includes(requires.firmware) !== true) {
     const source = requires.firmware.includes('2m') ? "Debian 12's package ovmf" : 'package ovmf';
     return `firmware ${requires.firmware} (${source})`;

@@ -2,9 +2,7 @@
 // disk and network card. It is chosen once and kept in the VM's definition, so that neither a host's QEMU version nor
 // an absent disk changes what the guest sees.
 
-/** `host` passes the host's processor through. The others are the same on every host that supports them. */
-export const cpuModels = ['qemu64', 'x86-64-v2', 'x86-64-v2-AES', 'x86-64-v3', 'host'] as const;
-export type CpuModel = (typeof cpuModels)[number];
+import { type GuestCpu } from '../cpu/cpu.ts';
 
 export interface PciPlace {
   /** `SLOT.FUNCTION` on the root bus, in hexadecimal, as QEMU's `addr` takes it. */
@@ -13,10 +11,9 @@ export interface PciPlace {
   readonly rootPort?: true;
 }
 
-export interface Hardware {
+export interface Hardware extends GuestCpu {
   /** A versioned QEMU machine type, such as `pc-q35-7.2`. */
   readonly machineType: string;
-  readonly cpuModel: CpuModel;
   /** Physical block size that disks report; the logical one is always 512. */
   readonly physicalBlockBytes: 512 | 4096;
   /** By the name of a disk or a network card. CD-ROM drives are not PCI devices. */
@@ -53,7 +50,7 @@ function rootPorts(names: readonly string[], firstSlot: number): Record<string, 
 /** The hardware of a new VM. */
 export function newHardware(
   machineType: string,
-  cpuModel: CpuModel,
+  cpuModel: string,
   { disks, nics }: PciDevices,
 ): Hardware {
   const pci = { ...rootPorts(disks, firstDiskSlot), ...rootPorts(nics, nicSlot) };
@@ -69,6 +66,11 @@ export function legacyHardware(machineType: string, disks: readonly string[]): H
     physicalBlockBytes: 512,
     pci: Object.fromEntries(places),
   };
+}
+
+export function withCpu(hardware: Hardware, cpu: GuestCpu): Hardware {
+  const { baseCpuFlags: _base, cpuFlags: _flags, addressBits: _bits, ...rest } = hardware;
+  return { ...rest, ...cpu };
 }
 
 /** Returns the hardware with exactly these network cards. Every other device keeps its address. */

@@ -1,5 +1,6 @@
 // A VM's specification, stored as `vm.json` in its namespace object.
 
+import { guestCpuOf } from '../cpu/cpu.ts';
 import type { ObjectId } from '../ids.ts';
 import { limits } from '../limits.ts';
 import type { StoragePolicy } from '../policy.ts';
@@ -290,7 +291,7 @@ export function requirementsOf(
     ...(tagged.length === 0 ? {} : { vlanBridges: [...new Set(tagged)] }),
     ...(hardware === undefined
       ? {}
-      : { machineType: hardware.machineType, cpuModel: hardware.cpuModel }),
+      : { machineType: hardware.machineType, ...guestCpuOf(hardware) }),
     ...(needs.length === 0 ? {} : { needs }),
     ...(images === undefined ? {} : { images }),
   };

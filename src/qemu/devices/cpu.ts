@@ -1,30 +1,88 @@
-// The CPU models. Each is QEMU's `qemu64` plus explicit flags, and is enforced: QEMU refuses to start rather than leave
-// out a flag that the host lacks. The levels are those of the x86-64 psABI.
+// The CPU models: QEMU's named ones, and the levels of the x86-64 psABI, which are `qemu64` plus explicit flags. They are
+// enforced: QEMU refuses to start rather than leave out a flag that the host lacks.
 
-import { type CpuModel, cpuModels } from '../../model/vm/hardware.ts';
+import { basicCpuModels, type CpuOffer, type GuestCpu } from '../../model/cpu/cpu.ts';
+import { effectiveFlags } from '../../model/cpu/flags.ts';
+import { type QmpObject, textOf } from '../qmp/qmp.ts';
+import { escaped } from './options.ts';
 
 export type Accelerator = 'kvm' | 'tcg';
 
 const v2 = ['pni', 'ssse3', 'sse4.1', 'sse4.2', 'popcnt', 'cx16', 'lahf-lm'];
 const v3 = ['avx', 'avx2', 'bmi1', 'bmi2', 'f16c', 'fma', 'abm', 'movbe', 'xsave'];
+const v4 = ['avx512f', 'avx512bw', 'avx512cd', 'avx512dq', 'avx512vl'];
 
-const flagsOf: Readonly<Record<CpuModel, readonly string[]>> = {
-  qemu64: [],
-  'x86-64-v2': v2,
-  'x86-64-v2-AES': [...v2, 'aes'],
-  'x86-64-v3': [...v2, 'aes', ...v3],
-  host: [],
-};
+const levels = new Map<string, readonly string[]>([
+  ['qemu64', []],
+  ['x86-64-v2', v2],
+  ['x86-64-v2-AES', [...v2, 'aes']],
+  ['x86-64-v3', [...v2, 'aes', ...v3]],
+  ['x86-64-v4', [...v2, 'aes', ...v3, ...v4]],
+]);
 
-/** The value of `-cpu`. */
-export function cpuOption(model: CpuModel, accelerator: Accelerator): string {
-  if (model === 'host') return accelerator === 'kvm' ? 'host' : 'max';
-  // `qemu64` has SVM under TCG but not under KVM.
-  const flags = flagsOf[model].map((flag) => `${flag}=on`);
-  return ['qemu64', 'svm=off', ...flags, 'enforce=on'].join(',');
+/** Models that are no fixed processor, or have only 32 bits. */
+const unofferedModels = /^(max|base|486|pentium\d?|athlon|coreduo|n270|kvm32|qemu32)(-v\d+)?$/;
+/** A model has the details of VMX by itself, and SGX needs memory that no VM has. */
+const unofferedFlags = /^(vmx-|sgx)/;
+
+/** QEMU's name for the model `host`. */
+export function hostModel(accelerator: string): string {
+  return accelerator === 'kvm' ? 'host' : 'max';
 }
 
-/** The models that a host can run. `flags` are the properties of QEMU's model `max` on that host. */
-export function runnableCpuModels(flags: Readonly<Record<string, unknown>>): CpuModel[] {
-  return cpuModels.filter((model) => flagsOf[model].every((flag) => flags[flag] === true));
+/** The value of `-cpu`. `hidden`: features that a migrated guest must not gain. */
+export function cpuOption(
+  cpu: GuestCpu,
+  accelerator: Accelerator,
+  hidden: readonly string[] = [],
+): string {
+  const { cpuModel, addressBits } = cpu;
+  const level = levels.get(cpuModel);
+  const name = cpuModel === 'host' ? hostModel(accelerator) : level ? 'qemu64' : cpuModel;
+  const own = effectiveFlags(cpu);
+  // `qemu64` has SVM under TCG but not under KVM.
+  const flags = new Map<string, boolean>(level && [['svm', false]]);
+  for (const flag of level ?? []) flags.set(flag, true);
+  for (const [flag, isOn] of own) flags.set(flag, isOn);
+  for (const flag of hidden) flags.set(flag, false);
+  const options = [name, ...[...flags].map(([flag, isOn]) => `${flag}=${isOn ? 'on' : 'off'}`)];
+  if (addressBits !== undefined && name !== 'host') options.push(`phys-bits=${addressBits}`);
+  if (cpuModel !== 'host') options.push('enforce=on');
+  return options.map(escaped).join(',');
+}
+
+/** The features that are on in the expansion of a model. */
+export function featuresOf(props: QmpObject): string[] {
+  return Object.keys(props)
+    .filter((name) => props[name] === true)
+    .sort();
+}
+
+/** What a host can run. `max` is the static expansion of that model, and `definitions` is from `query-cpu-definitions`. */
+export function cpuOffer(
+  max: QmpObject,
+  definitions: readonly QmpObject[],
+  { accelerator, addressBits }: { accelerator: Accelerator; addressBits: number },
+): CpuOffer {
+  // KVM always has `topoext`, although `max` leaves it off.
+  const has = (flag: string): boolean =>
+    max[flag] === true || (flag === 'topoext' && accelerator === 'kvm');
+  const named = definitions
+    .filter((model) => (model['unavailable-features'] as unknown[] | undefined)?.length === 0)
+    .map(({ name }) => textOf(name, ''))
+    .filter((name) => !unofferedModels.test(name));
+  const runnable = [...levels].flatMap(([model, flags]) => (flags.every(has) ? [model] : []));
+  const known = Object.keys(max)
+    .filter((name) => typeof max[name] === 'boolean' && !unofferedFlags.test(name))
+    .sort();
+  return {
+    cpuModels: basicCpuModels.filter((model) => model === 'host' || runnable.includes(model)),
+    cpu: {
+      vendor: textOf(max['vendor'], ''),
+      models: [...runnable, ...named.sort()].filter((model) => !basicCpuModels.includes(model)),
+      flags: known.filter(has),
+      missingFlags: known.filter((flag) => !has(flag)),
+      addressBits,
+    },
+  };
 }

@@ -26,6 +26,7 @@ import type { GuestMachine } from '../guest-machine.ts';
 import { layerNames } from '../layers/nodes.ts';
 import type { QmpClient } from '../qmp/qmp.ts';
 import { guestFailed, type LaunchRecord, type RunFiles } from '../run-files.ts';
+import { cpuMismatch } from './guest-cpu.ts';
 import { IncomingTransfer } from './incoming.ts';
 import {
   attachedDisks,
@@ -214,12 +215,8 @@ export class GuestMigration {
   async receive(source: HostId | CheckpointReader, machine: RunningMachine): Promise<void> {
     const { vm, host, files, qmp } = this.#options;
     const { facts } = await this.#describe();
-    const wanted = machine.facts?.hostProcessor;
-    if (wanted !== facts?.hostProcessor) {
-      const former = typeof source === 'string' ? source : 'its former host';
-      const why = `its CPU model is host, and the processors of ${former} and ${host} differ`;
-      throw cannotReceive(vm, host, why);
-    }
+    const mismatch = cpuMismatch(machine.facts ?? {}, facts ?? {}, host);
+    if (mismatch !== null) throw cannotReceive(vm, host, mismatch);
     // Disk images stay untouched until the processors start: the source may still take the guest back.
     await setCapabilities(qmp(), { events: true, 'late-block-activate': true });
     const status = this.#newStatus();

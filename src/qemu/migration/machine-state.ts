@@ -1,7 +1,6 @@
 // Describes the machine of a running guest, and builds the same one on a migration's target. QEMU loads a guest's state
 // only into a machine with the same devices at the same addresses, and with RAM of exactly the same size.
 
-import { createHash } from 'node:crypto';
 import { isDeepStrictEqual } from 'node:util';
 import { HoldfastError } from '../../model/errors.ts';
 import type { Hardware } from '../../model/vm/hardware.ts';
@@ -16,14 +15,13 @@ import { hasSparePorts, type MachineLaunch, type StartedMachine } from '../machi
 import { type QmpClient, type QmpObject, textOf } from '../qmp/qmp.ts';
 import { blockNodes, deviceIds } from '../qmp/queries.ts';
 import type { LaunchRecord } from '../run-files.ts';
+import { type CpuFacts, queryCpu } from './guest-cpu.ts';
 
 /** What only a running QEMU knows. */
-export interface MachineFacts {
+export interface MachineFacts extends CpuFacts {
   /** Never an alias such as `q35`. */
   readonly machineType: string;
   readonly ramBytes: number;
-  /** A digest of the processor's features, if the guest has those of its host. */
-  readonly hostProcessor?: string;
 }
 
 export interface RunningMachine {
@@ -63,23 +61,13 @@ export function startedMachine(launch: MachineLaunch, accelerator: string): Star
   };
 }
 
-async function hostProcessor(qmp: QmpClient): Promise<string> {
-  const request = { type: 'full', model: { name: 'max' } };
-  const { model } = (await qmp.execute('query-cpu-model-expansion', request)) as QmpObject;
-  const { props } = model as { readonly props: QmpObject };
-  const flags = Object.keys(props).filter((name) => props[name] === true);
-  const text = [textOf(props['vendor'], ''), ...flags.sort()].join(' ');
-  return createHash('sha256').update(text).digest('hex');
-}
-
 export async function queryFacts(qmp: QmpClient, started: StartedMachine): Promise<MachineFacts> {
   const type = await qmp.execute('qom-get', { path: '/machine', property: 'type' });
   const memory = (await qmp.execute('query-memory-size-summary')) as QmpObject;
-  const isOfHost = (started.hardware?.cpuModel ?? 'host') === 'host';
   return {
     machineType: textOf(type, '').replace(/-machine$/, ''),
     ramBytes: Number(memory['base-memory']),
-    ...(isOfHost ? { hostProcessor: await hostProcessor(qmp) } : {}),
+    ...(await queryCpu(qmp, started)),
   };
 }
 

@@ -4,6 +4,7 @@
 import { createHost, type Host, type HostOptions, type HostParts } from '../../host/create-host.ts';
 import type { Member } from '../../host/members.ts';
 import type { Manager } from '../../manager/api.ts';
+import { basicCpuModels } from '../../model/cpu/cpu.ts';
 import type { DeviceClass } from '../../model/device.ts';
 import type { HoldfastError } from '../../model/errors.ts';
 import type { ClusterEvent } from '../../model/events.ts';
@@ -16,7 +17,6 @@ import {
 import { epoch, type HostId, type VmId, vmId } from '../../model/ids.ts';
 import type { Timings } from '../../model/limits.ts';
 import type { HostCapabilities } from '../../model/vm/capabilities.ts';
-import { cpuModels } from '../../model/vm/hardware.ts';
 import type { BackupRepositories } from '../../ports/backup-repositories.ts';
 import type { GuestLaunch } from '../../ports/guests.ts';
 import type { Log, LogFields } from '../../ports/log.ts';
@@ -134,7 +134,7 @@ export class Machine {
     bridges: [],
     vlanBridges: [],
     machineTypes: ['pc-q35-7.2'],
-    cpuModels,
+    cpuModels: basicCpuModels,
   };
   /** Why the machine cannot use the storage that all hosts see; null: it can. */
   sharedStorageProblem: string | null = null;

@@ -2,13 +2,16 @@
 
 import type { HaHostView } from '../../../ha/api.ts';
 import type { BackupDetail } from '../../../model/backup/backup.ts';
+import { cpuChoiceOf } from '../../../model/cpu/cpu.ts';
 import { HoldfastError } from '../../../model/errors.ts';
 import { builtInStorage } from '../../../model/storage/storage.ts';
+import { unmetText } from '../../../model/vm/capabilities.ts';
 import { uuidOf } from '../../../model/vm/machine-settings.ts';
 import type { VmSpec } from '../../../model/vm/vm.ts';
 import type { VmView } from '../../../storage/api/storage.ts';
 import type { VmRequest } from '../../api.ts';
 import { planCopy, type VmCopy } from '../../clone/vm-copy.ts';
+import { withOfferedHardware } from '../../vm/hardware.ts';
 import { macOwners } from '../../vm/nics.ts';
 import { refused } from '../../vm/refused.ts';
 import type { RequestCheck, RestoreRequest } from './requests.ts';
@@ -44,7 +47,20 @@ export function planRestore(
     copy = plan('new');
     notes.push(`It has new MAC addresses and a new UUID, because ${twin} has the old identity`);
   }
-  let request = withOfferedHardware(withKnownHosts(copy.request, hosts, notes), hosts, notes);
+  const offers = hosts.flatMap(({ offer }) => offer ?? []);
+  let request = withOfferedHardware(
+    withKnownHosts(copy.request, hosts, notes),
+    offers,
+    (what, value) => notes.push(`It has the default ${what}, because no host offers ${value}`),
+  );
+  const { cpuModel } = request;
+  const unmet =
+    cpuModel &&
+    unmetText(
+      cpuChoiceOf({ ...request, cpuModel }),
+      hosts.filter(({ offer }) => offer),
+    );
+  if (unmet) notes.push(`It cannot run on every host: ${unmet}`);
   if (twin !== null || wanted.identity === 'new') request = withoutGroups(request, notes);
   const nics = request.nics?.map((nic) => (nic.bridge && bridge ? { ...nic, bridge } : nic)) ?? [];
   return {
@@ -72,24 +88,6 @@ function withKnownHosts(
   if (unknown === undefined) return request;
   notes.push(`It has no host affinity, because there is no host ${unknown}`);
   return rest;
-}
-
-function withOfferedHardware(
-  { machineType, cpuModel, ...rest }: VmRequest,
-  hosts: Destination['hosts'],
-  notes: string[],
-): VmRequest {
-  const offers = hosts.flatMap(({ offer }) => offer ?? []);
-  function isOffered(what: string, value: string, key: 'machineTypes' | 'cpuModels'): boolean {
-    if (offers.some((offer) => offer[key].some((one) => one === value))) return true;
-    notes.push(`It has the default ${what}, because no host offers ${value}`);
-    return false;
-  }
-  return {
-    ...rest,
-    ...(machineType && isOffered('machine type', machineType, 'machineTypes') && { machineType }),
-    ...(cpuModel && isOffered('CPU model', cpuModel, 'cpuModels') && { cpuModel }),
-  };
 }
 
 /** A second instance must not take a host that the original needs. */

@@ -1,0 +1,98 @@
+// The best processor that a set of hosts has in common. The flags follow QEMU's "Recommendations for KVM CPU model
+// configuration on x86 hosts".
+
+import { type CpuOffer, cpuChoiceOf, type GuestCpu, offeredModels } from './cpu.ts';
+import { archCapabilities, effectiveFlags, words } from './flags.ts';
+
+type Hosts = readonly (CpuOffer & { readonly accelerator: string })[];
+
+interface Vendor {
+  /** QEMU's models with x86-64-v3, and those without. Newest first. */
+  readonly models: readonly string[];
+  readonly olderModels: readonly string[];
+  readonly flags: readonly string[];
+}
+
+const intel = 'GenuineIntel';
+const amdFlags = words(`
+  ibpb ibrs amd-stibp amd-ssbd virt-ssbd amd-no-ssb amd-psfd stibp-always-on auto-ibrs sbpb ibpb-brtype srso-no
+  lfence-always-serializing null-sel-clr-base verw-clear tsa-sq-no tsa-l1-no`);
+
+const vendors: Readonly<Record<string, Vendor>> = {
+  [intel]: {
+    models: words(`
+      GraniteRapids SapphireRapids ClearwaterForest SierraForest Icelake-Server Cooperlake Cascadelake-Server
+      Skylake-Server Skylake-Client Broadwell Haswell`),
+    olderModels: words('IvyBridge SandyBridge Snowridge Denverton Westmere Nehalem'),
+    // KVM also emulates these capabilities on AMD, where no real processor has them.
+    flags: ['arch-capabilities', ...archCapabilities, 'bhi-ctrl', 'rrsba-ctrl', 'ipred-ctrl'],
+  },
+  AuthenticAMD: {
+    models: words('EPYC-Turin EPYC-Genoa EPYC-Milan EPYC-Rome EPYC'),
+    olderModels: [], // the Opterons have instructions that no later processor has
+    flags: amdFlags,
+  },
+  HygonGenuine: { models: ['Dhyana'], olderModels: [], flags: amdFlags },
+};
+
+/** Mitigations, what makes them cheap, and paravirtual spinlocks, TLB flushes and interrupts. */
+const commonFlags = words(`
+  spec-ctrl stibp ssbd md-clear flush-l1d pcid invpcid pdpe1gb
+  kvm-pv-unhalt kvm-pv-tlb-flush kvm-pv-ipi kvm-pv-sched-yield`);
+
+/** Recent named models have these, and the x86-64 levels do not. */
+const levelFlags = words(`
+  smep smap pclmulqdq rdrand rdseed rdtscp fsgsbase erms adx sha-ni 3dnowprefetch arat tsc-deadline`);
+
+function allHave(hosts: Hosts, model: string): boolean {
+  return hosts.every((host) => offeredModels(host).includes(model));
+}
+
+/** A processor that hosts of which nothing is known most likely have too. */
+export function portableCpu(hosts: Hosts): GuestCpu {
+  return { cpuModel: ['x86-64-v2-AES', 'x86-64-v2'].find((it) => allHave(hosts, it)) ?? 'qemu64' };
+}
+
+function newestNamedModel(hosts: Hosts, vendor: Vendor): string | undefined {
+  const common = (hosts[0]?.cpu?.models ?? []).filter((model) => allHave(hosts, model));
+  const names = [...vendor.models, ...(allHave(hosts, 'x86-64-v3') ? [] : vendor.olderModels)];
+  for (const name of names) {
+    const versions = common.flatMap((it) => new RegExp(`^${name}-v(\\d+)$`).exec(it)?.[1] ?? []);
+    if (versions.length > 0) return `${name}-v${Math.max(...versions.map(Number))}`;
+  }
+  return undefined;
+}
+
+export function baselineCpu(hosts: Hosts): GuestCpu {
+  if (hosts.length === 0 || hosts.some(({ cpu }) => cpu === undefined)) return portableCpu(hosts);
+  const level =
+    ['x86-64-v4', 'x86-64-v3'].find((it) => allHave(hosts, it)) ?? portableCpu(hosts).cpuModel;
+  // An emulator does not speculate.
+  if (hosts.every(({ accelerator }) => accelerator !== 'kvm')) return { cpuModel: level };
+  const [name = '', ...others] = new Set(
+    hosts.map(({ accelerator, cpu }) => (accelerator === 'kvm' ? cpu?.vendor : accelerator)),
+  );
+  const vendor = others.length === 0 ? vendors[name] : undefined;
+  const named = vendor && newestNamedModel(hosts, vendor);
+  const wanted = [...commonFlags, ...(vendor?.flags ?? amdFlags), ...(named ? [] : levelFlags)];
+  const flags = wanted.filter((flag) => hosts.every(({ cpu }) => cpu?.flags.includes(flag)));
+  return cpuChoiceOf({ cpuModel: named ?? level, baseCpuFlags: flags.map((it) => `+${it}`) });
+}
+
+/** The baseline, if it has flags and the guest has a bare x86-64 level, which has no mitigations; else null. */
+export function betterCpu(guest: GuestCpu, hosts: Hosts): GuestCpu | null {
+  const flags = effectiveFlags(guest);
+  const isBare =
+    /^(qemu64|kvm64|x86-64-v)/.test(guest.cpuModel) && !commonFlags.some((it) => flags.has(it));
+  if (!isBare) return null;
+  const best = baselineCpu(hosts);
+  return best.baseCpuFlags === undefined ? null : best;
+}
+
+/** On AMD, a guest sees the threads of a core only with the flag `topoext`. */
+export function threadsNeedTopoext(hosts: Hosts): boolean {
+  return (
+    hosts.some(({ cpu }) => cpu?.vendor !== intel) &&
+    hosts.every(({ cpu }) => cpu?.flags.includes('topoext'))
+  );
+}

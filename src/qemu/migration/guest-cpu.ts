@@ -1,0 +1,82 @@
+// A running guest has read CPUID once and relies on it, so its state is loaded only into the same processor. A named
+// model fixes the features, but under KVM it has the host's vendor. The model `host` has whatever the processor, the
+// kernel and QEMU offer: the target hides what the guest did not have, and must have all the rest.
+
+import { createHash } from 'node:crypto';
+import { featuresOf, hostModel } from '../devices/cpu.ts';
+import type { StartedMachine } from '../machine-launch.ts';
+import { type QmpClient, type QmpObject, textOf } from '../qmp/qmp.ts';
+
+/** Release 0.3.0 writes and compares only `hostProcessor`. */
+export interface CpuFacts {
+  readonly cpuVendor?: string;
+  /** For the model `host`: the guest's CPUID features, and under KVM its family and model. */
+  readonly hostCpu?: { readonly features: readonly string[]; readonly generation: string };
+  /** For the model `host`: a digest of all of QEMU's properties, which differs between its versions. */
+  readonly hostProcessor?: string;
+}
+
+/** QEMU derives the first two from the topology, and only newer versions list them. No real processor has had the
+ * third, which the emulator has dropped. */
+const ignored: readonly string[] = ['ht', 'cmp-legacy', 'pcommit'];
+const featuresShown = 6;
+
+/** The options of `-cpu` apply to the expansion of the guest's own model too. */
+async function expansion(qmp: QmpClient, type: string, name: string): Promise<QmpObject> {
+  const reply = await qmp.execute('query-cpu-model-expansion', { type, model: { name } });
+  return (reply as { readonly model: { readonly props: QmpObject } }).model.props;
+}
+
+export async function queryCpu(qmp: QmpClient, started: StartedMachine): Promise<CpuFacts> {
+  const [first] = (await qmp.execute('query-cpus-fast')) as readonly QmpObject[];
+  const path = textOf(first?.['qom-path'], '');
+  const cpuVendor = textOf(await qmp.execute('qom-get', { path, property: 'vendor' }), '');
+  if ((started.hardware?.cpuModel ?? 'host') !== 'host') return { cpuVendor };
+  const own = await expansion(qmp, 'static', hostModel(started.accelerator));
+  const generation =
+    started.accelerator === 'kvm'
+      ? `family ${Number(own['family'])} model ${Number(own['model'])}`
+      : '';
+  const all = await expansion(qmp, 'full', 'max');
+  const text = [textOf(all['vendor'], ''), ...featuresOf(all)].join(' ');
+  return {
+    cpuVendor,
+    hostCpu: { features: featuresOf(own), generation },
+    hostProcessor: createHash('sha256').update(text).digest('hex'),
+  };
+}
+
+/** The features of `some` that `others` lacks. */
+export function featuresBeyond(some: readonly string[], others: readonly string[]): string[] {
+  return some.filter((feature) => !others.includes(feature) && !ignored.includes(feature));
+}
+
+function listed(features: readonly string[]): string {
+  const more = features.length - featuresShown;
+  return features.slice(0, featuresShown).join(', ') + (more > 0 ? ` and ${more} more` : '');
+}
+
+/** Why a guest that had `former` cannot continue with the processor that it has on `host`; null if it can. */
+export function cpuMismatch(former: CpuFacts, now: CpuFacts, host: string): string | null {
+  if (former.cpuVendor !== undefined && former.cpuVendor !== now.cpuVendor) {
+    return `it was started on a processor of ${former.cpuVendor}, and ${host} has ${now.cpuVendor}`;
+  }
+  const why = hostCpuMismatch(former, now);
+  return why === null ? null : `its CPU model is host, and ${host} ${why}`;
+}
+
+function hostCpuMismatch(former: CpuFacts, now: CpuFacts): string | null {
+  const isIdentical = former.hostProcessor === now.hostProcessor;
+  const [had, has] = [former.hostCpu, now.hostCpu];
+  if (had === undefined || has === undefined) {
+    return isIdentical ? null : 'has another processor or another version of QEMU';
+  }
+  // Performance counters and the address width are passed through too.
+  if (had.generation !== has.generation && !isIdentical) {
+    return `has a processor of ${has.generation} instead of ${had.generation}`;
+  }
+  const lost = featuresBeyond(had.features, has.features);
+  if (lost.length > 0) return `lacks the CPU flags ${listed(lost)}`;
+  const gained = featuresBeyond(has.features, had.features);
+  return gained.length === 0 ? null : `cannot hide the CPU flags ${listed(gained)}`;
+}
