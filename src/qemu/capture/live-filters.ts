@@ -36,6 +36,7 @@ const maxConsumers = 4;
 
 export class LiveFilters implements CopyBeforeWrite {
   readonly #options: LiveFiltersOptions;
+  #idle: Promise<unknown> = Promise.resolve();
 
   constructor(options: LiveFiltersOptions) {
     this.#options = options;
@@ -76,7 +77,11 @@ export class LiveFilters implements CopyBeforeWrite {
     }
   }
 
-  async sendChanges(
+  sendChanges(...request: Parameters<CopyBeforeWrite['sendChanges']>): Promise<void> {
+    return this.#inTurn(() => this.#sendChanges(...request));
+  }
+
+  async #sendChanges(
     disk: string,
     consumer: string | null,
     to: ServedObject & { readonly sizeBytes: number },
@@ -121,7 +126,18 @@ export class LiveFilters implements CopyBeforeWrite {
     await save({ keptViews: [...others, { consumer, name, nodes }] });
   }
 
-  async remove(): Promise<void> {
+  remove(): Promise<void> {
+    return this.#inTurn(() => this.#remove());
+  }
+
+  /** A view that breaks does not wait for its changes, whose nodes would then be added behind the removal. */
+  #inTurn(step: () => Promise<void>): Promise<void> {
+    const done = this.#idle.then(step);
+    this.#idle = done.catch(() => undefined);
+    return done;
+  }
+
+  async #remove(): Promise<void> {
     await this.#endSending();
     for (const [disk, root] of Object.entries(this.#roots)) {
       const device = await this.#device(disk).catch(ifRefused);

@@ -38,6 +38,7 @@ import { BlockMirror } from '../mirror/block-mirror.ts';
 import { guestMemory } from '../qmp/balloon.ts';
 import { blockActivity } from '../qmp/block-activity.ts';
 import { createDiskSizes } from '../qmp/disk-sizes.ts';
+import { isHeld } from '../qmp/holds.ts';
 import { Monitor } from '../qmp/monitor.ts';
 import type { QmpClient } from '../qmp/qmp.ts';
 import { isAgentPortOpen } from '../qmp/report-ports.ts';
@@ -566,6 +567,7 @@ export class QemuGuest implements Guest {
     const { hasAgentPort } = machine;
     return new Monitor({
       ...{ path: files.qmpSocket, vm: this.name, clock, log, hasAgentPort },
+      isHeld: (client) => isHeld(client, () => this.#launch.record),
       isWanted: () => !this.#isReleased && this.state === 'running',
       on: {
         connected: () => {

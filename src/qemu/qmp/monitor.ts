@@ -18,6 +18,8 @@ export interface MonitorOptions {
   readonly hasAgentPort: boolean;
   /** The connection is made again only while this is true. */
   readonly isWanted: () => boolean;
+  /** Whether the guest's processors must not be started now. */
+  readonly isHeld: (client: QmpClient) => Promise<boolean>;
   readonly on: {
     connected(): void;
     /** The guest has neither its heartbeat port nor its agent port open. */
@@ -74,9 +76,9 @@ export class Monitor {
     if (!this.#isConnecting) void this.#connectUntilUp();
   }
 
-  /** Continues a guest that has stopped after an error of its disks. */
+  /** Continues a guest that has stopped after an error of its disks; if it is held, after the hold. */
   async continue(): Promise<void> {
-    if (this.#isStoppedByError) await this.#client?.execute('cont');
+    if (this.#isStoppedByError && this.#client !== null) await this.#run(this.#client, 'io-error');
   }
 
   /** Call this on each heartbeat. The known state of the ports may be older than the heartbeat, so it is checked again
@@ -171,17 +173,30 @@ export class Monitor {
     if (status === 'watchdog') {
       // What follows is for HA to decide, as for any hung guest.
       this.#options.on.watchdogExpired();
-      await client.execute('cont');
+      await this.#run(client, status);
     }
     if (status === 'suspended') {
       log.info('the guest suspended itself; waking it up', {
         vm,
       });
-      await client.execute('system_wakeup');
+      await this.#run(client, status);
     }
     if (status !== 'internal-error') return;
     log.error('the guest stopped on an internal error of the hypervisor', { vm });
     this.#panicked(false);
+  }
+
+  /** Starts the processors of a guest that has stopped by itself, unless its status has changed since. A hold finds such a
+   * guest stopped already, and so does not start it at its end. */
+  async #run(client: QmpClient, from: 'io-error' | 'watchdog' | 'suspended'): Promise<void> {
+    const { vm, log, isHeld } = this.#options;
+    const { status } = (await client.execute('query-status')) as QmpObject;
+    if (status !== from) return;
+    if (await isHeld(client)) {
+      this.#wait(retryMs)
+        .then(() => this.#ask(client, () => this.#run(client, from)))
+        .catch((error: unknown) => log.debug(`cannot continue ${vm}: ${String(error)}`));
+    } else await client.execute(from === 'suspended' ? 'system_wakeup' : 'cont');
   }
 
   #onEvent(name: string, data: QmpObject): void {

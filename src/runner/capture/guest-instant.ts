@@ -35,7 +35,12 @@ export class GuestInstant {
     const targets: Record<string, ServedObject> = {};
     for (const disk of disks) targets[disk] = await this.#serveTarget(disk);
     await this.#filter.prepare(targets);
-    const instant = async () => void (await Promise.all([this.#filter.insert(), atInstant()]));
+    const instant = async (): Promise<void> => {
+      const steps = [this.#filter.insert(), atInstant()];
+      // After a failure, too: the guest must not run, nor the removal begin, while filters are being inserted.
+      await Promise.allSettled(steps);
+      await Promise.all(steps);
+    };
     const { spec } = this.#scope.held.objects;
     const { value: _, ...report } = await whileFrozen(this.#guest, spec, () => whileHeld(instant));
     return report;

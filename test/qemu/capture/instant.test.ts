@@ -3,12 +3,13 @@
 
 import { existsSync, truncateSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterAll, expect, test } from 'vitest';
+import { afterAll, expect, onTestFinished, test, vi } from 'vitest';
 import { HoldfastError } from '../../../src/model/errors.ts';
 import { createScratchFiles } from '../../../src/platform/capture/scratch-files.ts';
 import { createStreams } from '../../../src/platform/net/streams.ts';
 import type { ScratchFiles } from '../../../src/ports/capture/scratch-files.ts';
 import { createQemuDriver } from '../../../src/qemu/driver.ts';
+import { runFiles } from '../../../src/qemu/run-files.ts';
 import { GuestInstant } from '../../../src/runner/capture/guest-instant.ts';
 import type { ViewScope } from '../../../src/runner/capture/readers.ts';
 import { createLocalNbd } from '../../../src/storage/export/local-nbd.ts';
@@ -23,6 +24,7 @@ import {
   needGuestImage,
   untilItCounts,
 } from '../../support/guests.ts';
+import { askQemu } from '../hardware-support.ts';
 import { cleanUp, compileGuard, removeFolders, run, tempFolder, until } from '../support.ts';
 
 const sizeBytes = 4 * 2 ** 20;
@@ -39,7 +41,7 @@ async function whileHeld(guest, work: () => Promise<void>): Promise<void> {
   await work().finally(() => guest.layers.release());
 }
 
-async function openView(guest, folder: string, scratchFiles: ScratchFiles) {
+async function openView(guest, folder: string, scratchFiles: ScratchFiles, failure?: Error) {
   const owned: { close(): unknown }[] = [];
   const failures: HoldfastError[] = [];
   const scope = {
@@ -49,6 +51,7 @@ async function openView(guest, folder: string, scratchFiles: ScratchFiles) {
     own: (resource) => owned[owned.push(resource) - 1],
     fail: (error) => failures.push(error),
   } as unknown as ViewScope;
+  onTestFinished(async () => void (await Promise.all(owned.map((one) => one.close()))));
   const live = await nbd.connect({ socket: join(folder, 'disk0.sock'), exportName: 'disk0' });
   const instant = new GuestInstant(scope, guest, guest.copyBeforeWrite);
   let atInstant = Buffer.alloc(0);
@@ -56,6 +59,7 @@ async function openView(guest, folder: string, scratchFiles: ScratchFiles) {
     ['disk0'],
     (work) => whileHeld(guest, work),
     async () => {
+      if (failure !== undefined) throw failure;
       atInstant = Buffer.from(await live.read(0, sizeBytes));
     },
   );
@@ -114,6 +118,20 @@ test('a view keeps its instant, or breaks and leaves the guest alone', {
   expect(full.failures[0]).toMatchObject({ code: 'disk-full' });
   await expect(full.instant.assertPreserved()).rejects.toThrow('could not be preserved');
   await full.close();
+
+  // The firmware's state cannot be read: the hold still lasts until the filter is in place.
+  const release = guest.layers.release.bind(guest.layers);
+  const root = async () =>
+    (await askQemu(runFiles(options.runDir, guest.vm), 'query-blockstats'))[0]['node-name'];
+  const inserting = vi.spyOn(guest.copyBeforeWrite, 'insert');
+  vi.spyOn(guest.layers, 'release').mockImplementationOnce(() => {
+    expect(inserting).toHaveResolved();
+    return release();
+  });
+  await expect(openView(guest, folder, scratch, new Error('no state'))).rejects.toThrow('no state');
+  expect(await root()).toBe('disk0-cbw');
+  await whileHeld(guest, () => guest.copyBeforeWrite.remove());
+  expect(await root()).toBe('disk0');
 
   // The daemon dies, and the next one removes the filter.
   const orphaned = await openView(guest, folder, scratch);
