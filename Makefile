@@ -10,7 +10,7 @@ SANDBOX := $(NODE) scripts/sandbox.mjs
 SOURCES := $(shell find src -name '*.ts' -not -name '*.test.ts')
 
 .PHONY: reference build help setup demo check test lint test-unit test-e2e test-debian test-package test-long golden planted-bugs
-.PHONY: bench-sim bench-storage bench-failover bench-import soak explore crash-test test-backup test-migration test-ceph test-monitoring format clean
+.PHONY: bench-sim bench-storage bench-failover bench-import soak explore crash-test test-backup test-mixed test-migration test-ceph test-monitoring format clean
 .PHONY: packages packages-debian packages-test node24 guest debian-image package package-root
 .PHONY: bench-backup bench-resize bench-neighbour bench-snapshots bench-api bench-web screenshots
 .DELETE_ON_ERROR:
@@ -59,7 +59,7 @@ test-long: node24 node_modules/.stamp ## property tests with more seeds, and eve
 golden: node24 node_modules/.stamp ## rewrite the golden logs in scenarios/; read the diff before you commit it
 	@UPDATE_GOLDEN=1 $(TS_NODE) $(VITEST) --project virtual test/simulator/scenarios.test.ts $(ARGS)
 
-planted-bugs: node24 build ## check that the simulator finds each planted bug; ARGS="voter margin" selects by name
+planted-bugs: packages-test node24 build guest ## check that the tests find each planted bug; ARGS="voter margin" selects by name
 	@$(SANDBOX) $(TS_NODE) scripts/planted-bugs.mjs $(ARGS)
 
 bench-sim: build ## measure the speed of the simulator; ARGS="small" for the quick half
@@ -111,6 +111,10 @@ crash-test: packages-test build ## kill real daemons under load and check for lo
 
 test-backup: packages-test build guest ## kill the worker and the daemon during backups of a QEMU guest
 	@$(SANDBOX) $(NODE) $(VITEST) --project backup $(ARGS)
+
+OPERATIONS := 300
+test-mixed: packages-test build guest ## random operations and faults on a writing QEMU guest; OPERATIONS=300 SEED=7
+	@OPERATIONS=$(OPERATIONS) $(SANDBOX) $(NODE) $(VITEST) --project mixed --disable-console-intercept
 
 test-migration: packages-test build guest ## each fault at each step of a live migration, on real daemons; ARGS="-t storage"
 	@$(SANDBOX) $(NODE) $(VITEST) --project migration --disable-console-intercept $(ARGS)

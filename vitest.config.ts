@@ -9,6 +9,7 @@
 // crash    The long kill -9 loop of `make crash-test`.
 // migration  The faults of `make test-migration`.
 // backup   The faults of `make test-backup`.
+// mixed    The random sequences of `make test-mixed`.
 // ceph     Faults of a real Ceph, for `make test-ceph`.
 // monitoring  Prometheus and real daemons, for `make test-monitoring`.
 
@@ -129,6 +130,7 @@ export default defineConfig({
       {
         test: { name: 'backup', include: ['test/backup/*.run.ts'], testTimeout: 10 * MINUTE_MS },
       },
+      { test: { name: 'mixed', include: ['test/mixed/*.run.ts'] } },
       { test: { name: 'crash', include: ['test/crash/*.run.ts'] } },
       {
         test: {

@@ -6,6 +6,7 @@ import { BaseSequencer, type TestSpecification } from 'vitest/node';
 const slowest = [
   'test/e2e/demo.test.ts',
   'test/e2e/crash.test.ts',
+  'test/e2e/mixed.test.ts',
   'test/e2e/guest.test.ts',
   'test/qemu/driver.test.ts',
   'test/simulator/compare.test.ts',

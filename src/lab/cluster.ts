@@ -30,6 +30,8 @@ export interface ClusterOptions {
   readonly ui?: boolean;
   /** Absent: the first host finds out which one works. */
   readonly accelerator?: string;
+  /** Added to the configuration of each host. */
+  readonly settings?: HostSettings;
   readonly signal: AbortSignal;
   readonly say: (text: string) => void;
   /** Called when a daemon exits unexpectedly. */
@@ -147,6 +149,7 @@ export class LabCluster {
 
   async #make(host: LabHost, settings: HostSettings, token: string | null): Promise<void> {
     await host.make(settings, token);
+    if (this.#options.settings !== undefined) host.configure(this.#options.settings);
     const url = this.urls.get(host.name);
     if (url !== undefined) host.configure({ api: { url } });
     const { guestIntervalMs } = this.#options;

@@ -1,0 +1,26 @@
+// A short fixed sequence of `make test-mixed`. See test/mixed/.
+
+import { expect, it } from 'vitest';
+import { Findings } from '../crash/findings.ts';
+import { runSequence } from '../mixed/sequence.ts';
+import type { Step } from '../mixed/steps.ts';
+
+const steps: readonly Step[] = [
+  { operations: ['backup'] },
+  { operations: ['backup', 'clone'] },
+  { operations: ['growDisk'] },
+  { operations: ['snapshot', 'set'] },
+  { operations: ['migrate'] },
+  { operations: ['revert'] },
+  { operations: ['removeSnapshot'], fault: 'daemon' },
+  { operations: ['export'], power: 'suspended' },
+];
+
+it('each copy is one instant of a guest that keeps writing', { timeout: 15 * 60_000 }, async () => {
+  const findings = new Findings();
+  await runSequence({ seed: 0, steps, findings, print: console.log });
+  expect(findings.violations).toEqual([]);
+  for (const kind of ['full backup', 'incremental backup', 'VM', 'snapshot', 'export']) {
+    expect(findings.of(`checked: ${kind}`)).toBeGreaterThan(0);
+  }
+});
