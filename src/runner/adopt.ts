@@ -12,6 +12,7 @@ import type { Fencing } from './fencing.ts';
 import type { GuestDisks } from './guest-disks.ts';
 import type { GuestEvents } from './guest-events.ts';
 import type { LocalVm, LocalVms } from './local-vms.ts';
+import { type Sweepable, startSweep } from './operations/sweep.ts';
 import type { Snapshots } from './snapshots/snapshots.ts';
 import { closeRelays, type Teardown } from './teardown.ts';
 
@@ -21,8 +22,8 @@ interface Parts {
   readonly fencing: Fencing;
   readonly disks: GuestDisks;
   readonly diskMoves: DiskMoves;
-  readonly diskResizes: { start(): void };
-  readonly snapshots: Pick<Snapshots, 'start' | 'chains'>;
+  readonly sweeps: readonly Sweepable[];
+  readonly snapshots: Pick<Snapshots, 'chains'>;
   readonly views: { adopt(entry: LocalVm): void };
   readonly suspensions: Pick<Suspensions, 'settleAdopted'>;
   readonly guestEvents: GuestEvents;
@@ -41,9 +42,7 @@ export class Adopter {
   async adoptAll(): Promise<void> {
     for (const guest of await this.#context.guests.recover()) this.#adopt(guest);
     this.#parts.vms.notify();
-    this.#parts.diskMoves.garbage.start();
-    this.#parts.diskResizes.start();
-    this.#parts.snapshots.start();
+    for (const work of this.#parts.sweeps) startSweep(this.#context, this.#parts.vms, work);
   }
 
   #adopt(guest: Guest): void {

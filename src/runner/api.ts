@@ -4,6 +4,8 @@
 import type { CaptureSource, SnapshotViewRequest, VmCapture } from '../model/capture/view.ts';
 import type { RestartReason } from '../model/ha/restart.ts';
 import type { Epoch, HostId, VmId } from '../model/ids.ts';
+import type { OperationKind } from '../model/operations/conflicts.ts';
+import type { Control } from '../model/operations/control.ts';
 import type { DiskIo } from '../model/operations/disk-io.ts';
 import type { DrainReason } from '../model/operations/drain.ts';
 import type { Migration, MigrationOrder } from '../model/operations/migration.ts';
@@ -14,7 +16,6 @@ import type { Offer } from '../model/vm/capabilities.ts';
 import type { Boot, DiskSpec, GuestState, ObjectDisk, VmSnapshot, VmSpec } from '../model/vm/vm.ts';
 import type { DiskProvider } from '../ports/disk-provider.ts';
 import type { ServedDisk } from '../ports/guests.ts';
-import type { MirrorProgress } from '../ports/hypervisor/disk-mirror.ts';
 import type { GuestUsage } from '../ports/hypervisor/migration.ts';
 import type { ImageWriters } from './ceph/image-writers.ts';
 import type { Storages } from './ceph/storages.ts';
@@ -61,22 +62,28 @@ export interface Migrations {
   onChange(listener: (migration: Migration) => void): void;
 }
 
-export interface DiskMove {
-  /** Resolves when the disk has moved. After any error but `outcome-unknown` it is where it was. */
-  run(onProgress: (progress: MirrorProgress) => void): Promise<void>;
-  /** Makes `run` reject. Throws `conflict` if it is too late. */
-  readonly cancel: () => void;
+/** The operations of this host, of all kinds. Each waits for its VM as src/model/operations/conflicts.ts says. */
+export interface VmOperations {
+  /** `text` is a clause such as "it is being backed up (task h1.7f3a)". */
+  busyWith(vm: VmId): { readonly kind: OperationKind; readonly text: string } | null;
+  /** Waits for the VM's operation or cancels it. Rejects with `conflict` if it may do neither. */
+  makeWay(vm: VmId, request: 'start' | 'reboot'): Promise<void>;
+  /** Cancels every operation for which a migration waits. */
+  hastenMigrations(why: string): void;
+}
+
+export interface DiskMoveOrder {
+  readonly disk: string;
+  readonly to: MoveDestination;
+  /** May refuse a new file before anything is copied to it. */
+  readonly assertShared: (file: string) => Promise<void>;
 }
 
 export interface DiskMover {
-  /** Admits a move of a disk of a guest of this host, or throws. It must then be run. `assertShared` may refuse a
-   * new file before anything is copied to it. */
-  prepare(
-    vm: VmId,
-    disk: string,
-    to: MoveDestination,
-    assertShared: (file: string) => Promise<void>,
-  ): DiskMove;
+  /** Throws if the VM's definition does not allow the move. */
+  check(vm: VmId, disk: string, to: MoveDestination): void;
+  /** For a guest of this host. After any error but `outcome-unknown` the disk is where it was. */
+  move(vm: VmId, order: DiskMoveOrder, control: Control): Promise<void>;
   /** Deletes what earlier moves have left of a VM that does not run. */
   collect(vm: VmId): Promise<void>;
 }
@@ -93,40 +100,31 @@ export type AddedDisk = {
 /** For a VM that runs on this host, or is off. After any error but `outcome-unknown` it has the disks that it had. */
 export interface DiskChanger {
   /** Chooses the name of the disk, and that of a new image. */
-  add(vm: VmId, disk: DiskSpec, fill?: FillDisk): Promise<AddedDisk>;
+  add(vm: VmId, disk: DiskSpec, control: Control, fill?: FillDisk): Promise<AddedDisk>;
   /** Deletes the disk, unless it is a file or an adopted image. */
-  remove(vm: VmId, disk: string): Promise<void>;
+  remove(vm: VmId, disk: string, control: Control): Promise<void>;
 }
-
-type ReportBytes = (doneBytes: number, totalBytes: number) => void;
 
 /** For a VM that runs on this host, or is off. */
 export interface Snapshotter {
   /** What a failure leaves of the snapshot is removed in the background. */
-  create(vm: VmId, request: SnapshotRequest, report: ReportBytes): Promise<VmSnapshot>;
+  create(vm: VmId, request: SnapshotRequest, control: Control): Promise<VmSnapshot>;
   /** A running guest is killed, and the VM started again. */
-  revert(vm: VmId, name: string, removeLater: boolean, report: ReportBytes): Promise<void>;
+  revert(vm: VmId, name: string, removeLater: boolean, control: Control): Promise<void>;
   /** Resolves when the snapshot is gone. Once it is `removing`, the work goes on even if this rejects. */
-  remove(vm: VmId, name: string, report: ReportBytes): Promise<void>;
+  remove(vm: VmId, name: string, control: Control): Promise<void>;
   /** The `CaptureSource` for snapshots. A VM may have several such views. Until the last is closed, the VM does not
    * migrate, and its disks and snapshots cannot be changed; if it is off, it cannot start. */
   read(vm: VmId, request: SnapshotViewRequest): Promise<VmCapture>;
   /** Whether this host has a view of one of the VM's snapshots. */
   isRead(vm: VmId): boolean;
-  /** Interrupts a merge, which begins again some seconds later. For other work that needs the VM's guest. */
-  yield(vm: VmId): Promise<void>;
-}
-
-export interface Suspension {
-  /** Resolves when the VM is suspended. After any error but `outcome-unknown` it is not. */
-  readonly run: (report: ReportBytes) => Promise<void>;
-  /** Makes `run` reject. Throws `conflict` if it is too late. */
-  readonly cancel: () => void;
 }
 
 export interface Suspender {
-  /** Admits the suspend of a guest of this host, or throws. It must then be run. Any start resumes the VM. */
-  begin(vm: VmId): Suspension;
+  /** Throws if the VM's definition does not allow a suspend. */
+  check(vm: VmId): void;
+  /** For a guest of this host. After any error but `outcome-unknown` it is not suspended. Any start resumes it. */
+  suspend(vm: VmId, control: Control): Promise<void>;
   /** Makes the next start of a suspended VM a boot. Rejects as `lock` does. */
   discard(vm: VmId): Promise<void>;
 }
@@ -215,12 +213,13 @@ export interface FirmwareEdit {
 
 export interface Runner extends VmRunner, GuestControl {
   readonly storages: Storages;
+  readonly operations: VmOperations;
   readonly diskMoves: DiskMover;
   /** For a VM that is off. Rejects as `lock` does. */
   changeFirmware(vm: VmId, change: FirmwareEdit): Promise<void>;
   readonly diskResizes: {
     /** Grows a disk of a VM that runs on this host, or is off. */
-    resize(vm: VmId, disk: string, change: SizeChange): Promise<DiskResized>;
+    resize(vm: VmId, disk: string, change: SizeChange, control: Control): Promise<DiskResized>;
   };
   readonly diskChanges: DiskChanger;
   readonly suspensions: Suspender;

@@ -8,12 +8,14 @@ import type { Guest } from '../ports/guests.ts';
 import type { GuestControl } from './api.ts';
 import type { RunnerContext } from './context.ts';
 import { changeHardware, type LocalVm, type LocalVms } from './local-vms.ts';
+import type { Operations } from './operations/operations.ts';
 import type { PowerOff } from './power-off.ts';
 import type { Admission } from './start/admission.ts';
 import type { Starter } from './start/start.ts';
 
 interface Parts {
   readonly vms: LocalVms;
+  readonly operations: Operations;
   readonly admission: Admission;
   readonly starter: Starter;
   readonly powerOff: PowerOff;
@@ -21,7 +23,7 @@ interface Parts {
 
 export function createGuestControl(
   { self, storage, emit }: RunnerContext,
-  { vms, admission, starter, powerOff }: Parts,
+  { vms, operations, admission, starter, powerOff }: Parts,
 ): GuestControl {
   function runningHere(vm: VmId): { entry: LocalVm; guest: Guest } {
     const entry = vms.get(vm);
@@ -33,14 +35,7 @@ export function createGuestControl(
       const state = entry.life.is('running') ? 'waiting for its disks' : entry.life.state;
       throw new HoldfastError('conflict', `VM ${entry.name} is ${state} on ${self}`);
     }
-    if (entry.isSavingMemory) {
-      throw new HoldfastError('conflict', `The memory of VM ${entry.name} is being saved`);
-    }
-    if (entry.migratingTo !== null) {
-      const todo = `Wait for the migration, or end it: \`holdfast vm migrate ${entry.name} --cancel\`.`;
-      const text = `VM ${entry.name} is migrating to ${entry.migratingTo}`;
-      throw new HoldfastError('conflict', text, { todo });
-    }
+    operations.assertAllows(vm, 'devices');
     return { entry, guest: entry.guest };
   }
 
@@ -71,7 +66,7 @@ export function createGuestControl(
     async reboot(vm, beforeKill) {
       await starter.pending(vm);
       await assertCanRestart(runningHere(vm).entry);
-      await beforeKill?.();
+      await (beforeKill?.() ?? operations.makeWay(vm, 'reboot'));
       const { entry } = runningHere(vm);
       const wasProtected = isProtected(vm);
       emit('vm.rebooting', `VM ${entry.name} is rebooting`, entry);

@@ -75,10 +75,9 @@ export class GuestDisks {
       entry.guest !== guest ||
       entry.disks !== disks ||
       this.#latest.get(entry) !== call;
-    // The target of a migration has built the machine as it was. And QEMU drains all disks for a hot-plug, so it would
+    // An operation works with the machine as it was. And QEMU drains all disks for a hot-plug, so it would
     // stall until Ceph is back.
-    const mustWait = () =>
-      isOver() || entry.migratingTo !== null || entry.isMovingDisk || this.#waitsForCeph(entry);
+    const mustWait = () => isOver() || entry.operation !== null || this.#waitsForCeph(entry);
     hotplugAbsentDisks(this.#context, {
       ...{ vm: { vm, name, epoch }, guest, absent, unconfirmed, isOver },
       tryAttach: (disk) => this.attach(entry, disk, mustWait),

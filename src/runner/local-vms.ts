@@ -3,6 +3,7 @@
 // VM, and two steps of one VM never overlap.
 
 import type { Epoch, HostId, VmId } from '../model/ids.ts';
+import type { OperationRule } from '../model/operations/conflicts.ts';
 import { type GuestState, type VmSpec } from '../model/vm/vm.ts';
 import type { Timer } from '../ports/clock.ts';
 import type { DiskActivity, Guest } from '../ports/guests.ts';
@@ -38,12 +39,9 @@ export interface LocalVm extends GuestWatch {
   isLost: boolean;
   /** The target of the VM's live migration; null if there is none. */
   migratingTo: HostId | null;
-  /** A disk is being moved, added or removed. */
-  isMovingDisk: boolean;
-  /** Says what it is, if `isMovingDisk` stands for other work: "it is being backed up". */
-  diskWork?: string | undefined;
-  isResizingDisk: boolean;
-  /** Its memory is being written to a checkpoint, so its processors may be stopped for long. */
+  /** What the guest is busy with. Only `Operations` sets it. */
+  operation: OperationRule | null;
+  /** Its memory is being written to a checkpoint, so its silence is no hang. */
   isSavingMemory: boolean;
   /** The RBD images that this daemon serves to the guest, by the id of the move that has made each. */
   readonly relays: Map<string, { readonly disk: string; close(): Promise<void> }>;
@@ -51,7 +49,7 @@ export interface LocalVm extends GuestWatch {
   isYielded: boolean;
   /** Reports the guest as paused if its last hand-over has left it so. */
   yieldTimer: Timer | null;
-  /** Settles when no hot-plug or CD-ROM change is under way. A migration waits for that. */
+  /** Settles when no hot-plug or CD-ROM change is under way. An operation waits for that. */
   hardwareChange: Promise<unknown>;
   /** Null if the guest's devices change only at a start. */
   deviceSync: DeviceSync | null;
@@ -73,7 +71,7 @@ export function isSuperseded({ isLost, life }: LocalVm): boolean {
   return isLost && life.is('starting', 'stopping');
 }
 
-/** Keeps a migration from reading the guest's hardware before this change has ended. */
+/** Keeps an operation from reading the guest's hardware before this change has ended. */
 export function changeHardware(entry: LocalVm, change: Promise<void>): Promise<void> {
   entry.hardwareChange = Promise.allSettled([entry.hardwareChange, change]).then(() => undefined);
   return change;
@@ -143,8 +141,7 @@ export class LocalVms {
       reopenProblem: null,
       isLost: false,
       migratingTo: null,
-      isMovingDisk: false,
-      isResizingDisk: false,
+      operation: null,
       isSavingMemory: false,
       relays: new Map(),
       isYielded: false,

@@ -10,6 +10,7 @@
 //   guest-events         reacts to panics, hangs and exits
 //   start/, adopt        bring a new guest, or one of an earlier daemon, into the table
 //   power-off, guest-control   what users ask of a running guest
+//   operations/          gives a VM to one of the following at a time
 //   migration/           moves a running guest to another host, or receives one
 //   disk-move/           moves a disk of a running guest to other storage
 //   disk-resize/         grows a disk
@@ -41,6 +42,7 @@ import { GuestEvents } from './guest-events.ts';
 import { isSuperseded, LocalVms } from './local-vms.ts';
 import { IncomingMigrations } from './migration/incoming.ts';
 import { OutgoingMigrations } from './migration/outgoing.ts';
+import { Operations } from './operations/operations.ts';
 import { PowerOff } from './power-off.ts';
 import { PowerOffRecorder } from './power-off-recorder.ts';
 import { prepareRestart } from './prepare-restart.ts';
@@ -59,6 +61,7 @@ export function createRunner(context: RunnerContext): Runner {
   const poweredOff = powerEvent();
   const offer = createOffer(context);
   const vms = new LocalVms(context);
+  const operations = new Operations(context, vms);
   const writers = new ImageWriters(context);
   const teardown = new Teardown(context, vms, writers);
   const recorder = new PowerOffRecorder(context, vms, teardown, poweredOff.emit);
@@ -72,6 +75,7 @@ export function createRunner(context: RunnerContext): Runner {
   const admission = new Admission(context, { vms, paths, offer, hasLeft: () => fencing.hasLeft });
   const shared = {
     vms,
+    operations,
     writers,
     teardown,
     fencing,
@@ -93,20 +97,20 @@ export function createRunner(context: RunnerContext): Runner {
   });
   const starter = new Starter(context, { ...shared, snapshots, admission, standbys });
   const diskMoves = new DiskMoves(context, shared);
-  const diskResizes = new DiskResizes(context, vms, writers);
-  const views = new Views(context, { vms, writers, snapshots });
-  const suspensions = new Suspensions(context, { vms, diskSets, recorder });
+  const diskResizes = new DiskResizes(context, operations, writers);
+  const views = new Views(context, { vms, operations, writers, snapshots });
+  const suspensions = new Suspensions(context, { vms, operations, diskSets, recorder });
   const adopter = new Adopter(context, {
     ...shared,
     views,
     suspensions,
     snapshots,
     diskMoves,
-    diskResizes,
+    sweeps: [...garbage.sweeps(), ...diskResizes.sweeps(), ...snapshots.sweeps()],
   });
   const powerOff = new PowerOff(context, { vms, teardown, recorder });
-  const control = createGuestControl(context, { vms, admission, starter, powerOff });
-  const outgoing = new OutgoingMigrations(context, vms, fencing);
+  const control = createGuestControl(context, { vms, operations, admission, starter, powerOff });
+  const outgoing = new OutgoingMigrations(context, shared);
   const incoming = new IncomingMigrations(context, { ...shared, admission, standbys });
   storage.onLease(fencing);
   context.storages.onChange(() => vms.notify());
@@ -119,9 +123,7 @@ export function createRunner(context: RunnerContext): Runner {
     start: (vm, options) => starter.start(vm, options),
     standbys,
     async stopVm(vm, { force }) {
-      await (outgoing.interrupt(vm, 'the VM is being stopped') ??
-        suspensions.interrupt(vm, 'it is being stopped') ??
-        incoming.pending(vm));
+      await (operations.interrupt(vm, 'the VM is being stopped') ?? incoming.pending(vm));
       const entry = vms.get(vm);
       // Wait for a start in progress. If it is HA's and fails, the user still wants the VM to stay off. Do not wait for
       // a start that has lost its lock: it may hang forever.
@@ -129,9 +131,7 @@ export function createRunner(context: RunnerContext): Runner {
       await powerOff.stop(vm, force);
     },
     async shutDownProtected(vm, graceMs) {
-      await (outgoing.interrupt(vm, `${self} is shutting down`) ??
-        suspensions.interrupt(vm, `${self} is shutting down`) ??
-        incoming.pending(vm));
+      await (operations.interrupt(vm, `${self} is shutting down`) ?? incoming.pending(vm));
       await starter.pending(vm);
       await powerOff.shutDownProtected(vm, graceMs);
     },
@@ -149,13 +149,14 @@ export function createRunner(context: RunnerContext): Runner {
 
     running: () => vms.rows(),
     incoming: () => vms.incoming(),
+    operations,
     migrations: outgoing,
     diskMoves,
     diskResizes,
     suspensions,
     snapshots,
     views,
-    changeFirmware: (vm, change) => changeFirmware(context, diskSets, vm, change),
+    changeFirmware: (vm, change) => changeFirmware(context, shared, vm, change),
     diskChanges: new DiskChanges(context, shared),
     checkIncoming(refusal) {
       admission.ruleRefusal = refusal;
@@ -175,11 +176,7 @@ export function createRunner(context: RunnerContext): Runner {
     async prepareRestart(forMs) {
       // A stream does not outlive the daemon, and a guest that arrived later would have only the usual lease.
       const why = `the daemon of ${self} is about to be restarted`;
-      await Promise.all([
-        outgoing.interruptAll(why),
-        suspensions.interruptAll(why),
-        incoming.refuse(why, forMs),
-      ]);
+      await Promise.all([operations.interruptMemoryCopies(why), incoming.refuse(why, forMs)]);
       return prepareRestart(context, vms, forMs);
     },
     leave: () => fencing.leave(),
@@ -188,9 +185,9 @@ export function createRunner(context: RunnerContext): Runner {
     },
     async detach() {
       const why = `the daemon of ${self} is stopping`;
+      outgoing.stop();
       await Promise.all([
-        outgoing.stop(),
-        suspensions.interruptAll(why),
+        operations.interruptMemoryCopies(why),
         incoming.refuse(why, Number.POSITIVE_INFINITY),
       ]);
       vms.close();

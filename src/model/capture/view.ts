@@ -2,6 +2,7 @@
 
 import type { HoldfastError } from '../errors.ts';
 import type { VmId } from '../ids.ts';
+import type { Control } from '../operations/control.ts';
 import type { VmSpec } from '../vm/vm.ts';
 
 /** `filesystem`: the guest agent had frozen the file systems. `crash`: as after a power cut. `offline`: the VM was off. */
@@ -27,8 +28,10 @@ export type CapturedDisk = {
 };
 
 export interface CaptureRequest {
-  /** Completes "VM web is being ...": `backed up`, `cloned`. */
-  readonly purpose: string;
+  /** Completes "VM web is being ...". */
+  readonly purpose: 'backed up' | 'cloned' | 'exported';
+  /** Cancelling it ends the wait for the VM, and breaks the view. */
+  readonly control?: Control;
   /** Absent: the VM's present state. */
   readonly snapshot?: string;
   /** Tracks changes for this consumer, such as a repository's id. Letters, digits and hyphens. */

@@ -108,7 +108,7 @@ const rules = {
     power: 'any',
     duration: 'short',
     content: 'keeps', // it discards saved memory before it changes anything
-    drains: 'all',
+    drains: 'ceph',
     finalStep: 'the present state is being discarded',
   },
   snapshotRemoval: {
@@ -117,7 +117,7 @@ const rules = {
     power: 'any',
     duration: 'short',
     content: 'keeps',
-    drains: 'all',
+    drains: 'ceph',
     finalStep: 'the snapshot has been given up',
   },
   merge: {
@@ -135,7 +135,7 @@ const rules = {
     power: 'any',
     duration: 'long',
     content: 'reads',
-    drains: 'all',
+    drains: 'ceph',
   },
   snapshotExport: {
     title: 'export of a snapshot',
@@ -143,7 +143,7 @@ const rules = {
     power: 'any',
     duration: 'open',
     content: 'reads',
-    drains: 'all',
+    drains: 'ceph',
     neverWaits: true,
   },
   diskMove: {
@@ -195,7 +195,7 @@ const rules = {
     power: 'any',
     duration: 'short',
     content: 'keeps',
-    drains: 'all',
+    drains: 'ceph',
   },
 } as const satisfies Record<string, OperationRule>;
 

@@ -58,6 +58,8 @@ export interface Migration extends MigrationOrder {
   readonly name: string;
   readonly from: HostId;
   readonly phase: MigrationPhase;
+  /** Why its source has not begun it yet, such as "it is being backed up". */
+  readonly waitReason?: string;
   readonly progress: TransferProgress | null;
   /** Milliseconds since 1970; for people. */
   readonly startedAt: number;

@@ -1,16 +1,18 @@
-// Point-in-time views of the VMs that run on this host or are off. A view holds its VM as the work on snapshots does, so
-// no migration, snapshot or change of disks happens meanwhile. See docs/internals/protocols/capture.md.
+// Point-in-time views of the VMs that run on this host or are off. See docs/internals/protocols/capture.md.
 
 import type { CaptureRequest, VmCapture } from '../../model/capture/view.ts';
 import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
 import type { VmId } from '../../model/ids.ts';
+import { Control } from '../../model/operations/control.ts';
 import { assertNotReverting } from '../../model/snapshots/chain.ts';
-import { imagesOf, pathDisks, rbdDisks } from '../../model/vm/vm.ts';
+import { pathDisks, rbdDisks } from '../../model/vm/vm.ts';
 import { pause } from '../../ports/clock.ts';
 import type { ImageWriters } from '../ceph/image-writers.ts';
 import type { RunnerContext } from '../context.ts';
-import { pendingResize } from '../disk-resize/resizer.ts';
 import type { LocalVm, LocalVms } from '../local-vms.ts';
+import { explained } from '../operations/explained.ts';
+import type { Operations } from '../operations/operations.ts';
+import { stallOf } from '../operations/readiness.ts';
 import type { SnapshotVm } from '../snapshots/participant.ts';
 import type { Snapshots } from '../snapshots/snapshots.ts';
 import { OpenView } from './open-view.ts';
@@ -21,6 +23,7 @@ const closeTimeoutMs = 15_000;
 
 interface Parts {
   readonly vms: LocalVms;
+  readonly operations: Operations;
   readonly writers: ImageWriters;
   readonly snapshots: Pick<Snapshots, 'hold' | 'chains'>;
 }
@@ -28,55 +31,34 @@ interface Parts {
 export class Views {
   readonly #context: RunnerContext;
   readonly #parts: Parts;
-  /** Completes "VM web is being ...", for each VM that has a view. */
-  readonly #purposes = new Map<VmId, string>();
 
   constructor(context: RunnerContext, parts: Parts) {
     this.#context = context;
     this.#parts = parts;
-    // Without a guest nothing has to be paused: reads wait in the disks until the lease is valid again.
-    context.storage.onLease({
-      lapsed: (vm, onPaused) => void (this.#purposes.has(vm) && !parts.vms.has(vm) && onPaused()),
-      ...{ extended() {}, regained() {}, lost() {} },
-    });
   }
 
   open(vm: VmId, request: CaptureRequest): Promise<VmCapture> {
     const name = this.#context.storage.vm(vm)?.name ?? vm;
     return new Promise((resolve, reject) => {
       this.#admit(vm, name, request);
-      this.#purposes.set(vm, request.purpose);
+      const { purpose, control = new Control() } = request;
       const ended: Promise<void> = this.#parts.snapshots
-        .hold(vm, `it is being ${request.purpose}`, (held) =>
+        .hold(vm, purpose === 'cloned' ? 'clone' : 'backup', control, (held) =>
           this.#serve(held, request, resolve, () => ended),
         )
-        .finally(() => this.#purposes.delete(vm))
-        .catch((error: unknown) => {
-          const { code, message, todo } = asHoldfastError(error);
-          const why = message.replace(/^VM \S+: /, '');
-          const text = `VM ${name} cannot be ${request.purpose}: ${why}`;
-          reject(new HoldfastError(code, text, { todo, cause: error }));
-        });
+        .catch((error: unknown) => reject(explained(error, `VM ${name} cannot be ${purpose}`)));
     });
   }
 
   /** Removes what the view of an earlier daemon has left in a guest. */
   adopt(entry: LocalVm): void {
     if (entry.guest?.copyBeforeWrite?.isUnsettled !== true) return;
-    entry.isMovingDisk = true;
-    void this.#settle(entry).finally(() => {
-      entry.isMovingDisk = false;
-    });
+    this.#parts.operations.recover(entry, () => this.#settle(entry));
   }
 
   #admit(vm: VmId, name: string, { purpose }: CaptureRequest): void {
     const { self, storage, requireLevel } = this.#context;
     requireLevel(2, 'A point-in-time view of a VM');
-    const other = this.#purposes.get(vm);
-    if (other !== undefined) {
-      const todo = 'Try again when that has ended.';
-      throw new HoldfastError('conflict', `VM ${name} is being ${other}`, { todo });
-    }
     const [file] = pathDisks(storage.vm(vm)?.spec.disks ?? []);
     if (file !== undefined) {
       const text = `VM ${name} cannot be ${purpose}: its ${file.name} is at the path ${file.path}`;
@@ -100,6 +82,7 @@ export class Views {
     const entry = held.running?.entry;
     const view = new OpenView(this.#context, held, request);
     try {
+      this.#admit(held.vm, held.name, request); // its disks may have changed during the wait
       await this.#prepare(held);
       const capture = await view.open((work) => this.#whileHeld(entry as LocalVm, work, held));
       const closing = new Promise<string | undefined>((onClose) => {
@@ -125,20 +108,7 @@ export class Views {
     const { writers } = this.#parts;
     const { spec } = held.objects;
     assertNotReverting(spec);
-    const refuse = (why: string) =>
-      new HoldfastError('conflict', why, { todo: 'Try again later.' });
-    if (pendingResize(this.#context.storage, held.vm) !== null) {
-      throw refuse('one of its disks is being resized');
-    }
-    if (held.running !== null) {
-      // Only otherwise are the guest's chains known to be those of the record.
-      const isCreating = spec.snapshots?.some(({ state }) => state === 'creating') === true;
-      if (isCreating || held.running.entry.guest?.layers?.unsettled) {
-        throw refuse('one of its snapshots is being created or removed');
-      }
-      const stalled = this.#stalled(held.running.entry);
-      if (stalled !== null) throw new HoldfastError('inaccessible', stalled);
-    } else if (rbdDisks(spec.disks).length > 0) {
+    if (held.running === null && rbdDisks(spec.disks).length > 0) {
       await writers.assertOwner(held, rbdDisks(spec.disks));
       await writers.list(held, [], await writers.fenceFormer(held));
     }
@@ -166,7 +136,7 @@ export class Views {
       if (guest === null || guest.state === 'exited' || filter?.isUnsettled !== true) return;
       const isReady = guest.state === 'running' && entry.disks !== null && !guest.layers?.unsettled;
       try {
-        if (isReady && this.#stalled(entry) === null) {
+        if (isReady && stallOf(this.#context, entry, 'all') === null) {
           return await this.#whileHeld(entry, () => filter.remove());
         }
       } catch (error) {
@@ -175,18 +145,5 @@ export class Views {
       }
       await pause(clock, retryMs * 2 ** Math.min(failures, 7));
     }
-  }
-
-  /** Holding a guest drains all its disks, so it would stand still for as long as one of them does. */
-  #stalled({ vm, guest }: LocalVm): string | null {
-    const { storage, storages } = this.#context;
-    const view = storage.vm(vm);
-    if (view?.accessible.accessible !== true) return 'it is waiting for its disks';
-    const away = storage
-      .objects(vm)
-      .find(({ name, accessible }) => !accessible.accessible && guest?.disks?.includes(name));
-    if (away !== undefined) return `its ${away.name} is not accessible`;
-    const problem = storages.problemOf(imagesOf(view.spec.disks));
-    return problem === null ? null : `it is waiting for storage ${problem.storage}`;
   }
 }

@@ -2,8 +2,9 @@
 // decides: before it the guest may continue, and after it the guest never runs again. The safety argument is in
 // docs/internals/protocols/checkpoints.md.
 
-import { asHoldfastError, HoldfastError, isError } from '../../model/errors.ts';
+import { HoldfastError, isError } from '../../model/errors.ts';
 import type { VmId } from '../../model/ids.ts';
+import { Control } from '../../model/operations/control.ts';
 import {
   checkpointOf,
   isSuspendedByUser,
@@ -13,79 +14,68 @@ import {
   withoutMemoryObject,
 } from '../../model/snapshots/checkpoint.ts';
 import type { SpareDisk } from '../../model/storage/disk-move.ts';
-import { imagesOf, type VmSpec } from '../../model/vm/vm.ts';
 import { pause } from '../../ports/clock.ts';
 import type { CheckpointStep } from '../../ports/probe.ts';
-import type { OpenDisks } from '../../storage/api/storage.ts';
-import type { Suspender, Suspension } from '../api.ts';
+import type { Suspender } from '../api.ts';
 import type { RunnerContext } from '../context.ts';
 import type { DiskSets } from '../disk-changes/disk-set.ts';
-import { pendingResize } from '../disk-resize/resizer.ts';
 import type { LocalVm, LocalVms } from '../local-vms.ts';
-import { atMost } from '../migration/waiting.ts';
+import { explained } from '../operations/explained.ts';
+import { hasEnded, holdEnded, type Operation, type RunningGuest } from '../operations/held.ts';
+import type { Operations } from '../operations/operations.ts';
 import type { PowerOffRecorder } from '../power-off-recorder.ts';
 import { powerOffGuest } from '../teardown.ts';
-import { assertMaySaveMemory, MemorySave, type ReportBytes } from './memory-save.ts';
+import { assertMaySaveMemory, MemorySave } from './memory-save.ts';
 import { consumeCheckpoint, namespaceOf } from './record.ts';
 
 const askAgainMs = 200;
 
 interface Parts {
   readonly vms: LocalVms;
+  readonly operations: Operations;
   readonly diskSets: DiskSets;
   readonly recorder: PowerOffRecorder;
 }
 
-interface Attempt {
-  readonly entry: LocalVm;
-  readonly disks: OpenDisks;
+interface Attempt extends RunningGuest {
+  readonly operation: Operation;
   /** Why it must not be committed. */
   failure: HoldfastError | null;
   mayBeCommitted: boolean;
-  ended: Promise<unknown>;
 }
 
 export class Suspensions implements Suspender {
   readonly #context: RunnerContext;
   readonly #parts: Parts;
-  readonly #active = new Map<VmId, Attempt>();
 
   constructor(context: RunnerContext, parts: Parts) {
     this.#context = context;
     this.#parts = parts;
   }
 
-  begin(vm: VmId): Suspension {
-    const attempt = this.#admit(vm);
-    attempt.entry.isMovingDisk = true;
-    this.#active.set(vm, attempt);
-    return {
-      run: (report) => {
-        const result = this.#run(attempt, report).finally(() => {
-          attempt.entry.isMovingDisk = false;
-          if (this.#active.get(vm) === attempt) this.#active.delete(vm);
-        });
-        attempt.ended = result.catch(() => undefined);
-        return result;
-      },
-      cancel() {
-        if (attempt.mayBeCommitted) throw new HoldfastError('conflict', 'It is almost suspended');
-        attempt.failure ??= new HoldfastError('stopped', 'it was cancelled', { todo: '' });
-      },
-    };
+  check(vm: VmId): void {
+    const { storage, requireLevel } = this.#context;
+    requireLevel(2, 'Suspending a VM');
+    const view = storage.vm(vm);
+    if (view === null) throw new HoldfastError('unknown-vm', `VM ${vm} is not known on this host`);
+    try {
+      assertMaySaveMemory(view.spec, 'suspend');
+    } catch (error) {
+      throw failureOf(error, view.name);
+    }
   }
 
-  /** Cancels the VM's suspend unless it is too late, and waits for its end for a limited time. Undefined if there is none. */
-  interrupt(vm: VmId, why: string): Promise<void> | undefined {
-    const { clock, timings } = this.#context;
-    const attempt = this.#active.get(vm);
-    if (attempt === undefined) return undefined;
-    attempt.failure ??= new HoldfastError('stopped', why, { todo: '' });
-    return atMost(clock, timings.leaseDurationMs, attempt.ended);
-  }
-
-  async interruptAll(why: string): Promise<void> {
-    await Promise.all([...this.#active.keys()].flatMap((vm) => this.interrupt(vm, why) ?? []));
+  async suspend(vm: VmId, control: Control): Promise<void> {
+    const run = (operation: Operation): Promise<void> =>
+      this.#run({
+        ...(operation.running as RunningGuest),
+        operation,
+        failure: null,
+        mayBeCommitted: false,
+      });
+    await this.#parts.operations.run(vm, 'suspend', control, run).catch((error: unknown) => {
+      throw failureOf(error, this.#context.storage.vm(vm)?.name ?? vm);
+    });
   }
 
   /** For an adopted guest that is paused, and whose memory an earlier daemon may have been saving. Resolves with true if
@@ -96,83 +86,37 @@ export class Suspensions implements Suspender {
     return true;
   }
 
-  async discard(vm: VmId): Promise<void> {
-    const { storage, log, emit } = this.#context;
-    const { vms, diskSets } = this.#parts;
-    const epoch = await storage.lock(vm, { use: 'serve', evenIfSuspended: true });
-    try {
+  discard(vm: VmId): Promise<void> {
+    const { storage, emit } = this.#context;
+    const { operations, diskSets } = this.#parts;
+    return operations.run(vm, 'memoryDiscard', new Control(), async (held) => {
       const view = storage.vm(vm);
       if (view === null || checkpointOf(view.spec) === null) return;
-      const isOver = () => vms.isClosed || storage.vm(vm)?.lock.epoch !== epoch;
-      const held = { vm, name: view.name, epoch, isOver };
       await consumeCheckpoint(this.#context, diskSets, held);
       emit('vm.checkpointDiscarded', `The saved memory of VM ${held.name} was discarded`, held);
       await diskSets.collect(held);
-    } finally {
-      await storage.unlock(vm, epoch).catch((error: unknown) => {
-        log.warn(`the lock of a VM will be released later: ${String(error)}`, { vm });
-      });
-    }
+    });
   }
 
-  #admit(vm: VmId): Attempt {
-    const { self, storage, requireLevel } = this.#context;
-    requireLevel(2, 'Suspending a VM');
-    const view = storage.vm(vm);
-    const entry = this.#parts.vms.get(vm);
-    if (view === null || entry === undefined || entry.guest === null || entry.isLost) {
-      throw new HoldfastError('not-running', `VM ${view?.name ?? vm} is not running on ${self}`);
-    }
-    try {
-      assertMaySaveMemory(view.spec, 'suspend');
-      const why = this.#obstacle(entry, view.spec);
-      if (why !== null) throw new HoldfastError('conflict', why, { todo: '' });
-    } catch (error) {
-      throw explained(error, entry);
-    }
-    const state = { failure: null, mayBeCommitted: false, ended: Promise.resolve() };
-    return { entry, disks: entry.disks as OpenDisks, ...state };
-  }
-
-  #obstacle(entry: LocalVm, { disks, snapshots = [] }: VmSpec): string | null {
-    const { storage, storages } = this.#context;
-    const { vm, guest, life, migratingTo } = entry;
-    if (this.#active.has(vm)) return 'it is being suspended already';
-    if (!life.is('running')) return `it is ${life.state}`;
-    if (guest?.state !== 'running') return `it is ${guest?.state}`;
-    if (migratingTo !== null) return `it is migrating to ${migratingTo}`;
-    if (snapshots.some(({ state }) => state !== 'ready') || guest.layers?.unsettled) {
-      return 'work on its snapshots is in progress';
-    }
-    const isResizing = entry.isResizingDisk || pendingResize(storage, vm) !== null;
-    if (entry.isMovingDisk || isResizing || guest.mirror?.last?.isSettled === false) {
-      return 'other work on its disks is in progress';
-    }
-    // QEMU waits for all disks once it has stopped the processors, and cannot be interrupted then.
-    const isWaiting = storage
-      .objects(vm)
-      .some(({ name, accessible }) => !accessible.accessible && guest.disks?.includes(name));
-    if (entry.disks === null || isWaiting) return 'it is waiting for its disks';
-    const stalled = storages.problemOf(imagesOf(disks));
-    return stalled === null ? null : `it is waiting for storage ${stalled.storage}`;
-  }
-
-  async #run(attempt: Attempt, report: ReportBytes): Promise<void> {
+  async #run(attempt: Attempt): Promise<void> {
     const { emit } = this.#context;
-    const { entry, disks } = attempt;
-    const obstacle = () => attempt.failure ?? (this.#isOver(entry) ? guestStopped() : null);
-    const save = new MemorySave(this.#context, { entry, disks, obstacle, report });
+    const { entry, disks, operation } = attempt;
+    const obstacle = () => attempt.failure ?? operation.obstacle();
+    const save = new MemorySave(this.#context, {
+      entry,
+      disks,
+      obstacle,
+      report: operation.report,
+    });
     try {
-      await entry.hardwareChange;
       await this.#saveAndCommit(attempt, save).catch(async (error: unknown) => {
         if (!isError(error, 'outcome-unknown') || !(await this.#ask(entry))) throw error;
       });
     } catch (error) {
       // After `#ask` has given up, the guest has ended or is left to the next daemon.
       if (!attempt.mayBeCommitted || !this.#isOver(entry)) await save.release();
-      const failure = explained(error, entry);
-      emit('vm.suspendFailed', failure.message, entry);
-      throw failure;
+      emit('vm.suspendFailed', failureOf(error, entry.name).message, entry);
+      throw error;
     }
     this.#reached('checkpoint.committed', entry);
     await this.#endGuest(entry);
@@ -180,10 +124,11 @@ export class Suspensions implements Suspender {
 
   async #saveAndCommit(attempt: Attempt, save: MemorySave): Promise<void> {
     const { storage, clock } = this.#context;
-    const { entry, disks } = attempt;
-    const { vm, name, epoch } = entry;
+    const { entry, disks, operation } = attempt;
+    const { vm } = entry;
     const active = storage.vm(vm)?.activeSpec;
-    if (active === undefined) throw guestStopped();
+    if (active === undefined) throw holdEnded();
+    assertMaySaveMemory(active, 'suspend');
     const { policy, voters } = namespaceOf(this.#context, vm);
     const object = memoryObject(memoryName, active, policy);
     const saved = { ...object, checkpoint: newCheckpoint(active, clock.wallTime()) };
@@ -196,6 +141,7 @@ export class Suspensions implements Suspender {
         await save.copy(await disks.openSpare(target, onWritesLost));
         this.#reached('checkpoint.stopped', entry);
         await save.finish();
+        operation.commit();
         attempt.mayBeCommitted = true;
         this.#reached('checkpoint.saved', entry);
       } catch (error) {
@@ -205,13 +151,12 @@ export class Suspensions implements Suspender {
         await disks.closeDisk(memoryName);
       }
     };
-    await this.#parts.diskSets.change(
-      { vm, name, epoch, isOver: () => this.#isOver(entry) },
-      {
-        ...{ create: object, prepare, placement: { preferred: voters, mayOvercommit: true } },
-        edit: (spec) => ({ ...spec, disks: [...withoutMemoryObject(spec).disks, saved] }),
-      },
-    );
+    await this.#parts.diskSets.change(operation, {
+      create: object,
+      prepare,
+      placement: { preferred: voters, mayOvercommit: true },
+      edit: (spec) => ({ ...spec, disks: [...withoutMemoryObject(spec).disks, saved] }),
+    });
   }
 
   /** Finds out whether the commit has taken effect. The guest's processors stay stopped for as long as that takes. */
@@ -252,7 +197,7 @@ export class Suspensions implements Suspender {
   }
 
   #isOver(entry: LocalVm): boolean {
-    return this.#parts.vms.isStopping(entry) || entry.isLost || entry.guest === null;
+    return hasEnded(this.#parts.vms, entry);
   }
 
   #reached(at: CheckpointStep, { vm, epoch }: LocalVm): void {
@@ -260,16 +205,8 @@ export class Suspensions implements Suspender {
   }
 }
 
-function guestStopped(): HoldfastError {
-  return new HoldfastError('not-running', 'its guest or daemon stopped', { todo: '' });
-}
-
-function explained(error: unknown, { name }: LocalVm): HoldfastError {
-  const { code, message, todo } = asHoldfastError(error);
-  const why = message.replace(/^(The migration of )?VM \S+( failed)?: /, '');
-  if (code !== 'outcome-unknown') {
-    return new HoldfastError(code, `Cannot suspend VM ${name}: ${why}`, { todo, cause: error });
-  }
-  const text = `It is unknown whether VM ${name} was suspended: ${why}`;
-  return new HoldfastError(code, text, { todo: `\`holdfast vm show ${name}\` tells.` });
+function failureOf(error: unknown, name: string): HoldfastError {
+  if (!isError(error, 'outcome-unknown')) return explained(error, `Cannot suspend VM ${name}`);
+  const { code, message } = explained(error, `It is unknown whether VM ${name} was suspended`);
+  return new HoldfastError(code, message, { todo: `\`holdfast vm show ${name}\` tells.` });
 }

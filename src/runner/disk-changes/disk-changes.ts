@@ -4,21 +4,25 @@
 import { asHoldfastError, HoldfastError, isError } from '../../model/errors.ts';
 import type { VmId } from '../../model/ids.ts';
 import { limits } from '../../model/limits.ts';
+import type { Control } from '../../model/operations/control.ts';
 import { assertNoSnapshots } from '../../model/snapshots/chain.ts';
 import { locationOf } from '../../model/storage/disk-move.ts';
 import { freeDiskNames, withAddedDisk, withRemovedDisk } from '../../model/vm/disk-list.ts';
 import { imageNameOf } from '../../model/vm/rbd-disk.ts';
-import { type DiskSpec, imagesOf, isRbdDisk, isScratch } from '../../model/vm/vm.ts';
+import { type DiskSpec, isPathDisk, isRbdDisk, isScratch } from '../../model/vm/vm.ts';
 import { pause } from '../../ports/clock.ts';
 import type { DiskHotplug } from '../../ports/hypervisor/disk-hotplug.ts';
-import type { OpenDisks, VmView } from '../../storage/api/storage.ts';
+import type { VmView } from '../../storage/api/storage.ts';
 import type { AddedDisk, DiskChanger, FillDisk } from '../api.ts';
 import type { ImageWriters } from '../ceph/image-writers.ts';
 import type { RunnerContext } from '../context.ts';
 import type { GuestDisks } from '../guest-disks.ts';
-import type { LocalVm, LocalVms } from '../local-vms.ts';
+import type { LocalVms } from '../local-vms.ts';
+import { explained } from '../operations/explained.ts';
+import type { Operation, RunningGuest } from '../operations/held.ts';
+import type { Operations } from '../operations/operations.ts';
 import { closeRelays } from '../teardown.ts';
-import type { DiskSets, HeldVm } from './disk-set.ts';
+import type { DiskSets } from './disk-set.ts';
 import { fillTarget } from './fill.ts';
 
 const pollMs = 100;
@@ -28,18 +32,17 @@ const releaseTimeoutMs = 30_000;
 
 interface Parts {
   readonly vms: LocalVms;
+  readonly operations: Operations;
   readonly writers: ImageWriters;
   readonly disks: GuestDisks;
   readonly diskSets: DiskSets;
 }
 
-interface Running {
-  readonly entry: LocalVm;
+interface Running extends RunningGuest {
   readonly hotplug: DiskHotplug;
-  readonly disks: OpenDisks;
 }
 
-interface Held extends HeldVm {
+interface Held extends Operation {
   /** Null if the VM is off. */
   readonly running: Running | null;
 }
@@ -53,19 +56,23 @@ export class DiskChanges implements DiskChanger {
     this.#parts = parts;
   }
 
-  add(vm: VmId, wanted: DiskSpec, fill?: FillDisk): Promise<AddedDisk> {
-    return this.#holding(vm, 'Cannot add a disk to VM ', async (held) => {
+  add(vm: VmId, wanted: DiskSpec, control: Control, fill?: FillDisk): Promise<AddedDisk> {
+    return this.#run(vm, 'diskAdd', control, 'Cannot add a disk to VM ', async (held) => {
       const { self, storage, emit } = this.#context;
       assertNoSnapshots(this.#view(vm).spec);
       const disk = await this.#named(held, wanted);
       const voters = storage.objects(vm).find(({ kind }) => kind === 'namespace')?.voters ?? [];
       const preferred = isScratch(disk) ? [self] : voters;
       const parts = { writers: this.#parts.writers, disks: held.running?.disks ?? null };
+      if (isPathDisk(disk)) held.commit();
       await this.#parts.diskSets.change(held, {
         create: disk,
         edit: (spec) => withAddedDisk(spec, disk),
         placement: { preferred, mayOvercommit: fill === undefined },
-        prepare: async (target) => fill && fillTarget(this.#context, parts, held, target, fill),
+        prepare: async (target) => {
+          if (fill !== undefined) await fillTarget(this.#context, parts, held, target, fill);
+          held.commit();
+        },
       });
       const isAttached = held.running !== null && (await this.#plug(held, held.running, disk.name));
       const details = { disk: disk.name, storage: locationOf(disk) };
@@ -74,9 +81,10 @@ export class DiskChanges implements DiskChanger {
     });
   }
 
-  remove(vm: VmId, name: string): Promise<void> {
-    return this.#holding(vm, `Cannot remove ${name} from VM `, async (held) => {
+  remove(vm: VmId, name: string, control: Control): Promise<void> {
+    return this.#run(vm, 'diskRemove', control, `Cannot remove ${name} from VM `, async (held) => {
       withRemovedDisk(this.#view(vm).spec, name); // throws before the guest is asked
+      held.commit();
       if (held.running !== null) await this.#unplug(held, held.running, name);
       await this.#drop(held, name);
       this.#context.emit('vm.diskRemoved', `Removed ${name} from VM ${held.name}`, held, {
@@ -91,69 +99,44 @@ export class DiskChanges implements DiskChanger {
     return view;
   }
 
-  /** Runs the work under the lock of the VM's guest; if this host has none, under a lock of its own. */
-  async #holding<T>(vm: VmId, what: string, work: (held: Held) => Promise<T>): Promise<T> {
+  async #run<T>(
+    vm: VmId,
+    kind: 'diskAdd' | 'diskRemove',
+    control: Control,
+    what: string,
+    work: (held: Held) => Promise<T>,
+  ): Promise<T> {
     this.#context.requireLevel(2, 'Adding or removing a disk');
     const { name } = this.#view(vm);
-    const entry = this.#parts.vms.get(vm);
     try {
-      return await (entry === undefined ? this.#whileOff(vm, work) : this.#whileOn(entry, work));
+      return await this.#parts.operations.run(vm, kind, control, (it) =>
+        this.#withHotplug(it, work),
+      );
     } catch (error) {
-      const { code, message, todo } = asHoldfastError(error);
-      const why = message.replace(`VM ${name}: `, '');
-      this.#context.log.info(`${what}${name}: ${why}`, { vm });
-      const subject =
-        code === 'outcome-unknown' ? 'The disks may or may not have changed in VM ' : what;
-      throw new HoldfastError(code, `${subject}${name}: ${why}`, { todo, cause: error });
+      const subject = isError(error, 'outcome-unknown')
+        ? 'The disks may or may not have changed in VM '
+        : what;
+      const failure = explained(error, subject + name);
+      this.#context.log.info(failure.message, { vm });
+      throw failure;
     }
   }
 
-  async #whileOff<T>(vm: VmId, work: (held: Held) => Promise<T>): Promise<T> {
-    const { storage, log } = this.#context;
-    const epoch = await storage.lock(vm, { use: 'serve' });
-    const { name } = this.#view(vm);
-    const isOver = () => this.#parts.vms.isClosed || storage.vm(vm)?.lock.epoch !== epoch;
-    try {
-      return await work({ vm, name, epoch, isOver, running: null });
-    } finally {
-      await storage.unlock(vm, epoch).catch((error: unknown) => {
-        log.warn(`the lock of ${name} will be released later: ${String(error)}`, { vm });
-      });
+  async #withHotplug<T>(operation: Operation, work: (held: Held) => Promise<T>): Promise<T> {
+    const { vms, disks } = this.#parts;
+    const { running } = operation;
+    if (running === null) return work({ ...operation, running });
+    const { entry, guest } = running;
+    if (guest.hotplug === undefined) {
+      throw needsStop(entry.name, `the guests of ${this.#context.self} do not support that`);
     }
-  }
-
-  async #whileOn<T>(entry: LocalVm, work: (held: Held) => Promise<T>): Promise<T> {
-    const { vms } = this.#parts;
-    const running = this.#admit(entry);
-    const { vm, name, epoch } = entry;
-    const isOver = () => vms.isStopping(entry) || entry.isLost || entry.guest === null;
-    entry.isMovingDisk = true;
     try {
-      await entry.hardwareChange;
-      return await work({ vm, name, epoch, isOver, running });
+      return await work({ ...operation, running: { ...running, hotplug: guest.hotplug } });
     } finally {
-      entry.isMovingDisk = false;
       entry.spec = null;
       if (vms.isCurrent(entry)) vms.changed(entry);
-      this.#parts.disks.followRecord(entry);
+      disks.followRecord(entry);
     }
-  }
-
-  #admit(entry: LocalVm): Running {
-    const { self, storages } = this.#context;
-    const { guest, disks, life, migratingTo } = entry;
-    const refuse = (why: string) => new HoldfastError('conflict', why, { todo: '' });
-    if (entry.isLost || guest === null || !life.is('running')) throw refuse(`it is ${life.state}`);
-    if (disks === null) throw refuse('it is waiting for its disks');
-    if (guest.hotplug === undefined) throw refuse(`the guests of ${self} do not support that`);
-    if (migratingTo !== null) throw refuse(`it is migrating to ${migratingTo}`);
-    if (entry.isMovingDisk || entry.isResizingDisk || guest.mirror?.last?.isSettled === false) {
-      throw refuse(entry.diskWork ?? 'another change of its disks is in progress');
-    }
-    // QEMU drains all disks for a hot-plug, so it would stall until Ceph is back.
-    const stalled = storages.problemOf(imagesOf(this.#view(entry.vm).spec.disks));
-    if (stalled !== null) throw refuse(`it is waiting for storage ${stalled.storage}`);
-    return { entry, hotplug: guest.hotplug, disks };
   }
 
   /** The disk under the first free name that the guest can take. */

@@ -9,6 +9,7 @@ import type { OpenDisks } from '../../storage/api/storage.ts';
 import type { FillDisk } from '../api.ts';
 import type { ImageWriters } from '../ceph/image-writers.ts';
 import type { RunnerContext } from '../context.ts';
+import type { Operation } from '../operations/held.ts';
 import type { HeldVm } from './disk-set.ts';
 
 interface Export {
@@ -22,7 +23,7 @@ interface Export {
 export async function fillTarget(
   context: RunnerContext,
   { writers, disks }: { readonly writers: ImageWriters; readonly disks: OpenDisks | null },
-  held: HeldVm,
+  held: Operation,
   target: SpareDisk,
   fill: FillDisk,
 ): Promise<void> {
@@ -32,6 +33,7 @@ export async function fillTarget(
     fail = reject;
   });
   failed.catch(() => undefined);
+  held.onCancel(fail);
   const { disk } = target;
   const opened = await (isRbdDisk(disk)
     ? exportImage(context, writers, held, disk, fail)

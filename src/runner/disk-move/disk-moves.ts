@@ -4,6 +4,7 @@
 import { asHoldfastError, HoldfastError, isError } from '../../model/errors.ts';
 import type { VmId } from '../../model/ids.ts';
 import { limits } from '../../model/limits.ts';
+import type { Control } from '../../model/operations/control.ts';
 import {
   destinationText,
   locationOf,
@@ -16,16 +17,15 @@ import { isFirmwareState } from '../../model/vm/firmware.ts';
 import { imageNameOf } from '../../model/vm/rbd-disk.ts';
 import { type DiskSpec, isObjectDisk, isRbdDisk, rbdDisks } from '../../model/vm/vm.ts';
 import { pause } from '../../ports/clock.ts';
-import type {
-  DiskMirror,
-  MirrorProgress,
-  MirrorTarget,
-} from '../../ports/hypervisor/disk-mirror.ts';
+import type { DiskMirror, MirrorTarget } from '../../ports/hypervisor/disk-mirror.ts';
 import type { OpenDisks } from '../../storage/api/storage.ts';
-import type { DiskMove, DiskMover } from '../api.ts';
+import type { DiskMoveOrder, DiskMover } from '../api.ts';
 import type { ImageWriters } from '../ceph/image-writers.ts';
 import type { RunnerContext } from '../context.ts';
 import type { LocalVm, LocalVms } from '../local-vms.ts';
+import { explained } from '../operations/explained.ts';
+import { hasEnded, type Operation, type RunningGuest } from '../operations/held.ts';
+import type { Operations } from '../operations/operations.ts';
 import { closeRelays, type Teardown } from '../teardown.ts';
 import type { MoveGarbage } from './garbage.ts';
 import { openRelay } from './relays.ts';
@@ -36,6 +36,7 @@ const settleTimeoutMs = 60_000;
 
 interface Parts {
   readonly vms: LocalVms;
+  readonly operations: Operations;
   readonly writers: ImageWriters;
   readonly teardown: Teardown;
   readonly garbage: MoveGarbage;
@@ -43,6 +44,7 @@ interface Parts {
 
 interface Move {
   readonly id: string;
+  readonly operation: Operation;
   readonly entry: LocalVm;
   readonly mirror: DiskMirror;
   readonly disks: OpenDisks;
@@ -58,38 +60,36 @@ interface Move {
 }
 
 export class DiskMoves implements DiskMover {
-  readonly garbage: MoveGarbage;
   readonly #context: RunnerContext;
   readonly #parts: Parts;
 
   constructor(context: RunnerContext, parts: Parts) {
     this.#context = context;
     this.#parts = parts;
-    this.garbage = parts.garbage;
   }
 
-  prepare(
-    vm: VmId,
-    disk: string,
-    to: MoveDestination,
-    assertShared: Move['assertShared'],
-  ): DiskMove {
-    const move: Move = { ...this.#admit(vm, disk, to), assertShared };
-    move.entry.isMovingDisk = true;
-    return {
-      run: (onProgress) =>
-        this.#run(move, onProgress).finally(() => {
-          move.entry.isMovingDisk = false;
-        }),
-      cancel() {
-        if (move.mayBeCommitted) throw new HoldfastError('conflict', 'The move is almost done');
-        move.failure ??= new HoldfastError('stopped', 'it was cancelled');
-      },
-    };
+  check(vm: VmId, disk: string, to: MoveDestination): void {
+    this.#context.requireLevel(2, 'Moving a disk');
+    try {
+      this.#source(vm, disk, to);
+    } catch (error) {
+      throw explained(error, `Cannot move ${this.#context.storage.vm(vm)?.name ?? vm}/${disk}`);
+    }
+  }
+
+  async move(vm: VmId, order: DiskMoveOrder, control: Control): Promise<void> {
+    const what = `${this.#context.storage.vm(vm)?.name ?? vm}/${order.disk}`;
+    const run = (operation: Operation) => this.#run(this.#plan(operation, order));
+    const failure = await this.#parts.operations
+      .run(vm, 'diskMove', control, run)
+      .catch((error: unknown) =>
+        isError(error, 'outcome-unknown') ? error : explained(error, `Cannot move ${what}`),
+      );
+    if (failure !== null) throw failure;
   }
 
   collect(vm: VmId): Promise<void> {
-    return this.garbage.collect(vm);
+    return this.#parts.garbage.collect(vm);
   }
 
   /** Opens the disks of an adopted guest with `open`, as the record names them once no commit can be on its way. */
@@ -122,16 +122,10 @@ export class DiskMoves implements DiskMover {
     return disks;
   }
 
-  #admit(vm: VmId, name: string, to: MoveDestination): Omit<Move, 'assertShared'> {
-    const { self, storage, storages, guests, requireLevel } = this.#context;
-    requireLevel(2, 'Moving a disk');
+  #source(vm: VmId, name: string, to: MoveDestination): DiskSpec {
+    const { storage, storages } = this.#context;
     const view = storage.vm(vm);
-    const entry = this.#parts.vms.get(vm);
-    if (view === null || entry === undefined || entry.guest === null || entry.isLost) {
-      throw new HoldfastError('not-running', `VM ${view?.name ?? vm} is not running on ${self}`);
-    }
-    const refuse = (code: 'conflict' | 'bad-request', why: string) =>
-      new HoldfastError(code, `Cannot move ${view.name}/${name}: ${why}`, { todo: '' });
+    if (view === null) throw new HoldfastError('unknown-vm', 'the VM was removed');
     const source = view.spec.disks.find((one) => one.name === name);
     if (source === undefined) throw refuse('bad-request', 'there is no such disk');
     if (locationOf(source) === destinationText(to)) {
@@ -148,48 +142,49 @@ export class DiskMoves implements DiskMover {
     }
     if (view.spec.snapshots !== undefined) throw refuse('conflict', 'the VM has snapshots');
     if ('storage' in to) storages.access(to.storage); // throws if there is none
-    const { disks, guest, life, migratingTo } = entry;
+    return source;
+  }
+
+  #plan(operation: Operation, { disk, to, assertShared }: DiskMoveOrder): Move {
+    const { self, storage, guests } = this.#context;
+    const source = this.#source(operation.vm, disk, to);
+    const view = storage.vm(operation.vm);
+    const { entry, guest, disks } = operation.running as RunningGuest;
     const { mirror } = guest;
     if (mirror === undefined || ('path' in to && guests.targetFiles === undefined)) {
       throw refuse('conflict', `the guests of ${self} do not support that`);
     }
-    if (migratingTo !== null) throw refuse('conflict', `the VM is migrating to ${migratingTo}`);
-    if (entry.isResizingDisk) throw refuse('conflict', 'a disk of this VM is being resized');
-    if (entry.isMovingDisk || mirror.last?.isSettled === false) {
-      throw refuse(
-        'conflict',
-        entry.diskWork ?? 'another move or change of its disks is in progress',
-      );
-    }
-    if (!life.is('running') || disks === null || view.detached.includes(name)) {
-      throw refuse('conflict', `the VM is ${life.is('running') ? 'waiting for it' : life.state}`);
-    }
+    if (view?.detached.includes(disk) !== false)
+      throw refuse('conflict', 'the VM is waiting for it');
     // Each move that has named its target has raised the revision.
     const id = view.revision.toString(36);
     const state = { target: null, failure: null, mayBeCommitted: false };
-    return { id, entry, mirror, disks, source, to, ...state };
+    return { id, operation, entry, mirror, disks, source, to, assertShared, ...state };
   }
 
-  async #run(move: Move, onProgress: (progress: MirrorProgress) => void): Promise<void> {
+  /** Resolves with why the disk was not moved; null if it was. */
+  async #run(move: Move): Promise<HoldfastError | null> {
     const { emit } = this.#context;
     const { entry, source, to } = move;
     const what = `${entry.name}/${source.name}`;
     const details = { disk: source.name, from: locationOf(source), to: destinationText(to) };
     const route = `from ${details.from} to ${details.to}`;
     emit('vm.diskMoving', `Moving ${what} ${route}`, entry, details);
-    await this.#copyAndCommit(move, onProgress).catch((error: unknown) => {
+    await this.#copyAndCommit(move).catch((error: unknown) => {
       move.failure ??= asHoldfastError(error);
     });
-    if (await this.#finish(move))
-      return emit('vm.diskMoved', `Moved ${what} ${route}`, entry, details);
+    if (await this.#finish(move)) {
+      emit('vm.diskMoved', `Moved ${what} ${route}`, entry, details);
+      return null;
+    }
     const { code, message, todo } =
       move.failure ?? new HoldfastError('conflict', 'it was abandoned');
     const text = `${what} was not moved ${route}: ${message}`;
     emit('vm.diskMoveFailed', text, entry, details);
-    throw new HoldfastError(code, text, { todo });
+    return new HoldfastError(code, text, { todo });
   }
 
-  async #copyAndCommit(move: Move, onProgress: (progress: MirrorProgress) => void): Promise<void> {
+  async #copyAndCommit(move: Move): Promise<void> {
     const { storage, clock } = this.#context;
     const { id, entry, mirror, source } = move;
     const target = await this.#createTarget(move);
@@ -202,12 +197,13 @@ export class DiskMoves implements DiskMover {
         if (isError(error, 'timeout')) return null; // QEMU is busy
         throw error;
       });
-      if (progress !== null) onProgress(progress);
+      if (progress !== null) move.operation.report(progress.copiedBytes, progress.totalBytes);
       isReady = progress?.isReady === true;
     }
     this.#assertWanted(move);
     await mirror.hold();
     this.#assertWanted(move);
+    move.operation.commit();
     move.mayBeCommitted = true;
     await storage.spareDisks.commit(entry.vm, entry.epoch, id);
   }
@@ -248,13 +244,9 @@ export class DiskMoves implements DiskMover {
     return move.disks.openSpare(move.target as SpareDisk, onWritesLost);
   }
 
-  #assertWanted({ entry, failure }: Move): void {
+  #assertWanted({ operation, failure }: Move): void {
     if (failure !== null) throw failure;
-    if (this.#isOver(entry)) throw new HoldfastError('not-running', 'its guest or daemon stopped');
-  }
-
-  #isOver(entry: LocalVm): boolean {
-    return this.#parts.vms.isStopping(entry) || entry.isLost || entry.guest === null;
+    operation.assertWanted();
   }
 
   /** Lets the guest continue on the side that the record names, and removes the other. Returns whether it has moved. */
@@ -277,9 +269,9 @@ export class DiskMoves implements DiskMover {
         disk === source.name && (key === id) !== isCommitted;
       if (isRbdDisk(unused)) await closeRelays(entry, isUnused);
       if (!isCommitted) await this.#context.storage.spareDisks.abandon(entry.vm);
-      await this.garbage.collect(entry.vm, isSettled && isCommitted);
+      await this.#parts.garbage.collect(entry.vm, isSettled && isCommitted);
       // Another host may have collected the target before this one had created it.
-      if (!wasCommitSent) await this.garbage.remove(entry.vm, target, false);
+      if (!wasCommitSent) await this.#parts.garbage.remove(entry.vm, target, false);
     } catch (error) {
       const text = `${entry.name}: the unused copy of ${source.name} will be removed later`;
       this.#context.log.warn(`${text}: ${asHoldfastError(error).message}`, { vm: entry.vm });
@@ -296,7 +288,7 @@ export class DiskMoves implements DiskMover {
       if (state !== null && (state.moved?.epoch ?? 0) <= entry.epoch) {
         return movedAt(state, entry.epoch)[source.name] === id;
       }
-      if (this.#isOver(entry)) {
+      if (hasEnded(this.#parts.vms, entry)) {
         const text = `It is unknown whether ${entry.name}/${source.name} was moved`;
         const todo = `\`holdfast disk list ${entry.name}\` shows where the complete disk is.`;
         throw new HoldfastError('outcome-unknown', text, { todo });
@@ -326,9 +318,13 @@ export class DiskMoves implements DiskMover {
   }
 
   #kill(entry: LocalVm, { message }: HoldfastError): void {
-    if (this.#isOver(entry)) return;
+    if (hasEnded(this.#parts.vms, entry)) return;
     const text = `VM ${entry.name} was killed: a disk has failed during or after its move: ${message}`;
     this.#context.emit('vm.exited', text, entry);
     this.#parts.teardown.crashed(entry);
   }
+}
+
+function refuse(code: 'conflict' | 'bad-request', why: string): HoldfastError {
+  return new HoldfastError(code, why, { todo: '' });
 }

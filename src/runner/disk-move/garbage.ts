@@ -8,15 +8,13 @@ import { ImageFence } from '../ceph/image-fence.ts';
 import { releaseImage } from '../ceph/image-ownership.ts';
 import type { RunnerContext } from '../context.ts';
 import type { LocalVm, LocalVms } from '../local-vms.ts';
-
-const sweepIntervalMs = 10_000;
+import type { Sweepable } from '../operations/sweep.ts';
 
 export class MoveGarbage {
   /** Called for a VM of this host after a sweep, which may have brought an interrupted commit to light. */
   onSwept: (entry: LocalVm) => void = () => {};
   readonly #context: RunnerContext;
   readonly #vms: LocalVms;
-  readonly #watched = new Set<VmId>();
   readonly #held = new Set<VmId>();
 
   constructor(context: RunnerContext, vms: LocalVms) {
@@ -24,14 +22,16 @@ export class MoveGarbage {
     this.#vms = vms;
   }
 
-  /** Call it once the guests of an earlier daemon are adopted. */
-  start(): void {
-    const { storage } = this.#context;
-    const watch = (vms?: readonly VmId[]): void => {
-      for (const vm of this.#withSpares(vms)) this.#watch(vm);
-    };
-    storage.watchMetadata(runnerService, watch);
-    watch();
+  sweeps(): Sweepable[] {
+    return [
+      {
+        what: 'the removal of an unused disk',
+        key: diskMovesKey,
+        intervalMs: 10_000,
+        isPending: (vm) => this.#hasSpares(vm),
+        finish: (vm) => this.#sweep(vm),
+      },
+    ];
   }
 
   /** Keeps this host's sweeps away from the VM's target, until the returned function is called. */
@@ -43,7 +43,7 @@ export class MoveGarbage {
   /** Abandons a move that is under way. `isIdle`: the clients of the images have closed them. */
   async collect(vm: VmId, isIdle = false): Promise<void> {
     const { spareDisks } = this.#context.storage;
-    if (this.#withSpares([vm]).length === 0) return;
+    if (!this.#hasSpares(vm)) return;
     const { spares } = await spareDisks.abandon(vm);
     const results = await Promise.allSettled(
       spares.map(async (spare) => {
@@ -71,33 +71,18 @@ export class MoveGarbage {
     }
   }
 
-  #withSpares(vms?: readonly VmId[]): VmId[] {
+  #hasSpares(vm: VmId): boolean {
     const { storage } = this.#context;
     // The scope only sorts the values into the two lists.
-    const { values, lastKnown } = storage.getMetadata(runnerService, diskMovesKey, vms);
-    return [...values, ...lastKnown]
-      .filter(({ value }) => readMoveState(value).spares.length > 0)
-      .map(({ vm }) => vm);
-  }
-
-  #watch(vm: VmId): void {
-    if (this.#watched.has(vm)) return;
-    this.#watched.add(vm);
-    this.#context.clock.after(sweepIntervalMs, () => void this.#sweep(vm));
+    const { values, lastKnown } = storage.getMetadata(runnerService, diskMovesKey, [vm]);
+    return [...values, ...lastKnown].some(({ value }) => readMoveState(value).spares.length > 0);
   }
 
   async #sweep(vm: VmId): Promise<void> {
-    const { self, storage, log } = this.#context;
-    if (this.#vms.isClosed) return;
+    const { self, storage } = this.#context;
     const entry = this.#vms.get(vm);
-    const isBusy = entry?.isMovingDisk === true || entry?.guest?.mirror?.last?.isSettled === false;
-    if (!isBusy && !this.#held.has(vm) && (storage.vm(vm)?.lock.holder ?? self) === self) {
-      await this.collect(vm).catch((error: unknown) => {
-        log.debug(`what a disk move has left is not removed yet: ${String(error)}`, { vm });
-      });
-      if (entry !== undefined) this.onSwept(entry);
-    }
-    this.#watched.delete(vm);
-    if (this.#withSpares([vm]).length > 0) this.#watch(vm);
+    if (entry?.operation || entry?.guest?.mirror?.last?.isSettled === false) return;
+    if (this.#held.has(vm) || (storage.vm(vm)?.lock.holder ?? self) !== self) return;
+    await this.collect(vm).finally(() => entry && this.onSwept(entry));
   }
 }

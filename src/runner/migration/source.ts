@@ -41,6 +41,25 @@ interface Parts {
   readonly onChange: (migration: Migration) => void;
 }
 
+/** A migration that this host has just been ordered to do. */
+export function ordered(
+  { self, clock }: RunnerContext,
+  order: MigrationOrder,
+  name: string,
+): Migration {
+  return {
+    ...order,
+    name,
+    from: self,
+    phase: 'preparing',
+    progress: null,
+    startedAt: clock.wallTime(),
+    endedAt: null,
+    downtimeMs: null,
+    error: null,
+  };
+}
+
 export class MigrationSource {
   readonly #context: RunnerContext;
   readonly #parts: Parts;
@@ -60,21 +79,13 @@ export class MigrationSource {
   #switchingAt: number | null = null;
 
   constructor(context: RunnerContext, parts: Parts, departure: Departure, order: MigrationOrder) {
-    const { self, clock } = context;
+    const { clock } = context;
     this.#context = context;
     this.#parts = parts;
     this.#departure = departure;
     this.#peer = typedPeer<MigrationMessages>(context.peer);
     this.#attempt = { vm: order.vm, attempt: `${order.id}@${clock.now()}` };
-    this.#state = {
-      ...order,
-      ...{ name: departure.entry.name, from: self, phase: 'preparing', progress: null },
-      ...{ startedAt: clock.wallTime(), endedAt: null, downtimeMs: null, error: null },
-    };
-  }
-
-  get state(): Migration {
-    return this.#state;
+    this.#state = ordered(context, order, departure.entry.name);
   }
 
   /** Aborts the migration, unless the target takes the lock first. */
@@ -145,7 +156,6 @@ export class MigrationSource {
   async #prepare(): Promise<Prepared> {
     const { storage, guests } = this.#context;
     const { entry, guest, disks, spec: defined } = this.#departure;
-    await this.#abort.unless(entry.hardwareChange);
     // The target plugs in a file or an image that the guest has not got yet.
     const isKept = (disk: DiskSpec) =>
       isObjectDisk(disk) || guest.disks?.includes(disk.name) !== false;

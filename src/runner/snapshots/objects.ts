@@ -8,7 +8,8 @@ import type { SpecEditor } from '../../storage/api/catalog.ts';
 import type { ObjectIo } from '../../storage/api/disks.ts';
 import type { OpenDisks } from '../../storage/api/storage.ts';
 import type { RunnerContext } from '../context.ts';
-import type { DiskSets, HeldVm } from '../disk-changes/disk-set.ts';
+import type { DiskSets } from '../disk-changes/disk-set.ts';
+import type { Operation } from '../operations/held.ts';
 
 const pollMs = 200;
 const chunkBytes = 2 ** 20;
@@ -17,17 +18,17 @@ const wipeBytes = 2 ** 30;
 export class VmObjects {
   readonly #context: RunnerContext;
   readonly #diskSets: DiskSets;
-  readonly #held: HeldVm;
+  readonly #held: Operation;
   readonly #ofGuest: OpenDisks | null;
   /** For a VM without a guest: only the objects that are needed get opened. */
   #own: Promise<OpenDisks> | null = null;
   #areWritesLost = false;
 
-  constructor(context: RunnerContext, diskSets: DiskSets, held: HeldVm, ofGuest: OpenDisks | null) {
+  constructor(context: RunnerContext, diskSets: DiskSets, held: Operation) {
     this.#context = context;
     this.#diskSets = diskSets;
     this.#held = held;
-    this.#ofGuest = ofGuest;
+    this.#ofGuest = held.running?.disks ?? null;
   }
 
   get spec(): VmSpec {
@@ -39,8 +40,7 @@ export class VmObjects {
   /** Null: the work may go on. */
   get obstacle(): HoldfastError | null {
     if (this.#areWritesLost) return new HoldfastError('disk-error', 'a host lost unflushed data');
-    if (!this.#held.isOver()) return null;
-    return new HoldfastError('not-running', 'its guest or daemon stopped, or it lost its lock');
+    return this.#held.obstacle();
   }
 
   assertWanted(): void {

@@ -1,20 +1,25 @@
 // What takes part in a snapshot besides the layers: the firmware's state, RBD images, the guest's memory. See
 // docs/internals/protocols/snapshots.md.
 
+import type { VmId } from '../../model/ids.ts';
+import type { OperationKind } from '../../model/operations/conflicts.ts';
+import type { Control } from '../../model/operations/control.ts';
 import type { VmSnapshot } from '../../model/vm/vm.ts';
-import type { OpenDisks } from '../../storage/api/storage.ts';
-import type { HeldVm } from '../disk-changes/disk-set.ts';
-import type { LocalVm } from '../local-vms.ts';
+import type { Operation } from '../operations/held.ts';
 import type { VmObjects } from './objects.ts';
 
 /** A VM whose lock this host holds for work on its snapshots. */
-export interface SnapshotVm extends HeldVm {
-  /** Null if the VM is off. */
-  readonly running: { readonly entry: LocalVm; readonly disks: OpenDisks } | null;
+export interface SnapshotVm extends Operation {
   readonly objects: VmObjects;
-  /** Reports the progress of the present step. */
-  readonly report: (doneBytes: number, totalBytes: number) => void;
 }
+
+/** `Operations.run`, for work on the VM's objects. */
+export type HoldVm = <Result>(
+  vm: VmId,
+  kind: OperationKind,
+  control: Control,
+  work: (held: SnapshotVm) => Promise<Result>,
+) => Promise<Result>;
 
 /** Each is called for every snapshot, and does nothing if it has no part in it. If `prepare`, `capture` or `complete`
  * rejects, the snapshot is removed. Objects with the snapshot's id in `snapshot` are deleted without a participant. */

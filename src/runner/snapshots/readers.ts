@@ -4,9 +4,9 @@
 import type { SnapshotViewRequest, VmCapture } from '../../model/capture/view.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import type { VmId } from '../../model/ids.ts';
+import { Control } from '../../model/operations/control.ts';
 import type { RunnerContext } from '../context.ts';
-import type { SnapshotHolds } from './holds.ts';
-import type { SnapshotVm } from './participant.ts';
+import type { HoldVm, SnapshotVm } from './participant.ts';
 import type { SnapshotSteps } from './steps.ts';
 import { SnapshotView } from './view.ts';
 
@@ -35,22 +35,15 @@ interface SharedHold {
 
 export class SnapshotReaders {
   readonly #context: RunnerContext;
-  readonly #holds: SnapshotHolds;
+  readonly #holdVm: HoldVm;
   readonly #steps: SnapshotSteps;
   readonly #shared = new Map<VmId, SharedHold>();
-  /** The VMs that are held without a guest. */
-  readonly #off = new Set<VmId>();
   #sockets = 0;
 
-  constructor(context: RunnerContext, holds: SnapshotHolds, steps: SnapshotSteps) {
+  constructor(context: RunnerContext, holdVm: HoldVm, steps: SnapshotSteps) {
     this.#context = context;
-    this.#holds = holds;
+    this.#holdVm = holdVm;
     this.#steps = steps;
-    // Reads wait in the disks until the lease is valid again, so nothing has to be paused.
-    context.storage.onLease({
-      lapsed: (vm, onPaused) => void (this.#off.has(vm) && onPaused()),
-      ...{ extended() {}, regained() {}, lost() {} },
-    });
   }
 
   has(vm: VmId): boolean {
@@ -59,7 +52,7 @@ export class SnapshotReaders {
 
   async open(vm: VmId, request: SnapshotViewRequest): Promise<VmCapture> {
     while (this.#shared.get(vm)?.isEnding === true) await this.#shared.get(vm)?.ended;
-    const shared = this.#shared.get(vm) ?? this.#hold(vm);
+    const shared = this.#shared.get(vm) ?? this.#hold(vm, request);
     const broken = new Signal<HoldfastError>();
     let view: SnapshotView | null = null;
     let reason: HoldfastError | null = null;
@@ -73,7 +66,9 @@ export class SnapshotReaders {
     const opened = shared.opening.then(async () => {
       const newSocket = () => this.#context.socketPath(vm, `v${(this.#sockets++).toString(36)}`);
       const calls = { newSocket, onError: fail };
-      view = new SnapshotView(this.#context, await shared.held, request, calls);
+      const held = await Promise.race([shared.held, broken.promise]);
+      if (held instanceof HoldfastError) throw held;
+      view = new SnapshotView(this.#context, held, request, calls);
       return view.open();
     });
     const settled = opened.catch(() => undefined);
@@ -87,6 +82,7 @@ export class SnapshotReaders {
     };
     shared.views.add(fail);
     shared.opening = settled;
+    request.control?.onCancel(fail);
     try {
       const content = await opened;
       await verify();
@@ -105,12 +101,11 @@ export class SnapshotReaders {
     await shared.ended;
   }
 
-  #hold(vm: VmId): SharedHold {
+  #hold(vm: VmId, { purpose, control: first }: SnapshotViewRequest): SharedHold {
     const { clock } = this.#context;
     const granted = new Signal<SnapshotVm>();
     const released = new Signal<void>();
     const keep = async (held: SnapshotVm): Promise<void> => {
-      if (held.running === null) this.#off.add(vm);
       // This also ends a merge that an earlier daemon has left running in the guest.
       await this.#steps.abandonCreations(held);
       granted.resolve(held);
@@ -126,16 +121,26 @@ export class SnapshotReaders {
       await released.promise;
       timer.cancel();
     };
-    const busy = 'one of its snapshots is being read';
-    const work = this.#holds.foreground(vm, () => {}, keep, busy);
+    // Its own token: the first reader's must not end the hold for the others.
+    const control = new Control(
+      first && { rank: first.rank, task: first.task, onWait: first.reportWait },
+    );
+    const work = this.#holdVm(
+      vm,
+      purpose === 'exported' ? 'snapshotExport' : 'snapshotCopy',
+      control,
+      keep,
+    );
     const shared: SharedHold = {
       held: Promise.race([granted.promise, work.then(() => granted.promise)]),
       views: new Set(),
-      release: () => released.resolve(),
+      release() {
+        released.resolve();
+        control.cancel();
+      },
       ended: work
         .catch(() => undefined)
         .then(() => {
-          this.#off.delete(vm);
           this.#shared.delete(vm);
         }),
       opening: Promise.resolve(),

@@ -2,8 +2,9 @@
 // holds the lock next carries it out. See docs/internals/protocols/snapshots.md.
 
 import type { SnapshotViewRequest, VmCapture } from '../../model/capture/view.ts';
-import { asHoldfastError, HoldfastError, isError } from '../../model/errors.ts';
+import { HoldfastError, isError } from '../../model/errors.ts';
 import type { VmId } from '../../model/ids.ts';
+import { Control, hasVmMoved } from '../../model/operations/control.ts';
 import { assertNotReverting, readySnapshot, snapshotNamed } from '../../model/snapshots/chain.ts';
 import {
   assertMayRevert,
@@ -14,30 +15,32 @@ import {
   withState,
 } from '../../model/snapshots/edits.ts';
 import { type SnapshotState, snapshotWorkKey } from '../../model/snapshots/snapshot.ts';
-import { runnerService, type VmSnapshot } from '../../model/vm/vm.ts';
+import { type VmSnapshot } from '../../model/vm/vm.ts';
 import { pause } from '../../ports/clock.ts';
 import type { VmView } from '../../storage/api/storage.ts';
 import type { Snapshotter } from '../api.ts';
 import type { RunnerContext } from '../context.ts';
 import type { DiskSets, HeldVm } from '../disk-changes/disk-set.ts';
-import { pendingResize } from '../disk-resize/resizer.ts';
 import type { LocalVm, LocalVms } from '../local-vms.ts';
+import { explained } from '../operations/explained.ts';
+import { type Operation, withoutGuest } from '../operations/held.ts';
+import type { Operations } from '../operations/operations.ts';
+import type { Sweepable } from '../operations/sweep.ts';
+import { Turn } from '../operations/turn.ts';
 import type { Teardown } from '../teardown.ts';
 import { GuestChains } from './guest-chains.ts';
-import { SnapshotHolds } from './holds.ts';
-import type { SnapshotParticipant, SnapshotVm } from './participant.ts';
+import { VmObjects } from './objects.ts';
+import type { HoldVm, SnapshotParticipant, SnapshotVm } from './participant.ts';
 import { SnapshotReaders } from './readers.ts';
 import { SnapshotSteps } from './steps.ts';
 
-const sweepIntervalMs = 3000;
-const maxBackoffMs = 20_000;
 const followMs = 500;
 
 type Report = SnapshotVm['report'];
-const unreported: Report = () => {};
 
 interface Parts {
   readonly vms: LocalVms;
+  readonly operations: Operations;
   readonly teardown: Teardown;
   readonly diskSets: DiskSets;
   readonly participants: readonly SnapshotParticipant[];
@@ -49,45 +52,42 @@ export class Snapshots implements Snapshotter {
   readonly chains: GuestChains;
   readonly #context: RunnerContext;
   readonly #parts: Parts;
-  readonly #holds: SnapshotHolds;
   readonly #steps: SnapshotSteps;
   readonly #readers: SnapshotReaders;
-  readonly #watched = new Set<VmId>();
   /** Who follows the background work on each VM. */
   readonly #followers = new Set<{ readonly vm: VmId; readonly report: Report }>();
-  /** VMs whose guest a request is about to restart. */
-  readonly #restarting = new Set<VmId>();
 
   constructor(context: RunnerContext, parts: Parts) {
     this.#context = context;
     this.#parts = parts;
     this.chains = new GuestChains(context, parts.vms, parts.teardown);
-    this.#holds = new SnapshotHolds(context, parts.vms, parts.diskSets);
     this.#steps = new SnapshotSteps(context, this.chains, parts.participants);
-    this.#readers = new SnapshotReaders(context, this.#holds, this.#steps);
+    this.#readers = new SnapshotReaders(context, this.hold, this.#steps);
   }
 
-  /** Call it once the guests of an earlier daemon are adopted. */
-  start(): void {
-    const { storage, kind, guests } = this.#context;
-    if (kind === 'witness' || guests.layerFormat === undefined) return;
-    const watch = (vms?: readonly VmId[]): void => {
-      const { values, lastKnown } = storage.getMetadata(runnerService, snapshotWorkKey, vms);
-      for (const { vm, value } of [...values, ...lastKnown]) if (value === true) this.#watch(vm);
-    };
-    storage.watchMetadata(runnerService, watch);
-    watch();
+  readonly hold: HoldVm = (vm, kind, control, work) =>
+    this.#parts.operations.run(vm, kind, control, (it) => this.#withObjects(it, work));
+
+  sweeps(): Sweepable[] {
+    const { kind, guests } = this.#context;
+    if (kind === 'witness' || guests.layerFormat === undefined) return [];
+    return [
+      {
+        what: 'the work on its snapshots',
+        key: snapshotWorkKey,
+        intervalMs: 3000,
+        isPending: (vm) => this.#unsettled(vm).length > 0,
+        finish: (vm) => this.#carryOn(vm),
+      },
+    ];
   }
 
-  async create(vm: VmId, request: SnapshotRequest, report: Report): Promise<VmSnapshot> {
-    const { storage, clock, log, emit, requireLevel } = this.#context;
+  async create(vm: VmId, request: SnapshotRequest, control: Control): Promise<VmSnapshot> {
+    const { clock, log, emit, requireLevel } = this.#context;
     requireLevel(2, 'A snapshot');
     assertMaySnapshot(this.#view(vm).spec, request.name);
     const create = async (held: SnapshotVm): Promise<VmSnapshot> => {
       await this.#steps.abandonCreations(held);
-      if (pendingResize(storage, vm) !== null) {
-        throw new HoldfastError('conflict', 'one of its disks is being resized', { todo: '' });
-      }
       const { activeSpec, revision } = this.#view(vm);
       const guest = held.running === null ? 'off' : 'running';
       // Each snapshot that was ever in the record has raised the revision.
@@ -101,13 +101,15 @@ export class Snapshots implements Snapshotter {
     };
     const about = { vm, name: this.#view(vm).name };
     try {
-      const made = await this.#holds.foreground(vm, report, create);
+      const kind = request.memory === true ? 'memorySnapshot' : 'snapshot';
+      const made = await this.hold(vm, kind, control, create);
       const text = `Created snapshot ${made.name} of VM ${about.name}`;
       log.info(text, { vm });
       emit('snapshot.created', text, about, { snapshot: made.name });
       return made;
     } catch (error) {
       const failure = explained(error, `Cannot snapshot VM ${about.name}`);
+      if (hasVmMoved(error)) throw failure;
       log.info(failure.message, { vm });
       emit('snapshot.failed', failure.message, about);
       if (this.#unsettled(vm).length > 0) void this.#carryOn(vm).catch(() => undefined);
@@ -115,22 +117,21 @@ export class Snapshots implements Snapshotter {
     }
   }
 
-  async revert(vm: VmId, name: string, removeLater: boolean, report: Report): Promise<void> {
+  async revert(vm: VmId, name: string, removeLater: boolean, control: Control): Promise<void> {
     this.#context.requireLevel(2, 'A snapshot');
     const { spec } = this.#view(vm);
     const { id } = assertMayRevert(spec, name, removeLater);
     const begin = async (held: SnapshotVm): Promise<void> => {
       await this.#steps.abandonCreations(held);
+      held.commit();
       await held.objects.edit((current) => withRevertBegun(current, name, removeLater));
       this.#context.probe.reached({ at: 'snapshot.revertBegun', vm, snapshot: id });
       if (held.running === null) await this.#revertNow(held);
     };
     try {
-      if (this.#parts.vms.has(vm)) {
-        this.#restarting.add(vm);
-        const restarted = this.#parts.restart(vm, () => this.#holds.foreground(vm, report, begin));
-        await restarted.finally(() => this.#restarting.delete(vm));
-      } else await this.#holds.foreground(vm, report, begin);
+      await this.hold(vm, 'revert', control, (held) =>
+        held.running === null ? begin(held) : this.#parts.restart(vm, () => begin(held)),
+      );
     } catch (error) {
       const isBegun = this.#find(vm, id)?.state === 'reverting';
       const what = isBegun ? 'is not complete yet, and will be retried' : 'has failed';
@@ -138,23 +139,25 @@ export class Snapshots implements Snapshotter {
     }
   }
 
-  async remove(vm: VmId, name: string, report: Report): Promise<void> {
+  async remove(vm: VmId, name: string, control: Control): Promise<void> {
     const { clock, requireLevel } = this.#context;
     requireLevel(2, 'A snapshot');
     const { spec } = this.#view(vm);
     const { id, state } = snapshotNamed(spec, name);
     const what = `Cannot remove snapshot ${name} of VM ${spec.name}`;
-    const mark = (held: SnapshotVm) =>
-      held.objects.edit((current) => {
+    const mark = (held: SnapshotVm): Promise<void> => {
+      held.commit();
+      return held.objects.edit((current) => {
         assertNotReverting(current);
         return withState(current, id, 'ready', { state: 'removing' });
       });
+    };
     if (state !== 'removing') {
-      await this.#holds.foreground(vm, report, mark).catch((error: unknown) => {
+      await this.hold(vm, 'snapshotRemoval', control, mark).catch((error: unknown) => {
         throw explained(error, what);
       });
     }
-    const follower = { vm, report };
+    const follower = { vm, report: control.reportBytes };
     this.#followers.add(follower);
     try {
       // Another host carries on if the VM starts there.
@@ -182,18 +185,22 @@ export class Snapshots implements Snapshotter {
     return this.#readers.has(vm);
   }
 
-  /** For other work that needs the VM as a snapshot does. `busy` tells why nothing else can be done meanwhile. */
-  hold(vm: VmId, busy: string, work: (held: SnapshotVm) => Promise<void>): Promise<void> {
-    return this.#holds.foreground(vm, unreported, work, busy);
-  }
-
-  yield(vm: VmId): Promise<void> {
-    return this.#holds.yield(vm);
-  }
-
   /** A start calls it under its lock, before it opens the disks. */
   completeRevert(held: HeldVm): Promise<void> {
-    return this.#holds.under(held, unreported, (it) => this.#revertNow(it));
+    const operation = new Turn('revert', new Control()).on(withoutGuest(this.#context, held));
+    return this.#withObjects(operation, (it) => this.#revertNow(it));
+  }
+
+  async #withObjects<Result>(
+    operation: Operation,
+    work: (held: SnapshotVm) => Promise<Result>,
+  ): Promise<Result> {
+    if (operation.running !== null && operation.running.guest.layers === undefined) {
+      const text = `the guests of ${this.#context.self} do not support snapshots`;
+      throw new HoldfastError('conflict', text, { todo: '' });
+    }
+    const objects = new VmObjects(this.#context, this.#parts.diskSets, operation);
+    return work({ ...operation, objects }).finally(() => objects.close());
   }
 
   async #revertNow(held: SnapshotVm): Promise<void> {
@@ -211,7 +218,13 @@ export class Snapshots implements Snapshotter {
     const report: Report = (...progress) => {
       for (const one of this.#followers) if (one.vm === vm) one.report(...progress);
     };
-    return this.#holds.background(vm, report, async (held) => {
+    const ifIdle = (kind: 'recovery' | 'merge', work: (held: SnapshotVm) => Promise<void>) =>
+      this.#parts.operations.runIfIdle(vm, kind, (it) => this.#withObjects(it, work), report);
+    // Other operations wait for this step, so it must not give way to them as the merge does.
+    if (entry !== undefined && this.#unsettled(vm, 'creating').length > 0) {
+      await ifIdle('recovery', (held) => this.#steps.abandonCreations(held));
+    }
+    return ifIdle('merge', async (held) => {
       await this.#steps.abandonCreations(held);
       if (held.running === null) await this.#revertNow(held);
       else assertNotReverting(held.objects.spec);
@@ -224,33 +237,12 @@ export class Snapshots implements Snapshotter {
 
   /** The request that has begun the revert did not get to restart the guest. */
   #endRevertedGuest(entry: LocalVm): void {
-    if (this.#restarting.has(entry.vm) || entry.isLost || !entry.life.is('running')) return;
+    if (entry.operation !== null || entry.isLost || !entry.life.is('running')) return;
     this.#parts
       .restart(entry.vm, async () => {})
       .catch(() => {
         if (this.#parts.vms.isCurrent(entry)) this.chains.kill(entry, 'it is being reverted');
       });
-  }
-
-  #watch(vm: VmId, delayMs = sweepIntervalMs): void {
-    if (this.#watched.has(vm)) return;
-    this.#watched.add(vm);
-    this.#context.clock.after(delayMs, () => void this.#sweep(vm, delayMs));
-  }
-
-  async #sweep(vm: VmId, waitedMs: number): Promise<void> {
-    if (this.#parts.vms.isClosed) return;
-    let delayMs = sweepIntervalMs;
-    try {
-      if (this.#unsettled(vm).length > 0) await this.#carryOn(vm);
-    } catch (error) {
-      const text = `the work on its snapshots will be retried: ${asHoldfastError(error).message}`;
-      const level = waitedMs === sweepIntervalMs ? 'warn' : 'debug';
-      this.#context.log[level](`${this.#context.storage.vm(vm)?.name ?? vm}: ${text}`, { vm });
-      delayMs = Math.min(2 * waitedMs, maxBackoffMs);
-    }
-    this.#watched.delete(vm);
-    if (this.#unsettled(vm).length > 0) this.#watch(vm, delayMs);
   }
 
   #unsettled(vm: VmId, state?: SnapshotState): VmSnapshot[] {
@@ -267,10 +259,4 @@ export class Snapshots implements Snapshotter {
     if (view === null) throw new HoldfastError('unknown-vm', `VM ${vm} is not known on this host`);
     return view;
   }
-}
-
-function explained(error: unknown, what: string): HoldfastError {
-  const { code, message, todo } = asHoldfastError(error);
-  const why = message.replace(/^VM \S+: /, '');
-  return new HoldfastError(code, `${what}: ${why}`, { todo, cause: error });
 }

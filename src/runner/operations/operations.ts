@@ -1,0 +1,264 @@
+// Runs the operations on this host's VMs, and on stopped ones, one at a time for each VM. It enforces the table in
+// src/model/operations/conflicts.ts. See docs/internals/protocols/operations.md.
+
+import { HoldfastError } from '../../model/errors.ts';
+import type { VmId } from '../../model/ids.ts';
+import {
+  type GuestRequest,
+  type OperationKind,
+  operationOutcome,
+  ranks,
+  requestOutcome,
+} from '../../model/operations/conflicts.ts';
+import { Control, VmMoved } from '../../model/operations/control.ts';
+import { pause } from '../../ports/clock.ts';
+import type { VmOperations } from '../api.ts';
+import type { RunnerContext } from '../context.ts';
+import type { LocalVm, LocalVms } from '../local-vms.ts';
+import { atMost } from '../migration/waiting.ts';
+import { holdOfGuest, type Operation, whileLocked } from './held.ts';
+import { hindranceOf, unfinishedResize } from './readiness.ts';
+import { Turn } from './turn.ts';
+
+const pollMs = 100;
+/** How long an operation waits for a VM that is not ready, and a request for an operation to end. */
+const patienceMs = 30_000;
+
+type Work<Result> = (operation: Operation) => Promise<Result>;
+
+interface Waiter {
+  readonly vm: VmId;
+  readonly turn: Turn;
+  wasHere: boolean;
+  /** Why it waited last; null if it has not. */
+  reason: string | null;
+  /** Since when the VM has been free, but not ready for it. */
+  hinderedSinceMs: number | null;
+}
+
+export class Operations implements VmOperations {
+  readonly #context: RunnerContext;
+  readonly #vms: LocalVms;
+  readonly #active = new Map<VmId, Turn>();
+  /** By rank, then by arrival. */
+  #waiters: Waiter[] = [];
+
+  constructor(context: RunnerContext, vms: LocalVms) {
+    this.#context = context;
+    this.#vms = vms;
+    context.storage.onYield(async (vm) => {
+      const turn = this.#active.get(vm);
+      if (turn?.isOffline !== true || !turn.rule.yields) return;
+      turn.interrupt('its lock is needed');
+      await turn.ended;
+    });
+    context.storage.onLease({
+      // Reads wait in the disks until the lease is valid again, so nothing has to be paused.
+      lapsed: (vm, onPaused) => {
+        const turn = this.#active.get(vm);
+        if (turn?.isOffline && turn.rule.content === 'reads' && !vms.has(vm)) onPaused();
+      },
+      extended() {},
+      regained() {},
+      lost() {},
+    });
+  }
+
+  /** Waits for the VM, and does the work under its lock. The messages of its own errors are clauses, for `explained`. */
+  async run<Result>(
+    vm: VmId,
+    kind: OperationKind,
+    control: Control,
+    work: Work<Result>,
+  ): Promise<Result> {
+    const turn = new Turn(kind, control);
+    const waiter: Waiter = { vm, turn, wasHere: false, reason: null, hinderedSinceMs: null };
+    const rankOf = (one: Waiter): number => ranks.indexOf(one.turn.control.rank);
+    this.#waiters = [...this.#waiters, waiter].sort((a, b) => rankOf(b) - rankOf(a));
+    try {
+      for (;;) {
+        const reason = this.#reasonToWait(waiter);
+        if (reason === null) break;
+        if (reason !== waiter.reason) control.reportWait(reason);
+        waiter.reason = reason;
+        await pause(this.#context.clock, pollMs);
+      }
+    } finally {
+      this.#waiters = this.#waiters.filter((one) => one !== waiter);
+      if (waiter.reason !== null) control.reportWait(null);
+    }
+    return this.#perform(vm, turn, work);
+  }
+
+  /** Does the work only if nothing else wants the VM. Resolves with false if it has not begun, or was interrupted. Rejects if
+   * it has failed by itself. */
+  async runIfIdle(
+    vm: VmId,
+    kind: OperationKind,
+    work: Work<void>,
+    onBytes: Operation['report'] = () => {},
+  ): Promise<boolean> {
+    const { storage } = this.#context;
+    if (!this.#vms.has(vm)) {
+      if (storage.vm(vm)?.accessible.accessible !== true) return false;
+      // A VM that HA is about to start is left to the host that gets it.
+      const { remainingMs, isProtected } = await storage.lockStatus(vm);
+      if (remainingMs > 0 || isProtected) return false;
+    }
+    const outcome = { isInterrupted: true };
+    try {
+      await this.run(vm, kind, new Control({ rank: 'background', onBytes }), (operation) =>
+        work(operation).finally(() => {
+          outcome.isInterrupted = operation.obstacle() !== null;
+        }),
+      );
+      return true;
+    } catch (error) {
+      if (outcome.isInterrupted) return false;
+      throw error;
+    }
+  }
+
+  /** Keeps operations away from a guest that has just been adopted, until its clean-up has ended. */
+  recover(entry: LocalVm, cleanUp: () => Promise<void>): void {
+    void this.#occupy(entry.vm, new Turn('recovery', new Control({ rank: 'background' })), cleanUp);
+  }
+
+  busyWith(vm: VmId): { readonly kind: OperationKind; readonly text: string } | null {
+    return this.#active.get(vm) ?? null;
+  }
+
+  assertAllows(vm: VmId, request: GuestRequest): void {
+    const turn = this.#active.get(vm);
+    if (turn && requestOutcome(request, turn.kind) === 'refuse') throw this.#busy(vm, turn);
+  }
+
+  async makeWay(vm: VmId, request: 'start' | 'reboot'): Promise<void> {
+    const { clock } = this.#context;
+    const untilMs = clock.now() + patienceMs;
+    for (let turn = this.#active.get(vm); turn !== undefined; turn = this.#active.get(vm)) {
+      const outcome = requestOutcome(request, turn.kind);
+      if (outcome === 'refuse' || clock.now() >= untilMs) throw this.#busy(vm, turn);
+      if (outcome === 'cancel') turn.interrupt(`the VM is being ${request}ed`);
+      await atMost(clock, untilMs - clock.now(), turn.ended);
+    }
+  }
+
+  /** For a guest that is about to be stopped. An operation that may have stopped its processors is waited for, for a limited
+   * time. Undefined if there is none. */
+  interrupt(vm: VmId, why: string): Promise<void> | undefined {
+    const { clock, timings } = this.#context;
+    for (const one of this.#waiters) {
+      if (one.vm === vm && one.turn.rule.copiesMemory) one.turn.interrupt(why);
+    }
+    const turn = this.#active.get(vm);
+    if (turn === undefined || turn.isOffline) return undefined;
+    turn.interrupt(why);
+    return turn.rule.copiesMemory && atMost(clock, timings.leaseDurationMs, turn.ended);
+  }
+
+  /** A stream of memory ends with the daemon, and no guest is to be left with its processors stopped. */
+  async interruptMemoryCopies(why: string): Promise<void> {
+    for (const { turn } of this.#waiters) if (turn.rule.copiesMemory) turn.interrupt(why);
+    const copying = [...this.#active].filter(([, turn]) => turn.rule.copiesMemory);
+    await Promise.all(copying.flatMap(([vm]) => this.interrupt(vm, why) ?? []));
+  }
+
+  hastenMigrations(why: string): void {
+    for (const { vm, turn } of this.#waiters) {
+      if (turn.kind === 'migration') this.#active.get(vm)?.interrupt(why);
+    }
+  }
+
+  #busy(vm: VmId, turn: Turn): HoldfastError {
+    return refusal(turn, `VM ${this.#context.storage.vm(vm)?.name ?? vm} is busy: ${turn.text}`);
+  }
+
+  /** Null: it is the waiter's turn. Throws if that will not come. */
+  #reasonToWait(waiter: Waiter): string | null {
+    const { vm, turn } = waiter;
+    turn.assertWanted();
+    if (this.#vms.isClosed) throw new HoldfastError('stopped', 'the daemon is stopping');
+    waiter.wasHere ||= this.#vms.has(vm) || this.#vms.isIncoming(vm);
+    const active = this.#active.get(vm);
+    if (active !== undefined) {
+      const outcome = operationOutcome(turn.kind, turn.control.rank, active.kind);
+      if (outcome === 'refuse') throw refusal(active, active.text);
+      if (outcome === 'cancel') active.interrupt(turn.text);
+      return active.text;
+    }
+    const reason = this.#hindrance(waiter) ?? this.#predecessor(waiter)?.turn.text ?? null;
+    if (reason !== null && turn.control.rank === 'background') throw refusal(turn, reason);
+    return reason;
+  }
+
+  /** One that is hindered is passed over, because it may be waiting for the clean-up behind it. */
+  #predecessor(waiter: Waiter): Waiter | undefined {
+    const ahead = this.#waiters.slice(0, this.#waiters.indexOf(waiter));
+    return ahead.find((one) => one.vm === waiter.vm && one.hinderedSinceMs === null);
+  }
+
+  #hindrance(waiter: Waiter): string | null {
+    const { self, clock } = this.#context;
+    const { vm, turn } = waiter;
+    if (this.#vms.isIncoming(vm)) return `it is migrating to ${self}`;
+    const entry = this.#vms.get(vm);
+    // Its lock must not be taken now: another host may be about to resume or restart it.
+    if (entry === undefined && waiter.wasHere && turn.rule.power !== 'off') throw new VmMoved();
+    if (entry === undefined && turn.rule.power === 'running') {
+      throw new HoldfastError('not-running', `it is not running on ${self}`);
+    }
+    if (entry !== undefined && turn.rule.power === 'off' && !entry.life.is('stopping')) {
+      throw new HoldfastError('lock-held', `it is running on ${self}`);
+    }
+    const hindrance = hindranceOf(this.#context, vm, entry, turn.kind);
+    waiter.hinderedSinceMs = hindrance && (waiter.hinderedSinceMs ?? clock.now());
+    if (hindrance === null) return null;
+    // A user who has just asked is told of a fault at once.
+    const isPatient = hindrance.isPassing || waiter.reason !== null || turn.control.rank !== 'user';
+    if (isPatient && clock.now() - (waiter.hinderedSinceMs ?? 0) < patienceMs) {
+      return hindrance.reason;
+    }
+    throw new HoldfastError('conflict', hindrance.reason, { todo: tryAgain });
+  }
+
+  #perform<Result>(vm: VmId, turn: Turn, work: Work<Result>): Promise<Result> {
+    const entry = this.#vms.get(vm);
+    turn.isOffline = entry === undefined;
+    return this.#occupy(vm, turn, async () => {
+      if (entry !== undefined) {
+        const operation = turn.on(holdOfGuest(this.#vms, entry));
+        await Promise.race([entry.hardwareChange, new Promise(operation.onCancel)]);
+        operation.assertWanted();
+        return work(operation);
+      }
+      return whileLocked(this.#context, this.#vms, vm, turn.rule, async (hold) => {
+        // Only under the lock is the record known to be current.
+        const resize = unfinishedResize(this.#context, vm, turn.kind);
+        if (resize !== null) throw new HoldfastError('conflict', resize, { todo: tryAgain });
+        turn.assertWanted();
+        return work(turn.on(hold));
+      });
+    });
+  }
+
+  async #occupy<Result>(vm: VmId, turn: Turn, work: () => Promise<Result>): Promise<Result> {
+    const entry = this.#vms.get(vm);
+    this.#active.set(vm, turn);
+    if (entry !== undefined) entry.operation = turn.rule;
+    try {
+      return await work();
+    } finally {
+      this.#active.delete(vm);
+      if (entry !== undefined) entry.operation = null;
+      turn.end();
+    }
+  }
+}
+
+const tryAgain = 'Try again when that has ended.';
+
+function refusal({ control: { task } }: Turn, message: string): HoldfastError {
+  const todo = task && `Wait for it, or end it: \`holdfast task cancel ${task}\`.`;
+  return new HoldfastError('conflict', message, { todo: todo ?? tryAgain });
+}

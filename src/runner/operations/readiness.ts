@@ -1,0 +1,80 @@
+// Whether a VM that no operation is working on is in a state to begin one.
+
+import type { VmId } from '../../model/ids.ts';
+import { type OperationKind, operationRules } from '../../model/operations/conflicts.ts';
+import { imagesOf } from '../../model/vm/vm.ts';
+import type { RunnerContext } from '../context.ts';
+import { pendingResize } from '../disk-resize/resizer.ts';
+import type { LocalVm } from '../local-vms.ts';
+
+export interface Hindrance {
+  readonly reason: string;
+  /** It normally ends within seconds. Otherwise it is a fault. */
+  readonly isPassing: boolean;
+}
+
+const passing = (reason: string | null): Hindrance | null =>
+  reason === null ? null : { reason, isPassing: true };
+
+export function hindranceOf(
+  context: RunnerContext,
+  vm: VmId,
+  entry: LocalVm | undefined,
+  kind: OperationKind,
+): Hindrance | null {
+  if (entry === undefined) return passing(unfinishedResize(context, vm, kind));
+  const { life, guest } = entry;
+  if (life.is('starting', 'stopping')) return passing(`it is ${life.state}`);
+  if (entry.isLost || guest === null) return passing('it is stopping');
+  const state = life.is('running') ? guest.state : life.state;
+  const { drains } = operationRules[kind];
+  const fault = state === 'running' ? stallOf(context, entry, drains) : `it is ${state}`;
+  if (fault !== null) return { reason: fault, isPassing: false };
+  return passing(unfinishedInGuest(context, entry, kind) ?? unfinishedResize(context, vm, kind));
+}
+
+/** Why a guest would stand still if QEMU drained these of its disks now; null if it would not. */
+export function stallOf(
+  { storage, storages }: RunnerContext,
+  { vm, guest, disks }: LocalVm,
+  drains: 'ceph' | 'all' | undefined,
+): string | null {
+  const view = storage.vm(vm);
+  if (disks === null || view === null) return 'it is waiting for its disks';
+  if (drains === undefined) return null;
+  const stalled = storages.problemOf(imagesOf(view.spec.disks));
+  if (stalled !== null) return `it is waiting for storage ${stalled.storage}`;
+  if (drains === 'ceph') return null;
+  if (!view.accessible.accessible) return 'it is waiting for its disks';
+  const away = storage
+    .objects(vm)
+    .find(({ name, accessible }) => !accessible.accessible && guest?.disks?.includes(name));
+  return away === undefined ? null : `its ${away.name} is not accessible`;
+}
+
+/** A copy would have another size than its definition. A migration's target would have the new size from the start, and so
+ * never tell the guest. */
+export function unfinishedResize(
+  { storage }: RunnerContext,
+  vm: VmId,
+  kind: OperationKind,
+): string | null {
+  const disk = operationRules[kind].copiesVm && pendingResize(storage, vm)?.disk;
+  if (disk === undefined) return null;
+  if (kind === 'migration' && storage.vm(vm)?.detached.includes(disk) === true) return null;
+  return `its ${disk} is being resized`;
+}
+
+function unfinishedInGuest(
+  { storage }: RunnerContext,
+  { vm, guest }: LocalVm,
+  kind: OperationKind,
+): string | null {
+  if (guest?.mirror?.last?.isSettled === false) return 'a disk move is being cleaned up';
+  if (kind === 'recovery') return null;
+  // Only otherwise are the guest's chains known to be those of the record.
+  const states = storage.vm(vm)?.spec.snapshots?.map(({ state }) => state) ?? [];
+  if (states.includes('reverting')) return operationRules.revert.busy;
+  const isUnsettled = states.includes('creating') || guest?.layers?.unsettled;
+  return isUnsettled ? 'interrupted work on its snapshots is being cleaned up' : null;
+}
