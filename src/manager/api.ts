@@ -10,6 +10,7 @@ import type { RestartReason } from '../model/ha/restart.ts';
 import type { HostId, VmId } from '../model/ids.ts';
 import type { JsonValue } from '../model/json.ts';
 import type { Quarantine } from '../model/link-health.ts';
+import type { Control } from '../model/operations/control.ts';
 import type { DrainReason } from '../model/operations/drain.ts';
 import type { Migration } from '../model/operations/migration.ts';
 import type { Task } from '../model/operations/task.ts';
@@ -308,7 +309,7 @@ export interface RecoveredVm {
 export interface VmRecoverer {
   survivors(nameOrId: string): Promise<VmSurvivors>;
   /** Rejects with `conflict` if `survivors` has a refusal, and with `bad-request` without consent. */
-  recoverVm(nameOrId: string, request: RecoveryRequest): Promise<RecoveredVm>;
+  recoverVm(nameOrId: string, request: RecoveryRequest, control?: Control): Promise<RecoveredVm>;
 }
 
 export interface Manager extends VmRecoverer {

@@ -22,7 +22,7 @@ import type { CopyExport } from '../storage/api/export-copy.ts';
 import type { Storage, VmView } from '../storage/api/storage.ts';
 import type { Emit, EventLog } from '../telemetry/event-log.ts';
 import type { Manager, Policies, VmDetail, VmInfo } from './api.ts';
-import { Backups } from './backup/create/backups.ts';
+import { createBackups } from './backup/create/backups.ts';
 import { RepositoryTasks } from './backup/repository/admin.ts';
 import type { ScheduleBackend } from './backup/schedules/context.ts';
 import { Schedules } from './backup/schedules/schedules.ts';
@@ -31,7 +31,7 @@ import { createCaptures } from './capture/captures.ts';
 import { createCeph } from './ceph/ceph.ts';
 import type { ExportDisks } from './ceph/image-exports.ts';
 import { createSuspension } from './checkpoints/suspension.ts';
-import { Cloning } from './clone/cloning.ts';
+import { createCloning } from './clone/cloning.ts';
 import { createConsoles } from './console/consoles.ts';
 import { createDiskChanges } from './disk/changes.ts';
 import type { DiskService, DiskServiceRequest, DiskServices } from './disk/export.ts';
@@ -52,6 +52,7 @@ import { planVms } from './plan/planner.ts';
 import type { Upgrade } from './settings/upgrade.ts';
 import { createSnapshots } from './snapshots/snapshots.ts';
 import { createStatus } from './status.ts';
+import { TaskDispatcher } from './tasks/dispatcher.ts';
 import { Tasks } from './tasks/tasks.ts';
 import { createVmChanges } from './vm/change.ts';
 import { specCheck, type VmCondition } from './vm/condition.ts';
@@ -142,11 +143,18 @@ export function createManager(options: ManagerOptions): Manager & { stop(): Prom
     ...{ ...options, self, emit, creation, hosts: status.hosts, storages: options.runner.storages },
     start: (vm) => power.start(vm, undefined),
   });
-  const captures = createCaptures({ ...options, self, views, inUse });
-  const backups = new Backups({ ...options, self, views, captures, tasks, emit });
+  const dispatcher = new TaskDispatcher({ ...options, views, inUse, tasks });
+  const captures = createCaptures({ ...options, views, inUse });
+  const backups = createBackups({ ...options, self, views, captures, dispatcher, emit });
   const repository = new RepositoryTasks({ ...options, self, creation, imports, tasks, emit });
-  const cloning = new Cloning({
-    ...{ ...options, self, views, captures, imports, creation, create, tasks, emit },
+  const cloneVm = createCloning({
+    ...options,
+    dispatcher,
+    captures,
+    imports,
+    creation,
+    create,
+    emit,
     start: (vm) => power.start(vm, undefined),
   });
   const backupSchedules = new Schedules({
@@ -236,10 +244,9 @@ export function createManager(options: ManagerOptions): Manager & { stop(): Prom
       consoles.stop();
       stats.stop();
       capacity.stop();
-      cloning.stop();
+      dispatcher.stop();
       imports.stop();
       backupSchedules.stop();
-      backups.stop();
       repository.stop();
       ceph.stop();
       tasks.stop();
@@ -266,14 +273,14 @@ export function createManager(options: ManagerOptions): Manager & { stop(): Prom
     ...createLiveChanges({ views, changes, control }),
     rebootVm: (nameOrId) => after(nameOrId, (view) => control(view, 'reboot')),
     resetVm: (nameOrId) => after(nameOrId, (view) => control(view, 'reset')),
-    ...createSuspension({ ...options, views, power, tasks }),
+    ...createSuspension({ ...options, views, power, dispatcher }),
     serveDisk,
-    ...createDiskChanges({ ...options, views, inUse, tasks }),
-    moveDisk: createDiskMoving({ ...options, views, tasks, vmHosts }),
-    resizeDisk: createDiskResizing({ ...options, views, inUse, tasks }),
-    snapshots: createSnapshots({ ...options, views, inUse, tasks }),
-    createBackup: (...request) => backups.create(...request),
-    cloneVm: (...request) => cloning.clone(...request),
+    ...createDiskChanges({ ...options, views, inUse, tasks, dispatcher }),
+    moveDisk: createDiskMoving({ ...options, dispatcher, vmHosts }),
+    resizeDisk: createDiskResizing(dispatcher, options.runner),
+    snapshots: createSnapshots({ ...options, views, dispatcher }),
+    createBackup: backups.create,
+    cloneVm,
     setDiskPolicy: createPolicySetting({ ...options, views, object }),
     ...createVmMetadata(storage, find),
     async setRequired(nameOrId, disk, required, condition) {

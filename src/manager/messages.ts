@@ -1,12 +1,10 @@
 // The manager protocol: requests that the host which a user has asked forwards to the host that they concern. They
-// travel over the HA network. Consoles, policies and upgrades have protocols of their own.
+// travel over the HA network. Consoles, policies and upgrades have protocols of their own, and a task's
+// message is part of its definition (tasks/definition.ts).
 
 import type { Epoch, HostId, VmId } from '../model/ids.ts';
 import type { JsonValue } from '../model/json.ts';
-import type { Task } from '../model/operations/task.ts';
-import type { MoveDestination } from '../model/storage/disk-move.ts';
-import type { SizeChange } from '../model/storage/disk-resize.ts';
-import type { DiskSpec, PowerState } from '../model/vm/vm.ts';
+import type { PowerState } from '../model/vm/vm.ts';
 import type { Message } from '../peer/typed-peer.ts';
 
 export interface ManagerMessages {
@@ -21,22 +19,6 @@ export interface ManagerMessages {
   'manager.syncCdrom': Message<VmAction>;
   /** The response says what the guest has not got, and has the record with what it has. From feature level 2. */
   'manager.syncDevices': Message<VmAction, VmAction & { readonly problems: readonly string[] }>;
-  /** Begins to move a disk of a VM that runs on the receiver. From feature level 2. */
-  'manager.moveDisk': Message<
-    VmAction & {
-      readonly disk: string;
-      readonly to: MoveDestination;
-      readonly user: string | null;
-    },
-    Task
-  >;
-  /** Begins to grow a disk of a VM that runs on the receiver. From feature level 2. */
-  'manager.resizeDisk': Message<
-    VmAction & { readonly disk: string; readonly change: SizeChange; readonly user: string | null },
-    Task
-  >;
-  /** Begins to add or remove a disk of a VM that runs on the receiver. From feature level 2. */
-  'manager.changeDisks': Message<VmAction & DiskOrder, Task>;
   /** From feature level 2. */
   'manager.canOpenPath': Message<{ readonly path: string }, boolean>;
   /** The sender is about to remove `host`. Fails with `conflict` if the receiver still reaches that host, or is
@@ -48,10 +30,4 @@ export interface VmAction {
   readonly vm: VmId;
   /** The sender's directory entries for the VM: the receiver may not have the latest changes yet. */
   readonly knowledge: JsonValue;
-}
-
-export interface DiskOrder {
-  readonly vm: VmId;
-  readonly user: string | null;
-  readonly change: { readonly add: DiskSpec } | { readonly remove: string };
 }

@@ -42,7 +42,8 @@ export function taskTable(io: Io, { tasks, next, missing }: TaskPageReply): stri
 }
 
 export function taskDetails(io: Io, task: TaskReply): string {
-  const { endedAt, result, error, cancelRole } = task;
+  const { endedAt, result, error, cancelRole, finalStep } = task;
+  const tooLate = endedAt === null && finalStep ? `no longer possible: ${finalStep}` : null;
   const rows: (readonly [string, string | null])[] = [
     ['Task', task.title],
     ['Id', task.id],
@@ -53,7 +54,7 @@ export function taskDetails(io: Io, task: TaskReply): string {
     ['Progress', endedAt === null ? progressText(task) || null : null],
     ['Started', timeText(task.startedAt)],
     ['Ended', endedAt === null ? null : timeText(endedAt)],
-    ['Cancel', cancelRole === null ? null : `holdfast task cancel ${task.id}`],
+    ['Cancel', cancelRole === null ? tooLate : `holdfast task cancel ${task.id}`],
     ['Result', result === null ? null : JSON.stringify(result)],
     ['Error', error?.message ?? null],
   ];

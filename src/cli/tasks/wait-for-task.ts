@@ -5,14 +5,12 @@ import { type ApiClient, ApiError } from '../../api/client/client.ts';
 import { getTask } from '../../api/client/operations/tasks.ts';
 import type { TaskReply } from '../../api/schema/operations/tasks.ts';
 import { HoldfastError } from '../../model/errors.ts';
-import { hasTaskEnded } from '../../model/operations/task.ts';
+import { hasTaskEnded, taskLimits } from '../../model/operations/task.ts';
 import type { Session } from '../shell/session.ts';
 import { eraseToEnd, inline, lineStart } from '../shell/terminal.ts';
 import { progressText } from './task-text.ts';
 
 const pollMs = 250;
-/** How long the task's host may fail to answer. */
-const outageMs = 20_000;
 /** Between lines of progress, where they cannot be redrawn. */
 const linePauseMs = 2000;
 
@@ -48,7 +46,8 @@ export async function waitForTask(
         answeredAtMs = performance.now();
       } catch (error) {
         if (!(error instanceof ApiError)) throw error;
-        const mayPass = error.code === 'unreachable' && performance.now() - answeredAtMs < outageMs;
+        const mayPass =
+          error.code === 'unreachable' && performance.now() - answeredAtMs < taskLimits.outageMs;
         const text = `The outcome of task ${task.id} is unknown: ${error.message}`;
         if (!mayPass) throw new HoldfastError('outcome-unknown', text, { cause: error });
       }

@@ -1,68 +1,52 @@
 // `vm suspend`, and what `vm start` and `vm stop` do with a suspended VM. A suspend is a task of the host that runs the VM.
 
 import { HoldfastError, isError } from '../../model/errors.ts';
-import type { Timings } from '../../model/limits.ts';
-import type { Task } from '../../model/operations/task.ts';
 import { checkpointOf, resumeOrDiscard } from '../../model/snapshots/checkpoint.ts';
-import type { Peer } from '../../peer/peer.ts';
-import { failing } from '../../peer/replies.ts';
-import { type Message, typedPeer } from '../../peer/typed-peer.ts';
 import type { Runner } from '../../runner/api.ts';
 import type { StorageCatalog } from '../../storage/api/storage.ts';
 import type { Manager } from '../api.ts';
-import type { VmAction } from '../messages.ts';
-import type { Upgrade } from '../settings/upgrade.ts';
-import type { Tasks } from '../tasks/tasks.ts';
+import type { TaskDefinition } from '../tasks/definition.ts';
+import type { TaskDispatcher } from '../tasks/dispatcher.ts';
 import type { VmPower } from '../vm/power/power.ts';
 import type { VmViews } from '../vm/views.ts';
 
-interface SuspendMessages {
-  /** Begins to suspend a VM that runs on the receiver. From feature level 2. */
-  'manager.suspend': Message<VmAction & { readonly user: string | null }, Task>;
+function suspendTask(
+  runner: Pick<Runner, 'suspensions'>,
+): TaskDefinition<object, { power: 'off'; host: null }> {
+  return {
+    kind: 'vm.suspend',
+    level: 2,
+    feature: 'Suspending a VM',
+    message: 'manager.suspend',
+    whileOff: 'here',
+    describe: ({ name }) => ({ title: `Suspend VM ${name}`, bytesVerb: 'saved' }),
+    check({ name, spec }, _order, isRunning) {
+      if (isRunning) return;
+      const state = checkpointOf(spec) === null ? 'not running' : 'already suspended';
+      throw new HoldfastError('not-running', `VM ${name} is ${state}`, { todo: '' });
+    },
+    admit: ({ vm }) => runner.suspensions.check(vm),
+    async work({ vm }, _order, task) {
+      task.progress('Saving its memory');
+      await runner.suspensions.suspend(vm, task.control);
+      return { power: 'off', host: null };
+    },
+  };
 }
 
 export function createSuspension(options: {
-  readonly peer: Peer;
+  readonly dispatcher: TaskDispatcher;
   readonly storage: StorageCatalog;
   readonly runner: Pick<Runner, 'suspensions'>;
   readonly views: VmViews;
   readonly power: VmPower;
-  readonly tasks: Tasks;
-  readonly upgrade: Pick<Upgrade, 'require'>;
-  readonly timings: Timings;
 }): Pick<Manager, 'suspendVm' | 'startVm' | 'stopVm'> {
-  const { storage, runner, views, power, tasks, upgrade, timings } = options;
-  const peer = typedPeer<SuspendMessages>(options.peer);
+  const { dispatcher, storage, runner, views, power } = options;
+  const suspend = dispatcher.define(suspendTask(runner));
   const isSuspended = (nameOrId: string) => checkpointOf(views.find(nameOrId).spec) !== null;
 
-  peer.on('manager.suspend', (_from, { vm, knowledge, user }, _payload, reply) => {
-    const begin = async (): Promise<Task> => {
-      storage.importEntries(knowledge);
-      const { name } = views.find(vm);
-      const { run, cancel } = runner.suspensions.begin(vm);
-      const spec = { kind: 'vm.suspend', title: `Suspend VM ${name}`, vm: { vm, name }, user };
-      const { id } = tasks.start({ ...spec, cancel, cancelRole: 'operator' }, async (task) => {
-        task.progress('Saving its memory');
-        await run((done, total) => task.progress('Saving its memory', (100 * done) / total));
-        return { power: 'off', host: null };
-      });
-      return tasks.get(id);
-    };
-    begin().then((task) => reply.ok(task), failing(reply));
-  });
-
   return {
-    async suspendVm(nameOrId, user) {
-      upgrade.require(2, 'Suspending a VM');
-      const view = views.find(nameOrId);
-      const at = views.running(view);
-      if (at === null) {
-        const state = isSuspended(view.vm) ? 'already suspended' : 'not running';
-        throw new HoldfastError('not-running', `VM ${view.name} is ${state}`, { todo: '' });
-      }
-      const order = { vm: view.vm, knowledge: storage.exportEntries(view.vm), user };
-      return peer.ask(at.host, 'manager.suspend', order, timings.changeTimeoutMs);
-    },
+    suspendVm: (nameOrId, user) => suspend.request(nameOrId, user, () => ({})),
 
     async startVm(nameOrId, { on, onlyIfSuspended = false }) {
       if (onlyIfSuspended) {

@@ -2,29 +2,22 @@
 // The source is only read, and the import leaves nothing if this host dies.
 
 import type { VmCapture } from '../../model/capture/view.ts';
-import { asHoldfastError, HoldfastError, isError } from '../../model/errors.ts';
+import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
 import { roundSize } from '../../model/quantities.ts';
-import { type Clock, pause } from '../../ports/clock.ts';
 import type { CopyExport } from '../../storage/api/export-copy.ts';
+import type { VmView } from '../../storage/api/storage.ts';
 import type { Emit } from '../../telemetry/event-log.ts';
 import type { Captures } from '../capture/api.ts';
+import { cancellableFill } from '../tasks/cancellable-fill.ts';
 import type { TaskControl } from '../tasks/registry.ts';
 import type { CreateVm } from '../vm/create.ts';
 import type { VmImport, VmImports } from '../vm/import.ts';
-import type { VmViews } from '../vm/views.ts';
 import { isCopied, planClone } from './clone-plan.ts';
 import type { CloneRequest } from './request.ts';
 import { createCopy } from './vm-copy.ts';
 
-/** A source has one view at a time, so its clones and backups take turns. */
-const retryMs = 500;
-const maxWaitMs = 6 * 3_600_000;
-
 export interface CloneParts {
-  readonly self: HostId;
-  readonly clock: Clock;
-  readonly views: Pick<VmViews, 'find' | 'running'>;
   readonly captures: Captures;
   readonly imports: VmImports;
   readonly create: CreateVm;
@@ -33,47 +26,43 @@ export interface CloneParts {
   readonly emit: Emit;
 }
 
+export interface CloneResult {
+  readonly vm: VmId;
+  readonly name: string;
+  readonly host: HostId | null;
+  readonly notes: readonly string[];
+}
+
 type Work = Omit<VmImport, 'finish'>;
 
 export class CloneJob {
   readonly #parts: CloneParts;
-  readonly #source: VmId;
   readonly #request: CloneRequest;
-  #reason: HoldfastError | null = null;
-  #work: Work | null = null;
-  #isCopied = false;
+  readonly #task: TaskControl;
 
-  constructor(parts: CloneParts, source: VmId, request: CloneRequest) {
+  constructor(parts: CloneParts, request: CloneRequest, task: TaskControl) {
     this.#parts = parts;
-    this.#source = source;
     this.#request = request;
+    this.#task = task;
   }
 
-  cancel(): void {
-    const { name } = this.#request;
-    if (this.#isCopied) {
-      throw new HoldfastError('conflict', `The clone ${name} is complete`, { todo: '' });
-    }
-    this.abort(new HoldfastError('stopped', `The clone was cancelled; ${name} was not created`));
-  }
-
-  abort(reason: HoldfastError): void {
-    this.#reason ??= reason;
-    if (!this.#isCopied) this.#work?.abort(reason);
-  }
-
-  async run(task: TaskControl) {
+  async run(source: VmView): Promise<CloneResult> {
+    const task = this.#task;
     const { name, snapshot, start } = this.#request;
-    const capture = await this.#open(task);
+    const capture = await this.#parts.captures.open(source, {
+      purpose: 'cloned',
+      control: task.control,
+      ...(snapshot === undefined ? {} : { snapshot }),
+    });
     let created;
     try {
-      created = await this.#create(capture, task);
+      created = await this.#create(capture);
     } finally {
       await capture.close();
     }
     const { vm, notes } = created;
     const from = `${snapshot === undefined ? '' : `snapshot ${snapshot} of `}${capture.spec.name}`;
-    const details = { source: this.#source, snapshot: snapshot ?? null };
+    const details = { source: source.vm, snapshot: snapshot ?? null };
     this.#parts.emit('vm.cloned', `VM ${name} was cloned from ${from}`, { vm, name }, details);
     if (start !== true) return { vm, name, host: null, notes };
     task.progress(`Starting ${name}`, 100);
@@ -87,45 +76,25 @@ export class CloneJob {
     return { vm, name, host, notes };
   }
 
-  async #open(task: TaskControl): Promise<VmCapture> {
-    const { self, clock, views, captures } = this.#parts;
-    const { snapshot } = this.#request;
-    const request = { purpose: 'cloned', ...(snapshot === undefined ? {} : { snapshot }) };
-    for (const sinceMs = clock.now(); ; await pause(clock, retryMs)) {
-      this.#assertWanted();
-      const view = views.find(this.#source);
-      const host = captures.hostOf(view);
-      if (host !== self) {
-        const text = `VM ${view.name} runs on ${host} now; ${this.#request.name} was not created`;
-        throw new HoldfastError('conflict', text, { todo: 'Run the command again.' });
-      }
-      try {
-        return await captures.open(view, request);
-      } catch (error) {
-        const isBusy = isError(error, 'conflict') || isError(error, 'lock-held');
-        if (!isBusy || clock.now() - sinceMs > maxWaitMs) throw error;
-        task.progress(`Waiting: ${asHoldfastError(error).message}`);
-      }
-    }
-  }
-
-  async #create(capture: VmCapture, task: TaskControl) {
-    this.#assertWanted();
+  async #create(capture: VmCapture) {
     const copy = planClone(capture, this.#request);
-    task.progress('Creating the disks');
-    void capture.broken.then(({ code, message }) => {
-      const text = `${message}; ${this.#request.name} was not created`;
-      this.abort(new HoldfastError(code, text, { todo: 'Run the command again.' }));
-    });
-    const vm = await createCopy(this.#parts, copy, (work) => this.#fill(capture, work, task));
+    this.#task.progress('Creating the disks');
+    const fill = cancellableFill(copy.request.name, this.#task.control, (work) =>
+      this.#fill(capture, work),
+    );
+    const vm = await createCopy(this.#parts, copy, fill);
     const { consistency, consistencyNote: why } = capture;
     const crash = `Its disks are as after a power cut${why === null ? '' : `: ${why}`}`;
     return { vm, notes: [...copy.notes, ...(consistency === 'crash' ? [crash] : [])] };
   }
 
-  async #fill(capture: VmCapture, work: Work, task: TaskControl): Promise<void> {
-    this.#work = work;
-    this.#assertWanted();
+  async #fill(capture: VmCapture, work: Work): Promise<void> {
+    const task = this.#task;
+    void capture.broken.then(({ code, message }) => {
+      if (task.isCommitted()) return;
+      const text = `${message}; ${this.#request.name} was not created`;
+      work.abort(new HoldfastError(code, text, { todo: 'Run the command again.' }));
+    });
     const disks = capture.disks.filter(({ name }) => isCopied(capture.spec, name, this.#request));
     const totalBytes = disks.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
     let earlierBytes = 0;
@@ -147,12 +116,6 @@ export class CloneJob {
       earlierBytes += sizeBytes;
     }
     await capture.verify();
-    this.#assertWanted();
-    this.#isCopied = true;
     task.progress('Flushing the disks', 100);
-  }
-
-  #assertWanted(): void {
-    if (this.#reason !== null) throw this.#reason;
   }
 }

@@ -50,6 +50,8 @@ export interface DiskServices {
   serve(view: VmView, request: DiskServiceRequest): Promise<DiskService>;
   /** Describes who exports a disk of the VM; null if nobody does. */
   servedBy(view: VmView): string | null;
+  /** Whether it is `disk serve` that has the lock, which lasts until its user ends it. */
+  isExported(view: VmView): boolean;
   /** To be called when this host was removed from the cluster. Ends the exports that need other hosts, as soon as their
    * leases lapse. */
   leave(): void;
@@ -89,6 +91,14 @@ export async function noteReader(
   const { epoch, use } = storage.vm(vm)?.lock ?? {};
   if (epoch === undefined || use !== 'serve') return;
   await storage.setMetadata(vm, serveService, key, { epoch, purpose }, { heldAtEpoch: epoch });
+}
+
+function noteOf(storage: StorageMetadata, { vm, lock }: VmView) {
+  if (lock.holder === null) return null;
+  const note = storage.getMetadata(serveService, key, [vm]).values[0]?.value as
+    | { epoch: Epoch; disk?: string; socket?: string; purpose?: string }
+    | undefined;
+  return note?.epoch === lock.epoch ? note : null;
 }
 
 export function createDiskServices(options: {
@@ -224,15 +234,12 @@ export function createDiskServices(options: {
       }
     },
     servedBy(view) {
-      if (view.lock.holder === null) return null;
-      const value = storage.getMetadata(serveService, key, [view.vm]).values[0]?.value;
-      const known = value as
-        | { epoch: Epoch; disk: string; socket: string; purpose?: string }
-        | undefined;
-      if (known === undefined || known.epoch !== view.lock.epoch) return null;
+      const known = noteOf(storage, view);
+      if (known === null) return null;
       if (known.purpose !== undefined) return `it is being ${known.purpose} on ${view.lock.holder}`;
       return `its ${known.disk} is served by \`holdfast disk serve\` on ${view.lock.holder} at ${known.socket}`;
     },
+    isExported: (view) => noteOf(storage, view)?.disk !== undefined,
     async stop() {
       isStopped = true;
       const reason = new HoldfastError('stopped', `The daemon of ${self} is stopping`);

@@ -23,7 +23,7 @@ export function withForwarding<Local extends Manager>(
   options: ForwardingOptions,
 ): Local {
   const { peer, views, clock, assertAwakeSince } = options;
-  const calls: Calls = local;
+  const calls = callsOf(local);
   const proxies = new Proxies(options);
   const rpc = new ForwardRpc(options, calls);
 
@@ -99,15 +99,8 @@ export function withForwarding<Local extends Manager>(
     ...local,
     showVm,
     createVm,
-    startVm: routed('startVm'),
+    ...routedRequests(local, routed),
     stopVm: (name, how) => (runsHere(name) ? local.stopVm : routed('stopVm'))(name, how),
-    rebootVm: routed('rebootVm'),
-    resetVm: routed('resetVm'),
-    changeVm: routed('changeVm'),
-    setBoot: routed('setBoot'),
-    setRequired: routed('setRequired'),
-    setCdromEjected: routed('setCdromEjected'),
-    setDiskPolicy: routed('setDiskPolicy'),
     removeVm: (name, ...condition) =>
       proxies.mayHelp([name]) && !proxies.knows(name)
         ? removeUnknownVm(name, ...condition)
@@ -116,26 +109,95 @@ export function withForwarding<Local extends Manager>(
       if (names === undefined || !proxies.mayHelp(names)) {
         return local.readMetadata(service, key, names);
       }
-      return readRouted({ local, rpc, routes: await proxies.routes(names) }, service, key, names);
+      return readRouted(
+        { local: calls, rpc, routes: await proxies.routes(names) },
+        service,
+        key,
+        names,
+      );
     },
     async setMetadata(changes) {
       const names = changes.map(({ vm }) => vm);
       if (!proxies.mayHelp(names)) return local.setMetadata(changes);
-      return setRouted({ local, rpc, routes: await awake(proxies.routes(names)) }, changes);
+      return setRouted({ local: calls, rpc, routes: await awake(proxies.routes(names)) }, changes);
     },
-    // These two move disk data through a socket on this machine, so they cannot be forwarded.
-    serveDisk: (name, request) =>
-      local.serveDisk(name, request).catch(async (error: unknown) => {
-        const isCutOff = isError(error, 'inaccessible') || isError(error, 'unknown-vm');
-        if (!isCutOff || !proxies.mayHelp([name])) throw error;
-        const { host } = (await proxies.routes([name]))(name);
-        throw host === null ? error : runThere(error, host);
-      }),
+    // These move disk data through a socket on this machine, so they cannot be forwarded.
+    serveDisk: (name, request) => namingProxy(proxies, name, local.serveDisk(name, request)),
+    importDisk: (name, ...rest) => namingProxy(proxies, name, local.importDisk(name, ...rest)),
     importVm: (request) =>
       local.importVm(request).catch(async (error: HoldfastError) => {
         throw runThere(error, await creatorAfter(error, request));
       }),
   } satisfies Manager;
+}
+
+function callsOf(local: Manager): Calls {
+  const { snapshots, migrations, backupSchedules } = local;
+  return {
+    ...local,
+    listSnapshots: (...args) => snapshots.list(...args),
+    createSnapshot: (...args) => snapshots.create(...args),
+    revertSnapshot: (...args) => snapshots.revert(...args),
+    removeSnapshot: (...args) => snapshots.remove(...args),
+    startMigration: (...args) => migrations.start(...args),
+    cancelMigration: (...args) => migrations.cancel(...args),
+    setSchedule: (...args) => backupSchedules.set(...args),
+    runSchedule: (...args) => backupSchedules.run(...args),
+    removeSchedule: (...args) => backupSchedules.remove(...args),
+  };
+}
+
+/** The requests that go to a proxy as they are. */
+function routedRequests(
+  { migrations, backupSchedules }: Manager,
+  routed: <Name extends VmMethod>(
+    method: Name,
+  ) => (...args: Arguments<Name>) => Promise<Result<Name>>,
+) {
+  return {
+    startVm: routed('startVm'),
+    rebootVm: routed('rebootVm'),
+    resetVm: routed('resetVm'),
+    changeVm: routed('changeVm'),
+    setBoot: routed('setBoot'),
+    setRequired: routed('setRequired'),
+    setCdromEjected: routed('setCdromEjected'),
+    setDiskPolicy: routed('setDiskPolicy'),
+    suspendVm: routed('suspendVm'),
+    cloneVm: routed('cloneVm'),
+    createBackup: routed('createBackup'),
+    addDisk: routed('addDisk'),
+    removeDisk: routed('removeDisk'),
+    moveDisk: routed('moveDisk'),
+    resizeDisk: routed('resizeDisk'),
+    snapshots: {
+      list: routed('listSnapshots'),
+      create: routed('createSnapshot'),
+      revert: routed('revertSnapshot'),
+      remove: routed('removeSnapshot'),
+    },
+    migrations: {
+      ...migrations,
+      start: routed('startMigration'),
+      cancel: routed('cancelMigration'),
+    },
+    backupSchedules: {
+      list: (vm) => backupSchedules.list(vm),
+      own: () => backupSchedules.own(),
+      set: routed('setSchedule'),
+      run: routed('runSchedule'),
+      remove: routed('removeSchedule'),
+    },
+  } satisfies Partial<Manager>;
+}
+
+function namingProxy<Value>(proxies: Proxies, name: string, work: Promise<Value>): Promise<Value> {
+  return work.catch(async (error: unknown) => {
+    const isCutOff = isError(error, 'inaccessible') || isError(error, 'unknown-vm');
+    if (!isCutOff || !proxies.mayHelp([name])) throw error;
+    const { host } = (await proxies.routes([name]))(name);
+    throw host === null ? error : runThere(error, host);
+  });
 }
 
 function runThere({ code, message }: HoldfastError, host: HostId): HoldfastError {

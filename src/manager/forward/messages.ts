@@ -29,6 +29,21 @@ export interface Reach {
   readonly vms: readonly (VmReach | null)[];
 }
 
+/** The requests of the manager's parts, by their names on the wire. */
+interface PartCalls {
+  readonly listSnapshots: Manager['snapshots']['list'];
+  readonly createSnapshot: Manager['snapshots']['create'];
+  readonly revertSnapshot: Manager['snapshots']['revert'];
+  readonly removeSnapshot: Manager['snapshots']['remove'];
+  readonly startMigration: Manager['migrations']['start'];
+  readonly cancelMigration: Manager['migrations']['cancel'];
+  readonly setSchedule: Manager['backupSchedules']['set'];
+  readonly runSchedule: Manager['backupSchedules']['run'];
+  readonly removeSchedule: Manager['backupSchedules']['remove'];
+}
+
+type Methods = Manager & PartCalls;
+
 /** The requests whose first argument names a VM. */
 export type VmMethod =
   | 'showVm'
@@ -41,11 +56,19 @@ export type VmMethod =
   | 'setRequired'
   | 'setCdromEjected'
   | 'setDiskPolicy'
-  | 'removeVm';
+  | 'removeVm'
+  | 'suspendVm'
+  | 'cloneVm'
+  | 'createBackup'
+  | 'addDisk'
+  | 'removeDisk'
+  | 'moveDisk'
+  | 'resizeDisk'
+  | keyof PartCalls;
 
 export type Method = VmMethod | 'createVm' | 'readMetadata' | 'setMetadata';
-export type Arguments<Name extends Method> = Parameters<Manager[Name]>;
-export type Result<Name extends Method> = Awaited<ReturnType<Manager[Name]>>;
+export type Arguments<Name extends Method> = Parameters<Methods[Name]>;
+export type Result<Name extends Method> = Awaited<ReturnType<Methods[Name]>>;
 /** The manager's methods, in a form in which the compiler matches a name with its arguments and result. */
 export type Calls = {
   readonly [Name in Method]: (...args: Arguments<Name>) => Promise<Result<Name>>;

@@ -29,7 +29,7 @@ export interface ForwardRpcOptions {
 }
 
 export function isRead(method: Method): boolean {
-  return method === 'showVm' || method === 'readMetadata';
+  return method === 'showVm' || method === 'listSnapshots' || method === 'readMetadata';
 }
 
 export class ForwardRpc {

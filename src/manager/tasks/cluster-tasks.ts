@@ -65,7 +65,12 @@ export function diskBalanceTask(
   plan: DiskBalanceStatus,
 ): StartedTask<object> {
   const show = countdown(plan.moves.length);
-  const spec = { kind: 'cluster.balance-disks', title: 'Rebalance the disks', user };
+  const spec = {
+    kind: 'cluster.balance-disks',
+    title: 'Rebalance the disks',
+    user,
+    finalStep: 'the moves have begun',
+  };
   return tasks.follow('', spec, async (task) => {
     const { moves, isRunning, error } = await diskBalancing.status();
     const [move] = moves;
@@ -84,8 +89,10 @@ export function removeHostTask(
   host: string,
   options: { readonly force: boolean },
 ): StartedTask<void> {
-  return manager.tasks.start({ kind: 'host.remove', title: `Remove host ${host}`, user }, () =>
-    manager.removeHost(host, options),
+  const finalStep = 'the other hosts are being told';
+  return manager.tasks.start(
+    { kind: 'host.remove', title: `Remove host ${host}`, user, finalStep },
+    () => manager.removeHost(host, options),
   );
 }
 

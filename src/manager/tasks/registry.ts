@@ -1,14 +1,18 @@
 // The tasks of one host, in memory. An operation becomes a task through `start`:
 //
-//     tasks.start({ kind: 'disk.move', title, vm: view, cancel }, async (task) => {
+//     tasks.start({ kind: 'disk.move', title, vm: view }, async (task) => {
 //       task.progress('Copying', 40);
+//       await copy(task.control);
 //       return { disk: 'disk0' };
 //     });
 
 import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
 import type { JsonValue } from '../../model/json.ts';
+import type { Rank } from '../../model/operations/conflicts.ts';
+import { Control } from '../../model/operations/control.ts';
 import { hasTaskEnded, type Task, taskLimits } from '../../model/operations/task.ts';
+import { roundSize } from '../../model/quantities.ts';
 import type { Clock } from '../../ports/clock.ts';
 
 export interface TaskVm {
@@ -23,17 +27,33 @@ export interface TaskSpec {
   readonly title: string;
   readonly vm?: TaskVm;
   readonly user?: string | null;
-  /** Makes the work reject, after its clean-up. Throws `conflict` if it is too late. Absent: it cannot be cancelled. */
+  readonly rank?: Rank;
+  /** For work that passes its point of no return at once: that step, as a clause. */
+  readonly finalStep?: string;
+  /** For work that goes on outside the task, and so takes no `control`: makes it reject, or throws. */
   readonly cancel?: () => unknown;
   /** Absent: `admin`. */
   readonly cancelRole?: 'operator' | 'admin';
+  /** What is done with the bytes that `control` reports. Absent: `copied`. */
+  readonly bytesVerb?: string;
+  /** The task has waited on another host so far, and keeps its id. */
+  readonly continues?: Pick<Task, 'id' | 'startedAt'> | undefined;
 }
 
 export interface TaskControl {
   readonly id: string;
+  readonly startedAt: number;
+  /** The work must obey it, unless the spec has `finalStep` or `cancel`. */
+  readonly control: Control;
   progress(text: string, percent?: number | null): void;
   setVm(vm: TaskVm): void;
+  /** Whether the work has passed its point of no return. */
+  isCommitted(): boolean;
+  /** Another host has taken the task over, and answers for it from now on. */
+  handOver(successor: TaskAddress): void;
 }
+
+export type TaskAddress = Pick<Task, 'host' | 'id'>;
 
 export interface StartedTask<Result> {
   readonly id: string;
@@ -41,16 +61,69 @@ export interface StartedTask<Result> {
   readonly done: Promise<Result>;
 }
 
-interface Entry {
+class Entry implements TaskControl {
+  readonly id: string;
+  readonly startedAt: number;
+  readonly control: Control;
+  readonly cancel: () => unknown;
   task: Task;
-  readonly cancel: TaskSpec['cancel'];
-  isCancelling: boolean;
-  endedAtMs: number | null;
+  waitsFor: string | null = null;
+  successor: TaskAddress | null = null;
+  isCancelling = false;
+  endedAtMs: number | null = null;
+
+  constructor(task: Task, { rank = 'user', bytesVerb = 'copied', cancel }: TaskSpec) {
+    this.task = task;
+    this.id = task.id;
+    this.startedAt = task.startedAt;
+    this.cancel = cancel ?? (() => this.control.cancel());
+    this.control = new Control({
+      rank,
+      task: task.id,
+      onWait: (reason) => {
+        this.waitsFor = reason;
+      },
+      onBytes: (doneBytes, totalBytes) => {
+        if (totalBytes === 0) return;
+        const text = `${roundSize(doneBytes)} of ${roundSize(totalBytes)} ${bytesVerb}`;
+        this.progress(text, (100 * doneBytes) / totalBytes);
+      },
+      onCommit: (finalStep) => this.update({ cancelRole: null, finalStep }),
+    });
+  }
+
+  /** The task as users see it. A wait hides its progress, which shows again afterwards. */
+  get shown(): Task {
+    const { task, waitsFor } = this;
+    if (waitsFor === null || hasTaskEnded(task)) return task;
+    const progress = { percent: null, text: clipped(`Waiting: ${waitsFor}`) };
+    return { ...task, state: 'queued', progress };
+  }
+
+  update(fields: Partial<Task>): void {
+    if (this.endedAtMs === null) this.task = { ...this.task, ...fields };
+  }
+
+  progress(text: string, percent: number | null = null): void {
+    this.update({ progress: { text: clipped(text), percent: wholePercent(percent) } });
+  }
+
+  setVm({ vm, name }: TaskVm): void {
+    this.update({ vm, vmName: name });
+  }
+
+  isCommitted(): boolean {
+    return this.task.finalStep !== undefined;
+  }
+
+  handOver(successor: TaskAddress): void {
+    this.successor = successor;
+  }
 }
 
 const clipped = (text: string): string => text.slice(0, taskLimits.maxTextLength);
 
-/** The host that keeps a task; null if the id is not that of a registry. */
+/** The host on which a task began; null if the id is not that of a registry. */
 export function hostOfTask(id: string): string | null {
   const end = id.lastIndexOf('.');
   return end < 0 ? null : id.slice(0, end);
@@ -61,7 +134,9 @@ export function unknownTask(id: string): HoldfastError {
 }
 
 export function notCancellable(task: Task): HoldfastError {
-  const why = hasTaskEnded(task) ? 'has already ended' : 'cannot be cancelled';
+  const why = hasTaskEnded(task)
+    ? 'has already ended'
+    : `can no longer be cancelled: ${task.finalStep}`;
   return new HoldfastError('conflict', `Task ${task.id} ${why}`);
 }
 
@@ -85,24 +160,15 @@ export class TaskRegistry {
     summarise: (result: Result) => unknown = (result) => result,
   ): StartedTask<Result> {
     const entry = this.#add(spec);
-    const { id } = entry.task;
-    const update = (fields: Partial<Task>): void => {
-      if (entry.endedAtMs === null) entry.task = { ...entry.task, ...fields };
-    };
+    if (spec.finalStep !== undefined) entry.control.commit(spec.finalStep);
     const end = (fields: Partial<Task>): void => {
-      update({ ...fields, cancelRole: null, endedAt: this.#clock.wallTime() });
+      entry.update({ ...fields, cancelRole: null, endedAt: this.#clock.wallTime() });
       entry.endedAtMs = this.#clock.now();
       this.#prune();
     };
-    const control: TaskControl = {
-      id,
-      progress: (text, percent = null) =>
-        update({ progress: { text: clipped(text), percent: wholePercent(percent) } }),
-      setVm: ({ vm, name }) => update({ vm, vmName: name }),
-    };
     const run = async (): Promise<Result> => {
       try {
-        const value = await work(control);
+        const value = await work(entry);
         const result = (summarise(value) ?? null) as JsonValue;
         end({ state: 'succeeded', progress: { percent: 100, text: '' }, result });
         return value;
@@ -115,24 +181,34 @@ export class TaskRegistry {
     };
     const done = run();
     done.catch(() => undefined); // the task has the error
-    return { id, done };
+    return { id: entry.id, done };
   }
 
-  /** Newest first. */
+  /** Newest first, without those that were handed over. */
   list(): Task[] {
     this.#prune();
-    return [...this.#entries.values()].map(({ task }) => task).reverse();
+    return [...this.#entries.values()]
+      .flatMap((entry) => (entry.successor === null ? entry.shown : []))
+      .reverse();
   }
 
   get(id: string): Task {
-    return this.#entry(id).task;
+    return this.#entry(id).shown;
+  }
+
+  has(id: string): boolean {
+    return this.#entries.has(id);
+  }
+
+  successorOf(id: string): TaskAddress | null {
+    return this.#entry(id).successor;
   }
 
   /** Resolves when the operation has been told. The task may run on while it cleans up. */
   async cancel(id: string): Promise<Task> {
     const entry = this.#entry(id);
-    if (entry.cancel === undefined || entry.endedAtMs !== null) throw notCancellable(entry.task);
-    if (entry.isCancelling) return entry.task;
+    if (entry.task.cancelRole === null) throw notCancellable(entry.task);
+    if (entry.isCancelling) return entry.shown;
     entry.isCancelling = true;
     try {
       await entry.cancel();
@@ -140,7 +216,7 @@ export class TaskRegistry {
       entry.isCancelling = false;
       throw error;
     }
-    return entry.task;
+    return entry.shown;
   }
 
   #entry(id: string): Entry {
@@ -149,19 +225,29 @@ export class TaskRegistry {
     return entry;
   }
 
-  #add({ kind, title, vm, user = null, cancel, cancelRole = 'admin' }: TaskSpec): Entry {
+  #add(spec: TaskSpec): Entry {
+    const { kind, title, vm, user = null, cancelRole = 'admin', continues } = spec;
     const startedAt = this.#clock.wallTime();
     // From the time, so that a restarted daemon does not repeat an id.
     this.#lastNumber = Math.max(this.#lastNumber + 1, Math.floor(startedAt));
     const task: Task = {
       id: `${this.#self}.${this.#lastNumber.toString(36)}`,
-      ...{ kind, title: clipped(title), host: this.#self },
-      ...{ vm: vm?.vm ?? null, vmName: vm?.name ?? null, user },
-      ...{ state: 'running', progress: { percent: null, text: '' } },
-      cancelRole: cancel === undefined ? null : cancelRole,
-      ...{ startedAt, endedAt: null, result: null, error: null },
+      kind,
+      title: clipped(title),
+      host: this.#self,
+      vm: vm?.vm ?? null,
+      vmName: vm?.name ?? null,
+      user,
+      state: 'running',
+      progress: { percent: null, text: '' },
+      cancelRole,
+      startedAt,
+      endedAt: null,
+      result: null,
+      error: null,
+      ...continues,
     };
-    const entry = { task, cancel, isCancelling: false, endedAtMs: null };
+    const entry = new Entry(task, spec);
     this.#entries.set(task.id, entry);
     return entry;
   }

@@ -1,7 +1,7 @@
 // The tasks of the whole cluster, through any host: those in each host's registry, and the migrations.
 
 import type { Moves } from '../../ha/moves/api.ts';
-import { asHoldfastError, HoldfastError, isError } from '../../model/errors.ts';
+import { asHoldfastError, type ErrorCode, HoldfastError, isError } from '../../model/errors.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
 import {
   hasTaskEnded,
@@ -18,6 +18,7 @@ import {
   hostOfTask,
   notCancellable,
   type StartedTask,
+  type TaskAddress,
   type TaskControl,
   TaskRegistry,
   type TaskSpec,
@@ -59,8 +60,8 @@ export class Tasks {
     this.start = own.start.bind(own);
     this.#peers = options.peers.map((peer) => typedPeer<TaskMessages>(peer));
     this.#serve('tasks.list', async () => this.#listOwn());
-    this.#serve('tasks.get', async ({ id }) => own.get(id));
-    this.#serve('tasks.cancel', ({ id }) => own.cancel(id));
+    this.#serve('tasks.get', ({ id }) => this.#answer('tasks.get', id));
+    this.#serve('tasks.cancel', ({ id }) => this.#answer('tasks.cancel', id));
   }
 
   /** In no particular order. */
@@ -81,9 +82,7 @@ export class Tasks {
   }
 
   async get(id: string): Promise<Task> {
-    const host = this.#keeper(id);
-    if (host === this.#options.self) return this.#own.get(id);
-    if (host !== null) return this.#ask(host, 'tasks.get', { id });
+    if (hostOfTask(id) !== null) return this.#find(id);
     return this.#options.moves.get(id).then(migrationTask, (error: unknown) => {
       throw isError(error, 'unknown-object') ? unknownTask(id) : error;
     });
@@ -91,13 +90,37 @@ export class Tasks {
 
   /** Rejects with `conflict` if the task has ended or cannot be cancelled. It may run on while it cleans up. */
   async cancel(id: string): Promise<Task> {
-    const host = this.#keeper(id);
-    if (host === this.#options.self) return this.#own.cancel(id);
-    if (host !== null) return this.#ask(host, 'tasks.cancel', { id });
     const task = await this.get(id);
+    if (hostOfTask(id) !== null) return this.#askAbout(task, 'tasks.cancel');
     if (task.cancelRole === null || task.vm === null) throw notCancellable(task);
     await this.#options.moves.cancel(task.vm);
     return this.get(id);
+  }
+
+  /** Follows a task of another host to its end, and settles as it does. */
+  async resultOf(first: Task): Promise<unknown> {
+    const { clock } = this.#options;
+    let task = first;
+    for (let answeredAtMs = clock.now(); !hasTaskEnded(task); ) {
+      await this.pause();
+      try {
+        task = await this.#askAbout(task, 'tasks.get');
+        answeredAtMs = clock.now();
+      } catch (cause) {
+        if (clock.now() - answeredAtMs < taskLimits.outageMs) continue;
+        const text = `The outcome of task ${task.id} is unknown: ${asHoldfastError(cause).message}`;
+        throw new HoldfastError('outcome-unknown', text, { cause });
+      }
+    }
+    if (task.error === null) return task.result;
+    const { code, message, todo } = task.error;
+    throw new HoldfastError(code as ErrorCode, message, { todo });
+  }
+
+  /** The time between two looks at something that a task waits for. Rejects if the daemon stops. */
+  async pause(): Promise<void> {
+    await pause(this.#options.clock, taskLimits.pollMs);
+    if (this.#isStopped) throw new HoldfastError('stopped', 'The daemon is stopping');
   }
 
   get host(): HostId {
@@ -149,8 +172,7 @@ export class Tasks {
     poll: (task: TaskControl) => Promise<object | null>,
   ): Promise<object> {
     for (;;) {
-      await pause(this.#options.clock, taskLimits.pollMs);
-      if (this.#isStopped) throw new HoldfastError('stopped', 'The daemon is stopping');
+      await this.pause();
       try {
         const result = await poll(task);
         if (result !== null) return result;
@@ -168,14 +190,31 @@ export class Tasks {
     return all.slice(0, taskLimits.maxListed);
   }
 
-  /** Null: the task is a migration. */
-  #keeper(id: string): HostId | null {
+  /** Asks the host on which the task began. If that is down or has restarted, the task may have left it in time. */
+  async #find(id: string): Promise<Task> {
     const { self, hosts } = this.#options;
-    const name = hostOfTask(id);
-    if (name === null) return null;
-    const host = [self, ...hosts()].find((one) => one === name);
-    if (host === undefined) throw unknownTask(id);
-    return host;
+    if (this.#own.has(id) && this.#own.successorOf(id) === null) return this.#own.get(id);
+    const first = [self, ...hosts()].find((host) => host === hostOfTask(id));
+    if (first === undefined) throw unknownTask(id);
+    const ask = (host: HostId): Promise<Task> => this.#askAbout({ host, id }, 'tasks.get');
+    try {
+      return await ask(first);
+    } catch (error) {
+      const others = hosts().filter((host) => host !== first);
+      return Promise.any(others.map(ask)).catch(() => {
+        throw error;
+      });
+    }
+  }
+
+  #askAbout({ host, id }: TaskAddress, type: 'tasks.get' | 'tasks.cancel'): Promise<Task> {
+    return host === this.#options.self ? this.#answer(type, id) : this.#ask(host, type, { id });
+  }
+
+  async #answer(type: 'tasks.get' | 'tasks.cancel', id: string): Promise<Task> {
+    const successor = this.#own.successorOf(id);
+    if (successor !== null) return this.#askAbout(successor, type);
+    return type === 'tasks.get' ? this.#own.get(id) : this.#own.cancel(id);
   }
 
   #serve<Type extends Name>(

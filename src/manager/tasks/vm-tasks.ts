@@ -1,4 +1,4 @@
-// The long operations on one VM, as tasks.
+// The tasks about one VM that stay on the host that was asked. dispatcher.ts has those that run where the VM is.
 
 import { HoldfastError } from '../../model/errors.ts';
 import { policyText } from '../../model/policy.ts';
@@ -17,11 +17,11 @@ import type { StartedTask, TaskControl, TaskVm } from './registry.ts';
 type User = string | null;
 
 const verbs = {
-  start: 'Start',
-  resume: 'Resume',
-  stop: 'Stop',
-  reboot: 'Reboot',
-  remove: 'Remove',
+  start: { title: 'Start', finalStep: 'the guest is being launched' },
+  resume: { title: 'Resume', finalStep: 'the guest is being launched' },
+  stop: { title: 'Stop', finalStep: 'the guest has been told to shut down' },
+  reboot: { title: 'Reboot', finalStep: 'the guest has been told to shut down' },
+  remove: { title: 'Remove', finalStep: 'the disks are being deleted' },
 } as const;
 
 /** This host may not know the VM, and yet forward the request to one that does. */
@@ -47,12 +47,8 @@ export function vmActionTask(
   work: () => Promise<VmInfo | null>,
 ): StartedTask<VmInfo | null> {
   const vm = named(manager, action.vm);
-  const spec = {
-    kind: `vm.${action.verb}`,
-    title: `${verbs[action.verb]} VM ${vm.name}`,
-    vm,
-    user,
-  };
+  const { title, finalStep } = verbs[action.verb];
+  const spec = { kind: `vm.${action.verb}`, title: `${title} VM ${vm.name}`, vm, user, finalStep };
   return manager.tasks.start(
     spec,
     work,
@@ -71,8 +67,9 @@ export function createVmTask(
   request: VmRequest,
 ): StartedTask<VmInfo> {
   const { name } = request;
+  const finalStep = 'the disks are being created';
   return manager.tasks.start(
-    { kind: 'vm.create', title: `Create VM ${name}`, vm: { vm: null, name }, user },
+    { kind: 'vm.create', title: `Create VM ${name}`, vm: { vm: null, name }, user, finalStep },
     async (task) => created(task, await manager.createVm(request)),
     ({ id }) => ({ vm: id }),
   );
@@ -87,7 +84,7 @@ export function recoverVmTask(
   const vm = named(manager, original);
   return manager.tasks.start(
     { kind: 'vm.recover', title: `Recover VM ${vm.name} as ${request.name}`, vm, user },
-    () => manager.recoverVm(original, request),
+    ({ control }) => manager.recoverVm(original, request, control),
     (recovered) => ({ vm: recovered.vm.id }),
   );
 }
@@ -126,7 +123,7 @@ export function diskPolicyTask(
   const title = `Apply the storage policy of ${disk.vmName}/${disk.label}`;
   return manager.tasks.follow(
     disk.object,
-    { kind: 'disk.policy', title, vm, user },
+    { kind: 'disk.policy', title, vm, user, finalStep: 'the disk has its new policy' },
     async (task) => {
       const { policy, problems, resync, next } = manager.object(disk.object);
       if (problems.length === 0 && resync === null && next.length === 0) {

@@ -3,7 +3,7 @@
 import type { HostId, VmId } from '../ids.ts';
 import type { JsonValue } from '../json.ts';
 
-/** The last three are final. */
+/** `queued`: it waits, and its progress says for what. The last three are final. */
 export const taskStates = ['queued', 'running', 'succeeded', 'failed', 'cancelled'] as const;
 export type TaskState = (typeof taskStates)[number];
 
@@ -20,6 +20,8 @@ export const taskLimits = {
   pollMs: 500,
   maxTextLength: 500,
   requestTimeoutMs: 2000,
+  /** How long a task's host may fail to answer before the outcome counts as unknown. */
+  outageMs: 20_000,
 } as const;
 
 export interface TaskProgress {
@@ -43,6 +45,8 @@ export interface Task {
   readonly progress: TaskProgress;
   /** The role that can cancel it now; null if nobody can. */
   readonly cancelRole: 'operator' | 'admin' | null;
+  /** The step since which it cannot be cancelled, as a clause: "the disk has begun to grow". */
+  readonly finalStep?: string;
   /** Milliseconds since 1970. */
   readonly startedAt: number;
   readonly endedAt: number | null;

@@ -26,6 +26,8 @@ function askToCancel(task: TaskReply): void {
 
 export function TaskState({ task }: { task: TaskReply }) {
   const { percent, text } = task.progress;
+  if (task.state === 'queued' && text !== '')
+    return <Progress label={task.title} fraction={0} text={text} />;
   if (task.state !== 'running')
     return <Badge tone={states[task.state][1]}>{states[task.state][0]}</Badge>;
   const note = [percent === null ? '' : `${percent}%`, text].filter(Boolean).join(' · ');
@@ -39,6 +41,9 @@ export function TaskState({ task }: { task: TaskReply }) {
 }
 
 export function CancelTask({ task }: { task: TaskReply }) {
+  if (task.endedAt === null && task.finalStep !== undefined) {
+    return <small class="muted">Too late to cancel: {task.finalStep}</small>;
+  }
   return (
     task.cancelRole !== null && (
       <Button needs={task.cancelRole} onClick={() => askToCancel(task)}>

@@ -38,11 +38,16 @@ export const TaskSchema = closed({
   id: text('Id of the task. That of a migration is the id of the migration.'),
   kind: text('Such as `vm.migrate`, `vm.import` or `host.maintenance`. Later releases add kinds.'),
   title: text('What it does, for people.'),
-  host: text('The host that keeps the task; of a migration, the source.'),
+  host: text(
+    'The host that keeps the task; of a migration, the source. A queued task moves with its VM.',
+  ),
   vm: textOrNull('Id of the VM that it concerns, if that exists.'),
   vmName: textOrNull('Name of that VM.'),
   user: textOrNull('Who has asked for it over HTTPS. Null for a migration.'),
-  state: field(Type.Enum([...taskStates]), 'The last three are final.'),
+  state: field(
+    Type.Enum([...taskStates]),
+    '`queued`: it waits, and `progress.text` says for what. The last three are final.',
+  ),
   progress: field(
     closed({
       percent: field(nullable(Type.Integer()), 'From 0 to 100; null if it is not known.'),
@@ -54,6 +59,7 @@ export const TaskSchema = closed({
     nullable(Type.Enum(['operator', 'admin'])),
     'The role that can cancel it now; null if nobody can.',
   ),
+  finalStep: optional(Type.String(), 'The step since which it can no longer be cancelled.'),
   startedAt: number('Milliseconds since 1970.'),
   endedAt: field(nullable(Type.Number()), 'Milliseconds since 1970.'),
   result: field(Type.Unknown(), 'Null unless it has succeeded. The keys depend on the kind.'),

@@ -2,9 +2,8 @@
 
 import { type Backup, newBackupId } from '../../../model/backup/backup.ts';
 import type { CapturedDisk, VmCapture } from '../../../model/capture/view.ts';
-import { asHoldfastError, HoldfastError, isError } from '../../../model/errors.ts';
+import { asHoldfastError, HoldfastError } from '../../../model/errors.ts';
 import type { HostId } from '../../../model/ids.ts';
-import { roundSize } from '../../../model/quantities.ts';
 import { hardDisks, isScratch } from '../../../model/vm/vm.ts';
 import type {
   BackupRepositories,
@@ -12,21 +11,15 @@ import type {
   RepositoryJob,
   SourceDisk,
 } from '../../../ports/backup-repositories.ts';
-import { type Clock, pause } from '../../../ports/clock.ts';
 import type { Random } from '../../../ports/random.ts';
 import type { Captures } from '../../capture/api.ts';
 import type { TaskControl } from '../../tasks/registry.ts';
 import type { VmViews } from '../../vm/views.ts';
 import type { BackupOrder, CreatedBackup } from '../order.ts';
 
-const retryMs = 500;
-/** For other work on the VM's disks to end. Nobody is there to repeat a scheduled backup. */
-const maxWaitMs = { requested: 10 * 60_000, scheduled: 60 * 60_000 };
-
 export interface BackupParts {
   readonly self: HostId;
   readonly cluster: string;
-  readonly clock: Clock;
   readonly random: Pick<Random, 'id'>;
   readonly views: Pick<VmViews, 'find'>;
   readonly captures: Captures;
@@ -55,15 +48,22 @@ export class BackupJob {
     this.#order = order;
   }
 
-  abort(reason: HoldfastError): void {
+  #abort(reason: HoldfastError): void {
     this.#reason ??= reason;
     this.#writing?.cancel();
   }
 
   async run(task: TaskControl): Promise<CreatedBackup> {
-    const { vm, directory } = this.#order;
+    const { vm, directory, repositoryId: trackFor } = this.#order;
+    const { views, captures } = this.#parts;
+    const { control } = task;
+    control.onCancel((reason) => this.#abort(reason));
     await this.#checkRepository();
-    const capture = await this.#open(task);
+    const capture = await captures.open(views.find(vm), {
+      purpose: 'backed up',
+      trackFor,
+      control,
+    });
     const backup = await this.#write(capture, task).catch(async (error: unknown) => {
       await capture.close();
       throw this.#reason ?? error;
@@ -95,23 +95,6 @@ export class BackupJob {
     }
   }
 
-  async #open(task: TaskControl): Promise<VmCapture> {
-    const { self, clock, views, captures } = this.#parts;
-    const { vm, repositoryId: trackFor, schedule } = this.#order;
-    const giveUpAtMs = clock.now() + maxWaitMs[schedule === null ? 'requested' : 'scheduled'];
-    for (; ; await pause(clock, retryMs)) {
-      if (this.#reason !== null) throw this.#reason;
-      try {
-        return await captures.open(views.find(vm), { purpose: 'backed up', trackFor });
-      } catch (error) {
-        const isBusy = isError(error, 'conflict') || isError(error, 'lock-held');
-        if (!isBusy || clock.now() > giveUpAtMs) throw error;
-        if (captures.hostOf(views.find(vm)) !== self) throw error;
-        task.progress(`Waiting: ${asHoldfastError(error).message}`);
-      }
-    }
-  }
-
   async #write(capture: VmCapture, task: TaskControl): Promise<Backup> {
     const { cluster, random } = this.#parts;
     const { vm, spec: definition, takenAt: createdAt, consistency } = capture;
@@ -121,14 +104,11 @@ export class BackupJob {
       ...{ createdAt, consistency, schedule: this.#order.schedule },
     };
     const source = { header, definition, disks: capture.disks.map(sourceOf) };
-    const onProgress: OnProgress = ({ doneBytes, totalBytes }) => {
-      if (totalBytes === 0) return;
-      const text = `Backing up: ${roundSize(doneBytes)} of ${roundSize(totalBytes)}`;
-      task.progress(text, (100 * doneBytes) / totalBytes);
-    };
+    const onProgress: OnProgress = (done) =>
+      task.control.reportBytes(done.doneBytes, done.totalBytes);
     const repositories = requireRepositories(this.#parts);
     this.#writing = repositories.write(this.#address, source, onProgress, () => capture.verify());
-    void capture.broken.then((reason) => this.abort(reason));
+    void capture.broken.then((reason) => this.#abort(reason));
     return this.#writing.done;
   }
 }

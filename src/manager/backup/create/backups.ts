@@ -1,95 +1,73 @@
-// `backup create`: creates the repository if it is new, and passes the order to the host that can read the VM, where it
-// becomes a task.
+// The task of a backup, for `backup create` and for schedules.
 
-import { asHoldfastError, HoldfastError } from '../../../model/errors.ts';
-import type { Timings } from '../../../model/limits.ts';
 import type { Task } from '../../../model/operations/task.ts';
 import { roundSize } from '../../../model/quantities.ts';
-import type { Peer } from '../../../peer/peer.ts';
-import { failing } from '../../../peer/replies.ts';
-import { type TypedPeer, typedPeer } from '../../../peer/typed-peer.ts';
-import type { StorageCatalog } from '../../../storage/api/storage.ts';
 import type { Emit } from '../../../telemetry/event-log.ts';
-import type { Upgrade } from '../../settings/upgrade.ts';
-import type { Tasks } from '../../tasks/tasks.ts';
+import type { TaskDefinition } from '../../tasks/definition.ts';
+import type { TaskDispatcher } from '../../tasks/dispatcher.ts';
 import { assertAccessible } from '../../vm/in-use.ts';
+import type { VmViews } from '../../vm/views.ts';
 import type { BackupOrder, BackupRequest, CreatedBackup, RunBackup } from '../order.ts';
 import { BackupJob, type BackupParts, requireRepositories } from './backup-job.ts';
-import type { BackupMessages } from './messages.ts';
 
 interface BackupsOptions extends BackupParts {
-  readonly peer: Peer;
-  readonly storage: StorageCatalog;
-  readonly tasks: Tasks;
-  readonly upgrade: Pick<Upgrade, 'require'>;
-  readonly timings: Timings;
+  readonly dispatcher: TaskDispatcher;
+  readonly views: VmViews;
   readonly emit: Emit;
 }
 
-export class Backups {
-  readonly #options: BackupsOptions;
-  readonly #peer: TypedPeer<BackupMessages>;
-  readonly #jobs = new Set<BackupJob>();
+interface Backups {
+  /** Creates the repository if it is new. */
+  readonly create: (vm: string, request: BackupRequest, user: string | null) => Promise<Task>;
+  readonly run: RunBackup;
+}
 
-  constructor(options: BackupsOptions) {
-    this.#options = options;
-    this.#peer = typedPeer<BackupMessages>(options.peer);
-    this.#peer.on('manager.backUpVm', (_from, { knowledge, order }, _payload, reply) => {
-      options.storage.importEntries(knowledge);
-      this.#begin(order).then((task) => reply.ok(task), failing(reply));
-    });
-  }
-
-  async create(nameOrId: string, request: BackupRequest, user: string | null): Promise<Task> {
-    const { self, storage, views, captures, upgrade, timings } = this.#options;
-    const { repository: path, keyFile = null } = request;
-    upgrade.require(2, 'A backup');
-    await storage.caughtUp(); // a host that has just started may not know that the VM was powered on
-    const { vm } = views.find(nameOrId);
-    if (captures.hostOf(views.find(vm)) === self) assertAccessible(views.find(vm));
-    const at = keyFile === null ? { path } : { path, keyFile };
-    const { id } = await requireRepositories(this.#options).open(at, { create: true });
-    const order = { vm, directory: path, repositoryId: id, keyFile, schedule: null, user };
-    const host = captures.hostOf(views.find(vm));
-    if (host === self) return this.#begin(order);
-    const message = { vm, knowledge: storage.exportEntries(vm), order };
-    return this.#peer.ask(host, 'manager.backUpVm', message, timings.changeTimeoutMs);
-  }
-
-  readonly run: RunBackup = (order) => {
-    const { views, tasks, emit } = this.#options;
-    const { vm, directory, schedule, user } = order;
-    const about = { vm, name: views.find(vm).name };
-    const job = new BackupJob(this.#options, order);
-    const cancel = () => job.abort(new HoldfastError('stopped', 'The backup was cancelled'));
-    const title = `Back up VM ${about.name} to ${directory}`;
-    this.#jobs.add(job);
-    return tasks.start({ kind: 'backup.create', title, vm: about, user, cancel }, async (task) => {
-      try {
-        const made = await job.run(task);
-        const { id: backup, consistency, readBytes, storedBytes } = made;
-        const details = { backup, schedule, consistency, readBytes, storedBytes };
-        emit('backup.created', createdText(made), about, details);
-        return made;
-      } catch (error) {
-        const { code, message } = asHoldfastError(error);
-        const text = `The backup of VM ${about.name} to ${directory} failed: ${message}`;
-        emit('backup.failed', text, about, { schedule, code });
-        throw error;
-      } finally {
-        this.#jobs.delete(job);
-      }
-    });
+export function createBackups(options: BackupsOptions): Backups {
+  const { dispatcher, self, views } = options;
+  const backup = dispatcher.define(backupTask(options));
+  return {
+    create: (nameOrId, { repository: path, keyFile = null }, user) =>
+      backup.request(nameOrId, user, async (view) => {
+        const { vm } = view;
+        if ((views.running(view)?.host ?? self) === self) assertAccessible(view);
+        const at = keyFile === null ? { path } : { path, keyFile };
+        const { id } = await requireRepositories(options).open(at, { create: true });
+        return { order: { vm, directory: path, repositoryId: id, keyFile, schedule: null, user } };
+      }),
+    run: (order) => backup.startHere(order.vm, { order }),
   };
+}
 
-  stop(): void {
-    const reason = new HoldfastError('stopped', `The daemon of ${this.#options.self} is stopping`);
-    for (const job of this.#jobs) job.abort(reason);
-  }
-
-  async #begin(order: BackupOrder): Promise<Task> {
-    return this.#options.tasks.get(this.run(order).id);
-  }
+function backupTask(
+  options: BackupsOptions,
+): TaskDefinition<{ order: BackupOrder }, CreatedBackup> {
+  const { emit } = options;
+  return {
+    kind: 'backup.create',
+    level: 2,
+    feature: 'A backup',
+    message: 'manager.backUpVm',
+    whileOff: 'here',
+    endsWithDaemon: true,
+    describe: ({ name }, { order }) => ({
+      title: `Back up VM ${name} to ${order.directory}`,
+      user: order.user,
+      rank: order.schedule === null ? 'user' : 'scheduled',
+      cancelRole: 'admin',
+      bytesVerb: 'backed up',
+    }),
+    async work({ vm, name }, { order }, task) {
+      const made = await new BackupJob(options, order).run(task);
+      const { id: backup, consistency, readBytes, storedBytes } = made;
+      const details = { backup, schedule: order.schedule, consistency, readBytes, storedBytes };
+      emit('backup.created', createdText(made), { vm, name }, details);
+      return made;
+    },
+    onFailure({ vm, name }, { order }, { code, message }) {
+      const text = `The backup of VM ${name} to ${order.directory} failed: ${message}`;
+      emit('backup.failed', text, { vm, name }, { schedule: order.schedule, code });
+    },
+  };
 }
 
 function createdText({ id, vmName, directory, storedBytes, missingDisks }: CreatedBackup): string {

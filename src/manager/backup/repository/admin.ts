@@ -5,12 +5,7 @@ import type { BackupList, RepositoryAddress, VerifyResult } from '../../../model
 import { asHoldfastError, HoldfastError } from '../../../model/errors.ts';
 import type { HostId } from '../../../model/ids.ts';
 import type { Task } from '../../../model/operations/task.ts';
-import { roundSize } from '../../../model/quantities.ts';
-import type {
-  BackupRepositories,
-  OnProgress,
-  RepositoryJob,
-} from '../../../ports/backup-repositories.ts';
+import type { BackupRepositories, RepositoryJob } from '../../../ports/backup-repositories.ts';
 import type { Runner } from '../../../runner/api.ts';
 import type { StorageCatalog } from '../../../storage/api/storage.ts';
 import type { Emit } from '../../../telemetry/event-log.ts';
@@ -28,7 +23,7 @@ import type {
   RequestCheck,
   RestoreRequest,
 } from './requests.ts';
-import { RestoreJob } from './restore-job.ts';
+import { restoreVm } from './restore-job.ts';
 import { planRestore } from './restore-plan.ts';
 import { assertPruneRequest, backupsOf, selected, toPrune } from './selection.ts';
 
@@ -69,8 +64,11 @@ export class RepositoryTasks implements RepositoryAdmin {
     const ids = selected(list, request);
     const title = `Verify ${counted(ids.length)} in ${at.path}`;
     return this.#start(
-      { kind: 'backup.verify', title, user },
-      (task) => this.#repositories.verify(at, ids, reportTo(task)),
+      { kind: 'backup.verify', title, user, bytesVerb: 'verified' },
+      ({ control }) =>
+        this.#repositories.verify(at, ids, (done) =>
+          control.reportBytes(done.doneBytes, done.totalBytes),
+        ),
       (result) => this.#verified(at, result),
     );
   }
@@ -114,11 +112,11 @@ export class RepositoryTasks implements RepositoryAdmin {
     const copy = planRestore(detail, request, destination, check);
     await this.#assertCreatable(copy);
     const { name } = copy.request;
-    const job = new RestoreJob({ repositories, imports, create: creation.create }, copy);
+    const parts = { repositories, imports, create: creation.create };
     const about = { title: `Restore backup ${id} as VM ${name}`, vm: { vm: null, name }, user };
-    const spec = { kind: 'backup.restore', ...about, cancel: () => job.cancel() };
+    const spec = { kind: 'backup.restore', ...about, bytesVerb: 'restored' };
     const started = tasks.start(spec, async (task) => {
-      const vm = await job.run(at, detail.backup, reportTo(task));
+      const vm = await restoreVm(parts, { at, backup: detail.backup, copy }, task.control);
       task.setVm({ vm, name });
       const text = `VM ${name} was restored from backup ${id} in ${at.path}`;
       emit('backup.restored', text, { vm, name }, { backup: id });
@@ -173,10 +171,9 @@ export class RepositoryTasks implements RepositoryAdmin {
     conclude: (result: Result) => object,
   ): Promise<Task> {
     const { tasks } = this.#options;
-    let cancel = (): void => {};
-    const { id } = tasks.start({ ...spec, cancel: () => cancel() }, async (task) => {
+    const { id } = tasks.start(spec, async (task) => {
       const job = begin(task);
-      cancel = () => job.cancel();
+      task.control.onCancel(() => job.cancel());
       this.#jobs.add(job);
       return conclude(await job.done.finally(() => this.#jobs.delete(job)));
     });
@@ -186,12 +183,4 @@ export class RepositoryTasks implements RepositoryAdmin {
 
 function addressOf({ repository: path, keyFile }: RepositoryRequest): RepositoryAddress {
   return keyFile === undefined ? { path } : { path, keyFile };
-}
-
-function reportTo(task: TaskControl): OnProgress {
-  return ({ doneBytes, totalBytes }) => {
-    if (totalBytes === 0) return;
-    const text = `${roundSize(doneBytes)} of ${roundSize(totalBytes)}`;
-    task.progress(text, (100 * doneBytes) / totalBytes);
-  };
 }
