@@ -1,5 +1,6 @@
 // The generated pages of docs/reference. test/cli/reference.test.ts fails if the files differ from them.
 
+import { operationsPage } from './operations.ts';
 import { apiPage } from './api.ts';
 import { errorsPage, eventsPage } from './catalogues.ts';
 import { cliPage } from './cli.ts';
@@ -13,4 +14,5 @@ export const referencePages: Readonly<Record<string, () => string>> = {
   'api.md': apiPage,
   'events.md': eventsPage,
   'errors.md': errorsPage,
+  'operations.md': operationsPage,
 };

@@ -67,7 +67,7 @@ class Progress {
     const active = migrations.filter((one) => !hasEnded(one));
     if (!io.errIsTerminal) {
       for (const one of active) {
-        const step = `${one.phase} ${Math.floor(partDone(one) * 10)}`;
+        const step = `${one.waitReason ?? one.phase} ${Math.floor(partDone(one) * 10)}`;
         if (this.#steps.get(one.id) === step) continue;
         this.#steps.set(one.id, step);
         io.err(`migrating ${one.name} to ${one.to} ... ${phaseText(one)}\n`);

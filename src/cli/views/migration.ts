@@ -27,6 +27,7 @@ export function migrationTable(
 
 /** Such as `copying, 42%, 110 MiB/s`. */
 export function phaseText(migration: MigrationReply): string {
+  if (migration.waitReason !== undefined) return `waiting: ${migration.waitReason}`;
   return [migration.phase, transferText(migration)].filter((part) => part !== '').join(', ');
 }
 

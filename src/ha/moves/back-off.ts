@@ -5,7 +5,7 @@
 import type { HostId, VmId } from '../../model/ids.ts';
 import type { MigrationReason } from '../../model/operations/migration.ts';
 import type { MoveContext } from './context.ts';
-import { moveLimits } from './limits.ts';
+import { moveLimits, retryPauseMs } from './limits.ts';
 import type { MoveHistory, MoveTable } from './move-table.ts';
 
 export function causeOf(context: MoveContext, vm: VmId, reason: MigrationReason): string {
@@ -36,10 +36,11 @@ export function backOffRefusal(...args: Parameters<typeof failuresOf>): string |
   if (history === null) return null;
   const { failedHosts, endedAtMs, last } = history;
   const error = last.migration.error ?? last.migration.phase;
-  if (failedHosts.length >= moveLimits.attempts) {
+  const isEvacuation = ['maintenance', 'shutdown'].includes(last.migration.reason);
+  if (!isEvacuation && failedHosts.length >= moveLimits.attempts) {
     return `${failedHosts.length} migrations have failed, and no more are tried (the last: ${error})`;
   }
-  const retryAtMs = endedAtMs + moveLimits.retryMinMs * 2 ** (failedHosts.length - 1);
+  const retryAtMs = endedAtMs + retryPauseMs(failedHosts.length);
   const isDue = args[0].clock.now() >= retryAtMs;
   return isDue ? null : `its last migration failed, and is tried again after a pause (${error})`;
 }

@@ -28,9 +28,11 @@ export const moveLimits = {
   failoverHoldMs: 30_000,
   endedKept: 200,
 
-  /** Attempts of a migration that no user has asked for, and the pause after the first failure, which then doubles. */
+  /** Attempts of a migration for a rule, a failback or balancing. An evacuation has no such limit. */
   attempts: 4,
+  /** The pause after a failure doubles from the first to the second of these. */
   retryMinMs: 5000,
+  retryMaxMs: 300_000,
 
   /** Interval at which the master checks the rules of running VMs. */
   ruleCheckMs: 2000,
@@ -45,3 +47,7 @@ export const moveLimits = {
   ruleMovesAtOnce: 8,
   violationsKept: 50,
 } as const;
+
+export function retryPauseMs(failures: number): number {
+  return Math.min(moveLimits.retryMaxMs, moveLimits.retryMinMs * 2 ** (failures - 1));
+}

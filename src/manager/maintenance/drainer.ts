@@ -6,7 +6,7 @@ import { hasEnded, type Migration } from '../../model/operations/migration.ts';
 import type { RunningVm } from '../../runner/api.ts';
 import type { RemainingVm } from './api.ts';
 import type { DowntimeContext, LeaveReason } from './context.ts';
-import { hasGivenUp, MoveAttempts } from './move-attempts.ts';
+import { keepsFailing, MoveAttempts } from './move-attempts.ts';
 import type { Origins } from './origins.ts';
 
 /** A shorter refusal may only be a heartbeat that has yet to arrive. */
@@ -58,9 +58,10 @@ export class Drainer {
     const here = runner.running().map((row): RemainingVm => {
       const { vm, name } = row;
       const migration = active.find((it) => it.vm === vm);
-      const problem = this.#attempts.get(vm)?.problem ?? pausedProblem(row);
+      const problem = migration?.waitReason ?? this.#attempts.get(vm)?.problem ?? pausedProblem(row);
       const where = { to: migration?.to ?? null, percent: percentOf(migration) };
-      const state = migration === undefined ? this.#stateOf(row) : 'migrating';
+      const moving = migration?.waitReason === undefined ? 'migrating' : 'pending';
+ const state = migration === undefined ? this.#stateOf(row) : moving;
       return { vm, name, state, ...where, problem };
     });
     // A migration that was admitted earlier may still complete, and that VM must leave again.
@@ -74,7 +75,7 @@ export class Drainer {
     const attempt = this.#attempts.get(vm);
     if (attempt === undefined) return 'pending';
     const refusedMs = this.#context.clock.now() - (attempt.refusedSinceMs ?? Infinity);
-    return hasGivenUp(attempt) || refusedMs >= blockedAfterMs ? 'blocked' : 'pending';
+    return keepsFailing(attempt) || refusedMs >= blockedAfterMs ? 'blocked' : 'pending';
   }
 
   #isDue({ vm, state, migratingTo }: RunningVm): boolean {

@@ -30,6 +30,8 @@ type Phase =
 
 interface Run {
   phase: Phase;
+  /** From then on, what keeps a guest from migrating is cancelled. The other half of the time is for the migration. */
+  readonly hastenAtMs: number;
   /** All guests that the host has had since the shutdown began, with their names. */
   readonly guests: Map<VmId, string>;
   /** Why guests could not move. */
@@ -65,6 +67,7 @@ export class HostShutdown {
     if (this.#run === null) emit('host.shuttingDown', `${self} is shutting down`);
     this.#run ??= {
       phase: { name: 'migrating', untilMs: clock.now() + timeoutMs, blockedSinceMs: null },
+      hastenAtMs: clock.now() + timeoutMs / 2,
       guests: new Map(runner.running().map(({ vm, name }) => [vm, name])),
       ...{ problems: new Map(), migrated: new Set(), callers: [] },
     };
@@ -114,7 +117,7 @@ export class HostShutdown {
   }
 
   #next(run: Run, phase: Exclude<Phase, { name: 'done' }>): Phase {
-    const { runner, clock } = this.#context;
+    const { self, runner, clock } = this.#context;
     const nowMs = clock.now();
     const isLate = nowMs >= phase.untilMs;
     if (phase.name === 'waiting')
@@ -127,6 +130,7 @@ export class HostShutdown {
       phase.stop.advance();
       return phase;
     }
+    if (nowMs >= run.hastenAtMs) runner.operations.hastenMigrations(`${self} is shutting down`);
     const remaining = this.#drainer.remaining();
     const isBlocked = remaining.every(({ state }) => state === 'blocked');
     phase.blockedSinceMs = isBlocked ? (phase.blockedSinceMs ?? nowMs) : null;

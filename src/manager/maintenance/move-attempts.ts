@@ -1,7 +1,7 @@
 // Asks the master to move VMs, and decides when to ask again. A refusal costs nothing, and is retried for as long as
-// the caller wants. A migration that has failed costs bandwidth and slows the guest, so it gets only a few attempts.
+// the caller wants. A migration that has failed costs bandwidth and slows the guest, so the pauses grow.
 
-import { moveLimits } from '../../ha/moves/limits.ts';
+import { retryPauseMs } from '../../ha/moves/limits.ts';
 import { asHoldfastError } from '../../model/errors.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
 import type { Migration } from '../../model/operations/migration.ts';
@@ -21,7 +21,7 @@ export interface MoveAttempt {
   retryAtMs: number;
 }
 
-export function hasGivenUp({ failures }: MoveAttempt): boolean {
+export function keepsFailing({ failures }: MoveAttempt): boolean {
   return failures >= maxFailures;
 }
 
@@ -45,7 +45,7 @@ export class MoveAttempts {
     const attempt = this.#attempts.get(vm);
     if (attempt === undefined) return true;
     const isTime = this.#context.clock.now() >= attempt.retryAtMs;
-    return isTime && !attempt.isBusy && !hasGivenUp(attempt);
+    return isTime && !attempt.isBusy;
   }
 
   /** Forgets the history of all VMs that are not moving, except those that `keep` names. */
@@ -84,8 +84,8 @@ export class MoveAttempts {
     attempt.retryAtMs = clock.now() + retryMs;
     if (ended === null || ended.phase === 'completed') return;
     attempt.failures = ended.phase === 'cancelled' ? maxFailures : attempt.failures + 1;
-    // After the master's own pause, whose refusal would make the VM look blocked.
-    attempt.retryAtMs += moveLimits.retryMinMs * 2 ** (attempt.failures - 1);
+    // After the master's own pause, whose refusal would make the VM look blocked. What a user has cancelled stays so.
+    attempt.retryAtMs += ended.phase === 'cancelled' ? Infinity : retryPauseMs(attempt.failures);
     const how = ended.phase === 'cancelled' ? 'was cancelled' : `failed: ${ended.error}`;
     attempt.problem = `its migration to ${ended.to} ${how}`;
   }

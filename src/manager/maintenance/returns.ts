@@ -6,7 +6,7 @@ import { isDisarmed } from '../../model/operations/settings.ts';
 import type { RunningVm } from '../../runner/api.ts';
 import type { DowntimeContext } from './context.ts';
 import type { Drainer } from './drainer.ts';
-import { hasGivenUp, MoveAttempts } from './move-attempts.ts';
+import { keepsFailing, MoveAttempts } from './move-attempts.ts';
 import type { Origin, Origins } from './origins.ts';
 
 const giveUpAfterMs = 600_000;
@@ -79,7 +79,7 @@ export class Returns {
     const attempt = this.#attempts.get(vm);
     if (attempt === undefined || attempt.isBusy) return false;
     const refusedMs = clock.now() - (attempt.refusedSinceMs ?? Infinity);
-    if (!hasGivenUp(attempt) && refusedMs < giveUpAfterMs) return false;
+    if (!keepsFailing(attempt) && refusedMs < giveUpAfterMs) return false;
     if (!this.#abandoned.has(vm)) {
       const text = `VM ${name} stays on ${host} and does not return to ${self}: ${attempt.problem}`;
       emit('vm.cannotReturn', text, { vm, name });

@@ -158,8 +158,8 @@ function hung(facts: VmFacts, place: Place): Finding<VmReason> {
 }
 
 function migrating({ view, ref }: VmFacts, migration: Migration): Finding<VmReason> {
-  const { from, to, phase, reason, progress, startedAt } = migration;
-  const doing = phase === 'queued' ? 'is queued to migrate' : 'is migrating';
+  const { from, to, phase, reason, progress, startedAt, waitReason } = migration;
+  const doing = phase === 'queued' || waitReason !== undefined ? 'is queued to migrate' : 'is migrating';
   const left =
     progress === null
       ? []
@@ -168,6 +168,7 @@ function migrating({ view, ref }: VmFacts, migration: Migration): Finding<VmReas
   return finding('migrating', `VM ${view.name} is running on ${from} and ${doing} to ${to}`, {
     details: [
       `The reason is \`${reason}\`, and the phase is \`${phase}\`.`,
+      ...(waitReason === undefined ? [] : [`The migration waits, because ${waitReason}.`]),
       ...left,
       ...(throttle > 0 ? [`Its CPUs are throttled by ${throttle}% so that the copy ends.`] : []),
     ],

@@ -71,6 +71,7 @@ export const MigrationSchema = closed({
     ),
     "The transfer of the guest's memory.",
   ),
+  waitReason: optional(Type.String(), 'Why its source has not begun it yet.'),
   startedAt: number('Milliseconds since 1970.'),
   endedAt: field(nullable(Type.Number()), 'Milliseconds since 1970.'),
   downtimeMs: field(nullable(Type.Number()), 'How long the guest was paused, if that is known.'),

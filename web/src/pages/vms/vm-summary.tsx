@@ -75,7 +75,7 @@ function Why({ why }: { why: VmExplanationReply }) {
 }
 
 function Migration({
-  migration: { vm, from, to, phase, progress },
+  migration: { vm, from, to, phase, progress, waitReason },
 }: {
   migration: MigrationReply;
 }) {
@@ -95,7 +95,7 @@ function Migration({
         text={
           progress
             ? `${formatBytes(progress.remainingBytes)} left, at ${formatBytes(progress.bytesPerSecond)}/s`
-            : phase
+: waitReason ? `waiting: ${waitReason}` : phase
         }
       />
     </Card>

@@ -1,0 +1,61 @@
+// docs/reference/operations.md.
+
+import {
+  type OperationKind,
+  type Outcome,
+  operationOutcome,
+  operationRules,
+  requestOutcome,
+} from '../../src/model/operations/conflicts.ts';
+import { page, table } from './markdown.ts';
+
+const kinds = Object.keys(operationRules) as OperationKind[];
+const requested = kinds.filter((kind) => kind !== 'merge' && kind !== 'recovery');
+const verbs: Readonly<Record<Outcome, string>> = {
+  overlap: 'goes ahead',
+  wait: 'waits',
+  cancel: 'ends it',
+  refuse: 'is refused',
+};
+
+/** The usual outcome, and the exceptions. */
+function othersText(active: OperationKind): string {
+  const { power } = operationRules[active];
+  const usual = operationOutcome('snapshot', 'user', active);
+  const exceptions = requested
+    .filter((kind) => power === 'any' || [power, 'any'].includes(operationRules[kind].power))
+    .filter((kind) => operationOutcome(kind, 'user', active) !== usual)
+    .map((kind) => operationRules[kind].title);
+  return verbs[usual] + (exceptions.length === 0 ? '' : `; refused: ${exceptions.join(', ')}`);
+}
+
+function conflictRow(active: OperationKind): string[] {
+  const { title, power } = operationRules[active];
+  const ofGuest = (['stop', 'reboot', 'devices'] as const).map((request) =>
+    power === 'off' ? '-' : verbs[requestOutcome(request, active)],
+  );
+  const start = power === 'running' ? '-' : verbs[requestOutcome('start', active)];
+  return [title, othersText(active), start, ...ofGuest];
+}
+
+export function operationsPage(): string {
+  const cancellable = requested.map((kind) => operationRules[kind]).filter((it) => !it.neverWaits);
+  return page('What excludes what', 'src/model/operations/conflicts.ts', [
+    'A VM is busy with one operation at a time. Others wait, and `holdfast task list` shows for what. An evacuation goes first, then what users have asked for, then scheduled work. A failover waits for none of them.',
+    table(
+      ['during', 'another operation', 'a start', 'a stop', 'a reboot', 'a reset or device change'],
+      kinds.map(conflictRow),
+    ),
+    'A merge, backup or clone that was ended in this way begins again by itself. An automatic migration waits where that of a user is refused.',
+    '## Cancelling',
+    '`holdfast task cancel` ends an operation that waits, or that has not reached its final step.',
+    table(
+      ['operation', 'the VM is', 'too late when'],
+      cancellable.map(({ title, power, finalStep = 'its result is being saved' }) => [
+        title,
+        power === 'any' ? 'running or off' : power,
+        finalStep,
+      ]),
+    ),
+  ]);
+}
