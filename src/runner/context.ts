@@ -30,7 +30,7 @@ export type RunnerStorage = StorageLocks &
   Pick<StorageMoves, 'gatherScratchDisks'> &
   Pick<StorageInventory, 'objects'> &
   Pick<StorageMetadata, 'getMetadata' | 'setMetadata' | 'watchMetadata'> &
-  Pick<StorageDisks, 'openDisks' | 'spareDisks' | 'diskSizes'>;
+  Pick<StorageDisks, 'openDisks' | 'spareDisks' | 'diskSizes' | 'space'>;
 
 export interface RunnerContext {
   readonly self: HostId;

@@ -146,6 +146,7 @@ function disksApi(parts: StoreParts): StorageDisks {
   return {
     spareDisks: createSpareDisks(parts),
     diskSizes: createDiskSizes(parts),
+    space: parts.space,
     openDisks: async (vm, wanted) => disks.open(requireVm(directory, vm, self), wanted),
     setDiskPolicy: async (vm, disk, policy) =>
       policyChange.set(requireVm(directory, vm, self), disk, policy),

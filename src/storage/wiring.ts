@@ -21,6 +21,7 @@ import { createComponentStore } from './component/store.ts';
 import { defaultThresholds } from './devices/fullness.ts';
 import { measured } from './devices/measured-disk.ts';
 import { type DeviceOptions, openMainStore, openPool } from './devices/open.ts';
+import { OperationSpace } from './devices/operation-space.ts';
 import { deviceWith } from './devices/report.ts';
 import { createRollbackDetector } from './devices/rollback-detector.ts';
 import { SlowDevices } from './devices/slow-devices.ts';
@@ -184,6 +185,14 @@ function addConsensus(parts: Local) {
     beatNow: (hosts) => heartbeats.beatNow(hosts),
   });
   const slowDevices = wireSlowDevices(parts, () => heartbeats);
+  const space: OperationSpace = new OperationSpace({
+    self: parts.self,
+    clock,
+    members: parts.memberHosts,
+    reportOf: (host) => (heartbeats.isReachable(host) && heartbeats.lastFrom(host)?.store) || null,
+    diskOf: (object) => directory.disk(object),
+    announce: () => heartbeats.beatNow(parts.memberHosts()),
+  });
   const heartbeats: Heartbeats = createHeartbeats({
     ...{ peer, clock, timings, inForce, incarnation, holder },
     members: parts.memberHosts,
@@ -191,6 +200,7 @@ function addConsensus(parts: Local) {
     store: () => ({
       ...slowDevices.judge(devices.report()),
       ...commitLatency(journal),
+      ...space.report(),
       ...(options.thresholds === undefined ? {} : { thresholds: options.thresholds }),
     }),
     digest: () => directory.digest(),
@@ -226,7 +236,7 @@ function addConsensus(parts: Local) {
     commitLatency: () => commitLatency(journal),
   });
   const isReachable = storeReachability(heartbeats);
-  return { ...parts, holder, heartbeats, registers, records, locks, isReachable, inForce };
+  return { ...parts, holder, heartbeats, registers, records, locks, isReachable, inForce, space };
 }
 
 function wireSlowDevices(parts: Local, heartbeats: () => Heartbeats): SlowDevices {

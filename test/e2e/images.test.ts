@@ -219,7 +219,7 @@ it.runIf(canMount)('leaves nothing when a device becomes full', async () => {
     });
     expect(await ended).toEqual({
       status: 1,
-      said: expect.stringContaining('A device became full'),
+      said: expect.stringMatching(/A device became full|has run short of space/),
     });
     await nothingIsLeft();
     await until(

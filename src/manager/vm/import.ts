@@ -10,6 +10,7 @@ import type { Clock, Timer } from '../../ports/clock.ts';
 import type {
   OpenDisks,
   StorageCatalog,
+  StorageDisks,
   StorageInventory,
   StorageLocks,
 } from '../../storage/api/storage.ts';
@@ -66,7 +67,7 @@ class Filling {
 
 export function createVmImports(options: {
   readonly self: HostId;
-  readonly storage: StorageCatalog & StorageInventory & StorageLocks;
+  readonly storage: StorageCatalog & StorageInventory & StorageLocks & Pick<StorageDisks, 'space'>;
   readonly exportDisks: ExportDisks;
   readonly events: EventLog;
   readonly clock: Clock;
@@ -130,6 +131,12 @@ export function createVmImports(options: {
           todo: 'Run the command again.',
         }),
       );
+    const objects = storage.objects(vm).map(({ object }) => object);
+    const releaseSpace = storage.space.reserve({ objects }, ({ code, message, todo }) =>
+      filling.abort(
+        new HoldfastError(code, `The copy was stopped: ${message}; ${notCreated}`, { todo }),
+      ),
+    );
     fillings.set(vm, filling);
     try {
       const opened = await options.exportDisks(vm, {
@@ -148,6 +155,7 @@ export function createVmImports(options: {
       if (filling.reason !== null) throw filling.reason;
     } finally {
       filling.timer?.cancel();
+      releaseSpace();
       fillings.delete(vm);
     }
   }

@@ -43,6 +43,8 @@ export class MemorySave {
   #begun: Promise<OutgoingMigration> | null = null;
   #stream: OutgoingMigration | null = null;
   #variableWritesBefore = 0;
+  #shortage: HoldfastError | null = null;
+  #releaseSpace = (): void => {};
 
   constructor(context: RunnerContext, saving: Saving) {
     this.#context = context;
@@ -57,6 +59,7 @@ export class MemorySave {
     if (guest?.saveMemory === undefined) {
       throw new HoldfastError('conflict', `the guests of ${this.#context.self} cannot be saved`);
     }
+    this.#reserveSpace(to);
     this.#saving.entry.isSavingMemory = true;
     this.#variableWritesBefore = this.#variableWrites();
     this.#begun = guest.saveMemory(to);
@@ -68,6 +71,7 @@ export class MemorySave {
   async finish(): Promise<void> {
     await this.#watched((this.#stream as OutgoingMigration).finish());
     await this.#watched(this.#saving.disks.checkpoint());
+    this.#releaseSpace();
     // QEMU does not save a page of flash again after the guest has written to it.
     if (this.#variableWrites() !== this.#variableWritesBefore) {
       const why = 'the guest changed its UEFI variables meanwhile';
@@ -81,6 +85,7 @@ export class MemorySave {
   async release(): Promise<void> {
     const { clock, log, timings } = this.#context;
     const { entry } = this.#saving;
+    this.#releaseSpace();
     const stream = (await this.#begun?.catch(() => null)) ?? null;
     this.#begun = null;
     while (stream !== null && entry.guest?.state !== 'exited' && entry.guest === this.#guest) {
@@ -97,6 +102,17 @@ export class MemorySave {
     entry.heartbeat.resumed();
   }
 
+  #reserveSpace({ name }: ServedDisk): void {
+    const { storage } = this.#context;
+    const { entry, disks } = this.#saving;
+    const object = disks.growable(name)?.object;
+    const bytes = storage.vm(entry.vm)?.activeSpec.memoryBytes;
+    if (object === undefined || bytes === undefined) return;
+    this.#releaseSpace = storage.space.reserve({ objects: [object], bytes }, (error) => {
+      this.#shortage = error;
+    });
+  }
+
   #variableWrites(): number {
     return this.#saving.disks.io().find(({ disk }) => disk === efivarsName)?.writes ?? 0;
   }
@@ -108,7 +124,7 @@ export class MemorySave {
         ? new HoldfastError('inaccessible', 'the guest was paused: its lease lapsed')
         : null;
     return watched(this.#context.clock, work, {
-      obstacle: () => obstacle() ?? lapsed(),
+      obstacle: () => obstacle() ?? this.#shortage ?? lapsed(),
       doneBytes: async () => {
         const progress = await this.#stream?.progress();
         if (progress === undefined) return 0;

@@ -58,10 +58,13 @@ export async function fillTarget(
     timer = clock.after(timings.resyncRetryMs, () => watch(nextMs));
   }
   let timer = clock.after(0, () => watch(clock.now()));
+  let releaseSpace = (): void => {};
   try {
+    if (target.object) releaseSpace = storage.space.reserve({ objects: [target.object.id] }, fail);
     await Promise.race([failed, fill(opened.served, () => opened.flush())]);
   } finally {
     timer.cancel();
+    releaseSpace();
     await opened.close();
   }
 }

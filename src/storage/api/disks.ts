@@ -7,10 +7,13 @@ import type { SpareDisk } from '../../model/storage/disk-move.ts';
 import type { DiskActivity } from '../../ports/guests.ts';
 import type { SpareDisks } from './disk-moves.ts';
 import type { DiskSizes, GrowableDisk } from './disk-sizes.ts';
+import { type StorageSpace } from './space.ts';
 
 /** Offsets and lengths are multiples of 4 KiB. A call waits for as long as the object is inaccessible. */
 export interface ObjectIo {
   read(offset: number, length: number): Promise<Uint8Array>;
+  /** How many bytes from `offset` on are known to be holes. */
+  emptyBytes(offset: number, length: number): Promise<number>;
   write(offset: number, bytes: Uint8Array): Promise<void>;
   /** Releases the range's space. */
   zero(offset: number, length: number): Promise<void>;
@@ -66,6 +69,7 @@ export interface OpenDisksOptions {
 export interface StorageDisks {
   readonly spareDisks: SpareDisks;
   readonly diskSizes: DiskSizes;
+  readonly space: StorageSpace;
   openDisks(vm: VmId, options: OpenDisksOptions): Promise<OpenDisks>;
   /** Changes which failures a disk survives and how it is striped. Resolves when the new policy is committed; the data
    * moves in the background. Rejects with `unknown-object`, `policy-unsatisfiable`, `no-capacity`, and as

@@ -293,7 +293,7 @@ export function spaceOf(
   { totalBytes, freeBytes }: ReturnType<typeof currentSpace>,
   capacityBytes: number | null,
   { placedBytes, awaitedBytes }: StoreUsage,
-): Pick<DeviceReport, 'totalBytes' | 'freeBytes' | 'awaitedBytes' | 'isCapped'> {
+): Pick<DeviceReport, 'totalBytes' | 'freeBytes' | 'awaitedBytes' | 'isCapped' | 'unusedBytes'> {
   // With a capacity limit, space is free that no component may come to take; without one, space that none has taken.
   const notPlacedBytes =
     capacityBytes === null ? Number.POSITIVE_INFINITY : capacityBytes - placedBytes;
@@ -303,7 +303,7 @@ export function spaceOf(
     totalBytes: Math.min(totalBytes, capacityBytes ?? totalBytes),
     freeBytes: free,
     ...(awaited > 0 ? { awaitedBytes: awaited } : {}),
-    ...(capacityBytes === null ? {} : { isCapped: true }),
+    ...(capacityBytes === null ? {} : { isCapped: true, unusedBytes: freeBytes }),
   };
 }
 

@@ -15,6 +15,8 @@ export interface DeviceReport {
   readonly awaitedBytes?: number;
   /** A configured capacity limits what is provisioned, so the device cannot be overcommitted. */
   readonly isCapped?: true;
+  /** With `isCapped`: what is free in its file system. Older releases do not say. */
+  readonly unusedBytes?: number;
   /** Absent: the default class. */
   readonly class?: DeviceClass;
   /** Absent: the main device. */
@@ -36,6 +38,8 @@ export interface StoreReport extends DeviceReport {
   readonly commitMs?: number;
   /** This host's thresholds; absent: the defaults. */
   readonly thresholds?: FullnessThresholds;
+  /** By the id of a device of any host: what this host's operations are going to write there. */
+  readonly reservedBytes?: Readonly<Record<string, number>>;
   readonly devices?: readonly DeviceReport[];
 }
 

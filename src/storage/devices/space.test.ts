@@ -13,5 +13,6 @@ it.each([
 ] as const)('%s', (_, free, capacityBytes, totalBytes, freeBytes, awaitedBytes) => {
   const space = spaceOf({ totalBytes: 1000, freeBytes: free }, capacityBytes, usage);
   const isCapped = capacityBytes === null ? undefined : true;
-  expect(space).toEqual({ totalBytes, freeBytes, awaitedBytes, isCapped });
+  const unusedBytes = isCapped && free;
+  expect(space).toEqual({ totalBytes, freeBytes, awaitedBytes, isCapped, unusedBytes });
 });

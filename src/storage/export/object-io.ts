@@ -12,6 +12,8 @@ export function objectIoOf(disk: BlockDevice): ObjectIo {
       new Promise((resolve, reject) =>
         disk.read(offset, length, (error, bytes) => (error ? reject(error) : resolve(bytes))),
       ),
+    emptyBytes: (offset, length) =>
+      new Promise((resolve) => disk.emptyBytes(offset, length, resolve)),
     write: (offset, bytes) => call((done) => disk.write(offset, bytes, false, done)),
     zero: (offset, length) =>
       call((done) => disk.zero(offset, length, { unmap: true, fua: false }, done)),

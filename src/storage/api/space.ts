@@ -1,0 +1,21 @@
+// Keeps operations that copy data from filling a device. See docs/internals/protocols/space.md.
+
+import type { HoldfastError } from '../../model/errors.ts';
+import type { ObjectId } from '../../model/ids.ts';
+
+export interface SpaceDemand {
+  /** The objects that the operation writes. */
+  readonly objects: readonly ObjectId[];
+  /** What it adds to each replica of each of them; absent: that is unknown. */
+  readonly bytes?: number;
+  /** It ends by deleting more than it has written, so it may use half of what is kept free for guests. */
+  readonly freesSpace?: true;
+}
+
+export interface StorageSpace {
+  /** Why the demand does not fit; null if it does. `isAlone`: as if nothing were reserved. */
+  shortage(demand: SpaceDemand, isAlone?: boolean): HoldfastError | null;
+  /** Throws the shortage, or reserves the space until the returned function is called. If a device reaches its limit
+   * meanwhile, `onShort` is called once, and the operation must stop writing. */
+  reserve(demand: SpaceDemand, onShort: (error: HoldfastError) => void): () => void;
+}
