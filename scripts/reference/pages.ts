@@ -1,10 +1,10 @@
 // The generated pages of docs/reference. test/cli/reference.test.ts fails if the files differ from them.
 
-import { operationsPage } from './operations.ts';
 import { apiPage } from './api.ts';
 import { errorsPage, eventsPage } from './catalogues.ts';
 import { cliPage } from './cli.ts';
 import { configurationPage } from './configuration.ts';
+import { operationsPage } from './operations.ts';
 import { vmFilePage } from './vm-file.ts';
 
 export const referencePages: Readonly<Record<string, () => string>> = {

@@ -38,6 +38,9 @@ export function remainingText({ io }: Session, vms: MaintenanceReply['vms']): st
     .map(({ name, to, percent }) => {
       return `${name} to ${to}${percent === null || !io.errIsTerminal ? '' : ` (${percent}%)`}`;
     });
-  const waiting = vms.filter(({ state, to }) => state === 'pending' && to !== null).slice(0, 1).map(({ name, problem }) => `${name} waits: ${problem}`);
+  const waiting = vms
+    .filter(({ state, to }) => state === 'pending' && to !== null)
+    .slice(0, 1)
+    .map(({ name, problem }) => `${name} waits: ${problem}`);
   return [`${counted(vms.length, 'VM')} left`, ...moving, ...waiting].join(', ');
 }

@@ -141,7 +141,9 @@ export class MoveQueue {
 
   #beginQueued(isInformed: boolean): void {
     // One that waits for its VM sends nothing, and must not hold up the others.
-    const running = this.#table.active().filter((it) => isRunning(it) && it.migration.waitReason === undefined);
+    const running = this.#table
+      .active()
+      .filter((it) => isRunning(it) && it.migration.waitReason === undefined);
     const count = (end: 'from' | 'to', host: HostId): number =>
       running.filter(({ migration }) => migration[end] === host).length;
     for (const { migration } of this.#table.active().filter(isQueued)) {

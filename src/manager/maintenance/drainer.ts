@@ -58,10 +58,11 @@ export class Drainer {
     const here = runner.running().map((row): RemainingVm => {
       const { vm, name } = row;
       const migration = active.find((it) => it.vm === vm);
-      const problem = migration?.waitReason ?? this.#attempts.get(vm)?.problem ?? pausedProblem(row);
+      const problem =
+        migration?.waitReason ?? this.#attempts.get(vm)?.problem ?? pausedProblem(row);
       const where = { to: migration?.to ?? null, percent: percentOf(migration) };
       const moving = migration?.waitReason === undefined ? 'migrating' : 'pending';
- const state = migration === undefined ? this.#stateOf(row) : moving;
+      const state = migration === undefined ? this.#stateOf(row) : moving;
       return { vm, name, state, ...where, problem };
     });
     // A migration that was admitted earlier may still complete, and that VM must leave again.

@@ -16,7 +16,8 @@ const phases: Readonly<Record<MigrationPhase, readonly [TaskState, string]>> = {
 
 export function migrationTask(migration: Migration): Task {
   const { id, vm, name, from, to, reason, phase, startedAt, endedAt, downtimeMs } = migration;
-  const [state] = phases[phase];
+  const [state] =
+    phases[migration.waitReason === undefined || hasEnded(migration) ? phase : 'queued'];
   const hasFailed = hasEnded(migration) && state !== 'succeeded';
   const why = migration.error ?? phase;
   const message =
@@ -42,7 +43,8 @@ export function migrationTask(migration: Migration): Task {
   };
 }
 
-function progressOf({ phase, progress }: Migration): TaskProgress {
+function progressOf({ phase, progress, waitReason }: Migration): TaskProgress {
+  if (phase === 'preparing' && waitReason) return { percent: null, text: `Waiting: ${waitReason}` };
   const [, text] = phases[phase];
   if (phase === 'completed') return { percent: 100, text };
   const { totalBytes = 0, remainingBytes = 0 } = progress ?? {};

@@ -159,7 +159,8 @@ function hung(facts: VmFacts, place: Place): Finding<VmReason> {
 
 function migrating({ view, ref }: VmFacts, migration: Migration): Finding<VmReason> {
   const { from, to, phase, reason, progress, startedAt, waitReason } = migration;
-  const doing = phase === 'queued' || waitReason !== undefined ? 'is queued to migrate' : 'is migrating';
+  const doing =
+    phase === 'queued' || waitReason !== undefined ? 'is queued to migrate' : 'is migrating';
   const left =
     progress === null
       ? []

@@ -62,6 +62,7 @@ export class SnapshotSteps {
     }
     this.#reached(held, 'captured', id);
     for (const one of this.#participants) await one.complete?.(held, snapshot);
+    held.commit();
     const guest = isFrozen ? 'frozen' : snapshot.guest;
     await objects.edit((spec) => withState(spec, id, 'creating', { state: 'ready', guest }));
   }

@@ -11,43 +11,51 @@ import { busyWeb } from './busy-web.ts';
 
 const textOf = (kind: OperationKind) => `${operationRules[kind].busy} (task ${kind})`;
 
-it.each(['running', 'off'])('resolves every pair of operations on a VM that is %s', async (power) => {
-  const { cluster, begin, operations, vm } = await busyWeb();
-  if (power === 'off') await cluster.wait(cluster.at(1).stopVm('web', { force: true }));
-  const kinds = (Object.keys(operationRules) as OperationKind[]).filter((kind) =>
-    [power, 'any'].includes(operationRules[kind].power),
-  );
-  const until = (condition: () => boolean) => cluster.until(condition, 5000, 20);
-  for (const active of kinds) {
-    for (const wanted of kinds) {
+it.each(['running', 'off'])(
+  'resolves every pair of operations on a VM that is %s',
+  async (power) => {
+    const { cluster, begin, operations, vm } = await busyWeb();
+    if (power === 'off') await cluster.wait(cluster.at(1).stopVm('web', { force: true }));
+    const kinds = (Object.keys(operationRules) as OperationKind[]).filter((kind) =>
+      [power, 'any'].includes(operationRules[kind].power),
+    );
+    const until = (condition: () => boolean) => cluster.until(condition, 5000, 20);
+    for (const active of kinds) {
+      for (const wanted of kinds) {
+        const first = begin(active);
+        await until(() => first.state === 'running');
+        const second = begin(wanted);
+        const outcome = operationOutcome(wanted, 'user', active);
+        await (outcome === 'cancel' ? until(() => second.state === 'running') : cluster.run(120));
+        const expected = {
+          wait: ['running', `waiting: ${textOf(active)}`],
+          refuse: ['running', `conflict: ${textOf(active)}`],
+          cancel: [`stopped: ${textOf(wanted)}`, 'running'],
+        };
+        expect([first.state, second.state], `${wanted} during ${active}`).toEqual(
+          expected[outcome],
+        );
+        first.end();
+        if (outcome === 'wait') await until(() => second.state === 'running');
+        second.end();
+        await until(() => operations.busyWith(vm) === null);
+      }
+
+      const request = power === 'off' ? 'start' : 'reboot';
       const first = begin(active);
       await until(() => first.state === 'running');
-      const second = begin(wanted);
-      const outcome = operationOutcome(wanted, 'user', active);
-      await (outcome === 'cancel' ? until(() => second.state === 'running') : cluster.run(120));
-      const expected = {
-        wait: ['running', `waiting: ${textOf(active)}`],
-        refuse: ['running', `conflict: ${textOf(active)}`],
-        cancel: [`stopped: ${textOf(wanted)}`, 'running'],
-      };
-      expect([first.state, second.state], `${wanted} during ${active}`).toEqual(expected[outcome]);
+      let seen = 'wait';
+      operations.makeWay(vm, request).then(
+        () => (seen = 'cancel'),
+        () => (seen = 'refuse'),
+      );
+      await cluster.run(500);
+      expect(seen, `${request} during ${active}`).toBe(requestOutcome(request, active));
       first.end();
-      if (outcome === 'wait') await until(() => second.state === 'running');
-      second.end();
       await until(() => operations.busyWith(vm) === null);
     }
-
-    const request = power === 'off' ? 'start' : 'reboot';
-    const first = begin(active);
-    await until(() => first.state === 'running');
-    let seen = 'wait';
-    operations.makeWay(vm, request).then(() => (seen = 'cancel'), () => (seen = 'refuse'));
-    await cluster.run(500);
-    expect(seen, `${request} during ${active}`).toBe(requestOutcome(request, active));
-    first.end();
-    await until(() => operations.busyWith(vm) === null);
-  }
-});
+  },
+);
 
 it('serves those that wait by rank, and then by arrival', async () => {
   const { cluster, begin } = await busyWeb();

@@ -12,7 +12,10 @@ it('a migration shows what it waits for, and can be cancelled meanwhile', async 
   const [{ id }] = await cluster.wait(migrations.start('web', {}));
   await cluster.run(2000);
   const task = await cluster.wait(tasks.get(id));
-  expect(task).toMatchObject({ state: 'queued', progress: { text: expect.stringContaining(backedUp) } });
+  expect(task).toMatchObject({
+    state: 'queued',
+    progress: { text: expect.stringContaining(backedUp) },
+  });
   expect(await cluster.wait(tasks.cancel(id))).toMatchObject({ state: 'cancelled' });
   expect(backup.state).toBe('running');
 });
@@ -47,7 +50,9 @@ it('a shutdown cancels a backup after half of its time, and migrates the guest',
 
 it('maintenance goes on by itself after many failed migrations', async () => {
   const { cluster } = await busyWeb();
-  const faults = ['host-2', 'host-3'].map((host) => cluster.machine(host).virtual.startsFailUntilMs);
+  const faults = ['host-2', 'host-3'].map(
+    (host) => cluster.machine(host).virtual.startsFailUntilMs,
+  );
   for (const fault of faults) fault.set('web', Number.POSITIVE_INFINITY);
   await cluster.wait(cluster.at(2).maintenance.set('host-1', { on: true }));
   await cluster.until(() => cluster.vmsOf('vm.migrationFailed').length === 4, 100_000);

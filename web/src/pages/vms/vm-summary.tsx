@@ -95,7 +95,9 @@ function Migration({
         text={
           progress
             ? `${formatBytes(progress.remainingBytes)} left, at ${formatBytes(progress.bytesPerSecond)}/s`
-: waitReason ? `waiting: ${waitReason}` : phase
+            : waitReason
+              ? `waiting: ${waitReason}`
+              : phase
         }
       />
     </Card>
