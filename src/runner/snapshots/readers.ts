@@ -156,5 +156,6 @@ function lossOf({ name, objects, running }: SnapshotVm): HoldfastError | null {
   const { code = 'not-running', message = 'its guest restarted' } = objects.obstacle ?? {};
   if (objects.obstacle === null && !isReopened) return null;
   const text = `The snapshot of VM ${name} can no longer be read: ${message}`;
-  return new HoldfastError(code, text, { todo: 'Run the command again.' });
+  // `stopped` would tell the reader that its own user has ended it.
+  return new HoldfastError(code === 'stopped' ? 'not-running' : code, text, { todo: 'Run the command again.' });
 }

@@ -44,13 +44,11 @@ const isReplica = (file: string) => /^components.*\.data$/.test(file);
 it('moves to Ceph and back under one guest, whose next start does not need Ceph', async () => {
   const { web, cluster, manager, owner, task, begin, ended, where, expectOneCompleteDisk } =
     await moving(storage);
-  await expect(begin(storage)).rejects.toThrow('another move');
+  const second = await begin(storage);
   await cluster.run(300);
   await expect(cluster.wait(manager.storages.remove(storage))).rejects.toThrow('disks of VM web');
-  const [migration] = await cluster.wait(manager.migrations.start('web', {}));
-  const refused = await cluster.wait(manager.migrations.wait(migration!.id));
-  expect(refused.error).toContain('is being moved');
   expect([(await ended(task.id)).state, where()]).toEqual(['succeeded', storage]);
+  expect((await ended(second.id)).error?.message).toContain('already');
   await expect(begin(storage)).rejects.toThrow('already');
   await expect(begin('slow')).rejects.toThrow('no storage named slow');
   await expect(begin('a/b')).rejects.toThrow('absolute');

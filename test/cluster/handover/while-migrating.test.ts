@@ -13,7 +13,7 @@ it('reserves memory on the target, refuses a reboot, and gives way to a stop', a
   const id = await web.beginSlow();
   const start = () => cluster.wait(master.manager.startVm('db', { on: target.name }));
   await expect(start()).rejects.toMatchObject({ code: 'no-capacity' });
-  await expect(cluster.wait(master.manager.rebootVm('web'))).rejects.toThrow(/is migrating to/);
+  await expect(cluster.wait(master.manager.rebootVm('web'))).rejects.toThrow(/being migrated/);
   await expect(cluster.wait(master.manager.removeVm('web'))).rejects.toThrow(/is running on/);
 
   await cluster.wait(master.manager.stopVm('web', { force: false }));

@@ -63,7 +63,7 @@ it('grows a striped disk under its guest, also after a migration, and refuses wh
   expect(await resize({ sizeBytes: 8 * MiB })).toContain('cannot shrink');
   expect(await resize({ sizeBytes: 2 ** 40 })).toMatch(/disk0 needs .* more on host-1/);
   await begin({ addBytes: MiB });
-  expect(await resize({ addBytes: MiB })).toContain('another resize');
+  expect(await resize({ addBytes: MiB })).toBeNull();
   await web.writes();
   expect([cluster.boots('web'), other().object('web/disk0').problems]).toEqual([1, []]);
 });
@@ -98,31 +98,22 @@ it('does not grow a disk that is being restriped, and restripes one that has gro
   expect(await resize({ addBytes: MiB })).toMatchObject({ sizeBytes: 33 * MiB });
 });
 
-it('a resize excludes a migration and a move, and a moved disk keeps its limits', async () => {
+it('a resize takes turns with a migration and a move, and a moved disk keeps its limits', async () => {
   const limits = { iops: 100 };
-  const { cluster, owner, other, begin, resize, isPending } = await webWith({ ...thick, limits });
+  const { cluster, owner, other, begin, resize } = await webWith({ ...thick, limits });
   const migrate = () => cluster.wait(owner.manager.migrations.start('web', {}));
   const move = () => cluster.wait(owner.manager.moveDisk('web', 'disk0', { to: storage }, null));
   owner.disk.slowerByMs = 50;
   await begin({ sizeBytes: 8 * MiB });
-  const [refused] = await migrate();
-  expect(JSON.stringify(await cluster.wait(owner.manager.migrations.wait(refused!.id)))).toContain(
-    'being resized',
-  );
-  await expect(move()).rejects.toThrow('being resized');
-  await cluster.until(isPending, 5000);
+  expect((await move()).progress.text).toContain('being resized');
   owner.disk.slowerByMs = 0;
-  await cluster.until(() => !isPending(), 5000);
-  await cluster.run(200);
-
-  await move();
-  expect(await resize({ addBytes: MiB })).toContain('being moved');
   await cluster.until(() => 'image' in other().vm('web').spec.disks[0]!, 20_000);
   await cluster.run(2000);
   expect(other().vm('web').spec.disks).toMatchObject([{ sizeBytes: 8 * MiB, limits }]);
   await migrate();
   await cluster.until(() => cluster.points.some(({ at }) => at === 'migration.copying'), 5000, 1);
-  expect(await resize({ addBytes: MiB })).toContain('it is migrating');
+  expect(await resize({ addBytes: MiB })).toBeNull();
+  expect(other().vm('web').spec.disks).toMatchObject([{ sizeBytes: 9 * MiB }]);
 });
 
 it('recovers all of a disk whose resize was not settled', async () => {
