@@ -28,7 +28,8 @@ interface LiveFiltersOptions {
 
 const filterNode = (disk: string): string => `${disk}-cbw`;
 const targetNode = (disk: string): string => `${disk}-old`;
-const bitmapOf = (consumer: string | null): string => (consumer ? `kept-${consumer}` : 'view');
+export const bitmapOf = (consumer: string | null): string =>
+  consumer ? `kept-${consumer}` : 'view';
 const [nullNode, changesNode, jobId] = ['view-null', 'view-changes', 'view-changes'];
 const pollMs = 10;
 /** Each costs a bitmap per disk. */

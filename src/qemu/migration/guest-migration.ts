@@ -26,6 +26,7 @@ import type { GuestMachine } from '../guest-machine.ts';
 import { layerNames } from '../layers/nodes.ts';
 import type { QmpClient } from '../qmp/qmp.ts';
 import { guestFailed, type LaunchRecord, type RunFiles } from '../run-files.ts';
+import { type DiskRoot, diskRoots, prepareBitmaps, receivedViews } from './bitmaps.ts';
 import { cpuMismatch } from './guest-cpu.ts';
 import { IncomingTransfer } from './incoming.ts';
 import {
@@ -153,7 +154,9 @@ export class GuestMigration {
   }
 
   send(request: OutgoingRequest): Promise<OutgoingMigration> {
-    return this.#send(() => this.#streams().open(request.target, request.endpoint), request);
+    const { target, endpoint } = request;
+    const { bitmapRoots } = endpoint as { readonly bitmapRoots?: readonly DiskRoot[] };
+    return this.#send(() => this.#streams().open(target, endpoint), request, bitmapRoots);
   }
 
   /** Sends the guest into a checkpoint object. Once the stream is as long as the guest's memory, the processors are
@@ -177,18 +180,24 @@ export class GuestMigration {
     return { ...sent, finish: () => Promise.all([sent.finish(), writer.saved]).then(() => {}) };
   }
 
-  async #send(open: () => Promise<Duplex>, limits: MigrationLimits): Promise<OutgoingMigration> {
+  async #send(
+    open: () => Promise<Duplex>,
+    limits: MigrationLimits,
+    bitmapRoots: readonly DiskRoot[] = [],
+  ): Promise<OutgoingMigration> {
     const { vm, files, record, save, qmp, betweenChanges } = this.#options;
     if (this.isActive) throw new HoldfastError('conflict', `VM ${vm} is being migrated already`);
     const status = this.#newStatus();
     const abort = (): Promise<void> => this.#abort(status);
     try {
       await betweenChanges(() => this.#assertUnchanged());
+      const hasBitmaps = await this.#prepareBitmaps(bitmapRoots, limits);
       const stream = await open();
       const transfer = new OutgoingTransfer(status, stream);
       this.#transfer = transfer;
       await save({ migration: 'stopped' });
-      await transfer.begin(qmp(), { socket: files.sendSocket, jail: record()?.jail }, limits);
+      const place = { socket: files.sendSocket, jail: record()?.jail };
+      await transfer.begin(qmp(), place, limits, hasBitmaps);
     } catch (error) {
       await abort();
       throw asHoldfastError(error, 'guest-failed');
@@ -211,14 +220,37 @@ export class GuestMigration {
     };
   }
 
+  /** Never rejects: without bitmaps, the next backup reads everything. */
+  async #prepareBitmaps(roots: readonly DiskRoot[], limits: MigrationLimits): Promise<boolean> {
+    const { vm, log, qmp, record } = this.#options;
+    // The target knows the views by the names that they had when the machine was described.
+    const views = this.#described?.keptViews ?? [];
+    if (roots.length === 0 || !isDeepStrictEqual(views, record()?.keptViews)) return false;
+    try {
+      return await prepareBitmaps(qmp(), views, roots, limits.bandwidthBytesPerSecond);
+    } catch (error) {
+      log.warn('the guest migrates without its dirty bitmaps', { vm, error: String(error) });
+      return false;
+    }
+  }
+
   /** For a guest that was started to receive this machine. Rejects if it turns out to be a different one. */
   async receive(source: HostId | CheckpointReader, machine: RunningMachine): Promise<void> {
-    const { vm, host, files, qmp } = this.#options;
+    const { vm, host, files, qmp, save } = this.#options;
     const { facts } = await this.#describe();
     const mismatch = cpuMismatch(machine.facts ?? {}, facts ?? {}, host);
     if (mismatch !== null) throw cannotReceive(vm, host, mismatch);
+    // Saved memory has no bitmaps.
+    const views = typeof source === 'string' ? (machine.keptViews ?? []) : [];
+    const bitmapRoots = views.length === 0 ? [] : await diskRoots(qmp()).catch(() => []);
+    const hasBitmaps = bitmapRoots.length > 0;
+    if (hasBitmaps) await save({ keptViews: receivedViews(views, bitmapRoots) });
     // Disk images stay untouched until the processors start: the source may still take the guest back.
-    await setCapabilities(qmp(), { events: true, 'late-block-activate': true });
+    await setCapabilities(qmp(), {
+      events: true,
+      'late-block-activate': true,
+      'dirty-bitmaps': hasBitmaps,
+    });
     const status = this.#newStatus();
     const transfer = new IncomingTransfer((onStream) => {
       if (typeof source === 'string') return this.#streams().expect(source, onStream);
@@ -227,7 +259,7 @@ export class GuestMigration {
     }, files.receiveSocket);
     this.#transfer = transfer;
     this.#incoming = {
-      endpoint: transfer.endpoint,
+      endpoint: hasBitmaps ? { ...(transfer.endpoint as object), bitmapRoots } : transfer.endpoint,
       ...(typeof source !== 'string' && { progress: () => source.progress() }),
       received: () => status.until('completed'),
       activate: (epoch, deadlineMs) => this.#activate(status, machine, epoch, deadlineMs),
@@ -343,6 +375,7 @@ export class GuestMigration {
       facts: await machine.facts?.(qmp(), started),
       hasSentHeartbeat: record.heard === true,
       hasAgentStopped: record.mute === true,
+      keptViews: record.keptViews,
     };
   }
 

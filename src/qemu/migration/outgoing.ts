@@ -40,6 +40,7 @@ export class OutgoingTransfer {
     qmp: QmpClient,
     place: { readonly socket: string; readonly jail: string | undefined },
     { bandwidthBytesPerSecond = unlimitedBytesPerSecond, autoConverge = true }: MigrationLimits,
+    hasBitmaps: boolean,
   ): Promise<void> {
     await rm(place.socket, { force: true });
     const server = createServer((local) => this.#relay(local));
@@ -49,7 +50,7 @@ export class OutgoingTransfer {
     await once(server.listen(place.socket), 'listening');
     if (place.jail !== undefined) await importSocket(place.jail, place.socket);
     const states = { events: true, 'pause-before-switchover': true, 'auto-converge': autoConverge };
-    await setCapabilities(qmp, states);
+    await setCapabilities(qmp, { ...states, 'dirty-bitmaps': hasBitmaps });
     const bandwidth = Math.max(1024, Math.round(bandwidthBytesPerSecond));
     await qmp.execute('migrate-set-parameters', { 'max-bandwidth': bandwidth });
     this.#status.assertAlive();
