@@ -22,7 +22,7 @@ import {
   smpOption,
 } from './devices/machine-settings.ts';
 import { nicArguments, type TapDescriptors } from './devices/nics.ts';
-import { device, escaped, optionValue, type Properties } from './devices/options.ts';
+import { device, escaped, optionValue, type Properties, sandbox } from './devices/options.ts';
 import { fixedAddresses, hardwareOf, sparePorts } from './devices/pci.ts';
 import { seedArguments } from './devices/seed.ts';
 import { hasSparePorts, type MachineLaunch, waitsAtStart } from './machine-launch.ts';
@@ -98,7 +98,7 @@ function machineArguments(launch: MachineLaunch, accelerator: Accelerator): stri
     ...['-cpu', [cpu, ...cpuFlags(launch, accelerator)].join(',')],
     ...['-smp', smpOption(launch), '-m', memoryOption(launch, accelerator)],
     ...['-nodefaults', '-no-user-config', '-display', 'none', '-rtc', rtcOption(launch)],
-    ...['-sandbox', 'on,obsolete=deny,elevateprivileges=deny,spawn=deny,resourcecontrol=deny'],
+    ...sandbox,
     ...['-msg', 'timestamp=on'],
   ];
 }

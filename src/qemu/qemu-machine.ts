@@ -20,10 +20,9 @@ import { writeSeed } from './devices/seed.ts';
 import { seedFiles } from './devices/seed-files.ts';
 import { canUseVhost } from './devices/vhost.ts';
 import type { GuestCommand, GuestMachine } from './guest-machine.ts';
-import { jailedCommand, toolJailOptions } from './jail/jailed-command.ts';
+import { jailedCommand } from './jail/jailed-command.ts';
 import { Jailer, type JailSettings } from './jail/jailer.ts';
 import { createLayerFormat } from './layers/layer-format.ts';
-import { storageDaemonProgram } from './layers/storage-daemon.ts';
 import type { MachineLaunch } from './machine-launch.ts';
 import { featuresBeyond } from './migration/guest-cpu.ts';
 import { type MachineFacts, queryFacts } from './migration/machine-state.ts';
@@ -76,9 +75,12 @@ export class QemuMachine implements GuestMachine {
     this.#accelerator = options.accelerator ?? 'tcg';
     const { runDir, guardPath, clock, log, jail = {} } = options;
     this.layerFormat = createLayerFormat({
-      ...{ runDir, guardPath, clock, log },
-      jailOptions: async () =>
-        (await this.#jailer.isUsed()) ? toolJailOptions(storageDaemonProgram, jail) : [],
+      runDir,
+      guardPath,
+      clock,
+      log,
+      program: this.program,
+      jail: async () => ((await this.#jailer.isUsed()) ? jail : null),
     });
   }
 

@@ -1,6 +1,7 @@
 // The hypervisor's part of snapshots. See docs/internals/protocols/snapshots.md.
 
 import type { HoldfastError } from '../../model/errors.ts';
+import type { PathDisk } from '../../model/vm/path-disk.ts';
 
 /** A disk object at the NBD socket of this host. Its export has the same name. */
 export interface ServedObject {
@@ -89,7 +90,16 @@ export interface ChainExport {
   close(): Promise<void>;
 }
 
-/** Layers apart from any guest. */
+export interface PathExportRequest extends Pick<ChainExportRequest, 'socket' | 'exportName'> {
+  readonly disk: PathDisk;
+  /** `readBesideGuest`: reads may fail or return anything in the clusters that a guest writes after its last flush. */
+  readonly access: 'read' | 'readBesideGuest' | 'write';
+}
+
+/** Its clients flush what they write. */
+export type PathExport = Omit<ChainExport, 'flush'>;
+
+/** Layers and images apart from any guest. */
 export interface LayerFormat {
   /** The size of the object that holds a layer of a disk of this size, even if all of it is written. */
   objectBytes(diskBytes: number): number;
@@ -99,4 +109,6 @@ export interface LayerFormat {
   merge(request: OfflineMerge): Promise<void>;
   /** Nobody else may write to the chain meanwhile. Absent: chains can only be read by guests. */
   serve?(request: ChainExportRequest): Promise<ChainExport>;
+  /** Absent: disks at paths can only be used by guests. */
+  servePath?(request: PathExportRequest): Promise<PathExport>;
 }

@@ -57,11 +57,11 @@ export interface ImageLayer extends ImageFile {
   readonly dataFile?: ImageFile;
 }
 
-function imageNode(layer: ImageLayer, isBacking = false): object {
+export function imageNode(layer: ImageLayer, isReadOnly = false): object {
   const { format, backing, dataFile } = layer;
   const both = {
     cache: { direct: true },
-    ...(isBacking ? { 'read-only': true } : { discard: 'unmap' }),
+    ...(isReadOnly ? { 'read-only': true } : { discard: 'unmap' }),
   };
   const fileNode = ({ path, kind }: ImageFile): object => {
     const driver = kind === 'device' ? 'host_device' : 'file';

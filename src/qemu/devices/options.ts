@@ -24,3 +24,8 @@ export function device(driver: string, properties: Properties): string[] {
 export function blockdev(node: object): string[] {
   return ['-blockdev', JSON.stringify(node)];
 }
+
+export const sandbox: readonly string[] = [
+  '-sandbox',
+  'on,obsolete=deny,elevateprivileges=deny,spawn=deny,resourcecontrol=deny',
+];

@@ -41,7 +41,11 @@ class Grants {
   readonly options: string[] = [];
   /** QEMU's arguments that turn descriptors into paths. */
   readonly fdSets: string[] = [];
-  #nextFd = 3;
+  #nextFd: number;
+
+  constructor(firstFd = 3) {
+    this.#nextFd = firstFd;
+  }
 
   add(option: string, ...values: readonly string[]): void {
     for (const value of values) this.options.push(option, value);
@@ -228,6 +232,19 @@ export function toolJailOptions(program: string, settings: JailSettings): string
   grants.add('--share', ...programPaths, ...installationOf(program));
   grants.add('--device', '/dev/null', '/dev/urandom');
   return grants.options;
+}
+
+/** The same for a QEMU that inherits one socket, and also gets an image and `home/jail`. */
+export function imageToolJail(
+  program: string,
+  settings: JailSettings,
+  wanted: { readonly image: ImageLayer; readonly home: string; readonly isWritable: boolean },
+): { image: ImageLayer; jailOptions: string[]; fdSets: string[] } {
+  const grants = new Grants(4);
+  grants.add('--home', wanted.home);
+  const image = grants.image(wanted.image, wanted.isWritable ? '--open-rw' : '--open-ro');
+  const jailOptions = [...toolJailOptions(program, settings), ...grants.options];
+  return { image, jailOptions, fdSets: grants.fdSets };
 }
 
 /** Why the guard could not open a file of this disk, or null. `said` is the end of the guest's log. */

@@ -12,6 +12,7 @@ import type {
 import type { QmpObject } from '../qmp/qmp.ts';
 import { CommitJob } from './commit-job.ts';
 import { flushLayer } from './nodes.ts';
+import { type PathExportOptions, servePath } from './path-export.ts';
 import {
   exportIds,
   removeStale,
@@ -23,12 +24,13 @@ const pollMs = 50;
 /** A flush waits while the disk is not accessible. Whoever closes the export ends that. */
 const flushTimeoutMs = 24 * 60 * 60_000;
 
-export function createLayerFormat(options: StorageDaemonOptions): LayerFormat {
+export function createLayerFormat(options: PathExportOptions): LayerFormat {
   return {
     objectBytes: layerObjectBytes,
     emptyHeader: emptyLayerImage,
     merge: (request) => merge(options, request),
     serve: (request) => serve(options, request),
+    servePath: (request) => servePath(options, request),
   };
 }
 

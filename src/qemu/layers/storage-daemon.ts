@@ -11,6 +11,8 @@ import { HoldfastError, isError } from '../../model/errors.ts';
 import { type Clock, pause } from '../../ports/clock.ts';
 import type { ServedObject } from '../../ports/hypervisor/disk-layers.ts';
 import type { Log } from '../../ports/log.ts';
+import { toolJailOptions } from '../jail/jailed-command.ts';
+import type { JailSettings } from '../jail/jailer.ts';
 import { QmpClient } from '../qmp/qmp.ts';
 import { settlesWithin } from '../run-files.ts';
 import { chainNodes } from './nodes.ts';
@@ -22,8 +24,8 @@ export interface StorageDaemonOptions {
   readonly guardPath: string;
   readonly clock: Clock;
   readonly log: Log;
-  /** The guard's options that confine a program; none if this host does not jail its guests. */
-  jailOptions(): Promise<readonly string[]>;
+  /** Null if this host does not jail its guests. */
+  jail(): Promise<JailSettings | null>;
 }
 
 interface ChainRequest {
@@ -44,11 +46,13 @@ export class StorageDaemon {
   /** Resolves when the process has exited, with what it has said. */
   readonly exited: Promise<HoldfastError>;
   readonly #options: StorageDaemonOptions;
+  readonly #program: string;
   readonly #child: ChildProcess;
   #qmp: QmpClient | null = null;
   #exit: HoldfastError | null = null;
 
-  private constructor(options: StorageDaemonOptions, args: readonly string[]) {
+  private constructor(options: StorageDaemonOptions, program: string, args: readonly string[]) {
+    this.#program = program;
     this.#options = options;
     // In a session of its own, because Ctrl-C on a daemon in a terminal must not reach it first.
     const child = spawn(options.guardPath, args, {
@@ -62,7 +66,7 @@ export class StorageDaemon {
     });
     this.exited = new Promise((resolve) => {
       const ended = (otherwise: string): void => {
-        this.#exit ??= failure(said, otherwise);
+        this.#exit ??= failure(program, said, otherwise);
         resolve(this.#exit);
       };
       child.on('error', (error) => ended(error.message));
@@ -73,16 +77,31 @@ export class StorageDaemon {
   /** Leaves no process and no socket behind if it rejects. */
   static async start(options: StorageDaemonOptions, request: ChainRequest): Promise<StorageDaemon> {
     const { serve } = request;
-    const monitor = join(options.runDir, `.tool-${randomBytes(4).toString('hex')}`);
-    const jail = await options.jailOptions();
+    const settings = await options.jail();
+    const jail = settings === null ? [] : toolJailOptions(storageDaemonProgram, settings);
     if (serve !== undefined) await removeStale(serve.socket);
-    const tool = new StorageDaemon(options, ['--tool', ...jail, ...commandOf(request, monitor)]);
+    try {
+      const argumentsOf = (monitor: string) => [...jail, ...commandOf(request, monitor)];
+      return await StorageDaemon.launch(options, storageDaemonProgram, argumentsOf);
+    } catch (error) {
+      if (serve !== undefined) await removeStale(serve.socket).catch(() => undefined);
+      throw error;
+    }
+  }
+
+  /** For any program of QEMU's that has a monitor. The arguments are those of `guard --tool`. */
+  static async launch(
+    options: StorageDaemonOptions,
+    program: string,
+    argumentsOf: (monitor: string) => readonly string[],
+  ): Promise<StorageDaemon> {
+    const monitor = join(options.runDir, `.tool-${randomBytes(4).toString('hex')}`);
+    const tool = new StorageDaemon(options, program, ['--tool', ...argumentsOf(monitor)]);
     try {
       await tool.#connect(monitor);
       return tool;
     } catch (error) {
       await tool.stop();
-      if (serve !== undefined) await removeStale(serve.socket).catch(() => undefined);
       throw error;
     } finally {
       await rm(monitor, { force: true });
@@ -92,7 +111,7 @@ export class StorageDaemon {
   /** Throws if the process has exited. */
   qmp(): QmpClient {
     if (this.#exit === null && this.#qmp !== null) return this.#qmp;
-    throw this.#exit ?? new HoldfastError('internal', `${storageDaemonProgram} is not connected`);
+    throw this.#exit ?? new HoldfastError('internal', `${this.#program} is not connected`);
   }
 
   /** Resolves when the process has exited. `isGently`: it gets a moment to write what it has cached. */
@@ -122,7 +141,7 @@ export class StorageDaemon {
         await pause(clock, connectAgainMs);
         if (this.#exit !== null) throw this.#exit;
         if (!isError(error, 'timeout') && clock.now() < giveUpAtMs) continue;
-        throw new HoldfastError('timeout', `${storageDaemonProgram} cannot open the disk in time`);
+        throw new HoldfastError('timeout', `${this.#program} cannot open the disk in time`);
       }
     }
   }
@@ -152,15 +171,15 @@ function commandOf({ chain, isWritable, serve }: ChainRequest, monitor: string):
   ];
 }
 
-function failure(said: string, otherwise: string): HoldfastError {
+function failure(program: string, said: string, otherwise: string): HoldfastError {
   // QEMU repeats the whole option in front of its reason.
   const line = (said.trim().split('\n').at(-1) ?? '').replace(
     /^(jail|qemu-[\w-]+): (--.*\}: )?/,
     '',
   );
-  const isMissing = line.startsWith(`cannot start ${storageDaemonProgram}`);
-  const todo = isMissing ? installHint([storageDaemonProgram]) : '';
-  const text = `${storageDaemonProgram} failed: ${line || otherwise}`;
+  const isMissing = line.startsWith(`cannot start ${program}`);
+  const todo = isMissing ? installHint([program]) : '';
+  const text = `${program} failed: ${line || otherwise}`;
   return new HoldfastError('disk-error', text, { todo });
 }
 

@@ -12,7 +12,7 @@ import { isFirmwareState } from '../../model/vm/firmware.ts';
 import {
   type DiskSpec,
   hardDisks,
-  isRbdDisk,
+  isObjectDisk,
   isScratch,
   objectDisks,
   type VmSpec,
@@ -22,7 +22,7 @@ import type { DiskReader } from '../../storage/api/local-nbd.ts';
 import type { RunnerContext } from '../context.ts';
 import type { SnapshotVm } from '../snapshots/participant.ts';
 import { GuestInstant, type WhileHeld } from './guest-instant.ts';
-import { inMemory, openChain, openImage, type ViewScope } from './readers.ts';
+import { inMemory, openDisk, type ViewScope } from './readers.ts';
 
 const changesContext = 'qemu:dirty-bitmap:changes';
 
@@ -68,7 +68,7 @@ export class OpenView implements ViewScope {
     const { objects, running, vm } = this.held;
     const spec = withoutSnapshots(objects.spec);
     const chains = await this.#openObjects(spec);
-    const wanted = spec.disks.filter((disk) => isRbdDisk(disk) || chains.has(disk.name));
+    const wanted = spec.disks.filter((disk) => !isObjectDisk(disk) || chains.has(disk.name));
     const firmware = new Map<string, DiskReader>();
     let report = reportWithoutGuest(objects.spec);
     let takenAt = this.context.clock.wallTime();
@@ -87,9 +87,7 @@ export class OpenView implements ViewScope {
     // Only now: whoever reads a layer caches its tables, which the guest has flushed at the instant.
     const disks: CapturedDisk[] = [];
     for (const disk of wanted) {
-      const opening = isRbdDisk(disk)
-        ? openImage(this, disk)
-        : (firmware.get(disk.name) ?? openChain(this, chains.get(disk.name) ?? []));
+      const opening = firmware.get(disk.name) ?? openDisk(this, disk, chains.get(disk.name) ?? []);
       disks.push(await this.#serve(disk, await objects.unlessOver(Promise.resolve(opening))));
     }
     const verify = () => this.#verify();

@@ -35,6 +35,21 @@ test('shows the old data of clusters that the guest zeroes during a read', async
   expect([...(await view.read(3 * clusterBytes - 2, 4))]).toEqual([0, 0, 1, 1]);
 });
 
+test('ignores a read error only in a cluster that it has', async () => {
+  const { disk, preserve } = bench();
+  const view = disk.over({
+    sizeBytes,
+    async read(offset, length) {
+      if (offset < clusterBytes) throw new Error('cannot decompress');
+      return new Uint8Array(length).fill(2);
+    },
+    zeroBytes: async () => 0,
+  });
+  await expect(view.read(clusterBytes - 2, 4)).rejects.toThrow('cannot decompress');
+  await preserve(0, clusterBytes);
+  expect([...(await view.read(clusterBytes - 2, 4))]).toEqual([1, 1, 2, 2]);
+});
+
 test('refuses part of a cluster, and one that it has', async () => {
   const { failures, preserve } = bench();
   await preserve(clusterBytes, clusterBytes);

@@ -42,7 +42,9 @@ export class PreservedDisk {
     return {
       sizeBytes: live.sizeBytes,
       read: async (offset, length) => {
-        const bytes = await live.read(offset, length);
+        const bytes = await live
+          .read(offset, length)
+          .catch(() => this.#readUnchanged(live, offset, length));
         const end = Math.min(length, sizeBytes - offset);
         for (let at = 0; at < end; ) {
           const run = this.copied.runAt(offset + at, end - at);
@@ -56,6 +58,21 @@ export class PreservedDisk {
         return run.isSet ? 0 : run.length;
       },
     };
+  }
+
+  /** The reader of an image may fail where the guest has written, because the space of a compressed cluster is reused. */
+  async #readUnchanged(live: DiskReader, offset: number, length: number): Promise<Uint8Array> {
+    const bytes = new Uint8Array(length);
+    for (let at = offset; at < offset + length; ) {
+      const count = Math.min(clusterBytes - (at % clusterBytes), offset + length - at);
+      try {
+        bytes.set(await live.read(at, count), at - offset);
+      } catch (error) {
+        if (!this.copied.runAt(at, count).isSet) throw error;
+      }
+      at += count;
+    }
+    return bytes;
   }
 
   async #preserve(offset: number, length: number, bytes: Uint8Array | null): Promise<void> {

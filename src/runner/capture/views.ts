@@ -5,7 +5,7 @@ import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
 import type { VmId } from '../../model/ids.ts';
 import { Control } from '../../model/operations/control.ts';
 import { assertNotReverting } from '../../model/snapshots/chain.ts';
-import { pathDisks, rbdDisks } from '../../model/vm/vm.ts';
+import { rbdDisks } from '../../model/vm/vm.ts';
 import { pause } from '../../ports/clock.ts';
 import type { ImageWriters } from '../ceph/image-writers.ts';
 import type { RunnerContext } from '../context.ts';
@@ -57,14 +57,8 @@ export class Views {
   }
 
   #admit(vm: VmId, name: string, { purpose }: CaptureRequest): void {
-    const { self, storage, requireLevel } = this.#context;
+    const { self, requireLevel } = this.#context;
     requireLevel(2, 'A point-in-time view of a VM');
-    const [file] = pathDisks(storage.vm(vm)?.spec.disks ?? []);
-    if (file !== undefined) {
-      const text = `VM ${name} cannot be ${purpose}: its ${file.name} is at the path ${file.path}`;
-      const todo = 'Move the disk to the built-in store or to Ceph with `holdfast disk move`.';
-      throw new HoldfastError('bad-request', text, { todo });
-    }
     const guest = this.#parts.vms.get(vm)?.guest;
     if (!guest || (guest.layers && guest.copyBeforeWrite)) return;
     const text = `VM ${name} cannot be ${purpose} while it runs: the guests of ${self} do not support that`;
@@ -82,7 +76,7 @@ export class Views {
     const entry = held.running?.entry;
     const view = new OpenView(this.#context, held, request);
     try {
-      this.#admit(held.vm, held.name, request); // its disks may have changed during the wait
+      this.#admit(held.vm, held.name, request); // it may have started during the wait
       await this.#prepare(held);
       const capture = await view.open((work) => this.#whileHeld(entry as LocalVm, work, held));
       const closing = new Promise<string | undefined>((onClose) => {
