@@ -17,6 +17,7 @@ import { compileCheck, problemsText } from '../schema/problems.ts';
 import { addConventions } from './conventions/conventions.ts';
 import type { Convention } from './conventions/headers.ts';
 import { errorReply } from './error-replies.ts';
+import { createFailureLog } from './failure-log.ts';
 import { parseJsonExactly } from './json-body.ts';
 import { recordRoutes } from './openapi/route-list.ts';
 
@@ -69,12 +70,10 @@ export function createApp(log: Log, keepAliveMs = 5000): App {
     };
   });
   app.setSerializerCompiler(() => (value) => JSON.stringify(value));
+  const logFailure = createFailureLog(log);
   app.setErrorHandler((error, request, reply) => {
     const { status, body } = errorReply(error);
-    if (status >= 500) {
-      const detail = error instanceof Error ? (error.stack ?? error.message) : String(error);
-      log.warn('a request failed', { method: request.method, url: request.url, detail });
-    }
+    if (status >= 500) logFailure(request, error);
     return answer(reply, status, body);
   });
   app.setNotFoundHandler((request, reply) =>
