@@ -12,7 +12,8 @@ import { createClock } from '../platform/clock.ts';
 import { openDeviceFolder, openLocalDisk } from '../platform/disk/disk.ts';
 import { smallFile } from '../platform/disk/durable-file.ts';
 import { historyFiles } from '../platform/disk/history-files.ts';
-import { createLog, leaveProcess } from '../platform/log.ts';
+import { reopenLogOnHangup } from '../platform/hangup.ts';
+import { createLog, leaveProcess, type ReopenableLog } from '../platform/log.ts';
 import { installationOf, type Members, openMembers } from '../platform/net/members.ts';
 import { TlsMigrationStreams } from '../platform/net/migration-streams.ts';
 import { createStreams } from '../platform/net/streams.ts';
@@ -57,16 +58,21 @@ const spareAfterMs = 500;
 
 /** Resolves when the daemon has stopped on a signal; rejects if it cannot start. */
 export async function runDaemon(configFile: string): Promise<void> {
+  const onLog = reopenLogOnHangup();
   try {
-    while ((await runOnce(configFile)) === 'again');
+    while ((await runOnce(configFile, onLog)) === 'again');
   } finally {
     leaveProcess();
   }
 }
 
-async function runOnce(configFile: string): Promise<'stopped' | 'again'> {
+async function runOnce(
+  configFile: string,
+  onLog: (log: ReopenableLog) => void,
+): Promise<'stopped' | 'again'> {
   const configured = await readConfig(configFile);
   const log = createLog({ host: configured.name, ...configured.log });
+  onLog(log);
   const paths = statePaths(configured.dataDir);
   await assertOwnData(configured);
   takePrecedence(configured.kind === 'full' && configured.hypervisor.driver === 'qemu', log);

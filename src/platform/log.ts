@@ -2,7 +2,7 @@
 // terminal stalls or a reader stops reading. Lines are buffered in memory up to a limit. Lines beyond it are dropped,
 // as are lines that fail to write, and the next line written carries their count.
 
-import { fstatSync, mkdirSync, openSync, write, writeSync } from 'node:fs';
+import { close, fstatSync, mkdirSync, open, openSync, write, writeSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { promisify } from 'node:util';
 import koffi from 'koffi';
@@ -18,12 +18,17 @@ const lastLinesMs = 1000;
 const lastLineMs = 100;
 const endNow = koffi.load('libc.so.6').func('void _exit(int status)');
 
+export interface ReopenableLog extends Log {
+  /** Continues in the file that has the log's name now, after a rotation. If that fails, it says so in the old one. */
+  reopen(): void;
+}
+
 export function createLog(options: {
   readonly host: string;
   readonly level: LogLevel;
   /** File to append to, made with mode 0600; null for standard output. */
   readonly file: string | null;
-}): Log {
+}): ReopenableLog {
   const output = outputTo(options.file);
   const root = pino(
     {
@@ -38,7 +43,19 @@ export function createLog(options: {
     },
     output,
   );
-  return room(root, null);
+  const log = room(root, null);
+  return {
+    ...log,
+    reopen() {
+      const { file } = options;
+      if (file === null || !(output instanceof FileOutput)) return;
+      open(file, 'a', 0o600, (error, descriptor) => {
+        if (error !== null) return log.error(`cannot reopen the log: ${error.message}`);
+        output.continueIn(descriptor);
+        log.info('reopened the log');
+      });
+    },
+  };
 }
 
 /** Exits the process of a stopped daemon within a second. Nothing may delay it further: not a reader that leaves the
@@ -76,7 +93,9 @@ const newline = Buffer.from('\n');
 class FileOutput implements DestinationStream {
   /** Dropped lines that no line reports yet. */
   dropped = 0;
-  readonly #file: number;
+  #file: number;
+  /** The file for the next batch of lines. A write to the present one may be under way. */
+  #nextFile: number | null = null;
   #waiting: Line[] = [];
   /** Of the lines that wait or are being written. */
   #heldBytes = 0;
@@ -85,6 +104,19 @@ class FileOutput implements DestinationStream {
 
   constructor(file: number) {
     this.#file = file;
+  }
+
+  continueIn(file: number): void {
+    if (this.#nextFile !== null) close(this.#nextFile, ignore);
+    this.#nextFile = file;
+    if (this.#heldBytes === 0) this.#switchFile();
+  }
+
+  #switchFile(): void {
+    if (this.#nextFile === null) return;
+    close(this.#file, ignore);
+    this.#file = this.#nextFile;
+    this.#nextFile = null;
   }
 
   write(line: string): void {
@@ -106,6 +138,7 @@ class FileOutput implements DestinationStream {
       const lines = this.#waiting;
       this.#waiting = [];
       let written = await this.#append(joined(lines));
+      this.#switchFile();
       for (const { bytes, dropped } of lines) {
         this.#heldBytes -= bytes.length;
         written -= bytes.length;

@@ -1,6 +1,15 @@
 import { type ChildProcessWithoutNullStreams, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
-import { closeSync, openSync, readFileSync, statSync, symlinkSync, writeFileSync } from 'node:fs';
+import {
+  closeSync,
+  mkdirSync,
+  openSync,
+  readFileSync,
+  renameSync,
+  statSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { expect, it, vi } from 'vitest';
@@ -43,6 +52,20 @@ it('a log line is JSON with the host, the room and the fields, from its level on
   expect(lines[1]).toMatchObject({ level: 'warn', room: 'storage/register', object: 'o1', ms: 12 });
   expect(Date.parse(String(lines[1]?.['time']))).not.toBeNaN();
   expect(statSync(file).mode & 0o777).toBe(0o600);
+});
+
+it('continues in a new file after a rotation, or in the old one if there can be none', async () => {
+  const file = join(await temporaryFolder(), 'host.log');
+  const log = createLog({ host: 'host-a', level: 'info', file });
+  log.info('before');
+  renameSync(file, `${file}.1`);
+  log.reopen();
+  expect(await logged(file, 'reopened')).not.toContain('before');
+  expect(await logged(`${file}.1`, 'before')).not.toContain('reopened');
+  renameSync(file, `${file}.2`);
+  mkdirSync(file);
+  log.reopen();
+  await logged(`${file}.2`, 'cannot reopen the log: EISDIR');
 });
 
 it('a line about another host has the key `host` only once', async () => {
