@@ -10,6 +10,8 @@ export interface DiskBalancing {
   status(): Promise<DiskBalanceStatus>;
   /** Resolves when the moves have begun. */
   apply(): Promise<DiskBalanceStatus>;
+  /** The move that is under way is the last. */
+  cancel(): Promise<void>;
   setAutomatic(isOn: boolean): Promise<void>;
 }
 
@@ -29,6 +31,10 @@ export function createDiskBalancing(options: {
   return {
     status: () => balance(false),
     apply: () => balance(true),
+    async cancel() {
+      upgrade.require(3, 'Cancelling a rebalancing');
+      await storage.balanceDisks({ apply: false, cancel: true });
+    },
     async setAutomatic(isOn) {
       upgrade.require(2, 'Balancing');
       await settings.set('balancing', { vms: false, ...settings.get('balancing'), disks: isOn });

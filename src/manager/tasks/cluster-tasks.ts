@@ -65,12 +65,12 @@ export function diskBalanceTask(
   plan: DiskBalanceStatus,
 ): StartedTask<object> {
   const show = countdown(plan.moves.length);
-  const spec = {
-    kind: 'cluster.balance-disks',
-    title: 'Rebalance the disks',
-    user,
-    finalStep: 'the moves have begun',
+  let isCancelled = false;
+  const cancel = async (): Promise<void> => {
+    await diskBalancing.cancel();
+    isCancelled = true;
   };
+  const spec = { kind: 'cluster.balance-disks', title: 'Rebalance the disks', user, cancel };
   return tasks.follow('', spec, async (task) => {
     const { moves, isRunning, error } = await diskBalancing.status();
     const [move] = moves;
@@ -78,6 +78,7 @@ export function diskBalanceTask(
       show(task, moves.length, `Moving a replica of ${move.disk} to ${move.to}`);
       return null;
     }
+    if (isCancelled) throw new HoldfastError('stopped', 'The rebalancing was cancelled');
     if (plan.isRunning && error !== null) throw new HoldfastError('conflict', error);
     return { moves: plan.isRunning ? plan.moves.length : 0 };
   });

@@ -4,6 +4,7 @@
 
 import { cpuChoiceOf } from '../../model/cpu/cpu.ts';
 import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
+import { Control } from '../../model/operations/control.ts';
 import { hasLayers } from '../../model/snapshots/chain.ts';
 import { freezeSettingOf } from '../../model/snapshots/consistency.ts';
 import { diskSettingsOf } from '../../model/vm/disk-settings.ts';
@@ -21,6 +22,7 @@ import {
 } from '../../model/vm/vm.ts';
 import type { SalvagedDisk, Storage, VmSurvey, VmView } from '../../storage/api/storage.ts';
 import type { RecoveredVm, RecoveryRequest, VmRecoverer, VmRequest, VmSurvivors } from '../api.ts';
+import { cancellableFill } from '../tasks/cancellable-fill.ts';
 import type { CreateVm } from './create.ts';
 import { renumberedBootOrder } from './devices/machine.ts';
 import type { VmImports } from './import.ts';
@@ -77,7 +79,11 @@ export function createVmRecoverer(options: {
     };
   }
 
-  async function recoverVm(nameOrId: string, wanted: RecoveryRequest): Promise<RecoveredVm> {
+  async function recoverVm(
+    nameOrId: string,
+    wanted: RecoveryRequest,
+    control = new Control(),
+  ): Promise<RecoveredVm> {
     const { survivors, survey } = await examine(nameOrId);
     const { vm, name, refusal } = survivors;
     if (refusal !== null) throw new HoldfastError('conflict', refusal, { todo: '' });
@@ -89,15 +95,10 @@ export function createVmRecoverer(options: {
     const work = await imports.begin((fill) => create(request, fill, survey.overcommitted));
     let isOver = false;
     let disks: readonly SalvagedDisk[] = [];
-    storage
-      .salvageDisks(vm, work.vm, survey.disks, () => isOver)
-      .then(
-        (salvaged) => {
-          disks = salvaged;
-          work.finish();
-        },
-        (error: unknown) => work.abort(asHoldfastError(error)),
-      );
+    const salvage = cancellableFill(request.name, control, async () => {
+      disks = await storage.salvageDisks(vm, work.vm, survey.disks, () => isOver);
+    });
+    salvage(work).then(work.finish, (error: unknown) => work.abort(asHoldfastError(error)));
     await work.done.finally(() => {
       isOver = true;
     });

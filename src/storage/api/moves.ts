@@ -35,5 +35,11 @@ export interface StorageMoves {
   /** Why the evacuation of the host's data cannot finish; null if nothing is in its way, or none was asked for. */
   evacuationProblem(host: HostId): string | null;
   /** Plans moves that even out the devices. With `apply`, also begins to carry them out, one at a time. */
-  balanceDisks(request: { readonly apply: boolean }): Promise<DiskBalance>;
+  balanceDisks(request: BalanceRequest): Promise<DiskBalance>;
+}
+
+export interface BalanceRequest {
+  readonly apply: boolean;
+  /** Drops the moves that have not begun. From feature level 3. */
+  readonly cancel?: true;
 }

@@ -2,6 +2,7 @@
 
 import { expect, it } from 'vitest';
 import type { VmRequest } from '../../../src/manager/api.ts';
+import { diskBalanceTask } from '../../../src/manager/tasks/cluster-tasks.ts';
 import { hostId } from '../../../src/model/ids.ts';
 import { MiB, QuietCluster } from '../maintenance/fixture.ts';
 
@@ -102,6 +103,23 @@ it('rebalances disks once on request, and leaves pinned ones', async () => {
   expect(await status()).toMatchObject({ moves: [], isRunning: false, error: null, blocker: null });
   for (const { disk } of moves) expect(replicaHosts(cluster, disk.charAt(0))).toContain('host-4');
   expect(replicaHosts(cluster, 'pinned')).toEqual(['host-1', 'host-2']);
+});
+
+it('ends a rebalancing that is cancelled after the move that is under way', async () => {
+  const cluster = await QuietCluster.started({ hosts: 4, timings });
+  cluster.machine('host-4').crash();
+  await cluster.run(4000);
+  const names = ['a', 'b', 'c', 'd'];
+  for (const name of names) await create(cluster, name);
+  await cluster.machine('host-4').boot();
+  await cluster.run(2000);
+  const manager = cluster.at(2);
+  const plan = await cluster.wait(manager.diskBalancing.apply());
+  expect(plan.moves).toHaveLength(2);
+  const { id, done } = diskBalanceTask(manager, null, plan);
+  await cluster.wait(manager.tasks.cancel(id));
+  await expect(cluster.wait(done)).rejects.toThrow('was cancelled');
+  expect(names.filter((name) => replicaHosts(cluster, name).includes('host-4'))).toHaveLength(1);
 });
 
 it('fills a new device by itself if that is turned on, but not while HA is disarmed', async () => {

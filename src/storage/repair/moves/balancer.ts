@@ -7,7 +7,7 @@ import type { HostId, ObjectId } from '../../../model/ids.ts';
 import { isDisarmed } from '../../../model/operations/settings.ts';
 import { components, type DiskRecord, votersOf } from '../../../model/record.ts';
 import { pause, type Timer } from '../../../ports/clock.ts';
-import type { DiskBalance } from '../../api/moves.ts';
+import type { BalanceRequest, DiskBalance } from '../../api/moves.ts';
 import { isSupported } from '../../directory/needs.ts';
 import { devicesAt } from '../../placement/offers.ts';
 import { hasPolicyLayout } from '../layout-step.ts';
@@ -37,8 +37,8 @@ export class Balancer {
   constructor(context: MovesContext) {
     const { peer, relocations } = context;
     this.#context = context;
-    peer.on('storage.balance', (_from, { apply }, _payload, reply) =>
-      reply.ok(this.#answer(apply)),
+    peer.on('storage.balance', (_from, request, _payload, reply) =>
+      reply.ok(this.#answer(request)),
     );
     peer.on('storage.isMoving', (_from, { disk }, _payload, reply) =>
       reply.ok(relocations.isOrdered(disk)),
@@ -59,12 +59,12 @@ export class Balancer {
     this.#timer?.cancel();
   }
 
-  async request(apply: boolean): Promise<DiskBalance> {
+  async request(request: BalanceRequest): Promise<DiskBalance> {
     const { peer, timings } = this.#context;
     const coordinator = this.#coordinator();
-    if (coordinator === peer.self) return this.#answer(apply);
+    if (coordinator === peer.self) return this.#answer(request);
     if (peer.isConnected(coordinator)) {
-      return peer.ask(coordinator, 'storage.balance', { apply }, timings.componentTimeoutMs);
+      return peer.ask(coordinator, 'storage.balance', request, timings.componentTimeoutMs);
     }
     return { moves: [], isRunning: false, blocker: `${coordinator} is unreachable`, error: null };
   }
@@ -74,7 +74,8 @@ export class Balancer {
     return members().toSorted()[0] ?? peer.self;
   }
 
-  #answer(apply: boolean): DiskBalance {
+  #answer({ apply, cancel }: BalanceRequest): DiskBalance {
+    if (cancel) this.#queue = this.#queue.slice(0, 1);
     const wasRunning = this.#queue.length > 0;
     const blocker = wasRunning ? null : this.#blocker();
     const plan = wasRunning ? this.#queue : blocker === null ? this.#plan() : [];
@@ -160,8 +161,8 @@ export class Balancer {
   async #run(plan: readonly PlannedMove[]): Promise<void> {
     if (plan.length === 0) return;
     this.#error = null;
-    for (const [index, { order, move }] of plan.entries()) {
-      this.#queue = plan.slice(index);
+    for (this.#queue = plan; this.#queue[0] !== undefined; this.#queue = this.#queue.slice(1)) {
+      const { order, move } = this.#queue[0];
       try {
         const blocker = this.#blocker();
         if (blocker !== null) throw new HoldfastError('conflict', blocker);

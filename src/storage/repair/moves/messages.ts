@@ -2,7 +2,7 @@
 
 import type { ComponentId, HostId, ObjectId, StoreId } from '../../../model/ids.ts';
 import type { Message } from '../../../peer/typed-peer.ts';
-import type { DiskBalance } from '../../api/moves.ts';
+import type { BalanceRequest, DiskBalance } from '../../api/moves.ts';
 
 /** One replica is to move. */
 export type MoveOrder = {
@@ -16,7 +16,7 @@ export type MoveOrder = {
 
 export interface MoveMessages {
   /** To the host that coordinates the rebalancing. */
-  'storage.balance': Message<{ readonly apply: boolean }, DiskBalance>;
+  'storage.balance': Message<BalanceRequest, DiskBalance>;
   /** To the host that is responsible for the disk's repair. The response says only that it will try. */
   'storage.moveReplica': Message<MoveOrder>;
   /** Whether the receiver is still at it. */

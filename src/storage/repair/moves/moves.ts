@@ -22,7 +22,7 @@ export function createMoves(context: MovesContext): { api: StorageMoves; balance
     gatherScratchDisks: (vm) => gatherScratchDisks(context, vm),
     dataOn: (host) => dataOn(context, host),
     evacuationProblem: (host) => evacuationProblem(context, host),
-    balanceDisks: ({ apply }) => balancer.request(apply),
+    balanceDisks: (request) => balancer.request(request),
   };
   return { api, balancer };
 }
