@@ -7,7 +7,7 @@ import { readMachineNetwork } from '../setup/machine-network.ts';
 import { checkCeph } from './ceph-checks.ts';
 import { type CheckName, type Finding, findingsOf, installFix, type Subject } from './finding.ts';
 import { checkFirmware, checkTpm } from './firmware-checks.ts';
-import { checkBridges, checkJail, checkKvm, checkQemu } from './guest-checks.ts';
+import { checkBridges, checkJail, checkKvm, checkQemu, checkVhost } from './guest-checks.ts';
 import { checkMtu, checkPorts, checkRoundTrips } from './network-checks.ts';
 import { checkStorage } from './storage-checks.ts';
 import { within } from './time-limit.ts';
@@ -42,6 +42,7 @@ function guestChecks(subject: Subject): Check[] {
   return [
     { name: 'kvm', title: 'KVM', limitMs: kvmLimitMs, run: () => checkKvm(subject) },
     { name: 'qemu', title: 'QEMU', run: checkQemu },
+    { name: 'qemu', title: 'vhost-net', run: () => checkVhost(subject) },
     { name: 'qemu', title: 'the firmware', run: checkFirmware },
     { name: 'qemu', title: 'swtpm', run: () => checkTpm(subject) },
     { name: 'qemu', title: 'the jail', run: () => checkJail(subject) },

@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { HoldfastError } from '../../model/errors.ts';
 import { createClock } from '../../platform/clock.ts';
 import { probeAccelerator } from '../../qemu/accelerator.ts';
+import { canUseVhost, vhostDevice } from '../../qemu/devices/vhost.ts';
 import { jailProblem } from '../../qemu/jail/jailer.ts';
 import { qemuFeatures } from '../../qemu/qemu-features.ts';
 import { runTool } from '../../qemu/tool.ts';
@@ -51,6 +52,15 @@ function kvmFix(reason: string): string {
   return reason.startsWith('there is no')
     ? `Enable VT-x or AMD-V in the firmware, and run \`modprobe kvm_intel\` or \`modprobe kvm_amd\`. ${nested}`
     : `Check QEMU, and \`dmesg\` for errors of KVM. ${nested}`;
+}
+
+export async function checkVhost({ status }: Subject): Promise<Finding[]> {
+  const own = status?.hosts.find(({ name }) => name === status.answeredBy)?.capabilities;
+  if (own?.accelerator !== 'kvm' || (await canUseVhost('kvm'))) return [];
+  const text = `${vhostDevice} cannot be opened; guests on a bridge have a slower network`;
+  return [
+    findingsOf('qemu').warning(text, 'Run `modprobe vhost_net`, and run the daemon as root.'),
+  ];
 }
 
 export async function checkQemu(): Promise<Finding[]> {
