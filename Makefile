@@ -9,7 +9,7 @@ VITEST := node_modules/vitest/vitest.mjs run
 SANDBOX := $(NODE) scripts/sandbox.mjs
 SOURCES := $(shell find src -name '*.ts' -not -name '*.test.ts')
 
-.PHONY: reference build help setup demo check test lint test-unit test-e2e test-debian test-package test-long golden planted-bugs
+.PHONY: reference build help setup demo check test lint test-unit test-e2e test-debian test-package test-kvm test-long golden planted-bugs
 .PHONY: bench-sim bench-storage bench-failover bench-import soak explore crash-test test-backup test-mixed test-migration test-ceph test-monitoring format clean
 .PHONY: packages packages-debian packages-test node24 guest debian-image package package-root
 .PHONY: bench-backup bench-resize bench-neighbour bench-snapshots bench-api bench-web screenshots
@@ -51,6 +51,10 @@ test-debian: packages-test build guest debian-image ## end-to-end tests with Deb
 
 test-package: packages-test build guest $(if $(filter npm% checkout%,$(ARGS)),,package-root) ## install the packages and use them; not part of `make test`; ARGS=npm
 	@$(SANDBOX) $(NODE) $(VITEST) --project 'package*' --maxWorkers=1 $(ARGS)
+
+test-kvm: packages-debian package ## the package on KVM, in a machine that is emulated if need be; not part of `make test`
+	@test/kvm/debian-root.sh
+	@$(SANDBOX) $(NODE) $(VITEST) --project kvm --bail 1 --reporter verbose
 
 test-long: node24 node_modules/.stamp ## property tests with more seeds, and every strategy on every patent scenario
 	@SEEDS=200 COMPARE=all $(TS_NODE) $(VITEST) --project virtual .property.test registers.test compare.test

@@ -6,6 +6,7 @@
 // unit     Both of these on any supported Node, for editors and spot checks. Virtual time is much slower this way.
 // e2e      Real daemons, guests and clients, against the output of `make build guest`.
 // package  Installs the Debian package and the npm package, and uses them. package-trixie repeats some on Debian 13.
+// kvm      The Debian package on KVM, for `make test-kvm`.
 // crash    The long kill -9 loop of `make crash-test`.
 // migration  The faults of `make test-migration`.
 // backup   The faults of `make test-backup`.
@@ -131,6 +132,14 @@ export default defineConfig({
         test: { name: 'backup', include: ['test/backup/*.run.ts'], testTimeout: 10 * MINUTE_MS },
       },
       { test: { name: 'mixed', include: ['test/mixed/*.run.ts'] } },
+      {
+        test: {
+          name: 'kvm',
+          include: ['test/kvm/*.run.ts'],
+          testTimeout: 20 * MINUTE_MS,
+          hookTimeout: 2 * MINUTE_MS,
+        },
+      },
       { test: { name: 'crash', include: ['test/crash/*.run.ts'] } },
       {
         test: {

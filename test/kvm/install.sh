@@ -1,0 +1,58 @@
+#!/bin/bash
+# Runs in the machine's root before its first boot: installs the package, and forms a cluster of three hosts. Here each
+# command takes a second, and under emulation half a minute.
+#
+#   h1  the package's own service
+#   h2  a copy of that service, without vhost-net
+#   h3  a witness
+#
+# Usage: install.sh ACCELERATOR
+set -euo pipefail
+accelerator=$1
+
+configure() {
+    local file=$1/config.yaml
+    grep -q '^hypervisor:' "$file" || echo 'hypervisor:' >>"$file"
+    sed -i -e "s/^hypervisor:/&\n  accelerator: $accelerator/" -e 's/append: console=/append: holdfast.interval_ms=2000 console=/' "$file"
+    cat >>"$file" <<END
+timings:
+  heartbeatInterval: 5s
+  leaseDuration: 60s
+  safetyMargin: 5s
+  suspectAfter: 40s
+  failAfter: 50s
+  componentTimeout: 60s
+  registerTimeout: 20s
+  commitTimeout: 10s
+  changeTimeout: 90s
+  guestSilentAfter: 10m
+END
+}
+
+join() {
+    local name=$1 dir=/var/lib/holdfast-$1
+    holdfast host token | holdfast host join --token-file - --name "$name" --dir "$dir" "${@:2}"
+    configure "$dir"
+    # It stands for another machine, so it is still up while h1 shuts down.
+    sed -e "s|/var/lib/holdfast/|$dir/|" -e 's/^Wants=.*/Before=holdfast.service/' \
+        /lib/systemd/system/holdfast.service >"/etc/systemd/system/holdfast-$name.service"
+}
+
+dpkg --install /tmp/holdfast.deb
+holdfast cluster init --host h1 --address 127.0.0.1
+holdfast host run --config /var/lib/holdfast/config.yaml &
+timeout 300 sh -c 'until holdfast host list; do sleep 1; done'
+join h2 --address 127.0.0.2
+join h3 --address 127.0.0.3 --kind witness
+kill $!
+wait
+configure /var/lib/holdfast
+
+install -d -o nobody /srv/backups /mnt/backups
+usermod --password '*' root
+systemctl enable machine-setup holdfast holdfast-h2 holdfast-h3
+systemctl disable nfs-server nfs-client.target nfs-blkmap rpcbind.service rpcbind.socket
+# These take long under emulation, above all udev's scan. machine-setup.service loads the drivers instead.
+systemctl mask systemd-udev-trigger getty.target timers.target systemd-logind systemd-binfmt e2scrub_reap \
+    systemd-update-utmp systemd-update-utmp-runlevel systemd-pstore modprobe@
+touch -r /usr /etc/.updated /var/.updated # or the first boot rebuilds caches
