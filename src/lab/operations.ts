@@ -83,6 +83,11 @@ export function applyOperation(step: Step & OperationStep, world: World): void {
         await createSnapshot(client, step.vm, { name: step.snapshot });
         return 'the snapshot has begun';
       });
+    case 'backup':
+    case 'clone':
+    case 'suspend':
+    case 'moveDisk':
+    case 'setVm':
     case 'revertSnapshot':
       throw new Error(`${step.kind} is for the simulator only`);
     case 'removeSnapshot':

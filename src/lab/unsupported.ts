@@ -52,6 +52,11 @@ function ofStep(step: Step, guest: Scenario['cluster']['guest']): string | null 
     case 'freezeHost':
     case 'imageDisk':
     case 'restoreDisk':
+    case 'backup':
+    case 'clone':
+    case 'suspend':
+    case 'moveDisk':
+    case 'setVm':
       return 'only the simulator supports this step';
     case 'revertSnapshot':
       return 'only the simulator can tell a revert from lost writes';

@@ -1,7 +1,7 @@
 // Parses the steps of planned operations.
 
 import { timingProfiles } from '../../model/operations/timing-profile.ts';
-import { sizeAt } from '../../reader/scalars.ts';
+import { memorySizeAt, sizeAt } from '../../reader/scalars.ts';
 import {
   boolean,
   distinctList,
@@ -20,6 +20,7 @@ import { diskName, type HostNames, type VmNames } from '../names.ts';
 import { addedDiskStorages, type OperationStep } from './step-kinds.ts';
 
 type Read = { readonly atMs: number } & OperationStep;
+type Forms<Kind> = Readonly<Record<Extract<OperationStep['kind'], Kind>, Form<Read>>>;
 
 /** Bytes per second. */
 const bandwidth: Field<number> = (place) => sizeAt(place, { minBytes: 2 ** 20 });
@@ -30,15 +31,11 @@ export function operationForms(
   time: Field<number>,
   { host, fullHost }: HostNames,
   { vm }: VmNames,
-): Readonly<Record<OperationStep['kind'], Form<Read>>> {
+): Forms<string> {
   const at = required(time);
   const via = orNull(host);
   const flag = optional(boolean, false);
   const share = orNull(percent(0, 100));
-  const ofSnapshot = <Kind extends `${'create' | 'revert' | 'remove'}Snapshot`>(kind: Kind) =>
-    form(vm, { at, snapshot: required(vmName), via }, (vm, { at: atMs, snapshot, via }) => ({
-      ...{ atMs, kind, vm, snapshot, via },
-    }));
   return {
     migrate: form(
       vm,
@@ -88,6 +85,43 @@ export function operationForms(
       on,
       via,
     })),
+    ...diskForms(time, host, vm),
+    ...copyForms(time, host, vm),
+    setVm: form(
+      vm,
+      { at, memory: orNull(memorySizeAt), tag: orNull(vmName), via },
+      (vm, { at: atMs, memory, tag, via }, place) =>
+        memory === null && tag === null
+          ? place.report('setVm needs memory or tag')
+          : { atMs, kind: 'setVm', vm, memoryBytes: memory, tag, via },
+    ),
+    shutdown: form(host, { at }, (host, { at: atMs }) => ({ atMs, kind: 'shutdown', host })),
+    shutdownCluster: form(host, { at }, (via, { at: atMs }) => ({
+      atMs,
+      kind: 'shutdownCluster',
+      via,
+    })),
+    setLoad: form(vm, { at, cpu: share, memory: share }, (vm, { at: atMs, cpu, memory }, place) =>
+      cpu === null && memory === null
+        ? place.report('setLoad needs cpu or memory')
+        : { atMs, kind: 'setLoad', vm, cpu, memory },
+    ),
+    failStart: form(
+      vm,
+      { at, on: orNull(distinctList(fullHost, 1)), for: orNull(duration(1)) },
+      (vm, { at: atMs, on, for: forMs }) => ({ atMs, kind: 'failStart', vm, on, forMs }),
+    ),
+  };
+}
+
+function diskForms(
+  time: Field<number>,
+  host: HostNames['host'],
+  vm: VmNames['vm'],
+): Forms<`${string}Disk`> {
+  const at = required(time);
+  const via = orNull(host);
+  return {
     addDisk: form(
       vm,
       {
@@ -124,24 +158,41 @@ export function operationForms(
         via,
       }),
     ),
+    moveDisk: form(
+      vm,
+      { at, disk: optional(diskName, 'disk0'), to: required(oneOf('object', 'ceph')), via },
+      (vm, { at: atMs, disk, to, via }) => ({ atMs, kind: 'moveDisk', vm, disk, to, via }),
+    ),
+  };
+}
+
+function copyForms(
+  time: Field<number>,
+  host: HostNames['host'],
+  vm: VmNames['vm'],
+): Forms<`${string}Snapshot` | 'backup' | 'clone' | 'suspend'> {
+  const at = required(time);
+  const via = orNull(host);
+  const ofSnapshot = <Kind extends `${'create' | 'revert' | 'remove'}Snapshot`>(kind: Kind) =>
+    form(vm, { at, snapshot: required(vmName), via }, (vm, { at: atMs, snapshot, via }) => ({
+      atMs,
+      kind,
+      vm,
+      snapshot,
+      via,
+    }));
+  return {
     createSnapshot: ofSnapshot('createSnapshot'),
     revertSnapshot: ofSnapshot('revertSnapshot'),
     removeSnapshot: ofSnapshot('removeSnapshot'),
-    shutdown: form(host, { at }, (host, { at: atMs }) => ({ atMs, kind: 'shutdown', host })),
-    shutdownCluster: form(host, { at }, (via, { at: atMs }) => ({
+    backup: form(vm, { at, via }, (vm, { at: atMs, via }) => ({ atMs, kind: 'backup', vm, via })),
+    clone: form(vm, { at, as: required(vmName), via }, (vm, { at: atMs, as, via }) => ({
       atMs,
-      kind: 'shutdownCluster',
+      kind: 'clone',
+      vm,
+      as,
       via,
     })),
-    setLoad: form(vm, { at, cpu: share, memory: share }, (vm, { at: atMs, cpu, memory }, place) =>
-      cpu === null && memory === null
-        ? place.report('setLoad needs cpu or memory')
-        : { atMs, kind: 'setLoad', vm, cpu, memory },
-    ),
-    failStart: form(
-      vm,
-      { at, on: orNull(distinctList(fullHost, 1)), for: orNull(duration(1)) },
-      (vm, { at: atMs, on, for: forMs }) => ({ atMs, kind: 'failStart', vm, on, forMs }),
-    ),
+    suspend: form(vm, { at, via }, (vm, { at: atMs, via }) => ({ atMs, kind: 'suspend', vm, via })),
   };
 }

@@ -46,6 +46,23 @@ type OperationRequest = { readonly via: string | null } & (
   /** The later snapshots are removed. */
   | { readonly kind: 'revertSnapshot'; readonly vm: string; readonly snapshot: string }
   | { readonly kind: 'removeSnapshot'; readonly vm: string; readonly snapshot: string }
+  | { readonly kind: 'backup'; readonly vm: string }
+  | { readonly kind: 'clone'; readonly vm: string; readonly as: string }
+  /** `powerOn` resumes it. */
+  | { readonly kind: 'suspend'; readonly vm: string }
+  | {
+      readonly kind: 'moveDisk';
+      readonly vm: string;
+      readonly disk: string;
+      readonly to: 'object' | 'ceph';
+    }
+  /** Null: as before. The tag is added. */
+  | {
+      readonly kind: 'setVm';
+      readonly vm: string;
+      readonly memoryBytes: number | null;
+      readonly tag: string | null;
+    }
   | { readonly kind: 'protect'; readonly vm: string; readonly on: boolean }
 );
 
@@ -83,6 +100,11 @@ const operationKinds: Readonly<Record<OperationStep['kind'], true>> = {
   createSnapshot: true,
   revertSnapshot: true,
   removeSnapshot: true,
+  backup: true,
+  clone: true,
+  suspend: true,
+  moveDisk: true,
+  setVm: true,
   shutdown: true,
   shutdownCluster: true,
   setLoad: true,
@@ -108,7 +130,11 @@ export function diskRequestOf({
   storage,
 }: Extract<OperationStep, { readonly kind: 'addDisk' }>) {
   if (storage === 'scratch') return { sizeBytes, scratch: true };
-  return { sizeBytes, storage: storage === 'ceph' ? scenarioCeph.storage : builtInStorage };
+  return { sizeBytes, storage: storageNameOf(storage) };
+}
+
+export function storageNameOf(storage: 'object' | 'ceph'): string {
+  return storage === 'ceph' ? scenarioCeph.storage : builtInStorage;
 }
 
 export function maintenanceRequestOf({
@@ -133,6 +159,11 @@ export const requestKinds = [
   'createSnapshot',
   'revertSnapshot',
   'removeSnapshot',
+  'backup',
+  'clone',
+  'suspend',
+  'moveDisk',
+  'setVm',
   'shutdownCluster',
   'powerOn',
   'powerOff',

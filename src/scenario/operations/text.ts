@@ -39,6 +39,16 @@ export function operationText(step: OperationStep): string {
       return `a user reverts ${step.vm} to snapshot ${step.snapshot}${at}`;
     case 'removeSnapshot':
       return `a user removes snapshot ${step.snapshot} of ${step.vm}${at}`;
+    case 'backup':
+      return `a user backs up ${step.vm}${at}`;
+    case 'clone':
+      return `a user clones ${step.vm} as ${step.as}${at}`;
+    case 'suspend':
+      return `a user suspends ${step.vm}${at}`;
+    case 'moveDisk':
+      return `a user moves ${step.vm}/${step.disk} to ${step.to === 'ceph' ? 'Ceph' : 'the built-in store'}${at}`;
+    case 'setVm':
+      return `a user changes the definition of ${step.vm}${at}`;
     case 'shutdown':
       return `the operating system of ${step.host} shuts down`;
     case 'shutdownCluster':

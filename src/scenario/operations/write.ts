@@ -36,6 +36,20 @@ export function operationKeys(step: OperationStep): Keys {
     case 'revertSnapshot':
     case 'removeSnapshot':
       return { [step.kind]: step.vm, snapshot: step.snapshot, via };
+    case 'backup':
+    case 'suspend':
+      return { [step.kind]: step.vm, via };
+    case 'clone':
+      return { clone: step.vm, as: step.as, via };
+    case 'moveDisk':
+      return { moveDisk: step.vm, disk: step.disk, to: step.to, via };
+    case 'setVm':
+      return {
+        setVm: step.vm,
+        memory: ifGiven(step.memoryBytes, formatSize),
+        tag: step.tag ?? undefined,
+        via,
+      };
     case 'shutdown':
       return { shutdown: step.host };
     case 'shutdownCluster':

@@ -183,6 +183,10 @@ export class Invariants implements Observer {
     this.#removals.asked(vm, isUnderWay);
   }
 
+  badCopy(problem: string): void {
+    this.#violated('copy-is-one-instant', problem);
+  }
+
   staleWrite(path: string, problem: string): void {
     this.#violated('no-stale-write', `${path}: ${problem}`);
   }

@@ -20,6 +20,8 @@ export const invariantNames = [
   'disarmed-starts-nothing',
   /** No guest reads what `DiskTruth` forbids. */
   'no-lost-write',
+  /** A backup or a clone has what its source had at one instant after the request. */
+  'copy-is-one-instant',
   /** A write of an older epoch changes nothing that a newer one has begun to read. */
   'no-stale-write',
   /** The Ceph client of the guest that holds its VM's lock is never blocklisted. */

@@ -25,6 +25,7 @@ import {
 } from './expected-state.ts';
 import { type Done, Faults } from './faults.ts';
 import { endOperations, MigrationLeftovers } from './operations/ending.ts';
+import { OperationAudit } from './operations/operation-audit.ts';
 import { SnapshotAudit } from './operations/snapshot-audit.ts';
 import type { Plan } from './plan.ts';
 
@@ -65,6 +66,7 @@ export function explore(plan: Plan, options: ExploreOptions): Exploration {
   const world = createWorld(scenario, { ...options, workload, turnMs, parts: leftovers.parts });
   for (const network of world.networks('both')) network.manners.redialMs = redialMs;
   const invariants = new Invariants(world);
+  const operations = new OperationAudit(world, invariants.ledger);
   const faults = new Faults(world, plan);
   const violations = () => relevant(plan, invariants.violations);
   const isBroken = () => violations().length > 0;
@@ -73,7 +75,7 @@ export function explore(plan: Plan, options: ExploreOptions): Exploration {
     tellStory(world, plan, faults, isBroken);
     if (options.skipsRecovery !== true)
       livenessProblems = recover(
-        { world, plan, invariants, leftovers, isBroken },
+        { world, plan, invariants, leftovers, operations, isBroken },
         faults.lostDisks,
       );
   }
@@ -126,12 +128,13 @@ interface Run {
   readonly plan: Plan;
   readonly invariants: Invariants;
   readonly leftovers: MigrationLeftovers;
+  readonly operations: OperationAudit;
   isBroken(): boolean;
 }
 
 /** Heals what is not abandoned, and returns what is still wrong when the time to recover is over. */
 function recover(
-  { world, plan, invariants, leftovers, isBroken }: Run,
+  { world, plan, invariants, leftovers, operations, isBroken }: Run,
   lost: ReadonlySet<string>,
 ): string[] {
   if (isBroken() || plan.faultBound === 'none') return [];
@@ -169,6 +172,7 @@ function recover(
       ...orphanProblems(ledger, isReachable),
       ...(isWhole ? diskChangeProblems(world, ledger) : []),
       ...(isWhole ? snapshotProblems(world, ledger) : []),
+      ...(isWhole ? operations.problems(hasPlace) : []),
       // A VM that has lost its voters is removed without its images.
       ...(isWhole ? invariants.images.orphans().map((name) => `image ${name} has no VM`) : []),
       ...(isWhole ? layoutProblems(ledger, due) : []),

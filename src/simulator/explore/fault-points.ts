@@ -248,6 +248,17 @@ export function drawFaultPointsAtSnapshots(
   });
 }
 
+/** Fault points at the steps of a suspend and of its resume, and at the changes of the record in other requests. */
+export function drawFaultPointsAtMixed(random: SeededRandom, steps: readonly Step[]): FaultPoint[] {
+  const names = ['created', 'stopped', 'saved', 'committed', 'loaded', 'consumed'] as const;
+  const ofSuspend = names.map((name) => [`checkpoint.${name}`, 1] as const);
+  const suspends = steps.filter(({ kind }) => kind === 'suspend');
+  return [
+    ...drawFaultPointsFrom(random.stream('suspends'), suspends, ofSuspend),
+    ...drawFaultPointsFrom(random, steps, lifecyclePoints),
+  ];
+}
+
 function drawFaultPoint(random: SeededRandom, from: typeof points, durationMs: number): FaultPoint {
   const [point, often] = random.pick(from);
   const [least, most] = random.pick([

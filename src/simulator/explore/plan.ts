@@ -37,6 +37,7 @@ import {
   type FaultPoint,
 } from './fault-points.ts';
 import { withDiskChanges } from './operations/draw-disk-changes.ts';
+import { withMixedOperations } from './operations/draw-mixed.ts';
 import { drawOperations } from './operations/draw-operations.ts';
 import { drawPlacementRules } from './operations/draw-placement-rules.ts';
 import { withSnapshots } from './operations/draw-snapshots.ts';
@@ -137,7 +138,10 @@ export function planOf(seed: number): Plan {
   );
   return withLongTimes(
     random.stream('long times'),
-    withSnapshots(random.stream('snapshots'), changing),
+    withMixedOperations(
+      random.stream('mixed'),
+      withSnapshots(random.stream('snapshots'), changing),
+    ),
   );
 }
 

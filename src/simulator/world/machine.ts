@@ -24,6 +24,9 @@ import type { Point } from '../../ports/probe.ts';
 import type { SmallFile } from '../../ports/small-file.ts';
 import type { VirtualCeph } from './ceph/ceph.ts';
 import { VirtualProvider } from './ceph/provider.ts';
+import type { Copies } from './copies/copies.ts';
+import { virtualScratchFiles } from './copies/copy-before-write.ts';
+import { virtualRepositories } from './copies/repositories.ts';
 import { type DeviceSize, VirtualDevice, virtualCluster } from './disk/devices.ts';
 import { VirtualDisk } from './disk/disk.ts';
 import type { VirtualHistoryFiles } from './disk/history-files.ts';
@@ -51,6 +54,7 @@ export interface Surroundings {
   readonly storageNetwork: VirtualNetwork;
   readonly haNetwork: VirtualNetwork;
   readonly ceph: VirtualCeph;
+  readonly copies: Copies;
   machine(name: string): Machine;
   usedBlocks(disk: number): number[];
   areLinked(choice: 'storage', a: HostId, b: HostId): boolean;
@@ -164,7 +168,7 @@ export class Machine {
   settingsFile: string | null = null;
   /** The history files of its next daemon; null: that keeps its events only in memory. */
   history: VirtualHistoryFiles | null = null;
-  /** The backup repositories of its next daemon, which only tests provide. */
+  /** The backup repositories of its next daemon, if a test has its own. */
   repositories: BackupRepositories | null = null;
   /** Content of the machine's policy file. */
   #policies: string | null = null;
@@ -501,7 +505,8 @@ export class Machine {
         workers: this.threads ?? undefined,
         guests: this.#hypervisor.driver(process),
         ceph: { connect: (access) => new VirtualProvider(world.ceph, name, process, access) },
-        ...(this.repositories === null ? {} : { repositories: this.repositories }),
+        repositories: this.repositories ?? virtualRepositories(world.copies, this.streams, process),
+        scratchFiles: virtualScratchFiles(this.disk),
         ...(this.history === null ? {} : { history: this.history.attach(process) }),
         restart: (reason) => {
           if (!process.isAlive) return;

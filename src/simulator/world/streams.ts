@@ -49,11 +49,12 @@ export class LocalStreams {
           },
         };
       },
-      connect: async (path) => this.#connectDaemon(path, process),
+      connect: async (path) => this.open(path, process),
     };
   }
 
-  #connectDaemon(path: string, process: Process): Stream {
+  /** Like `connect`, as a stream of the port. Throws while nobody listens. */
+  open(path: string, process: Receiver): Stream {
     let handler: StreamEvents | null = null;
     const client = this.connect(path, process, {
       data: (bytes) => handler?.data(bytes),

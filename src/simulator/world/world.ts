@@ -17,6 +17,7 @@ import type { Point } from '../../ports/probe.ts';
 import type { StepKind } from '../../scenario/scenario.ts';
 import { VirtualCeph } from './ceph/ceph.ts';
 import type { PoolShape } from './ceph/rados.ts';
+import { Copies } from './copies/copies.ts';
 import { diskRenewals } from './disk/disk-renewals.ts';
 import { SharedDisk } from './disk/shared-disk.ts';
 import { blockBytes, DiskTruth, type Stamp } from './guest/disk-truth.ts';
@@ -73,6 +74,8 @@ export interface Observer {
   acknowledged?(machine: Machine, writer: DiskWriter, stamp: Stamp, isDurable: boolean): void;
   /** A write came too late on storage that all hosts see: a newer guest had already used the disk. */
   staleWrite?(path: string, problem: string): void;
+  /** A backup or a clone is no instant of its source. */
+  badCopy?(problem: string): void;
   emitted?(machine: Machine, event: ClusterEvent): void;
   /** A user has asked for the VM to be removed; `isUnderWay` says whether that user still waits for the answer. */
   removing?(vm: VmId, isUnderWay: () => boolean): void;
@@ -95,6 +98,7 @@ export class World implements Surroundings {
   readonly storageNetwork: VirtualNetwork;
   readonly haNetwork: VirtualNetwork;
   readonly ceph: VirtualCeph;
+  readonly copies: Copies = new Copies(this);
   members: readonly Member[];
   readonly machines: readonly Machine[];
   /** The true time of time 0; null until then. */
@@ -209,6 +213,7 @@ export class World implements Surroundings {
       const sizeBytes = after !== undefined && 'sizeBytes' in after ? after.sizeBytes : blockBytes;
       this.#truth(key).renew(numberOf(name), { epoch: record.lock.epoch, sizeBytes });
     }
+    this.#truths.get(record.vm)?.noteInstant(false);
   }
 
   sharedDisk(path: string, vm: VmId): SharedDisk {
@@ -317,7 +322,12 @@ export class World implements Surroundings {
     for (const one of this.#observers) one.acknowledged?.(machine, writer, stamp, isDurable);
   }
 
+  badCopy(problem: string): void {
+    for (const one of this.#observers) one.badCopy?.(problem);
+  }
+
   emitted(machine: Machine, event: ClusterEvent): void {
+    this.copies.emitted(event);
     for (const one of this.#observers) one.emitted?.(machine, event);
   }
 

@@ -1,4 +1,4 @@
-// Clones and templates. The sources are off: only QEMU can give a view of a running guest.
+// Clones and templates. The sources are off; scenarios/mixed-operations.yaml clones a running guest.
 
 import { expect, it } from 'vitest';
 import type { CloneRequest } from '../../../src/manager/clone/request.ts';

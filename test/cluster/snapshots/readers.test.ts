@@ -1,5 +1,5 @@
-// Reading a VM that has snapshots without its guest. Simulated hosts cannot serve a chain of layers, so
-// test/e2e/disk-serve.test.ts checks the content of those.
+// Reading a VM that has snapshots without its guest. Simulated hosts serve a chain of layers only for reading, so
+// test/e2e/disk-serve.test.ts checks writes to one.
 
 import { expect, it } from 'vitest';
 import type { HoldfastError } from '../../../src/model/errors.ts';
@@ -13,7 +13,7 @@ const whole = { disk: 'disk0', socket: '/s/web.sock', readOnly: false, onEnded()
 it('never serves or recovers the base of a chain as if it were the disk', async () => {
   const { cluster, owner, create } = await webWithSnapshots(false);
   await create('one');
-  await expect(cluster.wait(owner.manager.serveDisk('web', whole))).rejects.toThrow('cannot read');
+  await expect(cluster.wait(owner.manager.serveDisk('web', whole))).rejects.toThrow('read-only');
   const layer = { ...whole, disk: owner.manager.vm('web').spec.disks.at(-1)?.name ?? '' };
   await expect(cluster.wait(owner.manager.serveDisk('web', layer))).rejects.toThrow('has no disk');
   for (const machine of cluster.machines) if (machine !== owner) machine.crash();

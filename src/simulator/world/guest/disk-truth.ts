@@ -66,6 +66,12 @@ export interface WriteToken {
   readonly version: Version;
 }
 
+export interface CopiedBlock {
+  readonly disk: number;
+  readonly block: number;
+  readonly bytes: Uint8Array;
+}
+
 /** A disk was added, removed or replaced by an empty one, under the lock of this epoch. */
 interface Renewal {
   readonly epoch: number;
@@ -88,6 +94,8 @@ export class DiskTruth {
   /** Where the guest was at the instant of each snapshot. */
   readonly #instants = new Map<number, readonly [boot: number, round: number]>();
   #revertedAtEpoch = 0;
+  /** What a copy may show, from the first request for one on. */
+  #copyInstants: Map<string, Block>[] | null = null;
 
   constructor(vm: number) {
     this.vm = vm;
@@ -151,6 +159,30 @@ export class DiskTruth {
       if (isCovered(key)) this.#blocks.set(key, block);
     }
     this.#revertedAtEpoch = epoch;
+  }
+
+  /** A copy may show the disks as they are now. That of a guest which `isHeld` has every acknowledged write. */
+  noteInstant(isHeld: boolean): void {
+    this.#copyInstants?.push(copyOf(this.#blocks, isHeld));
+  }
+
+  /** Call it when a copy is requested. The result says why the copy is no instant since then, or returns null. */
+  expectCopy(): (copy: readonly CopiedBlock[]) => string | null {
+    const instants = (this.#copyInstants ??= []);
+    const first = instants.length;
+    this.noteInstant(false);
+    return (copy) => {
+      const [closest = []] = instants
+        .slice(first)
+        .map((blocks) => {
+          const reader = new DiskTruth(this.vm);
+          for (const [key, block] of copyOf(blocks, false)) reader.#blocks.set(key, block);
+          reader.booted();
+          return copy.flatMap(({ disk, block, bytes }) => reader.check(disk, block, bytes) ?? []);
+        })
+        .sort((a, b) => a.length - b.length);
+      return closest[0] ?? null;
+    };
   }
 
   beganRound(boot: number, round: number): void {

@@ -2,6 +2,7 @@
 // effect.
 
 import { HoldfastError } from '../../../model/errors.ts';
+import type { CopyBeforeWrite } from '../../../ports/capture/copy-before-write.ts';
 import type {
   DiskActivity,
   Guest,
@@ -136,6 +137,10 @@ export class GuestHandle implements Guest {
 
   get layers(): GuestLayers {
     return this.#guest.layers.seenBy(this.#daemon);
+  }
+
+  get copyBeforeWrite(): CopyBeforeWrite {
+    return this.#guest.filters.seenBy(this.#daemon, () => this.state === 'running');
   }
 
   get hotplug(): DiskHotplug {

@@ -14,6 +14,7 @@ import type {
 import type { GuestUsage } from '../../../ports/hypervisor/migration.ts';
 import type { VirtualCeph } from '../ceph/ceph.ts';
 import { GuestImage } from '../ceph/guest-image.ts';
+import { VirtualFilters } from '../copies/copy-before-write.ts';
 import { VirtualLayers } from '../layers/guest-layers.ts';
 import { type MachineClock, Process } from '../process.ts';
 import type { Receiver } from '../time.ts';
@@ -82,6 +83,7 @@ export class VirtualGuest implements DiskWriter {
   readonly mirror: VirtualMirror;
   readonly hotplug: VirtualHotplug;
   readonly layers: VirtualLayers;
+  readonly filters: VirtualFilters;
   readonly diskSizes: VirtualDiskSizes;
   /** The objects of its firmware and TPM. They are attached like disks, but the workload does not use them. */
   readonly firmwareObjects: readonly string[];
@@ -118,6 +120,7 @@ export class VirtualGuest implements DiskWriter {
       surroundings.misread(this, `${layer} has no valid header`),
     );
     this.layers.open(launch.layers);
+    this.filters = new VirtualFilters(surroundings, this.#process, this.#program);
     this.diskSizes = new VirtualDiskSizes(surroundings, this.#program);
     this.mirror = new VirtualMirror(surroundings, this.#process, this.#program, (name) => {
       this.#images.get(name)?.session.close();
@@ -368,6 +371,7 @@ export class VirtualGuest implements DiskWriter {
     this.#program.end();
     this.mirror.end();
     this.layers.end();
+    this.filters.end();
     this.#process.kill();
     this.#last = last;
     this.#enter('exited');

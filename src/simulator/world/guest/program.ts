@@ -86,6 +86,8 @@ export interface GuestMemory {
 }
 
 export class Program {
+  /** While it is set, each write waits for it. */
+  beforeWrite: ((disk: number, block: number, write: () => void) => void) | null = null;
   readonly #with: ProgramSurroundings;
   readonly #process: Process;
   readonly #events: ProgramEvents;
@@ -364,6 +366,12 @@ export class Program {
     const disk = workload.usesFirstOnly === true ? 0 : this.#round % this.#clients.length;
     const index = random.below(workload.blocks);
     const block = this.#blockAt(disk, index);
+    if (this.beforeWrite === null) this.#write(disk, block);
+    else this.beforeWrite(this.#numberOf(disk), block, () => this.#write(disk, block));
+  }
+
+  #write(disk: number, block: number): void {
+    const { random, truth } = this.#with;
     const serial = truth.nextSerial();
     const fua = random.chance(0.25);
     const number = this.#numberOf(disk);

@@ -9,6 +9,7 @@ import type { Process } from '../process.ts';
 import type { LocalStreams } from '../streams.ts';
 import type { VirtualTime } from '../time.ts';
 import { Chain, layerHeader } from './chain.ts';
+import { serveChain } from './chain-export.ts';
 
 interface Surroundings {
   readonly time: VirtualTime;
@@ -24,6 +25,10 @@ export function virtualLayerFormat(surroundings: Surroundings, daemon: Process):
     objectBytes: (diskBytes) => diskBytes + blockBytes,
     emptyHeader: layerHeader,
     merge: (request) => merge(surroundings, daemon, request),
+    serve(request) {
+      const blocks = surroundings.usedBlocks(numberOf(request.chain[0]?.name ?? ''));
+      return serveChain(surroundings.streams, daemon, blocks, request);
+    },
   };
 }
 

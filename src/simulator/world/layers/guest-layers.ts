@@ -108,7 +108,10 @@ export class VirtualLayers {
       chains: () => call(() => this.names),
       reconnect: async () => {},
       prepare: (layers) => call(() => this.#prepare(layers)),
-      hold: () => held(() => this.#hold()),
+      hold: async () => {
+        if (this.#work === null) await call(() => this.#prepare({}));
+        await held(() => this.#hold());
+      },
       switchOver: () => call(() => this.#switchOver()),
       release: () => call(() => this.#release()),
       startMerge: (disk, layer) => call(() => this.#startMerge(disk, layer)),

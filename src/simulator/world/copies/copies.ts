@@ -1,0 +1,115 @@
+// Reads the backups and clones that steps have asked for, and has the oracle of their source judge them.
+
+import type { ClusterEvent } from '../../../model/events.ts';
+import { hardDisks, isScratch } from '../../../model/vm/vm.ts';
+import type { NbdDisk } from '../../../ports/backup-repositories.ts';
+import { blockBytes, type CopiedBlock, type DiskTruth } from '../guest/disk-truth.ts';
+import { numberOf } from '../guest/program.ts';
+import type { Machine } from '../machine.ts';
+import type { LocalStreams } from '../streams.ts';
+import type { VirtualTime } from '../time.ts';
+import { connectOnce } from './connection.ts';
+
+interface Surroundings {
+  readonly time: VirtualTime;
+  readonly machines: readonly Machine[];
+  usedBlocks(disk: number): number[];
+  badCopy(problem: string): void;
+  tell(message: string): void;
+}
+
+const retryMs = 3000;
+
+export class Copies {
+  /** By name, the clones that were created and could not be read yet, with the reason. */
+  readonly unread = new Map<string, string>();
+  readonly #world: Surroundings;
+  /** By the name of a clone, or the path of a repository. */
+  readonly #judges = new Map<string, ReturnType<DiskTruth['expectCopy']>>();
+
+  constructor(world: Surroundings) {
+    this.#world = world;
+  }
+
+  expectClone(name: string, source: DiskTruth): void {
+    if (!this.#judges.has(name)) this.#judges.set(name, source.expectCopy());
+  }
+
+  /** Returns a repository for this backup alone, by which it is recognised. */
+  expectBackup(source: DiskTruth): string {
+    const path = `/backups/${this.#judges.size + 1}`;
+    this.#judges.set(path, source.expectCopy());
+    return path;
+  }
+
+  check(name: string, blocks: readonly CopiedBlock[]): void {
+    const problem = this.#judges.get(name)?.(blocks);
+    if (problem === null) this.#world.tell(`the copy ${name} is one instant of its source`);
+    else if (problem !== undefined) this.#world.badCopy(`${name}: ${problem}`);
+  }
+
+  /** Reads the blocks that can hold data. `pace` is awaited before each. */
+  async read(
+    streams: LocalStreams,
+    { name, sizeBytes, socketPath, exportName }: NbdDisk,
+    pace?: () => Promise<void>,
+  ): Promise<CopiedBlock[]> {
+    const disk = numberOf(name);
+    const connection = await connectOnce(streams, socketPath, exportName);
+    const blocks: CopiedBlock[] = [];
+    try {
+      for (const block of this.#world.usedBlocks(disk)) {
+        if (block * blockBytes >= sizeBytes) continue;
+        await pace?.();
+        blocks.push({ disk, block, bytes: await connection.read(block * blockBytes, blockBytes) });
+      }
+      return blocks;
+    } finally {
+      connection.close();
+    }
+  }
+
+  emitted({ type, vmName: name }: ClusterEvent): void {
+    if (type !== 'vm.cloned' || name === undefined || !this.#judges.has(name)) return;
+    this.unread.set(name, 'no host has answered');
+    this.#readLater(name, 0);
+  }
+
+  /** Asks one host after the other, because a host that dies never answers. */
+  #readLater(name: string, attempt: number): void {
+    const { time, machines } = this.#world;
+    time.after(retryMs, () => {
+      if (!this.unread.has(name)) return;
+      this.#readLater(name, attempt + 1);
+      this.#readClone(machines[attempt % machines.length] as Machine, name).catch(
+        (error: unknown) => {
+          if (this.unread.has(name)) this.unread.set(name, String(error));
+        },
+      );
+    });
+  }
+
+  async #readClone({ host, isFrozen, streams }: Machine, vm: string): Promise<void> {
+    if (host === null || isFrozen) return;
+    const { manager } = host;
+    const blocks: CopiedBlock[] = [];
+    for (const { name } of hardDisks(manager.vm(vm).spec.disks).filter(
+      (one): boolean => !isScratch(one),
+    )) {
+      const socket = `for users/${vm}/${name}`;
+      const service = await manager.serveDisk(vm, {
+        disk: name,
+        socket,
+        readOnly: true,
+        onEnded() {},
+      });
+      const disk = { name, sizeBytes: service.sizeBytes, socketPath: socket, exportName: name };
+      try {
+        blocks.push(...(await this.read(streams, disk)));
+      } finally {
+        await service.close();
+      }
+    }
+    if (this.unread.delete(vm)) this.check(vm, blocks);
+  }
+}

@@ -1,0 +1,122 @@
+// The copy-before-write filters of a simulated guest, and the scratch files behind their targets. It keeps no dirty
+// bitmap from one view to the next, so every backup reads everything.
+
+import { HoldfastError } from '../../../model/errors.ts';
+import { type CopyBeforeWrite, clusterBytes } from '../../../ports/capture/copy-before-write.ts';
+import type { ScratchFiles } from '../../../ports/capture/scratch-files.ts';
+import { pause } from '../../../ports/clock.ts';
+import type { ServedObject } from '../../../ports/hypervisor/disk-layers.ts';
+import { Pages } from '../disk/pages.ts';
+import { blockBytes } from '../guest/disk-truth.ts';
+import { numberOf, type Program, type ProgramSurroundings } from '../guest/program.ts';
+import type { Process } from '../process.ts';
+import { type Connection, connectOnce, deliveredTo, readBlock } from './connection.ts';
+
+interface Filter {
+  readonly target: Connection;
+  /** The offsets of the clusters that the guest has written. */
+  readonly dirty: Set<number>;
+}
+
+const commandMs = 2;
+
+export class VirtualFilters {
+  readonly #with: ProgramSurroundings;
+  readonly #process: Process;
+  readonly #program: Program;
+  /** By the number of the disk; null when all is settled. */
+  #filters: Map<number, Filter> | null = null;
+
+  constructor(surroundings: ProgramSurroundings, process: Process, program: Program) {
+    this.#with = surroundings;
+    this.#process = process;
+    this.#program = program;
+  }
+
+  seenBy(daemon: Process, isRunning: () => boolean): CopyBeforeWrite {
+    const { time, streams, truth } = this.#with;
+    const call = async (work: () => void | Promise<void>): Promise<void> => {
+      await pause(daemon, commandMs);
+      if (!isRunning()) throw new HoldfastError('not-running', 'the guest is not running');
+      await deliveredTo(daemon, Promise.resolve(work()));
+    };
+    const connect = ({ socket, name }: ServedObject) => connectOnce(streams, socket, name);
+    const isUnsettled = () => this.#filters !== null;
+    return {
+      get isUnsettled() {
+        return isUnsettled();
+      },
+      prepare: (targets) =>
+        call(async () => {
+          const filters = new Map<number, Filter>();
+          this.#filters = filters;
+          for (const [disk, target] of Object.entries(targets)) {
+            filters.set(numberOf(disk), { target: await connect(target), dirty: new Set() });
+          }
+        }),
+      insert: () =>
+        call(() => {
+          truth.noteInstant(true);
+          this.#program.beforeWrite = (disk, block, write) =>
+            void this.#preserve(disk, block).then(() => time.after(0, write, this.#process));
+        }),
+      sendChanges: (disk, consumer, to) =>
+        call(async () => {
+          const dirty = consumer === null ? this.#filters?.get(numberOf(disk))?.dirty : undefined;
+          if (dirty === undefined) throw new HoldfastError('guest-failed', 'there is no bitmap');
+          const sink = await connect(to);
+          for (const offset of [...dirty]) await sink.write(offset, clusterAt(offset, sink));
+          sink.close();
+        }),
+      keptFor: () => null,
+      keep: async () => {},
+      remove: () => call(() => this.end()),
+    };
+  }
+
+  end(): void {
+    for (const { target } of this.#filters?.values() ?? []) target.close();
+    this.#filters = null;
+    this.#program.beforeWrite = null;
+  }
+
+  /** After a failure the target is closed, and the guest's writes pass. */
+  async #preserve(disk: number, block: number): Promise<void> {
+    const filter = this.#filters?.get(disk);
+    const client = this.#program.clientOf(disk);
+    const offset = block * blockBytes - ((block * blockBytes) % clusterBytes);
+    if (filter === undefined || client === undefined || filter.dirty.has(offset)) return;
+    try {
+      const cluster = clusterAt(offset, filter.target);
+      for (const used of this.#with.truth.usedBlocks(disk)) {
+        const at = used * blockBytes - offset;
+        if (at >= 0 && at < cluster.length) cluster.set(await readBlock(client, used), at);
+      }
+      await filter.target.write(offset, cluster);
+    } catch {
+      filter.target.close();
+    }
+    filter.dirty.add(offset);
+  }
+}
+
+function clusterAt(offset: number, { sizeBytes }: Connection): Uint8Array {
+  return new Uint8Array(Math.min(clusterBytes, sizeBytes - offset));
+}
+
+export function virtualScratchFiles(device: { readonly isFull: boolean }): ScratchFiles {
+  return {
+    async create() {
+      const pages = new Pages();
+      pages.sizeBytes = Number.MAX_SAFE_INTEGER;
+      return {
+        async write(offset, bytes) {
+          if (device.isFull) throw new HoldfastError('disk-full', 'its device is full');
+          pages.write(offset, bytes.slice());
+        },
+        read: async (offset, target) => pages.read(offset, target),
+        close: async () => {},
+      };
+    },
+  };
+}
