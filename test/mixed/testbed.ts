@@ -27,7 +27,7 @@ export const leaseMs = 10_000;
 /** Far beyond what anything needs: it only ends a hang. */
 export const patienceMs = 180_000;
 /** The guest always has a request under way. The limit keeps it from taking a whole core. */
-export const usualIops = 50;
+export const usualIops = 20;
 
 /** The steps never run. They make the lab give each host a file system that can fill up and lose unsynced data. */
 const scenario = readScenario(`{name: Mixed operations, duration: 1s, vms: [],
@@ -63,7 +63,7 @@ export class Testbed {
     this.#logs = hosts.map(({ log }) => new Tail(log));
     const names = new Map(hosts.map(({ folder, name }) => [folder, name]));
     this.#sampler = new Sampler({ hosts: names, vms: [vm] });
-    const timer = setInterval(() => this.#observe(), 200);
+    const timer = setInterval(() => this.#observe(), 400);
     signal.addEventListener('abort', () => clearInterval(timer));
   }
 
@@ -108,7 +108,7 @@ export class Testbed {
         if (error instanceof ApiError && error.code !== 'internal') return error.message;
         throw error;
       });
-    const options = { timeoutMs: patienceMs, signal: this.#signal, everyMs: 250 };
+    const options = { timeoutMs: patienceMs, signal: this.#signal, everyMs: 400 };
     return waitUntil(`waiting until ${what}`, tolerantly, options);
   }
 
@@ -118,7 +118,7 @@ export class Testbed {
     client = this.client,
   ): Promise<Result> {
     const { id } = await begun;
-    for (const endMs = Date.now() + patienceMs; ; await sleep(150)) {
+    for (const endMs = Date.now() + patienceMs; ; await sleep(250)) {
       const { title, progress, endedAt, error, result } = await getTask(client, id);
       if (error !== null) throw new ApiError(error);
       if (endedAt !== null) return result as Result;

@@ -1,10 +1,11 @@
 // Searches for a planted bug: patches a copy of the compiled program and runs its `sim explore`, or the bug's
-// scenario, from seed 1 on.
+// scenario, from seed 1 on. A bug outside the core names an end-to-end test instead.
 
 import { execFile } from 'node:child_process';
 import { cpSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
+import { promisify } from 'node:util';
 import ts from 'typescript';
 import type { PlantedBug } from './planted-bugs.ts';
 
@@ -66,6 +67,7 @@ export async function searchFor(bug: PlantedBug, options: SearchOptions): Promis
     const filter = (file: string) => !file.endsWith('.map') && file !== 'dist/program';
     cpSync('dist', program, { recursive: true, filter });
     writeFileSync(join(program, bug.file.replace(/\.ts$/, '.js')), compileWith(bug));
+    if (bug.test !== undefined) return { found: await runTest(copy, bug, bug.test), ignored: [] };
     if (bug.scenario !== undefined) {
       return { found: await searchScenario(program, bug, bug.scenario), ignored: [] };
     }
@@ -103,6 +105,38 @@ async function searchScenario(
     if (invariant !== undefined) return { seed, invariant, text: `in ${scenario}` };
   }
   return null;
+}
+
+/** Makes a checkout of the copy, because tests run the program that lies beside them. */
+async function runTest(
+  copy: string,
+  { foundBy }: PlantedBug,
+  test: string,
+): Promise<Finding | null> {
+  for (const name of [
+    'bin',
+    'guest',
+    'scripts',
+    'src',
+    'test',
+    'tsconfig.json',
+    'vitest.config.ts',
+  ]) {
+    cpSync(name, join(copy, name), { recursive: true });
+  }
+  symlinkSync(resolve('build'), join(copy, 'build'));
+  const node = (...args: string[]) => promisify(execFile)(process.execPath, args, { cwd: copy });
+  await node('scripts/bundle.mjs');
+  const failure = await node(
+    'node_modules/vitest/vitest.mjs',
+    'run',
+    '--project',
+    'e2e',
+    test,
+  ).then(() => '', String);
+  const invariant = foundBy.find((name) => failure.includes(`${name}: `));
+  if (invariant === undefined && failure !== '') throw new Error(failure);
+  return invariant === undefined ? null : { seed: 0, invariant, text: `in ${test}` };
 }
 
 /** Lets code that was copied into `folder` import packages as it does in the checkout. */

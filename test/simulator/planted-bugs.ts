@@ -19,6 +19,8 @@ export interface PlantedBug {
   readonly isEasyToFind?: true;
   /** A file in scenarios/ that is run in place of random ones, because these rarely have the timing. */
   readonly scenario?: string;
+  /** An end-to-end test that is run in place of the simulator, which lacks this code. It needs root. */
+  readonly test?: string;
 }
 
 const fencing = ['single-instance', 'started-with-lock', 'stopped-before-next-lock'] as const;
@@ -341,5 +343,23 @@ const protectionOf = (record) => recorded(record) && { ...recorded(record), prot
     replace: 'if (layer.merged === true) await this.#merge(held, layer, id);',
     foundBy: ['no-lost-write'],
     scenario: 'snapshots-through-failovers.yaml',
+  },
+  {
+    name: 'view ignores the preserved data',
+    why: 'a backup has what the guest wrote while it was read',
+    file: 'runner/capture/preserved-disk.ts',
+    find: 'if (run.isSet) await file.read(',
+    replace: 'if (run.length < 0) await file.read(',
+    foundBy: ['copy-is-one-instant'],
+    scenario: 'mixed-operations.yaml',
+  },
+  {
+    name: 'backup skips a dirty chunk',
+    why: 'an incremental backup has one chunk as its parent had it',
+    file: 'platform/backup/worker/disk-backup.ts',
+    find: 'if (isDirty || (',
+    replace: 'if ((isDirty && chunk !== dirty.lastIndexOf(true)) || (',
+    foundBy: ['copy-is-one-instant'],
+    test: 'test/e2e/mixed.test.ts',
   },
 ];
