@@ -1,7 +1,6 @@
 // Converts the definition of a VM from libvirt, Proxmox or OVF into a Holdfast request. It opens no file, so the CLI
 // and the API share it. See docs/operating/import.md.
 
-import { basicCpuModels } from '../model/cpu/cpu.ts';
 import { limits } from '../model/limits.ts';
 import { vmNameRule } from '../model/names.ts';
 import { type FirmwareSettings, firmwareSettingsOf } from '../model/vm/firmware.ts';
@@ -17,6 +16,7 @@ import {
 } from '../model/vm/machine-settings.ts';
 import { maxNics, type NicModel, nicModels } from '../model/vm/nic.ts';
 import type { BootDevice } from '../model/vm/vm.ts';
+import { cpuOf, type Destination } from './cpu.ts';
 import { type ConvertedDisk, type DriveOptions, Drives, type NeededFile } from './drives.ts';
 import {
   type BootEntry,
@@ -39,6 +39,7 @@ export interface ConversionOptions extends DriveOptions {
   readonly name?: string | undefined;
   readonly networks?: Mapping | undefined;
   readonly disks?: Mapping | undefined;
+  readonly destination?: Destination | undefined;
 }
 
 type ConvertedNic = Partial<{
@@ -55,6 +56,7 @@ export interface ConvertedVm extends MachineSettings, VmLabels, FirmwareSettings
   readonly name: string;
   readonly cpus: number;
   readonly cpuModel?: string;
+  readonly cpuFlags?: readonly string[];
   readonly memoryBytes: number;
   readonly boot: 'disk';
   readonly bootOrder?: readonly BootDevice[];
@@ -118,6 +120,7 @@ export function convertDefinition(text: string, options: ConversionOptions = {})
     name: options.name ?? nameOf(foreign, omissions),
     ...labelsFor(foreign, omissions),
     ...machineOf(foreign, omissions),
+    ...cpuOf(foreign, options.destination, omissions),
     ...firmwareSettingsOf({ firmware: uefi ? 'uefi' : 'bios', secureBoot, tpm }),
     boot: 'disk',
     ...bootOrderOf(foreign.bootOrder, names),
@@ -185,11 +188,8 @@ function machineOf(vm: ForeignVm, omissions: Omissions) {
   const fits = cpusOf(vm.topology) === cpus && Number.isInteger(vm.topology?.sockets);
   if (vm.topology !== undefined && !fits)
     omissions.add('CPU topology', `it does not match the ${cpus} vCPUs in use`);
-  const cpuModel = basicCpuModels.find((model) => model === vm.cpuModel);
-  if (vm.cpuModel !== cpuModel)
-    omissions.add(`CPU model ${vm.cpuModel}`, 'replaced by one that every host can run');
   return {
-    ...{ cpus, ...(cpuModel && { cpuModel }) },
+    cpus,
     memoryBytes: Math.ceil(vm.memoryBytes / 2 ** 20) * 2 ** 20,
     ...machineSettingsOf({
       ...{ os, balloon, watchdog, ...(uuid && { uuid }) },

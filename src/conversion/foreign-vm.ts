@@ -70,6 +70,7 @@ export interface ForeignVm {
   readonly cpus: number;
   readonly topology?: Topology | undefined;
   readonly cpuModel?: string | undefined;
+  readonly cpuFlags?: readonly string[] | undefined;
   readonly memoryBytes: number;
   readonly uefi: boolean;
   readonly secureBoot: boolean;

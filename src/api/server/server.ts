@@ -102,7 +102,7 @@ export function addRoutes(
   addWhyRoutes(app, manager);
   addVmRoutes(app, manager);
   addPlanRoutes(app, manager);
-  addConversionRoute(app);
+  addConversionRoute(app, manager);
   addRecoverRoutes(app, manager);
   addBackupCreateRoute(app, manager);
   addMigrationRoutes(app, manager);

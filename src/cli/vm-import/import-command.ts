@@ -2,7 +2,9 @@
 
 import { resolve } from 'node:path';
 import { type Command, InvalidArgumentError, Option } from '@commander-js/extra-typings';
+import { upgradeStatus } from '../../api/client/upgrade.ts';
 import { vmRequestProblem } from '../../api/schema/vm-request-check.ts';
+import { type Destination } from '../../conversion/cpu.ts';
 import { isSpecialTarget, type Mapping } from '../../conversion/mappings.ts';
 import { OfflineCheck } from '../../manager/vm/offline-check.ts';
 import { diskBuses } from '../../model/vm/disk-settings.ts';
@@ -89,6 +91,7 @@ export function addImport(vm: Command, open: OpenSession): void {
       };
       // Unpacking may take long, so a cluster that does not answer is noticed first.
       if (dryRun !== true) await (await session.client()).answeringSocket();
+      const destination = dryRun === true ? undefined : await destinationOf(session);
       const isRemote = dryRun !== true && (await session.isRemote());
       const scratch = new ScratchFolder(
         options.tempDir ?? (session.io.env['TMPDIR'] || '/var/tmp'),
@@ -105,6 +108,7 @@ export function addImport(vm: Command, open: OpenSession): void {
               diskBus,
               storage,
               isRemote,
+              destination,
               backingFolders: options.allowBacking ?? [],
             },
             { session, scratch, signal: stop.signal },
@@ -130,6 +134,12 @@ export function addImport(vm: Command, open: OpenSession): void {
         stop.release();
       }
     });
+}
+
+async function destinationOf(session: Session): Promise<Destination> {
+  const client = await session.client();
+  const [{ level }, hosts] = await Promise.all([upgradeStatus(client), client.hosts()]);
+  return { level, hosts };
 }
 
 async function create(session: Session, source: ForeignSource, plan: ImportPlan): Promise<void> {

@@ -101,7 +101,7 @@ function processorOf(domain: XmlNode, omissions: Omissions) {
     threads: part('threads'),
   };
   for (const { name } of domain.one('cpu')?.children ?? []) {
-    if (!['model', 'topology', 'vendor'].includes(name)) omissions.add(`<cpu><${name}>`);
+    if (!['model', 'topology', 'vendor', 'feature'].includes(name)) omissions.add(`<cpu><${name}>`);
   }
   const mode = domain.value('cpu@mode') ?? 'custom';
   const model = mode === 'custom' ? domain.value('cpu/model') : mode;
@@ -109,6 +109,10 @@ function processorOf(domain: XmlNode, omissions: Omissions) {
     cpus: count('vcpu@current') ?? count('vcpu') ?? 1,
     topology,
     cpuModel: model === 'host-passthrough' ? 'host' : model,
+    cpuFlags: domain.all('cpu/feature').map((feature) => {
+      const isOff = ['disable', 'forbid'].includes(feature.attribute('policy') ?? '');
+      return `${isOff ? '-' : '+'}${feature.attribute('name') ?? ''}`;
+    }),
   };
 }
 

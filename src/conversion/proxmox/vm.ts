@@ -123,11 +123,13 @@ function processorOf(keys: Keys, omissions: Omissions) {
   const count = (key: string): number | undefined => wholeNumber(key, keys.get(key));
   const topology = { sockets: count('sockets') ?? 1, cores: count('cores') ?? 1, threads: 1 };
   const cpu = properties(keys.get('cpu'), 'cputype');
-  for (const [key, value] of cpu) if (key !== 'cputype') omissions.add(`cpu: ${key}=${value}`);
+  for (const [key, value] of cpu)
+    if (key !== 'cputype' && key !== 'flags') omissions.add(`cpu: ${key}=${value}`);
   return {
     cpus: count('vcpus') ?? topology.sockets * topology.cores,
     topology,
     cpuModel: cpu.get('cputype'),
+    cpuFlags: cpu.get('flags')?.split(';'),
   };
 }
 

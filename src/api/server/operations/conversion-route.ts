@@ -1,6 +1,7 @@
 // The route that converts a VM's definition from another product.
 
 import { convertDefinition, maxDefinitionBytes } from '../../../conversion/convert.ts';
+import { type Manager } from '../../../manager/api.ts';
 import {
   type ConversionReply,
   ConversionRequestSchema,
@@ -8,7 +9,7 @@ import {
 } from '../../schema/operations/conversion.ts';
 import type { App } from '../app.ts';
 
-export function addConversionRoute(app: App): void {
+export function addConversionRoute(app: App, manager: Manager): void {
   app.post(
     '/v1/conversions',
     {
@@ -22,6 +23,9 @@ export function addConversionRoute(app: App): void {
       bodyLimit: maxDefinitionBytes,
     },
     ({ body: { definition, ...options } }): ConversionReply =>
-      convertDefinition(definition, options),
+      convertDefinition(definition, {
+        ...options,
+        destination: { level: manager.upgrade.level, hosts: manager.hosts() },
+      }),
   );
 }

@@ -1,0 +1,49 @@
+// The CPU model and flags of a converted VM. It keeps those that every host can run, so that it can fail over.
+
+import {
+  basicCpuModels,
+  type CpuOffer,
+  cpuModelPattern,
+  type GuestCpu,
+  unmetCpu,
+} from '../model/cpu/cpu.ts';
+import { canonicalFlags, cpuFlagPattern } from '../model/cpu/flags.ts';
+import type { ForeignVm, Omissions } from './foreign-vm.ts';
+
+export interface Destination {
+  /** The cluster's feature level. */
+  readonly level: number;
+  readonly hosts: readonly { readonly capabilities: CpuOffer | null }[];
+}
+
+/** Defaults, modes and private models of the other products. The default here is at least as good. */
+const replacedModels = /^(kvm64|kvm32|qemu32|max|maximum|host-model|custom-.*)$/;
+/** These follow from the operating system. */
+const enlightenments = /^.hv-/;
+
+/** Without a destination, all that a cluster might offer is kept. */
+export function cpuOf(
+  { cpuModel, cpuFlags = [] }: ForeignVm,
+  destination: Destination | undefined,
+  omissions: Omissions,
+): Partial<GuestCpu> {
+  const { level = 3, hosts = [] } = destination ?? {};
+  const isOffered = (cpu: Partial<GuestCpu>): boolean =>
+    level >= 3 &&
+    hosts.every(({ capabilities }) => !capabilities || unmetCpu(cpu, capabilities) === null);
+  const isKept = (model: string): boolean =>
+    basicCpuModels.includes(model) ||
+    (new RegExp(cpuModelPattern).test(model) &&
+      !replacedModels.test(model) &&
+      isOffered({ cpuModel: model }));
+  const model = cpuModel !== undefined && isKept(cpuModel) ? cpuModel : undefined;
+  if (model !== cpuModel)
+    omissions.add(`CPU model ${cpuModel}`, 'replaced by one that every host can run');
+  const flags: string[] = [];
+  for (const flag of canonicalFlags(cpuFlags)) {
+    const isValid = new RegExp(cpuFlagPattern).test(flag) && !enlightenments.test(flag);
+    if (isValid && isOffered({ cpuFlags: [flag] })) flags.push(flag);
+    else omissions.add(`CPU flag ${flag}`, 'not every host offers it');
+  }
+  return { ...(model && { cpuModel: model }), ...(flags.length > 0 && { cpuFlags: flags }) };
+}
