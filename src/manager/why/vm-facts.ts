@@ -3,6 +3,7 @@
 import type { FailoverProgress, Ha, HaHostView, RunningVm } from '../../ha/api.ts';
 import type { RuleViolation } from '../../ha/moves/api.ts';
 import { type Need, placeable, type Target } from '../../ha/placement/placement.ts';
+import { type GuestCpu } from '../../model/cpu/cpu.ts';
 import { restartFacts } from '../../model/ha/protection.ts';
 import type { HostId } from '../../model/ids.ts';
 import type { Timings } from '../../model/limits.ts';
@@ -15,6 +16,7 @@ import type { VmSpec } from '../../model/vm/vm.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { ObjectView, Storage, VmView } from '../../storage/api/storage.ts';
 import type { AdmissionControl, AdmissionPreview } from '../capacity/admission.ts';
+import { type Hypervisors, hypervisorsOf, suggestedCpu } from '../vm/devices/cpu.ts';
 import type { VmInfo } from '../vm/info.ts';
 import type { VmViews } from '../vm/views.ts';
 import type { Survey } from './survey.ts';
@@ -44,6 +46,8 @@ export interface VmFacts {
   readonly hosts: readonly HaHostView[];
   readonly targets: readonly Target[];
   readonly need: Need;
+  /** What `--cpu-model auto` would give a VM that lacks the mitigation flags. */
+  readonly betterCpu: GuestCpu | null;
   /** The definitions of the VMs that run on the targets. */
   readonly specs: ReadonlyMap<string, VmSpec>;
   /** What a user's start would come to; null if no host would be found. */
@@ -55,6 +59,8 @@ export interface VmFacts {
 }
 
 export interface VmFactSources {
+  readonly upgrade: Hypervisors['upgrade'];
+  readonly isWitness: (host: HostId) => boolean;
   readonly storage: Storage;
   readonly ha: Ha;
   readonly views: VmViews;
@@ -90,6 +96,7 @@ export async function vmFacts(
     need: placeable(restartFacts(view.spec, view.needs), (name) =>
       hosts.some(({ host }) => host === name),
     ),
+    betterCpu: suggestedCpu(view.spec, hypervisorsOf(hosts, sources)),
     specs: new Map(
       rivals.flatMap((it) => storage.vm(it.vm) ?? []).map((it) => [it.vm, it.spec] as const),
     ),

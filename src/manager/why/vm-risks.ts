@@ -17,12 +17,26 @@ interface Risk {
 /** The gravest comes first. */
 export function risksOf(facts: VmFacts): Risk[] {
   const isRunning = facts.place?.guest.state === 'running';
-  if (!isRunning) return redundancy(facts);
-  return [...protection(facts), ...redundancy(facts), ...placement(facts), ...detached(facts)];
+  if (!isRunning) return [...redundancy(facts), ...basicCpu(facts)];
+  return [
+    ...protection(facts),
+    ...redundancy(facts),
+    ...placement(facts),
+    ...detached(facts),
+    ...basicCpu(facts),
+  ];
 }
 
 function risk(clause: string | null, ...args: Parameters<typeof finding<VmReason>>): Risk[] {
   return [{ clause, finding: finding(...args) }];
+}
+
+function basicCpu({ view, ref, betterCpu }: VmFacts): Risk[] {
+  if (betterCpu === null) return [];
+  const text = `Its CPU model ${view.spec.hardware?.cpuModel} has no flags for speculation mitigations; all hosts can run ${betterCpu.cpuModel} with them`;
+  return risk(null, 'basic-cpu', text, {
+    actions: [run('Use that from its next start on', `vm set ${ref} --cpu-model auto`)],
+  });
 }
 
 function protection({ view, info, ref, disarmed, survey, at }: VmFacts): Risk[] {

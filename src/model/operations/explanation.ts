@@ -53,6 +53,7 @@ export const vmReasons = [
   'degraded',
   'not-redundant',
   'disk-detached',
+  'basic-cpu',
 ] as const;
 export type VmReason = (typeof vmReasons)[number];
 

@@ -1,7 +1,12 @@
 // Chooses a VM's processor from the request, the VM's size and what the hosts offer.
 
 import type { HaHostView } from '../../../ha/api.ts';
-import { baselineCpu, portableCpu, threadsNeedTopoext } from '../../../model/cpu/baseline.ts';
+import {
+  baselineCpu,
+  betterCpu,
+  portableCpu,
+  threadsNeedTopoext,
+} from '../../../model/cpu/baseline.ts';
 import {
   autoCpuModel,
   basicCpuModels,
@@ -93,6 +98,15 @@ export function chooseCpu(
   if (memoryBytes <= maxNarrowMemoryBytes) return cpu;
   upgrade.require(3, `More than ${formatSize(maxNarrowMemoryBytes)} of memory`);
   return { ...cpu, addressBits: addressBitsFor(memoryBytes) };
+}
+
+export function suggestedCpu(
+  { hardware }: VmSpec,
+  { offers, unknown, upgrade }: Hypervisors,
+): GuestCpu | null {
+  return hardware && upgrade.level >= 3 && unknown.length === 0
+    ? betterCpu(hardware, offers)
+    : null;
 }
 
 /** Without an IOMMU, interrupts reach only the ids 0 to 254. */

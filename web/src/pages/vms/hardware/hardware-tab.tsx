@@ -47,6 +47,14 @@ function Machine({ vm }: { vm: VmReply }) {
             ['Freeze file systems', spec.freeze === false ? 'No' : 'Yes'],
             spec.generation !== undefined && ['Generation', `${spec.generation}`],
             spec.hardware !== undefined && ['CPU model', spec.hardware.cpuModel],
+            spec.hardware?.baseCpuFlags !== undefined && [
+              'Base CPU flags',
+              spec.hardware.baseCpuFlags.join(' '),
+            ],
+            spec.hardware?.cpuFlags !== undefined && [
+              'CPU flags',
+              spec.hardware.cpuFlags.join(' '),
+            ],
             spec.bootOrder !== undefined && ['Boot order', spec.bootOrder.join(', ')],
             spec.uuid !== undefined && ['UUID', <span class="mono">{spec.uuid}</span>],
           ]}

@@ -9,6 +9,7 @@ import {
   TextAreaField,
   TextField,
 } from '../../../components/fields.tsx';
+import { CpuFields } from './cpu-fields.tsx';
 import { cpusOf, type Machine, systemNames } from './machine-values.ts';
 
 interface Props {
@@ -59,6 +60,7 @@ export function MachineFields({ value, onChange, isOpen, isRunning, children }: 
           )}
           <CheckField label="TPM 2.0" {...bind('tpm')} />
         </fieldset>
+        <CpuFields value={value} onChange={onChange} />
         <div class="grid vm-fields">
           <TextField label="Sockets" {...count} {...bind('sockets')} />
           <TextField label="Cores per socket" {...count} {...bind('cores')} />

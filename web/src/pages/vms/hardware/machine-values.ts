@@ -10,6 +10,8 @@ export interface Machine {
   readonly firmware: 'bios' | 'uefi';
   readonly secureBoot: boolean;
   readonly tpm: boolean;
+  readonly cpuModel: string;
+  readonly cpuFlags: string;
   readonly sockets: string;
   readonly cores: string;
   readonly threads: string;
@@ -28,6 +30,9 @@ export function machineOf(spec: Spec): Machine {
   return {
     ...{ os, firmware, secureBoot, tpm, balloon, watchdog, description },
     freeze: spec.freeze ?? true,
+    // An existing VM without recorded hardware has the host's processor.
+    cpuModel: spec.hardware?.cpuModel ?? (spec.name === undefined ? 'auto' : 'host'),
+    cpuFlags: spec.hardware?.cpuFlags?.join(', ') ?? '',
     sockets: `${topology?.sockets ?? ''}`,
     cores: `${topology?.cores ?? ''}`,
     threads: `${topology?.threads ?? ''}`,
@@ -57,6 +62,8 @@ function valuesOf(form: Machine) {
     freeze: form.freeze,
     secureBoot: form.secureBoot && firmware === 'uefi',
     topology: topologyOf(form),
+    cpuModel: form.cpuModel,
+    cpuFlags: [...new Set(form.cpuFlags.match(/[^\s,]+/g))],
     tags: [...new Set(form.tags.match(/[^\s,]+/g))],
   };
 }
