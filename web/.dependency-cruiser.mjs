@@ -11,12 +11,12 @@ export default {
       comment: 'The web UI knows a host only through its API. Only the simulator runs the core.',
       severity: 'error',
       from: { ...page, pathNot: [page.pathNot, '^web/src/pages/simulator/'] },
-      // These define the API's event types, roles and partitions.
+      // These define the API's event types, roles and partitions, and what a VM takes of a host's memory.
       to: {
         path: '^src/',
         pathNot: [
           '^src/api/schema/',
-          '^src/model/(events|operations/(access|history|partitions))\\.ts$',
+          '^src/model/(events|operations/(access|footprint|history|partitions))\\.ts$',
         ],
       },
     },

@@ -107,7 +107,7 @@ const capacity = group({
     'CPUs offered to guests.',
     'all',
   ),
-  memory: optional(size, 'Memory offered to guests.', '90% of the machine'),
+  memory: optional(size, "Memory offered to VMs, including QEMU's own.", '90% of the machine'),
   disk: optional(
     size,
     'Space that replicas may use on the main device, which holds `dataDir`.',

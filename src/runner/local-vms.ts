@@ -4,6 +4,7 @@
 
 import type { Epoch, HostId, VmId } from '../model/ids.ts';
 import type { OperationRule } from '../model/operations/conflicts.ts';
+import { footprintBytes } from '../model/operations/footprint.ts';
 import { type GuestState, type VmSpec } from '../model/vm/vm.ts';
 import type { Timer } from '../ports/clock.ts';
 import type { DiskActivity, Guest } from '../ports/guests.ts';
@@ -250,11 +251,10 @@ export class LocalVms {
   }
 
   usedMemoryBytes(): number {
-    let sum = 0;
-    for (const entry of this.all()) sum += this.spec(entry)?.memoryBytes ?? 0;
-    for (const { vm, memoryBytes } of this.#incoming.values())
-      sum += this.has(vm) ? 0 : memoryBytes;
-    return sum;
+    const hypervisor = this.#context.guests.capabilities();
+    const here = [...this.all()].flatMap((entry) => this.spec(entry) ?? []);
+    const arriving = [...this.#incoming.values()].filter(({ vm }) => !this.has(vm));
+    return [...here, ...arriving].reduce((sum, vm) => sum + footprintBytes(vm, hypervisor), 0);
   }
 
   rows(): readonly RunningVm[] {

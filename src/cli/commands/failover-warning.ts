@@ -7,6 +7,7 @@ import type { HostReply } from '../../api/schema/cluster.ts';
 import type { VmReply } from '../../api/schema/vm.ts';
 import { betterCpu } from '../../model/cpu/baseline.ts';
 import { guestCpuOf } from '../../model/cpu/cpu.ts';
+import { footprintBytes } from '../../model/operations/footprint.ts';
 import { imageProblem } from '../../model/storage/problem.ts';
 import { printable } from '../../model/text/printable.ts';
 import { type Offer, unmetRequirement, unmetText } from '../../model/vm/capabilities.ts';
@@ -83,5 +84,7 @@ function lackOf(host: HostReply, spec: VmReply['spec']): string | null {
   const unmet = unmetRequirement(isLasting ? requires : { ...requires, images: {} }, offer);
   if (unmet !== null) return `${name} has no ${unmet}`;
   if (lacksImage(host, spec.boot)) return `${name} has no boot image ${printable(spec.boot)}`;
-  return spec.cpus > cpus || spec.memoryBytes > memoryBytes ? `${name} is too small` : null;
+  return spec.cpus > cpus || footprintBytes(spec, offer) > memoryBytes
+    ? `${name} is too small`
+    : null;
 }

@@ -6,6 +6,7 @@
 // all displaced VMs. The proof assumes the worst hosts to fail, and the best of the others to be taken by rivals.
 
 import type { HostId } from '../../model/ids.ts';
+import { footprintBytes, hypervisorOf } from '../../model/operations/footprint.ts';
 import { suitedTargets, type Target } from '../placement/placement.ts';
 import type { RuleCheck } from '../placement/rule-check.ts';
 import { hasLabels } from '../placement/rule-index.ts';
@@ -18,6 +19,7 @@ export function* provesFit(model: FailureModel, failures: number): Work<boolean>
   const vms = model.hosts.flatMap((host) => model.runningOn(host).filter((it) => it.isProtected));
   const byId = new Map(model.snapshot.vms.map((it) => [it.vm, it]));
   yield;
+  const hypervisor = hypervisorOf(model.snapshot.targets);
   const suited = suitedTargets(model.snapshot.targets);
   /** By the hosts that a VM may use and the number of its rivals: the size of the largest such VM. */
   const largest = new Map<readonly Target[], Map<number, number>>();
@@ -26,7 +28,7 @@ export function* provesFit(model: FailureModel, failures: number): Work<boolean>
     largest.set(hosts, byRivals.set(rivals, Math.max(bytes, byRivals.get(rivals) ?? 0)));
   };
   yield* forEachOf(vms, (vm) => {
-    if (!hasLabels(vm)) note(suited(vm), 0, vm.memoryBytes);
+    if (!hasLabels(vm)) note(suited(vm), 0, footprintBytes(vm, hypervisor));
   });
   for (const host of model.hosts) {
     const labelled = model.runningOn(host).filter((it) => it.isProtected && hasLabels(it));
@@ -37,7 +39,7 @@ export function* provesFit(model: FailureModel, failures: number): Work<boolean>
       const hosts = members
         .map((it) => suited(it))
         .reduce((a, b) => (a === b ? a : a.filter((target) => b.includes(target))));
-      const bytes = members.reduce((sum, it) => sum + it.memoryBytes, 0);
+      const bytes = members.reduce((sum, it) => sum + footprintBytes(it, hypervisor), 0);
       note(hosts, rivalCount(vm, rules), bytes);
     }
     yield;
@@ -60,7 +62,10 @@ export function* provesFit(model: FailureModel, failures: number): Work<boolean>
 
 /** The memory that the host's VMs need elsewhere. */
 export function protectedBytes(model: FailureModel, host: HostId): number {
-  return model.runningOn(host).reduce((sum, it) => sum + (it.isProtected ? it.memoryBytes : 0), 0);
+  const hypervisor = hypervisorOf(model.snapshot.targets);
+  return model
+    .runningOn(host)
+    .reduce((sum, it) => sum + (it.isProtected ? footprintBytes(it, hypervisor) : 0), 0);
 }
 
 /** At least the number of hosts that other VMs can close to this one. */

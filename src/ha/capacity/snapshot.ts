@@ -7,6 +7,7 @@ import {
   restartFacts,
 } from '../../model/ha/protection.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
+import { footprintBytes, hypervisorOf } from '../../model/operations/footprint.ts';
 import type { Quorum } from '../../model/redundancy.ts';
 import type {
   StorageCatalog,
@@ -23,7 +24,7 @@ import { forEachOf, type Work } from './slices.ts';
 export interface SnapshotVm extends MissingVm {
   /** Null: it runs on no host that this one knows. */
   readonly host: HostId | null;
-  /** The memory that it has on that host. */
+  /** The memory that it takes of that host, with QEMU's own. */
   readonly usedMemoryBytes: number;
   readonly migratingTo?: HostId | undefined;
   /** HA keeps it running. Without a host, it waits for its restart. */
@@ -58,6 +59,7 @@ export function* takeSnapshot(source: SnapshotSource): Work<Snapshot> {
     yield;
   }
   const vms: SnapshotVm[] = [];
+  const hypervisor = hypervisorOf(source.targets);
   const unlistedBytes = new Map<HostId, number>();
   yield* forEachOf(storage.vmIds(), (vm) => {
     const view = storage.vm(vm);
@@ -66,7 +68,7 @@ export function* takeSnapshot(source: SnapshotSource): Work<Snapshot> {
     const host = report?.host ?? starts?.get(vm) ?? null;
     const isProtected = view.spec.protected && (host !== null || awaitsRestart(storage, view));
     if (host === null && !isProtected && view.spec.together === undefined) return;
-    const usedMemoryBytes = report?.row.memoryBytes ?? view.spec.memoryBytes;
+    const usedMemoryBytes = footprintBytes(report?.row ?? view.spec, hypervisor);
     if (host !== null && report === undefined)
       unlistedBytes.set(host, (unlistedBytes.get(host) ?? 0) + usedMemoryBytes);
     vms.push({

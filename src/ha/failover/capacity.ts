@@ -1,6 +1,7 @@
 // The capacity of the targets as the failover machine counts it: what they report, less the starts that it has ordered
 // there and that they do not list yet, and how many starts each target is working on.
 
+import { footprintBytes } from '../../model/operations/footprint.ts';
 import { haLimits } from '../limits.ts';
 import { fits, type Target } from '../placement/placement.ts';
 import type { Entry } from './entry.ts';
@@ -47,7 +48,7 @@ function* unlistedStarts(
 }
 
 export function takeCapacity({ candidate }: Entry, capacity: HostCapacity): void {
-  capacity.freeMemoryBytes -= candidate.memoryBytes;
+  capacity.freeMemoryBytes -= footprintBytes(candidate, capacity.offer);
   capacity.usedCpus += candidate.cpus;
 }
 

@@ -5,6 +5,7 @@
 // free memory differs from what the plan expects, or the rules allow a VM other hosts than the plan assumes.
 
 import type { HostId, VmId } from '../../model/ids.ts';
+import { footprintBytes, hypervisorOf } from '../../model/operations/footprint.ts';
 import type { Demand } from '../placement/bundles.ts';
 import { suitedTargets } from '../placement/placement.ts';
 import { Plan } from '../placement/plan.ts';
@@ -121,13 +122,17 @@ export class RestartPlan {
     const kept = this.#kept;
     if (kept?.hosts !== capacities.length) return null;
     const { plan } = kept;
+    const hypervisor = hypervisorOf(capacities);
     const plannedBytes = new Map<HostId | null, number>();
     for (const [entry, premises] of vms) {
       const before = kept.vms.get(entry);
       if (before === undefined || !isSame(premises, before)) return null;
       const host = plan.hostOf(entry.vm);
       if (!keepsRules(host, premises, before)) return null;
-      plannedBytes.set(host, (plannedBytes.get(host) ?? 0) + entry.candidate.memoryBytes);
+      plannedBytes.set(
+        host,
+        (plannedBytes.get(host) ?? 0) + footprintBytes(entry.candidate, hypervisor),
+      );
     }
     const isAsExpected = ({ host, freeMemoryBytes }: HostCapacity): boolean =>
       freeMemoryBytes - (plannedBytes.get(host) ?? 0) === plan.spareBytes(host);

@@ -3,6 +3,7 @@
 
 import { type ErrorCode, HoldfastError } from '../../model/errors.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
+import { footprintBytes } from '../../model/operations/footprint.ts';
 import { formatSize, roundSize } from '../../model/quantities.ts';
 import { unmetRequirement } from '../../model/vm/capabilities.ts';
 import { requirementsOf } from '../../model/vm/vm.ts';
@@ -168,7 +169,7 @@ export class MovePlanner {
     if (unreaching?.has(host) === true) {
       return { code: 'inaccessible', text: `${host} does not reach its objects` };
     }
-    const neededBytes = movers.reduce((sum, { row }) => sum + row.memoryBytes, 0);
+    const neededBytes = movers.reduce((sum, { row }) => sum + footprintBytes(row, target.offer), 0);
     if (neededBytes <= target.freeMemoryBytes) return null;
     const free = roundSize(Math.max(0, target.freeMemoryBytes));
     const who = movers.length === 1 ? 'it needs' : `its group of ${movers.length} VMs needs`;

@@ -4,6 +4,7 @@
 
 import { restartFacts } from '../../model/ha/protection.ts';
 import type { VmId } from '../../model/ids.ts';
+import { footprintBytes } from '../../model/operations/footprint.ts';
 import type { Waiting } from '../api.ts';
 import { fits, placeable } from '../placement/placement.ts';
 import type { MoveContext } from './context.ts';
@@ -48,7 +49,7 @@ export class Preemption {
       incoming.sort((a, b) => b.memoryBytes - a.memoryBytes);
       let { freeMemoryBytes } = target;
       for (const [index, move] of incoming.entries()) {
-        freeMemoryBytes += move.memoryBytes;
+        freeMemoryBytes += footprintBytes(move, target.offer);
         if (fits(need, { ...target, freeMemoryBytes })) return incoming.slice(0, index + 1);
       }
     }

@@ -1,7 +1,7 @@
 // Says why no target has what a VM needs by itself: memory, CPUs, capabilities and a host of its required affinity.
 
 import type { HostId } from '../../model/ids.ts';
-import { formatSize } from '../../model/quantities.ts';
+import { footprintText, hypervisorOf } from '../../model/operations/footprint.ts';
 import { unmetRequirement, unmetText } from '../../model/vm/capabilities.ts';
 import type { Need, Target } from './placement.ts';
 
@@ -35,7 +35,8 @@ function shortageText(
   const unmet = unmetText(requires, allowed);
   const isMet = ({ offer }: Target): boolean => unmetRequirement(requires, offer) === null;
   if (unmet !== null && !allowed.some(isMet)) return unmet;
-  const need = `${formatSize(memoryBytes)} of free memory and ${cpus} ${cpus === 1 ? 'CPU' : 'CPUs'}`;
+  const memory = footprintText({ cpus, memoryBytes }, hypervisorOf(targets));
+  const need = `${memory} of free memory and ${cpus} ${cpus === 1 ? 'CPU' : 'CPUs'}`;
   if (unmet !== null) return `${unmet}, and no other host that reaches its objects has ${need}`;
   if (only === null) return `no host that reaches its objects has ${need}`;
   return `its affinity allows only ${only.join(', ')}, and none that reaches its objects has ${need}`;

@@ -9,6 +9,7 @@
 // hard rules between VMs.
 
 import type { HostId } from '../../model/ids.ts';
+import { footprintBytes } from '../../model/operations/footprint.ts';
 import { type Offer, type Requirements, unmetRequirement } from '../../model/vm/capabilities.ts';
 import { affinityScore, type HostAffinity } from '../../model/vm/vm.ts';
 import type { RunningVm } from '../../runner/api.ts';
@@ -57,7 +58,7 @@ export function targetOf(
   offer: Offer | undefined,
   reachableHosts: number,
 ): Target {
-  const used = running.reduce((sum, vm) => sum + vm.memoryBytes, 0);
+  const used = running.reduce((sum, vm) => sum + footprintBytes(vm, offer), 0);
   return {
     host,
     offer,
@@ -71,7 +72,7 @@ export function targetOf(
 }
 
 export function fits(need: Need, target: Target): boolean {
-  return need.memoryBytes <= target.freeMemoryBytes && isSuited(need, target);
+  return footprintBytes(need, target.offer) <= target.freeMemoryBytes && isSuited(need, target);
 }
 
 /** True if the target meets all hard constraints other than free memory. */

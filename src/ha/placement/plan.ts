@@ -9,6 +9,7 @@
 // So a preference never costs another VM its restart, and a VM never loses its memory to one that comes after it.
 
 import type { HostId, VmId } from '../../model/ids.ts';
+import { footprintBytes, hypervisorOf } from '../../model/operations/footprint.ts';
 import { formatSize } from '../../model/quantities.ts';
 import { type Bundle, bundlesOf, type Demand } from './bundles.ts';
 import { areRivals, LabelCounts, noLabels } from './label-counts.ts';
@@ -51,6 +52,11 @@ function admissionTo(targets: readonly Target[]): Admission {
   return { packing, items: new Map(), binOf, binsOf };
 }
 
+function withOverhead(demands: readonly Demand[], targets: readonly Target[]): Demand[] {
+  const hypervisor = hypervisorOf(targets);
+  return demands.map((it) => ({ ...it, memoryBytes: footprintBytes(it, hypervisor) }));
+}
+
 export class Plan {
   readonly #rules: RuleCheck;
   /** The targets, and by label the VMs on each, as they will be when the planned VMs run. */
@@ -68,7 +74,8 @@ export class Plan {
     this.#hosts = new Map(targets.map((target) => [target.host, { ...target }]));
     const admission = admissionTo(targets);
     const { packing, items, binOf } = admission;
-    for (const bundle of bundlesOf(demands, rules)) this.#admit(bundle, admission);
+    for (const bundle of bundlesOf(withOverhead(demands, targets), rules))
+      this.#admit(bundle, admission);
     const admitted = [...items.keys()].sort((a, b) => turnOf(a) - turnOf(b));
     if (this.#assignFirstChoices(admitted)) return;
     packing.renewBudget();
@@ -90,7 +97,7 @@ export class Plan {
   ): Generator<void, Plan, void> {
     const plan = new Plan([], targets, rules);
     const admission = admissionTo(targets);
-    for (const [index, bundle] of bundlesOf(demands, rules).entries()) {
+    for (const [index, bundle] of bundlesOf(withOverhead(demands, targets), rules).entries()) {
       if (index % 8 === 0) yield;
       plan.#admit(bundle, admission);
     }

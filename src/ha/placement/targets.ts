@@ -4,6 +4,7 @@
 import { restartFacts } from '../../model/ha/protection.ts';
 import type { HostKind } from '../../model/host.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
+import { footprintBytes, hypervisorOf } from '../../model/operations/footprint.ts';
 import { checkpointOf } from '../../model/snapshots/checkpoint.ts';
 import type { VmRunner } from '../../runner/api.ts';
 import type {
@@ -154,7 +155,8 @@ export class Targets {
     // The first member of a group decides for the others.
     const unit = rules.unitOf(vm);
     const members = unit?.members.flatMap((it) => this.#storage.vm(it.vm) ?? []) ?? [view];
-    const groupBytes = members.reduce((sum, { spec }) => sum + spec.memoryBytes, 0);
+    const hypervisor = hypervisorOf(allowed);
+    const groupBytes = members.reduce((sum, { spec }) => sum + footprintBytes(spec, hypervisor), 0);
     const forAll = allowed.filter(
       (target) =>
         groupBytes <= target.freeMemoryBytes && members.every((it) => fits(this.#need(it), target)),
@@ -235,7 +237,7 @@ export function lessStarts(target: Target, starts: Iterable<Start>): Target {
   let { freeMemoryBytes, usedCpus } = target;
   for (const { vm, host, memoryBytes, cpus } of starts) {
     if (host !== target.host || target.running.some((it) => it.vm === vm)) continue;
-    freeMemoryBytes -= memoryBytes;
+    freeMemoryBytes -= footprintBytes({ cpus, memoryBytes }, target.offer);
     usedCpus += cpus;
   }
   return { ...target, freeMemoryBytes, usedCpus };

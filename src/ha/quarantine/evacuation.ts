@@ -7,12 +7,13 @@ import type { EventType } from '../../model/events.ts';
 import { restartFacts } from '../../model/ha/protection.ts';
 import type { Epoch, HostId, VmId } from '../../model/ids.ts';
 import type { Quarantine } from '../../model/link-health.ts';
+import { footprintBytes, hypervisorOf } from '../../model/operations/footprint.ts';
 import { majority } from '../../model/record.ts';
 import type { RunningVm, VmRunner } from '../../runner/api.ts';
 import type { ObjectView } from '../../storage/api/storage.ts';
 import type { HaStorage } from '../api.ts';
 import type { Membership } from '../membership/membership.ts';
-import { fits, placeable, type Target } from '../placement/placement.ts';
+import { isSuited, placeable, type Target } from '../placement/placement.ts';
 import type { RuleCheck } from '../placement/rule-check.ts';
 import type { VmRules } from '../placement/rule-index.ts';
 import { CutOffVms } from './cut-off-vms.ts';
@@ -144,17 +145,19 @@ export class Evacuation {
   #reserve(vms: readonly VmId[], refuges: readonly Refuge[], rules: RuleCheck): boolean {
     const { storage, membership } = this.#options;
     let able = refuges;
+    const hypervisor = hypervisorOf(refuges.map(({ target }) => target));
     let memoryBytes = 0;
     for (const vm of vms) {
       const view = storage.vm(vm);
       if (view === null) return false;
       const need = placeable(restartFacts(view.spec, view.needs), (host) => membership.has(host));
-      memoryBytes += need.memoryBytes;
+      memoryBytes += footprintBytes(need, hypervisor);
       // An optional disk that is missing here may be missing there, too.
       const objects = storage.objects(vm).filter(({ name }) => !view.detached.includes(name));
       able = able.filter(
         ({ target, reaches }) =>
-          fits({ ...need, memoryBytes }, target) &&
+          memoryBytes <= target.freeMemoryBytes &&
+          isSuited(need, target) &&
           rules.moveRefusal(vm, target.host) === null &&
           objects.every((one) => isServed(one, reaches)),
       );

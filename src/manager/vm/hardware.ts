@@ -2,7 +2,7 @@
 
 import type { HaHostView } from '../../ha/api.ts';
 import { cpuChoiceOf, offeredModels, unmetCpu } from '../../model/cpu/cpu.ts';
-import { formatSize } from '../../model/quantities.ts';
+import { footprintBytes, footprintText, hypervisorOf } from '../../model/operations/footprint.ts';
 import {
   type HostCapabilities,
   type Offer,
@@ -134,15 +134,16 @@ export function assertSomeHostCanRun(spec: VmSpec, hosts: Hosts): void {
 /** Throws if no host that the VM may run on is large enough for it, even when empty. A protected VM that runs would
  * otherwise look protected, and not come back after its next failure. */
 export function assertSomeHostIsLargeEnough(spec: VmSpec, hosts: readonly HaHostView[]): void {
-  const { name, cpus, memoryBytes, affinity } = spec;
+  const { name, cpus, affinity } = spec;
   const only = affinity?.required === true ? affinity.hosts : [];
   const bound = hosts.filter(({ host }) => only.includes(host));
   const allowed = bound.length > 0 ? bound : hosts;
   const mayFit = (host: HaHostView): boolean =>
-    host.silentForMs === null || (cpus <= host.cpus && memoryBytes <= host.memoryBytes);
+    host.silentForMs === null ||
+    (cpus <= host.cpus && footprintBytes(spec, host.offer) <= host.memoryBytes);
   if (allowed.some(mayFit)) return;
   const where = bound.length > 0 ? `none of ${only.join(', ')} has` : 'none has';
-  const need = `${cpus} ${cpus === 1 ? 'CPU' : 'CPUs'} and ${formatSize(memoryBytes)} of memory`;
+  const need = `${cpus} ${cpus === 1 ? 'CPU' : 'CPUs'} and ${footprintText(spec, hypervisorOf(hosts))} of memory`;
   const todo = '`holdfast host list` shows the size of each host.';
   throw refused(`No host can run VM ${name}`, `${where} ${need}`, todo);
 }

@@ -8,6 +8,7 @@ import { placeable } from '../../ha/placement/placement.ts';
 import { hasLabels } from '../../ha/placement/rule-index.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import type { VmId } from '../../model/ids.ts';
+import { footprintBytes, hypervisorOf } from '../../model/operations/footprint.ts';
 import { type HaRules, type HostAffinity, separateLabels } from '../../model/vm/vm.ts';
 import type { StorageCatalog } from '../../storage/api/storage.ts';
 import type { Upgrade } from '../settings/upgrade.ts';
@@ -74,11 +75,13 @@ interface Cluster {
   readonly ha: Pick<Ha, 'hosts'>;
 }
 
+type Definition = DefinedVm & { readonly cpus?: number };
+
 /** Returns a function that throws if these definitions would bring one of their VMs into a contradiction. One that the
  * VM is in already, for example since a host was removed, does not count. A new VM has any unused id. */
 export function ruleComparison(
   cluster: Cluster,
-  definitions: readonly DefinedVm[],
+  definitions: readonly Definition[],
 ): (vm: VmId) => void {
   if (!definitions.some(hasLabels)) return () => {};
   const after = contradictionsWith(cluster, definitions);
@@ -94,9 +97,9 @@ export function ruleComparison(
 
 function contradictionsWith(
   { storage, ha }: Cluster,
-  definitions: readonly DefinedVm[],
+  definitions: readonly Definition[],
 ): Contradictions {
-  const vms = new Map<VmId, DefinedVm>();
+  const vms = new Map<VmId, Definition>();
   for (const { vm, spec, lifecycle } of storage.vms()) {
     if (lifecycle !== 'removing' && hasLabels(spec)) vms.set(vm, { ...spec, vm });
   }
@@ -109,14 +112,21 @@ function contradictionsWith(
     ])
     .filter(([, bytes]) => bytes > 0); // a witness has none
   const isMember = (host: string): boolean => members.some((one) => one.host === host);
+  const hypervisor = hypervisorOf(members);
   return new Contradictions(
-    [...vms.values()].map((vm) => placeable(vm, isMember)),
+    [...vms.values()].map((vm) => ({
+      ...placeable(vm, isMember),
+      memoryBytes: footprintBytes({ cpus: vm.cpus ?? 1, memoryBytes: vm.memoryBytes }, hypervisor),
+    })),
     new Map(sizes),
   );
 }
 
 /** Throws if the definition would contradict those of the existing VMs. */
-export async function assertFitsOtherRules(cluster: Cluster, definition: DefinedVm): Promise<void> {
+export async function assertFitsOtherRules(
+  cluster: Cluster,
+  definition: Definition,
+): Promise<void> {
   if (!hasLabels(definition)) return;
   const hasHardRule = definition.separateRequired === true || definition.together !== undefined;
   if (hasHardRule) await cluster.storage.caughtUp();

@@ -4,6 +4,7 @@ import { fits, isSuited, type Target } from '../../ha/placement/placement.ts';
 import type { HostId } from '../../model/ids.ts';
 import { drainText } from '../../model/operations/drain.ts';
 import type { Advice } from '../../model/operations/explanation.ts';
+import { footprintBytes, footprintText, overheadBytes } from '../../model/operations/footprint.ts';
 import { formatSize, roundSize } from '../../model/quantities.ts';
 import { unmetRequirement, unmetText } from '../../model/vm/capabilities.ts';
 import { restartPriorities } from '../../model/vm/vm.ts';
@@ -164,7 +165,7 @@ function mostFree(targets: readonly Target[]): Target | undefined {
 function memoryShortage({ need }: VmFacts, suited: readonly Target[]): string {
   const best = mostFree(suited);
   if (best === undefined) return 'no host is available';
-  return `it needs ${roundSize(need.memoryBytes)} of free memory, and the most is ${freeText(best)} (${best.host})`;
+  return `it needs ${footprintText(need, best.offer, roundSize)} of free memory, and the most is ${freeText(best)} (${best.host})`;
 }
 
 function freeText({ freeMemoryBytes }: Target): string {
@@ -177,13 +178,14 @@ function freeMemory(
   suited: readonly Target[],
 ): { readonly vms: readonly string[]; readonly actions: readonly Advice[] } {
   const best = mostFree(suited);
-  if (best === undefined || best.freeMemoryBytes >= facts.need.memoryBytes)
+  if (best === undefined || best.freeMemoryBytes >= footprintBytes(facts.need, best.offer))
     return { vms: [], actions: [] };
   const [stop] = suited
     .flatMap((target) => evictionOn(facts, target) ?? [])
     .sort((a, b) => b.rank - a.rank || a.vms.length - b.vms.length);
   const stepBytes = 128 * 2 ** 20;
-  const fitBytes = Math.floor(best.freeMemoryBytes / stepBytes) * stepBytes;
+  const guestBytes = best.freeMemoryBytes - overheadBytes(facts.need, best.offer);
+  const fitBytes = Math.floor(guestBytes / stepBytes) * stepBytes;
   const size = formatSize(fitBytes);
   const actions = [
     ...(stop === undefined
@@ -197,7 +199,7 @@ function freeMemory(
 /** `rank` is the index of the highest priority among the VMs. A VM that outranks this one, or that it starts after, is never proposed. */
 function evictionOn(
   { specs, need, view }: VmFacts,
-  { host, running, freeMemoryBytes }: Target,
+  { host, running, freeMemoryBytes, offer }: Target,
 ): { host: HostId; vms: string[]; rank: number } | null {
   const candidates = running
     .flatMap(({ vm }) => specs.get(vm) ?? [])
@@ -209,8 +211,8 @@ function evictionOn(
   let freeBytes = freeMemoryBytes;
   for (const { spec, rank } of candidates) {
     vms.push(spec.name);
-    freeBytes += spec.memoryBytes;
-    if (freeBytes >= need.memoryBytes) return { host, vms, rank };
+    freeBytes += footprintBytes(spec, offer);
+    if (freeBytes >= footprintBytes(need, offer)) return { host, vms, rank };
   }
   return null;
 }

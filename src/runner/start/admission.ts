@@ -4,7 +4,8 @@
 import { HoldfastError } from '../../model/errors.ts';
 import type { VmId } from '../../model/ids.ts';
 import { type DrainReason, drainText } from '../../model/operations/drain.ts';
-import { formatSize, roundSize } from '../../model/quantities.ts';
+import { footprintBytes, footprintText } from '../../model/operations/footprint.ts';
+import { roundSize } from '../../model/quantities.ts';
 import { checkpointOf } from '../../model/snapshots/checkpoint.ts';
 import { problemText } from '../../model/storage/problem.ts';
 import { type Offer, unmetRequirement } from '../../model/vm/capabilities.ts';
@@ -110,7 +111,8 @@ export class Admission {
   /** Throws if this host could not start a running VM again, as it is defined now. */
   async assertRestartable(entry: LocalVm, view: VmView): Promise<void> {
     this.#assertNotDraining(view);
-    this.#assertMemory(view, this.#parts.vms.spec(entry)?.memoryBytes ?? 0);
+    const active = this.#parts.vms.spec(entry);
+    this.#assertMemory(view, active === null ? 0 : footprintBytes(active, this.#parts.offer()));
     await this.assertResources(view);
   }
 
@@ -125,8 +127,9 @@ export class Admission {
   #assertMemory({ name, spec }: VmView, ownBytes: number): void {
     const totalBytes = this.#context.guests.capacity().memoryBytes;
     const freeBytes = totalBytes - this.#parts.vms.usedMemoryBytes() + ownBytes;
-    if (spec.memoryBytes <= freeBytes) return;
-    const text = `VM ${name} needs ${formatSize(spec.memoryBytes)} of memory, and this host has ${roundSize(Math.max(0, freeBytes))} free`;
+    const offer = this.#parts.offer();
+    if (footprintBytes(spec, offer) <= freeBytes) return;
+    const text = `VM ${name} needs ${footprintText(spec, offer)} of memory, and this host has ${roundSize(Math.max(0, freeBytes))} free`;
     throw new HoldfastError('no-capacity', text);
   }
 }

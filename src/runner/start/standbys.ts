@@ -3,6 +3,7 @@
 // time. Only a start that has the lock uses it. See "Standby guests" in docs/internals/protocols/ha.md.
 
 import type { Epoch, VmId } from '../../model/ids.ts';
+import { footprintBytes } from '../../model/operations/footprint.ts';
 import { guestDevicesNeed } from '../../model/vm/machine-settings.ts';
 import { objectDisks, type VmSpec } from '../../model/vm/vm.ts';
 import type { Timer } from '../../ports/clock.ts';
@@ -46,7 +47,7 @@ export class Standby {
     this.#context = context;
     this.#view = view;
     this.#epoch = (view.lock.epoch + 1) as Epoch;
-    this.memoryBytes = view.spec.memoryBytes;
+    this.memoryBytes = footprintBytes(view.spec, context.guests.capabilities());
     this.#launching = this.#launch(admission).catch((error: unknown) => {
       context.log.debug(`${view.name}: no standby guest: ${String(error)}`, { vm: view.vm });
     });
@@ -128,7 +129,8 @@ export class Standbys {
   prepare(vm: VmId, forMs: number): void {
     if (this.#all.has(vm) || this.#vms.isClosed) return;
     const view = this.#admitted(vm);
-    if (view === null || !allowsStandby(view) || view.spec.memoryBytes > this.#freeBytes()) return;
+    if (view === null || !allowsStandby(view)) return;
+    if (footprintBytes(view.spec, this.#context.guests.capabilities()) > this.#freeBytes()) return;
     const standby = new Standby(this.#context, this.#admission, view);
     const expiry = this.#context.clock.after(forMs, () => void this.discard(vm));
     this.#all.set(vm, { standby, expiry });

@@ -3,13 +3,19 @@
 import type { ClusterReply, HostReply } from '../../../src/api/schema/cluster.ts';
 import type { ClusterNetworksReply } from '../../../src/api/schema/operations/why.ts';
 import type { VmReply } from '../../../src/api/schema/vm.ts';
+import { footprintBytes } from '../../../src/model/operations/footprint.ts';
 import type { Scene, SceneHost, SceneVm } from './scene.ts';
 
-/** The memory of the VMs on each host. */
-export function memoryByHost(vms: readonly VmReply[]): Map<string, number> {
+/** The memory of the VMs on each host, with QEMU's own. */
+export function memoryByHost(
+  vms: readonly VmReply[],
+  hosts: ClusterReply['hosts'],
+): Map<string, number> {
+  const offers = new Map(hosts.map(({ name, capabilities }) => [name, capabilities]));
   const used = new Map<string, number>();
   for (const { host, power, spec } of vms) {
-    if (host !== null && power !== 'off') used.set(host, (used.get(host) ?? 0) + spec.memoryBytes);
+    if (host !== null && power !== 'off')
+      used.set(host, (used.get(host) ?? 0) + footprintBytes(spec, offers.get(host)));
   }
   return used;
 }
@@ -29,7 +35,7 @@ export function liveScene(
   const unseen = ha.unknown.filter((host) => storage.unknown.includes(host));
   // As in `host why`: a minority cannot tell dead hosts from a partition.
   const seesMajority = 2 * unseen.length < networks.hosts.length;
-  const used = memoryByHost(vms);
+  const used = memoryByHost(vms, cluster.hosts);
   const infos = new Map(cluster.hosts.map((host) => [host.name, host]));
   const hosts = networks.hosts.map(({ name, isWitness, hasAnswered, master }): SceneHost => {
     const info = infos.get(name);

@@ -9,7 +9,7 @@ import { asHoldfastError, HoldfastError, isError } from '../../../model/errors.t
 import type { Epoch, HostId, VmId } from '../../../model/ids.ts';
 import type { Timings } from '../../../model/limits.ts';
 import { drainText } from '../../../model/operations/drain.ts';
-import { formatSize } from '../../../model/quantities.ts';
+import { footprintText, hypervisorOf } from '../../../model/operations/footprint.ts';
 import { checkpointOf } from '../../../model/snapshots/checkpoint.ts';
 import { imageProblem, isNotProbed, noAccessText } from '../../../model/storage/problem.ts';
 import { unmetRequirement, unmetText } from '../../../model/vm/capabilities.ts';
@@ -74,7 +74,8 @@ export class VmPower {
     await this.#awaitFirstProbes(view);
     if (on !== undefined)
       return this.#startOn(view.vm, on, admission.isOn ? await this.#admit(view, on) : null);
-    // A host refuses the VM if it has just admitted a rival that this host does not know of yet.
+    // A host refuses the VM if it has just admitted a rival that this host does not know of yet, or if its
+    // processor cannot continue from the VM's saved memory.
     const refusing: HostId[] = [];
     const place: Placement = (except) => ha.place(view.vm, [...refusing, ...except]);
     let refusal: HoldfastError | null = null;
@@ -86,7 +87,8 @@ export class VmPower {
       try {
         return await this.#startOn(view.vm, target, admitted);
       } catch (error) {
-        if (!isError(error, 'rule-violation')) throw error;
+        const cannotResume = checkpointOf(view.spec) !== null && isError(error, 'conflict');
+        if (!isError(error, 'rule-violation') && !cannotResume) throw error;
         refusing.push(target);
         refusal = asHoldfastError(error);
       }
@@ -289,7 +291,7 @@ function noHost({ vm, name, spec, needs }: VmView, ha: Ha): HoldfastError {
   const known = new Set<string>(ha.hosts().map(({ host }) => host));
   const { affinity } = placeable(spec, (host) => known.has(host));
   const cpus = spec.cpus > 1 ? ` and ${spec.cpus} CPUs` : '';
-  const fits = `that reaches its objects has ${formatSize(spec.memoryBytes)} of free memory${cpus}`;
+  const fits = `that reaches its objects has ${footprintText(spec, hypervisorOf(online))} of free memory${cpus}`;
   if (affinity?.required !== true) {
     return new HoldfastError('no-capacity', `VM ${name}: ${but}no host ${fits}`);
   }

@@ -87,7 +87,7 @@ function Details({ host }: { host: HostReply }) {
                 'Memory',
                 <Usage
                   label="Memory of its VMs"
-                  usedBytes={memoryByHost(vms).get(name) ?? 0}
+                  usedBytes={memoryByHost(vms, [host]).get(name) ?? 0}
                   totalBytes={host.memoryBytes}
                 />,
               ],

@@ -20,7 +20,10 @@ import { WhatIf } from './what-if.tsx';
 const views = { hosts: 'Hosts', devices: 'Devices', 'what-if': 'What if' };
 
 function HostTable({ hosts }: { hosts: readonly HostReply[] }) {
-  const memory = memoryByHost(useResource<VmReply[]>('/v1/vms').data ?? []);
+  const memory = memoryByHost(
+    useResource<VmReply[]>('/v1/vms').data ?? [],
+    cluster.value?.hosts ?? [],
+  );
   const loads = useResource<HostReply[]>('/v1/hosts?load=true', { when: () => false }).data;
   const columns: Column<HostReply>[] = [
     {

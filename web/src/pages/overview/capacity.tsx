@@ -8,6 +8,7 @@ import { Card, Facts } from '../../components/card.tsx';
 import { Progress } from '../../components/progress.tsx';
 import { Usage } from '../../components/usage.tsx';
 import { plural } from '../../format.ts';
+import { memoryByHost } from '../../picture/live-scene.ts';
 import { isConnected } from '../hosts/host-state.tsx';
 import { Timing } from './timing.tsx';
 
@@ -35,7 +36,7 @@ export function Capacity({ status, vms }: { status: ClusterReply; vms: readonly 
               'Memory',
               <Usage
                 label="Memory of VMs"
-                usedBytes={sum(placed, (vm) => vm.spec.memoryBytes)}
+                usedBytes={sum([...memoryByHost(placed, hosts)], ([, bytes]) => bytes)}
                 totalBytes={sum(hosts, (host) => host.memoryBytes)}
               />,
             ],
