@@ -9,6 +9,7 @@ import type { HostId } from '../model/ids.ts';
 import type { Timings } from '../model/limits.ts';
 import type { ClusterSettings } from '../model/operations/settings.ts';
 import { isDisarmed } from '../model/operations/settings.ts';
+import { diskHistoryLevel } from '../model/snapshots/disk-history.ts';
 import { rbdDisks, runnerService } from '../model/vm/vm.ts';
 import type { Peer } from '../peer/peer.ts';
 import type { BackupRepositories } from '../ports/backup-repositories.ts';
@@ -286,6 +287,9 @@ export function createManager(options: ManagerOptions): Manager & { stop(): Prom
     async setRequired(nameOrId, disk, required, condition) {
       const view = find(nameOrId);
       assertObjectDisk(view, disk);
+      if (!required && view.spec.snapshots && disk.startsWith('disk')) {
+        options.upgrade.require(diskHistoryLevel, 'An optional disk with snapshots');
+      }
       await storage.changeSpec(view.vm, { disk, required }, specCheck(view.vm, condition));
       return again(view.vm);
     },

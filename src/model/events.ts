@@ -130,6 +130,7 @@ export const eventTypes = {
   'snapshot.created': 'A snapshot of a VM was created.',
   'snapshot.failed': 'A snapshot could not be created. What was made of it is removed.',
   'snapshot.reverted': "A VM's disks and hardware were reverted to a snapshot.",
+  'snapshot.removalStopped': 'The removal of a snapshot was cancelled, or ran short of space.',
   'snapshot.removed': 'A snapshot is gone, and its layers are merged.',
   'backup.missed': 'A scheduled backup has not begun an hour after its time.',
   'backup.pruneFailed': 'A schedule has made a backup, but could not remove its old ones.',

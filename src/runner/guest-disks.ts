@@ -1,7 +1,8 @@
 // Opens a VM's disks for its guest, hot-plugs those that it lacks, and kills the guest if one of them loses acknowledged writes.
 
 import type { HoldfastError } from '../model/errors.ts';
-import { deviceDisks, isSnapshotPart } from '../model/snapshots/chain.ts';
+import { chainOf, deviceDisks, isSnapshotPart } from '../model/snapshots/chain.ts';
+import { dormantObjects } from '../model/snapshots/dependence.ts';
 import { diskMovesKey, movedAt, readMoveState } from '../model/storage/disk-move.ts';
 import type { RbdDisk } from '../model/vm/rbd-disk.ts';
 import {
@@ -13,6 +14,7 @@ import {
   rbdDisks,
   runnerService,
 } from '../model/vm/vm.ts';
+import { type ServedDisk } from '../ports/guests.ts';
 import type { OpenDisks, ParkedDisks } from '../storage/api/storage.ts';
 import { hotplugAbsentDisks } from './absent-disks.ts';
 import type { ImageWriters } from './ceph/image-writers.ts';
@@ -38,10 +40,12 @@ export class GuestDisks {
 
   /** `runningWithout`: for a guest that runs already, the disks that it was started without. */
   async open(entry: LocalVm, runningWithout?: readonly string[]): Promise<OpenDisks> {
+    const disks = this.#recorded(entry);
+    const absent = (runningWithout ?? []).flatMap((name) => chainOf({ disks }, name));
     return this.#context.storage.openDisks(entry.vm, {
       epoch: entry.epoch,
       guestRuns: runningWithout !== undefined,
-      ...(runningWithout === undefined ? {} : { without: runningWithout }),
+      without: [...absent, ...dormantObjects({ disks })],
       onWritesLost: () => this.#writesLost(entry),
     });
   }
@@ -60,7 +64,8 @@ export class GuestDisks {
     entry.reopening.catch(() => undefined); // whoever waits for it handles that
   }
 
-  /** Hot-plugs these disks as soon as they can be opened. See `Hotplug` for `unconfirmed`. */
+  /** Hot-plugs these disks as soon as they can be opened. See `Hotplug` for `unconfirmed`. Also opens the objects
+   * that only snapshots have, because their writer repairs them. */
   hotplugLater(
     entry: LocalVm,
     absent: readonly string[],
@@ -78,9 +83,16 @@ export class GuestDisks {
     // An operation works with the machine as it was. And QEMU drains all disks for a hot-plug, so it would
     // stall until Ceph is back.
     const mustWait = () => isOver() || entry.operation !== null || this.#waitsForCeph(entry);
+    const dormant = dormantObjects({ disks: this.#recorded(entry) });
+    const isDeleted = (disk: string) =>
+      dormant.includes(disk) && !this.#recorded(entry).some((it) => it.name === disk);
     hotplugAbsentDisks(this.#context, {
-      ...{ vm: { vm, name, epoch }, guest, absent, unconfirmed, isOver },
-      tryAttach: (disk) => this.attach(entry, disk, mustWait),
+      vm: { vm, name, epoch },
+      guest,
+      absent,
+      unconfirmed: [...unconfirmed, ...dormant],
+      isOver,
+      tryAttach: async (disk) => isDeleted(disk) || this.attach(entry, disk, mustWait),
     });
   }
 
@@ -110,7 +122,7 @@ export class GuestDisks {
     const { guest, disks } = entry;
     const disk = this.#recorded(entry).find((one) => one.name === name);
     if (guest === null || disks === null || disk === undefined || mustWait()) return false;
-    if (isSnapshotPart(disk)) return 'socket' in (await disks.openLate(name));
+    if (isSnapshotPart(disk)) return isRbdDisk(disk) || 'socket' in (await disks.openLate(name));
     const { hotplug } = guest;
     if (hotplug?.changed.includes(name) === true) {
       const presence = await hotplug.presence(name);
@@ -123,12 +135,17 @@ export class GuestDisks {
       await changeHardware(entry, plug());
       return true;
     }
-    const opened = await disks.openLate(name);
-    if ('reason' in opened || mustWait() || guest.state !== 'running') return false;
+    const chainNow = () => chainOf({ disks: this.#recorded(entry) }, name);
+    const names = chainNow();
+    const [opened, ...layers] = await openAll(disks, names);
+    if (opened === undefined || mustWait() || guest.state !== 'running') return false;
+    // An operation may have come and gone meanwhile.
+    if (chainNow().join() !== names.join()) return false;
+    if (layers.length > 0 && guest.disks?.includes(name) === true) return true;
     const plugged =
       hotplug === undefined || disk.media !== undefined
         ? guest.attachDisk({ name, socket: opened.socket })
-        : hotplug.plug(disk, opened.socket);
+        : hotplug.plug(disk, opened.socket, layers);
     await changeHardware(entry, plugged);
     return true;
   }
@@ -183,4 +200,15 @@ export class GuestDisks {
     // The teardown kills the guest too, but for an adopted guest it is queued behind the opening of all its disks.
     if (!wasStopping) entry.guest?.kill().catch((error: unknown) => log.debug(String(error)));
   }
+}
+
+/** Empty if one of them cannot be opened now. */
+async function openAll(disks: OpenDisks, names: readonly string[]): Promise<ServedDisk[]> {
+  const served: ServedDisk[] = [];
+  for (const name of names) {
+    const opened = await disks.openLate(name);
+    if ('reason' in opened) return [];
+    served.push({ name, socket: opened.socket });
+  }
+  return served;
 }

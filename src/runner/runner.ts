@@ -97,7 +97,7 @@ export function createRunner(context: RunnerContext): Runner {
   });
   const starter = new Starter(context, { ...shared, snapshots, admission, standbys });
   const diskMoves = new DiskMoves(context, shared);
-  const diskResizes = new DiskResizes(context, operations, writers);
+  const diskResizes = new DiskResizes(context, operations, writers, diskSets);
   const views = new Views(context, { vms, operations, writers, snapshots });
   const suspensions = new Suspensions(context, { vms, operations, diskSets, recorder });
   const adopter = new Adopter(context, {

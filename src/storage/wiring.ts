@@ -423,6 +423,7 @@ function addRepair(parts: WithVmObjects) {
   const { options, self, peer, clock, log, timings, directory, records, registers } = parts;
   const { locks, holder, heartbeats, disks, absence, hostViews, components } = parts;
   const policyChange = createPolicyChange({
+    isReachable: parts.isReachable,
     directory,
     records,
     placementHosts: () => hostViews.placementHosts(),

@@ -196,6 +196,11 @@ export class Cluster {
     return this.#boots.get(name) ?? 0;
   }
 
+  /** The committed records. */
+  get ledger(): Invariants['ledger'] {
+    return this.#invariants.ledger;
+  }
+
   /** Exempts invariants, for a test that loses data on purpose. Say why in a comment at the call. */
   allowViolation(...invariants: InvariantName[]): void {
     for (const invariant of invariants) this.#allowed.add(invariant);

@@ -57,8 +57,8 @@ const DiskSpec = Type.Union([
     required: optional(Type.Boolean(), 'False: the VM starts without it.'),
     scratch: optional(Type.Boolean(), 'It is recreated empty at each start.'),
     media: optional(
-      Type.Enum(['cdrom', 'efivars', 'tpm', 'layer', 'saved', 'memory']),
-      'The object is no hard disk: it holds an ISO image, the UEFI variables, the state of the TPM, what was written to a disk since a snapshot (`layer`), the copy of `efivars` or `tpm` in a snapshot (`saved`), or the memory of the guest.',
+      Type.Enum(['cdrom', 'efivars', 'tpm', 'layer', 'saved', 'memory', 'removed']),
+      'The object is no hard disk: it holds an ISO image, the UEFI variables, the state of the TPM, what was written to a disk since a snapshot (`layer`), the copy of `efivars` or `tpm` in a snapshot (`saved`), the memory of the guest, or a disk that only snapshots have (`removed`).',
     ),
     snapshot: optional(Type.Integer(), 'The id of the snapshot that the object is deleted with.'),
     of: optional(Type.String(), 'The disk that the object is a layer or a copy of.'),
@@ -85,6 +85,7 @@ const DiskSpec = Type.Union([
     storage: text('Name of the Ceph storage that holds the disk.'),
     image: text('Name of the RBD image.'),
     sizeBytes: integer('Size of the RBD image.'),
+    media: optional(Type.Literal('removed'), 'Only snapshots have the disk.'),
     adopted: optional(
       Type.Literal(true),
       'The image existed before the VM, and is not removed with it.',

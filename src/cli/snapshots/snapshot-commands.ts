@@ -85,7 +85,7 @@ function addRevertAndRemove(group: Command, open: OpenSession): void {
     .addHelpText(
       'after',
       note(
-        'The VM also gets the hardware that it had then. A running guest is killed, and the VM is started again. With a snapshot that has memory, the guest continues from there instead of booting. The snapshot stays.',
+        'The VM also gets the hardware and the disks that it had then, so disks that were added since are removed. A running guest is killed, and the VM is started again. With a snapshot that has memory, the guest continues from there instead of booting. The snapshot stays.',
       ),
     )
     .addHelpText('after', examples('holdfast snapshot revert db before-upgrade'))
@@ -110,7 +110,9 @@ function addRevertAndRemove(group: Command, open: OpenSession): void {
     .option('--no-wait', 'return while its layers are being merged')
     .addHelpText(
       'after',
-      note('Ctrl-C ends only the wait. The merge goes on, also after a restart or a failover.'),
+      note(
+        'Ctrl-C ends only the wait. The merge goes on, also after a restart or a failover. `holdfast task cancel` stops it, and this command resumes it.',
+      ),
     )
     .addHelpText('after', examples('holdfast snapshot remove db before-upgrade'))
     .action(async (vm, wanted, { wait }, command) => {

@@ -2,6 +2,7 @@
 
 import type { SnapshotReply } from '../../api/schema/operations/snapshots.ts';
 import type { VmReply } from '../../api/schema/vm.ts';
+import { disksAddedSince } from '../../model/snapshots/snapshot.ts';
 import type { Io } from '../shell/io.ts';
 import { columns } from '../shell/tables.ts';
 import { inline } from '../shell/terminal.ts';
@@ -11,23 +12,29 @@ export function snapshotTable(io: Io, vm: string, snapshots: readonly SnapshotRe
   if (snapshots.length === 0) {
     return `VM ${vm} has no snapshots. Take one with \`holdfast snapshot create ${vm}\`.\n`;
   }
-  return columns(
+  const notes = snapshots.map(({ name, stopped }) =>
+    stopped === undefined
+      ? ''
+      : `The removal of ${name} is stopped: ${inline(stopped)}. To resume: \`holdfast snapshot remove ${vm} ${name}\`.\n`,
+  );
+  const table = columns(
     io,
     ['NAME', 'CREATED', 'STATE', 'GUEST', 'DESCRIPTION'],
-    snapshots.map(({ name, createdAtMs, state, guest, hasMemory, description }) => [
+    snapshots.map(({ name, createdAtMs, state, stopped, guest, hasMemory, description }) => [
       name,
       timeText(createdAtMs),
-      state === 'ready' ? state : io.style('yellow', state),
+      state === 'ready' ? state : io.style('yellow', stopped ? 'removal stopped' : state),
       hasMemory === true ? 'with memory' : guest,
       inline(description ?? '-'),
     ]),
   );
+  return table + notes.join('');
 }
 
 /** For `vm show`. */
 export function snapshotRows({ snapshots = [] }: VmReply['spec']): [string, string][] {
-  const names = snapshots.map(({ name, state }) =>
-    state === 'ready' ? name : `${name} (${state})`,
+  const names = snapshots.map(({ name, state, stopped }) =>
+    state === 'ready' ? name : `${name} (${stopped ? 'removal stopped' : state})`,
   );
   return names.length === 0 ? [] : [['Snapshots', names.join(', ')]];
 }
@@ -39,8 +46,10 @@ export function revertQuestion(vm: VmReply, name: string, removeLater: boolean):
   if (target === undefined) return null;
   const later = snapshots.filter(({ id, state }) => id > target.id && state === 'ready');
   if (later.length > 0 && !removeLater) return null;
+  const added = disksAddedSince(vm.spec.disks, target);
   const effects = [
     `discards what it has written since ${timeText(target.createdAtMs)}`,
+    ...(added.length === 0 ? [] : [`removes its later ${added.join(', ')}`]),
     ...(later.length === 0 ? [] : [`removes ${later.map((one) => one.name).join(', ')}`]),
     ...(vm.power === 'off'
       ? []

@@ -59,7 +59,7 @@ export function addDiskChanges(disk: Command, open: OpenSession): void {
     .addHelpText(
       'after',
       note(
-        'Unmount the disk in the guest first. If the guest does not release it within 30 s, the disk stays. A file or an adopted image is not deleted.',
+        'Unmount the disk in the guest first. If the guest does not release it within 30 s, the disk stays. A file or an adopted image is not deleted. Snapshots keep the disk until you remove it a second time.',
       ),
     )
     .addHelpText('after', examples('holdfast disk remove web/disk1'))
@@ -104,6 +104,9 @@ async function confirmRemoval(
   const disk = spec.disks.find((one) => one.name === place.disk);
   if (disk === undefined || 'path' in disk || 'adopted' in disk) return;
   const what = `${name}/${disk.name} (${roundSize(disk.sizeBytes)})`;
-  if (await confirm(io, `Remove ${what} and destroy all its data?`)) return;
+  const data = spec.snapshots ? 'the data that no snapshot has' : 'all its data';
+  const question =
+    'media' in disk ? `Delete ${what} from all snapshots?` : `Remove ${what} and destroy ${data}?`;
+  if (await confirm(io, question)) return;
   throw new Interrupted('The removal was not confirmed.', `VM ${name} is unchanged.`);
 }

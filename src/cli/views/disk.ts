@@ -4,6 +4,8 @@ import type { StorageReply } from '../../api/schema/operations/storages.ts';
 import type { ObjectReply } from '../../api/schema/storage.ts';
 import type { VmReply } from '../../api/schema/vm.ts';
 import { roundSize } from '../../model/quantities.ts';
+import { optionalObjects } from '../../model/snapshots/dependence.ts';
+import { type VmSpec } from '../../model/vm/vm.ts';
 import type { Io } from '../shell/io.ts';
 import { columns } from '../shell/tables.ts';
 import { failures } from './policy.ts';
@@ -20,6 +22,7 @@ export interface DiskEntry {
     | 'layer'
     | 'saved'
     | 'memory'
+    | 'removed'
     | 'path'
     | 'rbd';
   readonly sizeBytes: number | null;
@@ -45,8 +48,9 @@ export function diskEntries(
   storages: readonly StorageReply[],
 ): DiskEntry[] {
   const byDisk = new Map(objects.map((object) => [`${object.vm}/${object.label}`, object]));
-  return vms.flatMap(({ id, name: vm, spec }) =>
-    spec.disks.map((disk): DiskEntry => {
+  return vms.flatMap(({ id, name: vm, spec }) => {
+    const optional = optionalObjects(spec as VmSpec);
+    return spec.disks.map((disk): DiskEntry => {
       const object = byDisk.get(`${id}/${disk.name}`);
       const isPath = 'path' in disk;
       const isObject = 'policy' in disk;
@@ -57,7 +61,7 @@ export function diskEntries(
         kind: isPath ? 'path' : ((isObject ? disk.media : undefined) ?? 'disk'),
         sizeBytes: isPath ? null : disk.sizeBytes,
         policy: isObject ? (object ?? disk).policy : null,
-        required: !isObject || disk.required !== false,
+        required: !optional.includes(disk.name),
         hosts: [...new Set(object?.components.map(({ host }) => host))],
         state: isObject ? stateOf(object) : null,
         problems: object?.problems ?? [],
@@ -65,9 +69,10 @@ export function diskEntries(
         format: isPath ? disk.format : null,
         ...(owner && { snapshot: owner.name }),
         ...('image' in disk ? imageFields(disk, storages) : {}),
+        ...('media' in disk && disk.media === 'removed' && { kind: 'removed', required: false }),
       };
-    }),
-  );
+    });
+  });
 }
 
 function imageFields(
@@ -112,7 +117,8 @@ function noteText(disk: DiskEntry): string {
   const place = image === undefined ? [] : [`storage ${storage}, image ${image}`];
   const part = kind === 'layer' ? 'writes after snapshot' : 'part of snapshot';
   const origin = snapshot === undefined ? [] : [`${part} ${snapshot}`];
-  return [...place, ...origin, ...problems].join('; ');
+  const removal = kind === 'removed' ? ['removed, kept for snapshots'] : [];
+  return [...removal, ...place, ...origin, ...problems].join('; ');
 }
 
 function stateText(io: Io, { state }: DiskEntry): string {

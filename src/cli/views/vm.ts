@@ -111,7 +111,7 @@ export function vmText(io: Io, vm: VmDetailReply, memoryUse: string | null = nul
     'path' in disk ? [[disk.name, disk.path, disk.format]] : [],
   );
   const onCeph = spec.disks.flatMap((disk) => {
-    if (!('image' in disk)) return [];
+    if (!('image' in disk) || 'media' in disk) return [];
     const { name, sizeBytes, storage, image, adopted } = disk;
     return [[name, roundSize(sizeBytes), storage, adopted ? `${image} (adopted)` : image]];
   });

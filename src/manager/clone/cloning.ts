@@ -2,7 +2,8 @@
 
 import { HoldfastError } from '../../model/errors.ts';
 import { limits } from '../../model/limits.ts';
-import { deviceDisks, readySnapshot, withHardwareOf } from '../../model/snapshots/chain.ts';
+import { deviceDisks, readySnapshot } from '../../model/snapshots/chain.ts';
+import { definitionAt } from '../../model/snapshots/disk-history.ts';
 import type { StorageCatalog, VmView } from '../../storage/api/storage.ts';
 import type { Manager } from '../api.ts';
 import type { TaskDispatcher } from '../tasks/dispatcher.ts';
@@ -50,7 +51,7 @@ async function check(
   const spec =
     request.snapshot === undefined
       ? view.spec
-      : withHardwareOf(view.spec, readySnapshot(view.spec, request.snapshot));
+      : definitionAt(view.spec, readySnapshot(view.spec, request.snapshot));
   const disks = deviceDisks(spec.disks).map((disk) => {
     return { sizeBytes: limits.minDiskBytes, ...disk };
   });

@@ -50,6 +50,7 @@ export function createDiskChanges(
   const remove = dispatcher.define<{ change: { remove: string } }, { disk: string }>({
     ...diskChange,
     kind: 'disk.remove',
+    toleratesLostDisks: true,
     variant: 'remove',
     describe: ({ name }, { change }) => ({ title: `Remove ${name}/${change.remove}` }),
     async work({ vm }, { change }, { control }) {

@@ -1,7 +1,6 @@
 // `disk set-policy`.
 
 import { policyText, type StoragePolicy } from '../../model/policy.ts';
-import { layersOf } from '../../model/snapshots/chain.ts';
 import { isFirmwareState } from '../../model/vm/firmware.ts';
 import { hardDisks, objectDisks } from '../../model/vm/vm.ts';
 import type { StorageDisks, VmView } from '../../storage/api/storage.ts';
@@ -33,7 +32,7 @@ export function createPolicySetting(options: {
     if (!hardDisks(disks).some(({ name }) => name === disk)) return [];
     const tolerated = (name: string) => object(`${view.name}/${name}`).policy.failuresToTolerate;
     const names = objectDisks(disks)
-      .filter((one) => isFirmwareState(one) || one.media === 'saved')
+      .filter((one) => isFirmwareState(one))
       .map(({ name }) => name);
     return names.filter((name) => tolerated(name) < policy.failuresToTolerate);
   }
@@ -42,20 +41,22 @@ export function createPolicySetting(options: {
     const view = views.find(nameOrId);
     assertObjectDisk(view, disk);
     assertNotScratch(view, disk);
-    const layer = objectDisks(view.spec.disks).find(
-      (it) => it.name === disk && it.media === 'layer',
-    );
-    if (layer !== undefined) {
-      const todo = `Change the policy of ${view.name}/${layer.of}, which applies to its layers too.`;
-      throw refused('disk', `${disk} is a layer of ${layer.of}`, todo);
-    }
+    assertOwnPolicy(view, disk);
     const policy = await options.policies.resolve('policy', wanted);
     const weaker = weakerFirmwareState(view, disk, policy);
     if (weaker.length > 0) storage.checkDiskPolicy(view.vm, disk, policy);
     for (const name of weaker) await set(view, name, { ...policy, stripes: 1 });
     await set(view, disk, policy);
-    const { thick: _, ...thin } = policy;
-    for (const { name } of layersOf(view.spec, disk)) await set(view, name, thin);
     return object(`${view.name}/${disk}`);
   };
+}
+
+function assertOwnPolicy({ name: vm, spec }: VmView, disk: string): void {
+  const { media, of } = objectDisks(spec.disks).find(({ name }) => name === disk) ?? {};
+  if (media === 'memory') {
+    throw refused('disk', `${disk} is saved memory`, "It follows the policies of the VM's disks.");
+  }
+  if (of === undefined) return;
+  const todo = `Change the policy of ${vm}/${of}, which applies to it too.`;
+  throw refused('disk', `${disk} is a ${media === 'layer' ? 'layer' : 'copy'} of ${of}`, todo);
 }

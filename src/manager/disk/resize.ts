@@ -2,7 +2,6 @@
 
 import { HoldfastError } from '../../model/errors.ts';
 import type { DiskResized, SizeChange } from '../../model/storage/disk-resize.ts';
-import { isObjectDisk } from '../../model/vm/vm.ts';
 import type { Runner } from '../../runner/api.ts';
 import type { VmView } from '../../storage/api/storage.ts';
 import type { Manager } from '../api.ts';
@@ -32,7 +31,7 @@ export function createDiskResizing(
 function assertResizable({ name, spec }: VmView, wanted: string): void {
   const disk = diskNamed(spec, wanted);
   // CD-ROMs and whatever else the firmware keeps in the store have the size of their content.
-  if (isObjectDisk(disk) && disk.media !== undefined) {
+  if ('media' in disk) {
     const text = `Cannot resize ${name}/${wanted}: it is not a hard disk`;
     throw new HoldfastError('bad-request', text, { todo: '' });
   }

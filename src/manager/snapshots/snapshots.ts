@@ -23,7 +23,7 @@ export interface VmSnapshots {
   list(vm: string): Promise<readonly VmSnapshot[]>;
   create(vm: string, request: SnapshotRequest, user: string | null): Promise<Task>;
   revert(vm: string, name: string, removeLater: boolean, user: string | null): Promise<Task>;
-  /** The task ends when the snapshot is gone. The removal goes on without it. */
+  /** The task ends when the snapshot is gone. Cancelling it stops the removal, and another call resumes that. */
   remove(vm: string, name: string, user: string | null): Promise<Task>;
 }
 
@@ -93,6 +93,7 @@ function revertTask({ runner }: Options): SnapshotTask<{ revert: string; removeL
     ...common,
     kind: 'snapshot.revert',
     variant: 'revert',
+    toleratesLostDisks: true,
     describe: ({ name }, { change }) => ({
       title: `Revert VM ${name} to ${change.revert}`,
       bytesVerb: 'restored',
@@ -112,6 +113,7 @@ function removeTask({ runner }: Options): SnapshotTask<{ remove: string }> {
     ...common,
     kind: 'snapshot.remove',
     variant: 'remove',
+    toleratesLostDisks: true,
     describe: ({ name }, { change }) => ({
       title: `Remove snapshot ${change.remove} of VM ${name}`,
       bytesVerb: 'merged',

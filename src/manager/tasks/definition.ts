@@ -32,6 +32,8 @@ export interface TaskDefinition<Order extends object, Result> {
   admit?(view: VmView, order: Order): void;
   /** Whether the work goes on already, and is only followed. It then cannot delay a failover. */
   isBegun?(view: VmView, order: Order): boolean;
+  /** It is a way out for a VM with a lost disk, and finds out by itself which objects it needs. */
+  readonly toleratesLostDisks?: true;
   /** If it rejects with `VmMoved` or `lock-held` before it commits, it must have changed nothing: it is run again. */
   work(view: VmView, order: Order, task: TaskControl): Promise<Result>;
   /** Called once, on the last host of the task. */

@@ -125,7 +125,12 @@ export class TaskDispatcher {
 
   async #admit({ definition, vm, order }: Job): Promise<void> {
     const view = this.#options.views.find(vm);
-    await assertMayLock(this.#options, view, definition.isBegun?.(view, order));
+    await assertMayLock(
+      this.#options,
+      view,
+      definition.isBegun?.(view, order),
+      definition.toleratesLostDisks,
+    );
     definition.admit?.(view, order);
   }
 

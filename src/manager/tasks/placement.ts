@@ -47,13 +47,14 @@ export async function assertMayLock(
   { runner, views, diskServices, inUse }: PlacementContext,
   view: VmView,
   isBegun = false,
+  toleratesLostDisks = false,
 ): Promise<void> {
   if (runner.isHere(view.vm) || views.running(view) !== null) return;
   // What may meet an operation of this host, such as the export of a snapshot, is for the runner to say.
   const isBusyHere = runner.operations.busyWith(view.vm) !== null;
   if (!isBusyHere && diskServices.isExported(view)) await inUse.assertNotExported(view);
   if (!isBegun) inUse.assertNotProtected(view);
-  assertAccessible(view);
+  if (!toleratesLostDisks) assertAccessible(view);
 }
 
 /** Whether the VM is between two hosts or states, or the reports have not caught up with its lock. */

@@ -88,7 +88,9 @@ function assertImagesFree(spec: VmSpec, others: () => readonly VmView[]): void {
   if (disks.length === 0) return;
   const keyOf = ({ storage, image }: RbdDisk) => `${storage}/${image}`;
   const users = new Map(
-    others().flatMap((vm) => rbdDisks(vm.spec.disks).map((it) => [keyOf(it), `VM ${vm.name}`])),
+    others().flatMap((vm) =>
+      vm.spec.disks.filter(isRbdDisk).map((it) => [keyOf(it), `VM ${vm.name}`]),
+    ),
   );
   for (const disk of disks) {
     const user = users.get(keyOf(disk));

@@ -118,7 +118,6 @@ const rules = {
     duration: 'short',
     content: 'keeps',
     drains: 'ceph',
-    finalStep: 'the snapshot has been given up',
   },
   merge: {
     title: 'merge of a removed snapshot',

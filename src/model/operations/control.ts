@@ -15,6 +15,8 @@ export interface ControlOptions {
   readonly onCommit?: (step: string) => void;
 }
 
+export const cancelledByUser = 'it was cancelled';
+
 export class Control {
   readonly rank: Rank;
   readonly task: string | undefined;
@@ -39,7 +41,7 @@ export class Control {
   }
 
   /** Throws `conflict`, which names the step, if it is too late. */
-  cancel(why = 'it was cancelled'): void {
+  cancel(why = cancelledByUser): void {
     if (this.#finalStep !== null) {
       const text = `It can no longer be cancelled: ${this.#finalStep}`;
       throw new HoldfastError('conflict', text, { todo: '' });

@@ -3,9 +3,11 @@
 
 import { HoldfastError } from '../errors.ts';
 import { withDiskSettings } from '../vm/disk-settings.ts';
+import { withDiskPlace } from '../vm/hardware.ts';
 import {
   type DiskSpec,
   hardDisks,
+  isRemovedDisk,
   isScratch,
   type ObjectDisk,
   objectDisks,
@@ -17,7 +19,7 @@ import { snapshotMedia } from './snapshot.ts';
 
 type Disks = Pick<VmSpec, 'disks'>;
 
-/** A layer, a saved copy or a checkpoint: an object of the VM that is no device of its guest. */
+/** A layer, a saved copy, a checkpoint or a removed disk: storage of the VM that is no device of its guest. */
 export function isSnapshotPart(disk: DiskSpec): boolean {
   return 'media' in disk && snapshotMedia.some((media) => media === disk.media);
 }
@@ -73,11 +75,21 @@ export function withHardwareOf(spec: VmSpec, { settings, attachments }: VmSnapsh
   const others = Object.entries(spec).filter(([key]) => !startFields.some((one) => one === key));
   const covered = coveredDisks(spec);
   const disks = spec.disks.map((disk) => {
-    if (!covered.includes(disk)) return disk;
+    if (!covered.includes(disk) && !isRemovedDisk(disk)) return disk;
     const limits = disk.limits && { limits: disk.limits };
     return withDiskSettings(disk, { ...attachments?.[disk.name], ...limits });
   });
-  return { ...Object.fromEntries(others), ...settings, disks } as unknown as VmSpec;
+  let { hardware } = settings;
+  for (const { name } of disks.filter(isScratch)) {
+    if (hardware === undefined || name in hardware.pci) continue;
+    hardware = withDiskPlace(hardware, name, Number(name.slice('disk'.length)));
+  }
+  return {
+    ...Object.fromEntries(others),
+    ...settings,
+    ...(hardware && { hardware }),
+    disks,
+  } as unknown as VmSpec;
 }
 
 /** Throws unless the VM has this snapshot, in any state. */
@@ -92,7 +104,9 @@ export function snapshotNamed({ name: vm, snapshots = [] }: VmSpec, name: string
 export function readySnapshot(spec: VmSpec, name: string): VmSnapshot {
   const found = snapshotNamed(spec, name);
   if (found.state === 'ready') return found;
-  const why = `Snapshot ${name} of VM ${spec.name} is not ready: its state is ${found.state}`;
+  const reason =
+    found.stopped === undefined ? `its state is ${found.state}` : 'it is partly removed';
+  const why = `Snapshot ${name} of VM ${spec.name} is not ready: ${reason}`;
   throw new HoldfastError('conflict', why, { todo: '' });
 }
 
@@ -102,11 +116,4 @@ export function assertNotReverting({ name, snapshots = [] }: VmSpec): void {
   if (target === undefined) return;
   const why = `VM ${name} is being reverted to snapshot ${target.name}`;
   throw new HoldfastError('conflict', why, { todo: 'Try again when that is complete.' });
-}
-
-/** For a change that a chain would not survive. */
-export function assertNoSnapshots({ name, snapshots }: Partial<VmSpec>): void {
-  if (snapshots === undefined) return;
-  const todo = `Remove them first; \`holdfast snapshot list ${name}\` shows them.`;
-  throw new HoldfastError('conflict', `VM ${name}: it has snapshots`, { todo });
 }

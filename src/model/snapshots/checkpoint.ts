@@ -47,14 +47,21 @@ export function resumeOrDiscard({ name }: Partial<Pick<VmSpec, 'name'>>): string
   return `Resume it with \`holdfast vm resume ${name}\`, or discard its saved memory with \`holdfast vm stop ${name} --force\`.`;
 }
 
-/** An empty, thin object for the memory of a guest that runs with `active`. It survives what any other object of the VM
- * survives. Its size allows for one pass over the memory while the guest runs, one when it has stopped, and its devices. */
-export function memoryObject(name: string, active: VmSpec, namespace: StoragePolicy): ObjectDisk {
-  const policies = [...objectDisks(hardDisks(active.disks)).map((it) => it.policy), namespace];
-  const [strongest = namespace] = policies.sort(
-    (a, b) => b.failuresToTolerate - a.failuresToTolerate,
-  );
+/** Saved memory survives what any hard disk of the VM survives. The namespace object stands for the disks outside the store.
+ * Without those it counts for one failure, because its own policy follows that of the memory. */
+export function memoryPolicy(disks: VmSpec['disks'], namespace: StoragePolicy): StoragePolicy {
+  const most = disks.every(isObjectDisk) ? 1 : Number.POSITIVE_INFINITY;
+  const least = { ...namespace, failuresToTolerate: Math.min(most, namespace.failuresToTolerate) };
+  const policies = [...objectDisks(hardDisks(disks)).map((it) => it.policy), least];
+  const [strongest = least] = policies.sort((a, b) => b.failuresToTolerate - a.failuresToTolerate);
   const { thick: _, ...policy } = strongest;
+  return policy;
+}
+
+/** An empty, thin object for the memory of a guest that runs with `active`. Its size allows for one pass over the memory
+ * while the guest runs, one when it has stopped, and its devices. */
+export function memoryObject(name: string, active: VmSpec, namespace: StoragePolicy): ObjectDisk {
+  const policy = memoryPolicy(active.disks, namespace);
   const sizeBytes = (Math.ceil((2.05 * active.memoryBytes) / MiB) + 128) * MiB;
   return { name, sizeBytes, policy, media: 'memory' };
 }

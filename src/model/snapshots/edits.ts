@@ -27,7 +27,7 @@ export type SnapshotRequest = {
 export function newSnapshot(
   active: VmSpec,
   { name, description, memory }: SnapshotRequest,
-  facts: Pick<VmSnapshot, 'id' | 'createdAtMs' | 'guest'>,
+  facts: Pick<VmSnapshot, 'id' | 'createdAtMs' | 'guest' | 'disks'>,
 ): VmSnapshot {
   const present = startFields.filter((field) => active[field] !== undefined);
   const settings = Object.fromEntries(present.map((field) => [field, active[field]]));
@@ -61,11 +61,6 @@ export function assertMaySnapshot(spec: VmSpec, name: string | undefined): void 
     if (isPathDisk(disk)) {
       const text = `VM ${vm} can have no snapshots: ${disk.name} is at a path`;
       const todo = `Move it first: \`holdfast disk move ${vm}/${disk.name} --to STORAGE\`.`;
-      throw new HoldfastError('bad-request', text, { todo });
-    }
-    if (isObjectDisk(disk) && disk.required === false) {
-      const text = `VM ${vm} can have no snapshots: ${disk.name} is optional`;
-      const todo = `Make it required first: \`holdfast vm set ${vm} --disk ${disk.name} --required yes\`.`;
       throw new HoldfastError('bad-request', text, { todo });
     }
   }
@@ -119,10 +114,25 @@ export function withRevertBegun(spec: VmSpec, name: string, removeLater: boolean
   const target = assertMayRevert(spec, name, removeLater);
   const snapshots = (spec.snapshots ?? []).map((one): VmSnapshot => {
     if (one.id < target.id) return one;
-    return { ...one, state: one === target ? 'reverting' : 'removing' };
+    const { stopped: _, ...resumed } = one;
+    return { ...resumed, state: one === target ? 'reverting' : 'removing' };
   });
   const reverted = { ...withHardwareOf(withoutCheckpoint(spec), target), snapshots };
   return spec.generation === undefined ? reverted : withNextGeneration(reverted);
+}
+
+/** Stops the snapshot's removal for this reason; null resumes it. */
+export function withRemovalStopped(spec: VmSpec, id: number, why: string | null): VmSpec {
+  const snapshots = spec.snapshots?.map((one) => {
+    if (one.id !== id || one.state !== 'removing') return one;
+    const { stopped: _, ...resumed } = one;
+    return why === null ? resumed : { ...resumed, stopped: why };
+  });
+  return snapshots === undefined ? spec : { ...spec, snapshots };
+}
+
+export function withSize(spec: VmSpec, name: string, sizeBytes: number): VmSpec {
+  return { ...spec, disks: spec.disks.map((it) => (it.name === name ? { ...it, sizeBytes } : it)) };
 }
 
 export function withMerged(spec: VmSpec, layer: string): VmSpec {

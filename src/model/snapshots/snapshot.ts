@@ -6,10 +6,10 @@ import type { DiskAttachment } from '../vm/disk-settings.ts';
 /** The entry in a record's `needs`. */
 export const snapshotsNeed = 'snapshots';
 
-export const maxSnapshots = 8;
+export const maxSnapshots = 32;
 export const maxDescriptionLength = 200;
 
-/** A key in the metadata of the runner's service. It is true while a snapshot is not `ready`, so that hosts notice. */
+/** A key in the metadata of the runner's service. It is true while a snapshot `hasWork`, so that hosts notice. */
 export const snapshotWorkKey = 'snapshotWork';
 
 /** Only a `ready` snapshot may be read or reverted to. Whoever holds the VM's lock ends the other states: it removes a
@@ -33,11 +33,30 @@ export interface Snapshot<Settings> {
   readonly attachments?: Readonly<Record<string, DiskAttachment>>;
   /** The guest's memory is in the snapshot's object with the media `memory`. */
   readonly hasMemory?: true;
+  /** The size of each hard disk that the VM had; null for an optional one that was missing, and is skipped. Absent: as the
+   * VM has them now. From feature level 3 on. */
+  readonly disks?: Readonly<Record<string, number | null>>;
+  /** Why its removal was stopped. It stays `removing`, and nothing is merged until a user asks again. */
+  readonly stopped?: string;
+}
+
+/** The hard disks that a revert to the snapshot removes. */
+export function disksAddedSince(
+  disks: readonly { readonly name: string }[],
+  { disks: sizes }: Pick<Snapshot<unknown>, 'disks'>,
+): string[] {
+  const covered = disks.filter((disk) => !('media' in disk || 'scratch' in disk));
+  return covered.map(({ name }) => name).filter((name) => sizes !== undefined && !(name in sizes));
+}
+
+export function hasWork({ state, stopped }: Snapshot<unknown>): boolean {
+  return state !== 'ready' && stopped === undefined;
 }
 
 /** Disk objects that the guest does not see as disks. `layer`: a qcow2 overlay with what was written to a disk since a
- * snapshot. `saved`: a snapshot's copy of `efivars` or `tpm`. `memory`: a checkpoint of the guest's memory. */
-export const snapshotMedia = ['layer', 'saved', 'memory'] as const;
+ * snapshot. `saved`: a snapshot's copy of `efivars` or `tpm`. `memory`: a checkpoint of the guest's memory. `removed`: a
+ * former hard disk, which only snapshots have. */
+export const snapshotMedia = ['layer', 'saved', 'memory', 'removed'] as const;
 export type SnapshotMedia = (typeof snapshotMedia)[number];
 
 /** The fields of a disk object with one of `snapshotMedia`. */

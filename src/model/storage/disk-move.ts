@@ -33,6 +33,8 @@ export interface SpareDisk {
   readonly keepsFile?: true;
   /** The clients that may have its image open. They do not delay starts any more. */
   readonly clients?: readonly CephClient[];
+  /** The ids of the VM's snapshots that the image may have. */
+  readonly snapshots?: readonly number[];
 }
 
 export interface MoveState {

@@ -21,6 +21,8 @@ export type PendingResize = {
   readonly disk: string;
   /** The Ceph client that may have a resize on its way. */
   readonly client?: string;
+  /** Only for a disk with layers: the size that its top layer is to get. */
+  readonly sizeBytes?: number;
 };
 
 export function readPendingResize(value: JsonValue | undefined): PendingResize | null {

@@ -6,8 +6,8 @@
 
 const mebibyte = 1024 * 1024;
 const clusterBits = 17;
-const clusterBytes = 2 ** clusterBits;
-const l2EntryBytes = 16;
+export const clusterBytes = 2 ** clusterBits;
+export const l2EntryBytes = 16;
 const refcountOrder = 4;
 const refcountBytes = 2 ** refcountOrder / 8;
 const extendedL2Feature = 1n << 4n;

@@ -2,9 +2,10 @@
 
 import { HoldfastError } from '../errors.ts';
 import { limits } from '../limits.ts';
-import { assertNoSnapshots } from '../snapshots/chain.ts';
+import { assertNotReverting } from '../snapshots/chain.ts';
+import { withDiskDeleted, withDiskRetired, withDisksNoted } from '../snapshots/disk-history.ts';
 import { withDiskPlace, withoutPlace } from './hardware.ts';
-import { type DiskSpec, hardDisks, type VmSpec } from './vm.ts';
+import { type DiskSpec, hardDisks, isRemovedDisk, type VmSpec } from './vm.ts';
 
 export const diskNames: readonly string[] = Array.from(
   { length: limits.maxDisks },
@@ -20,7 +21,7 @@ export function freeDiskNames(used: readonly string[]): string[] {
 }
 
 export function withAddedDisk(spec: VmSpec, disk: DiskSpec): VmSpec {
-  assertNoSnapshots(spec);
+  assertNotReverting(spec);
   const { name } = disk;
   if (spec.disks.some((one) => one.name === name)) {
     throw new HoldfastError('conflict', `it has a ${name} already`);
@@ -29,15 +30,20 @@ export function withAddedDisk(spec: VmSpec, disk: DiskSpec): VmSpec {
   const earlier = diskNames.slice(0, number);
   const at = 1 + spec.disks.findLastIndex((one) => earlier.includes(one.name));
   const hardware = spec.hardware && withDiskPlace(spec.hardware, name, number);
-  return { ...spec, disks: spec.disks.toSpliced(at, 0, disk), ...(hardware && { hardware }) };
+  return {
+    ...withDisksNoted(spec),
+    disks: spec.disks.toSpliced(at, 0, disk),
+    ...(hardware && { hardware }),
+  };
 }
 
-/** Throws if the VM cannot do without the disk. */
+/** Throws if the VM cannot do without the disk. The snapshots keep it, until it is removed a second time. */
 export function withRemovedDisk(spec: VmSpec, name: string): VmSpec {
+  if (spec.disks.some((it) => it.name === name && isRemovedDisk(it)))
+    return withDiskDeleted(spec, name);
   const refuse = (why: string, todo = '') => new HoldfastError('bad-request', why, { todo });
   const names = hardDisks(spec.disks).map((disk) => disk.name);
   if (!names.includes(name)) throw refuse(`its hard disks are ${names.join(', ')}`);
-  assertNoSnapshots(spec);
   if (names.length === 1) throw refuse('it is the only disk of the VM');
   if (spec.boot === 'counter' && name === names[0]) {
     const todo = `Change that first: \`holdfast vm set ${spec.name} --boot disk\`.`;
@@ -51,6 +57,5 @@ export function withRemovedDisk(spec: VmSpec, name: string): VmSpec {
     throw refuse('the boot order names it', todo);
   }
   const hardware = spec.hardware && withoutPlace(spec.hardware, name);
-  const disks = spec.disks.filter((disk) => disk.name !== name);
-  return { ...spec, disks, ...(hardware && { hardware }) };
+  return { ...withDiskRetired(spec, name), ...(hardware && { hardware }) };
 }

@@ -12,6 +12,8 @@ export interface RbdDisk extends DiskSettings {
   readonly sizeBytes: number;
   /** The image existed before the VM, and is not removed with it. */
   readonly adopted?: true;
+  /** Only the VM's snapshots have it. */
+  readonly media?: 'removed';
 }
 
 /** The name of an image that Holdfast creates. */

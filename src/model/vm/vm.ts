@@ -88,13 +88,19 @@ export function isScratch(disk: DiskSpec): disk is ObjectDisk {
   return 'scratch' in disk;
 }
 
+/** Only the VM's snapshots have it. */
+export function isRemovedDisk(disk: DiskSpec): boolean {
+  return 'media' in disk && disk.media === 'removed';
+}
+
+/** The images that the guest has. */
 export function rbdDisks(disks: readonly DiskSpec[]): RbdDisk[] {
-  return disks.filter(isRbdDisk);
+  return disks.filter(isRbdDisk).filter((disk) => !isRemovedDisk(disk));
 }
 
 /** Undefined if none of the disks is on Ceph. */
 export function imagesOf(disks: readonly DiskSpec[]): ImagesByStorage | undefined {
-  if (!disks.some(isRbdDisk)) return undefined;
+  if (rbdDisks(disks).length === 0) return undefined;
   const images = new Map<string, string[]>();
   for (const { storage, image } of rbdDisks(disks)) {
     images.set(storage, [...(images.get(storage) ?? []), image]);

@@ -1,6 +1,7 @@
 // The hypervisor's part of snapshots. See docs/internals/protocols/snapshots.md.
 
 import type { HoldfastError } from '../../model/errors.ts';
+import { type MergeObjects } from '../../model/storage/merge-estimate.ts';
 import type { PathDisk } from '../../model/vm/path-disk.ts';
 
 /** A disk object at the NBD socket of this host. Its export has the same name. */
@@ -48,8 +49,9 @@ export interface GuestLayers {
   release(): Promise<void>;
 
   /** Begins to copy the layer's data into the element below it. The layer stays in the chain, and keeps getting the
-   * guest's writes, until `settleMerge`. That must follow, also if this rejects. */
-  startMerge(disk: string, layer: string): Promise<void>;
+   * guest's writes, until `settleMerge`. That must follow, also if this rejects. `hasGrown`: the object below has
+   * grown, and has disconnected the guest. */
+  startMerge(disk: string, layer: string, hasGrown?: boolean): Promise<void>;
   /** Rejects with `guest-failed` if the merge has failed. */
   mergeProgress(): Promise<MergeProgress>;
   /** When this resolves, the disk has the same flushed content without the layer as with it, and that stays so until
@@ -105,7 +107,11 @@ export interface LayerFormat {
   objectBytes(diskBytes: number): number;
   /** Written at offset 0 of an object that reads as zeros, this makes it an empty layer. A multiple of 4 KiB. */
   emptyHeader(diskBytes: number): Uint8Array;
-  /** For a VM that is off. Resolves when the result is flushed, and settles only when it no longer uses the sockets. */
+  /** Estimates the space that a merge takes on each replica. */
+  mergeBytes(objects: MergeObjects): Promise<number>;
+  /** Durably gives the last layer of a chain that no guest has this size. Its object must have room for that. */
+  grow(chain: readonly ServedObject[], sizeBytes: number): Promise<void>;
+  /** For a disk that no guest has. Resolves when the result is flushed, and settles only when it no longer uses the sockets. */
   merge(request: OfflineMerge): Promise<void>;
   /** Nobody else may write to the chain meanwhile. Absent: chains can only be read by guests. */
   serve?(request: ChainExportRequest): Promise<ChainExport>;

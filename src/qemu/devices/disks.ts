@@ -144,7 +144,7 @@ export function diskArguments(
       disk === undefined || 'socket' in disk ? 'served' : 'path' in disk ? 'path' : 'rbd';
     const attachment = launch.attachments?.[name];
     const [driver, common] = diskDevice(name, source, physicalBlockBytes, attachment);
-    const layers = launch.layers?.[name] ?? [];
+    const layers = (disk && launch.layers?.[name]) ?? [];
     const drive = layers.at(-1)?.name ?? name;
     const properties = { ...common, drive, bootindex: bootIndexes.get(name) };
     const nodes = nodeArguments(name, disk, files, kinds, layers, images?.get(name));

@@ -2,15 +2,17 @@
 
 import { HoldfastError } from '../../model/errors.ts';
 import { emptyLayerImage, layerObjectBytes } from '../../model/storage/layer-image.ts';
+import { estimateMergeBytes } from '../../model/storage/merge-estimate.ts';
 import { pause } from '../../ports/clock.ts';
 import type {
   ChainExport,
   ChainExportRequest,
   LayerFormat,
   OfflineMerge,
+  ServedObject,
 } from '../../ports/hypervisor/disk-layers.ts';
 import type { QmpObject } from '../qmp/qmp.ts';
-import { CommitJob } from './commit-job.ts';
+import { CommitJob, stepTimeoutMs } from './commit-job.ts';
 import { flushLayer } from './nodes.ts';
 import { type PathExportOptions, servePath } from './path-export.ts';
 import {
@@ -28,10 +30,28 @@ export function createLayerFormat(options: PathExportOptions): LayerFormat {
   return {
     objectBytes: layerObjectBytes,
     emptyHeader: emptyLayerImage,
+    mergeBytes: estimateMergeBytes,
+    grow: (chain, sizeBytes) => grow(options, chain, sizeBytes),
     merge: (request) => merge(options, request),
     serve: (request) => serve(options, request),
     servePath: (request) => servePath(options, request),
   };
+}
+
+/** QEMU flushes the new header itself. */
+async function grow(
+  options: StorageDaemonOptions,
+  chain: readonly ServedObject[],
+  size: number,
+): Promise<void> {
+  const tool = await StorageDaemon.start(options, { chain, isWritable: true });
+  try {
+    await tool
+      .qmp()
+      .execute('block_resize', { 'node-name': chain.at(-1)?.name, size }, stepTimeoutMs);
+  } finally {
+    await tool.stop(true);
+  }
 }
 
 async function merge(options: StorageDaemonOptions, request: OfflineMerge): Promise<void> {

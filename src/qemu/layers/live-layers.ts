@@ -101,10 +101,15 @@ export class LiveLayers implements GuestLayers {
     await this.#options.save({ layerWork: undefined });
   }
 
-  async startMerge(disk: string, layer: string): Promise<void> {
+  async startMerge(disk: string, layer: string, hasGrown = false): Promise<void> {
     const { root, base, layers } = await this.#idleChain(disk);
     const index = layers.indexOf(layer);
     if (index < 0) throw guestFailed(`${disk} has no layer ${layer}`);
+    if (hasGrown && index === 0) {
+      // QEMU learns the size of an NBD export when it reconnects, and it reconnects only for a request.
+      const read = { 'command-line': `qemu-io ${base} "read -q 0 4096"` };
+      await this.#options.qmp().execute('human-monitor-command', read, stepTimeoutMs);
+    }
     await this.#begin({ kind: 'merge', disk, layer, isTop: layer === root });
     await this.#job.start({ root, layer, below: layers[index - 1] ?? base });
   }

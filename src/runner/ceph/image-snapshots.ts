@@ -5,11 +5,12 @@
 
 import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
 import type { VmId } from '../../model/ids.ts';
+import { sizeAt } from '../../model/snapshots/disk-history.ts';
 import { rbdSnapshotName } from '../../model/snapshots/snapshot.ts';
 import type { CephClient } from '../../model/storage/clients.ts';
 import { problemText } from '../../model/storage/problem.ts';
 import type { RbdDisk } from '../../model/vm/rbd-disk.ts';
-import { imagesOf, rbdDisks, type VmSnapshot } from '../../model/vm/vm.ts';
+import { imagesOf, isRbdDisk, rbdDisks, type VmSnapshot } from '../../model/vm/vm.ts';
 import type { Timer } from '../../ports/clock.ts';
 import type { OpenImage } from '../../ports/disk-provider.ts';
 import type { RunnerContext } from '../context.ts';
@@ -89,8 +90,12 @@ export class ImageSnapshots implements SnapshotParticipant {
     await this.#finish(held);
   }
 
-  async remove(held: SnapshotVm, { id }: VmSnapshot): Promise<void> {
-    const disks = this.#disks(held);
+  async remove(held: SnapshotVm, snapshot: VmSnapshot): Promise<void> {
+    const { id } = snapshot;
+    const { spec } = held.objects;
+    const disks = spec.disks
+      .filter(isRbdDisk)
+      .filter(({ name }) => sizeAt(spec, snapshot, name) !== null);
     if (disks.length === 0) return;
     await this.#fence(held, held.running === null ? 'all' : 'snapshot');
     for (const disk of disks) {

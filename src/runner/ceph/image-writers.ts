@@ -7,7 +7,7 @@ import { type JsonValue, sameJson } from '../../model/json.ts';
 import { type CephClient, cephClientsKey, readClients } from '../../model/storage/clients.ts';
 import { diskMovesKey, readMoveState } from '../../model/storage/disk-move.ts';
 import type { RbdDisk } from '../../model/vm/rbd-disk.ts';
-import { rbdDisks, runnerService } from '../../model/vm/vm.ts';
+import { isRbdDisk, isRemovedDisk, runnerService } from '../../model/vm/vm.ts';
 import { pause } from '../../ports/clock.ts';
 import type { RunnerContext } from '../context.ts';
 import { ImageFence } from './image-fence.ts';
@@ -52,9 +52,11 @@ export class ImageWriters {
     // A host that stalled here may have lost the lock, and must not hit the clients of its successor.
     const earlier = this.listed(vm).filter((client) => client.epoch < epoch);
     // The target of an interrupted disk move is never used, and is fenced before its removal.
-    const targets = rbdDisks(
-      readMoveState(this.#value(vm, diskMovesKey)).spares.map(({ disk }) => disk),
-    );
+    // So is a disk that only snapshots have, also before a revert.
+    const targets = [
+      ...readMoveState(this.#value(vm, diskMovesKey)).spares.map(({ disk }) => disk),
+      ...(this.#context.storage.vm(vm)?.spec.disks.filter(isRemovedDisk) ?? []),
+    ].filter(isRbdDisk);
     const former = earlier.filter(
       ({ storage, image }) => !targets.some((it) => it.storage === storage && it.image === image),
     );

@@ -7,7 +7,7 @@ import { rbdSnapshotName } from '../../model/snapshots/snapshot.ts';
 import { cephClientsKey, readClients } from '../../model/storage/clients.ts';
 import { ownerLabel } from '../../model/storage/image-metadata.ts';
 import type { RbdDisk } from '../../model/vm/rbd-disk.ts';
-import { rbdDisks, runnerService, specOf } from '../../model/vm/vm.ts';
+import { isRbdDisk, runnerService, specOf } from '../../model/vm/vm.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { Log } from '../../ports/log.ts';
 import type { VmImages } from '../../storage/api/storage.ts';
@@ -27,7 +27,7 @@ export function createVmImages(
   log: Log,
 ): VmImages {
   const fence = new ImageFence(storages, clock);
-  const imagesOf = (record: NamespaceRecord) => rbdDisks(specOf(record).disks ?? []);
+  const imagesOf = (record: NamespaceRecord) => (specOf(record).disks ?? []).filter(isRbdDisk);
   const owned = (record: NamespaceRecord) => imagesOf(record).filter((it) => it.adopted !== true);
 
   function removeLater(disk: RbdDisk, left: number): void {

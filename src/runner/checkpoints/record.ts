@@ -33,3 +33,21 @@ export async function consumeCheckpoint(
     if (view?.lock.epoch !== epoch || checkpointOf(view.spec) !== null) throw error;
   });
 }
+
+/** For a restart by HA, which does not wait for saved memory that is inaccessible. */
+export async function discardLostCheckpoint(
+  context: RunnerContext,
+  diskSets: DiskSets,
+  held: HeldVm,
+): Promise<void> {
+  const { storage, emit } = context;
+  const name = checkpointOf(storage.vm(held.vm)?.spec ?? {})?.name;
+  const access = storage.objects(held.vm).find((object) => object.name === name)?.accessible;
+  if (access?.accessible !== false) return;
+  await consumeCheckpoint(context, diskSets, held);
+  emit(
+    'vm.checkpointDiscarded',
+    `VM ${held.name} boots without its saved memory: ${access.text}`,
+    held,
+  );
+}

@@ -41,10 +41,11 @@ export function memoryParticipant(context: RunnerContext): SnapshotParticipant {
     release: async (held) => saves.get(held)?.release(),
     async revert({ objects }, snapshot) {
       await objects.drop(objects.spec.disks.filter(({ name }) => name === memoryName));
-      if (snapshot.hasMemory !== true) return;
+      const name = partName(memoryName, snapshot.id);
+      // Without its memory the guest boots from the snapshot's disks.
+      if (snapshot.hasMemory !== true || objects.lossOf([name]) !== null) return;
       await objects.edit((spec) => {
         const checkpoint = newCheckpoint(withHardwareOf(spec, snapshot), snapshot.createdAtMs);
-        const name = partName(memoryName, snapshot.id);
         const disks = spec.disks.map((it) => (it.name === name ? { ...it, checkpoint } : it));
         return { ...spec, disks };
       });

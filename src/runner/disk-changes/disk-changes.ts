@@ -5,11 +5,18 @@ import { asHoldfastError, HoldfastError, isError } from '../../model/errors.ts';
 import type { VmId } from '../../model/ids.ts';
 import { limits } from '../../model/limits.ts';
 import type { Control } from '../../model/operations/control.ts';
-import { assertNoSnapshots } from '../../model/snapshots/chain.ts';
+import { chainOf } from '../../model/snapshots/chain.ts';
+import { diskHistoryLevel } from '../../model/snapshots/disk-history.ts';
 import { locationOf } from '../../model/storage/disk-move.ts';
 import { freeDiskNames, withAddedDisk, withRemovedDisk } from '../../model/vm/disk-list.ts';
 import { imageNameOf } from '../../model/vm/rbd-disk.ts';
-import { type DiskSpec, isPathDisk, isRbdDisk, isScratch } from '../../model/vm/vm.ts';
+import {
+  type DiskSpec,
+  isPathDisk,
+  isRbdDisk,
+  isRemovedDisk,
+  isScratch,
+} from '../../model/vm/vm.ts';
 import { pause } from '../../ports/clock.ts';
 import type { DiskHotplug } from '../../ports/hypervisor/disk-hotplug.ts';
 import type { VmView } from '../../storage/api/storage.ts';
@@ -59,7 +66,6 @@ export class DiskChanges implements DiskChanger {
   add(vm: VmId, wanted: DiskSpec, control: Control, fill?: FillDisk): Promise<AddedDisk> {
     return this.#run(vm, 'diskAdd', control, 'Cannot add a disk to VM ', async (held) => {
       const { self, storage, emit } = this.#context;
-      assertNoSnapshots(this.#view(vm).spec);
       const disk = await this.#named(held, wanted);
       const voters = storage.objects(vm).find(({ kind }) => kind === 'namespace')?.voters ?? [];
       const preferred = isScratch(disk) ? [self] : voters;
@@ -83,9 +89,11 @@ export class DiskChanges implements DiskChanger {
 
   remove(vm: VmId, name: string, control: Control): Promise<void> {
     return this.#run(vm, 'diskRemove', control, `Cannot remove ${name} from VM `, async (held) => {
-      withRemovedDisk(this.#view(vm).spec, name); // throws before the guest is asked
+      const { spec } = this.#view(vm);
+      const isRemoved = spec.disks.some((disk) => disk.name === name && isRemovedDisk(disk));
+      withRemovedDisk(spec, name); // throws before the guest is asked
       held.commit();
-      if (held.running !== null) await this.#unplug(held, held.running, name);
+      if (held.running !== null && !isRemoved) await this.#unplug(held, held.running, name);
       await this.#drop(held, name);
       this.#context.emit('vm.diskRemoved', `Removed ${name} from VM ${held.name}`, held, {
         disk: name,
@@ -125,6 +133,9 @@ export class DiskChanges implements DiskChanger {
   async #withHotplug<T>(operation: Operation, work: (held: Held) => Promise<T>): Promise<T> {
     const { vms, disks } = this.#parts;
     const { running } = operation;
+    if (this.#view(operation.vm).spec.snapshots !== undefined) {
+      this.#context.requireLevel(diskHistoryLevel, 'Changing the disks of a VM with snapshots');
+    }
     if (running === null) return work({ ...operation, running });
     const { entry, guest } = running;
     if (guest.hotplug === undefined) {
@@ -165,11 +176,14 @@ export class DiskChanges implements DiskChanger {
     }
   }
 
-  async #unplug(held: Held, { hotplug, disks }: Running, name: string): Promise<void> {
+  async #unplug(held: Held, { hotplug, guest }: Running, name: string): Promise<void> {
     const { storage, clock } = this.#context;
-    const object = storage.objects(held.vm).find((one) => one.kind === 'disk' && one.name === name);
+    const chain = chainOf(this.#view(held.vm).spec, name);
+    const isAway = storage
+      .objects(held.vm)
+      .some((one) => chain.includes(one.name) && !one.accessible.accessible);
     // QEMU would stall until the guest's requests to it are answered.
-    if (object?.accessible.accessible === false && disks.disks.some((one) => one.name === name)) {
+    if (isAway && guest.disks?.includes(name) !== false) {
       throw needsStop(held.name, 'the disk is inaccessible, and the guest may be waiting for it');
     }
     const sinceMs = clock.now();
@@ -197,9 +211,11 @@ export class DiskChanges implements DiskChanger {
   async #drop(held: Held, name: string): Promise<void> {
     const { diskSets } = this.#parts;
     const { running } = held;
+    const before = this.#view(held.vm).spec.disks.map((disk) => disk.name);
     // It stays open until the commit, so that nothing is lost if that fails.
     await diskSets.change(held, { edit: (spec) => withRemovedDisk(spec, name) });
-    await running?.disks.closeDisk(name);
+    const kept = this.#view(held.vm).spec.disks.map((disk) => disk.name);
+    for (const one of before) if (!kept.includes(one)) await running?.disks.closeDisk(one);
     if (running !== null) await closeRelays(running.entry, (_id, disk) => disk === name);
     await diskSets.collect(held);
   }

@@ -2,6 +2,7 @@
 // lock is free, any host does, because every step may be repeated.
 
 import type { VmId } from '../../model/ids.ts';
+import { rbdSnapshotName } from '../../model/snapshots/snapshot.ts';
 import { diskMovesKey, readMoveState, type SpareDisk } from '../../model/storage/disk-move.ts';
 import { isPathDisk, isRbdDisk, runnerService } from '../../model/vm/vm.ts';
 import { ImageFence } from '../ceph/image-fence.ts';
@@ -67,7 +68,8 @@ export class MoveGarbage {
     } else {
       const former = clients.map((it) => (isIdle ? { ...it, state: 'idle' as const } : it));
       await new ImageFence(storages, clock).fence(former);
-      await releaseImage(storages.provider(disk.storage), disk, vm);
+      const snapshots = spare.snapshots?.map((id) => rbdSnapshotName(vm, id));
+      await releaseImage(storages.provider(disk.storage), disk, vm, snapshots);
     }
   }
 

@@ -13,10 +13,13 @@ import type { GrowableDisk } from '../../storage/api/disk-sizes.ts';
 import type { OpenDisks } from '../../storage/api/storage.ts';
 import type { ImageWriters } from '../ceph/image-writers.ts';
 import type { RunnerContext } from '../context.ts';
+import { type DiskSets } from '../disk-changes/disk-set.ts';
 import { explained } from '../operations/explained.ts';
 import type { Operation, RunningGuest } from '../operations/held.ts';
 import type { Operations } from '../operations/operations.ts';
 import type { Sweepable } from '../operations/sweep.ts';
+import { VmObjects } from '../snapshots/objects.ts';
+import { type SnapshotVm } from '../snapshots/participant.ts';
 import { ImageGrowth } from './image-growth.ts';
 import { pendingResize, Resizer } from './resizer.ts';
 
@@ -26,11 +29,18 @@ export class DiskResizes {
   readonly #context: RunnerContext;
   readonly #operations: Operations;
   readonly #writers: ImageWriters;
+  readonly #diskSets: DiskSets;
   readonly #images: ImageGrowth;
   /** The disks that are open for each stopped VM. */
   readonly #offline = new Map<VmId, Map<string, OpenDisks>>();
 
-  constructor(context: RunnerContext, operations: Operations, writers: ImageWriters) {
+  constructor(
+    context: RunnerContext,
+    operations: Operations,
+    writers: ImageWriters,
+    diskSets: DiskSets,
+  ) {
+    this.#diskSets = diskSets;
     this.#context = context;
     this.#operations = operations;
     this.#writers = writers;
@@ -80,12 +90,13 @@ export class DiskResizes {
 
   #with<Result>(operation: Operation, disk: string, work: Work<Result>): Promise<Result> {
     const { running } = operation;
+    const held = { ...operation, objects: new VmObjects(this.#context, this.#diskSets, operation) };
     return running === null
-      ? this.#withoutGuest(operation, disk, work)
-      : work(this.#ofGuest(operation, running));
+      ? this.#withoutGuest(held, disk, work).finally(() => held.objects.close())
+      : work(this.#ofGuest(held, running));
   }
 
-  #ofGuest(locked: Operation, { entry, guest, disks }: RunningGuest): Resizer {
+  #ofGuest(locked: SnapshotVm, { entry, guest, disks }: RunningGuest): Resizer {
     return new Resizer(this.#context, this.#images, {
       locked,
       guest,
@@ -98,7 +109,7 @@ export class DiskResizes {
   }
 
   async #withoutGuest<Result>(
-    locked: Operation,
+    locked: SnapshotVm,
     disk: string,
     work: Work<Result>,
   ): Promise<Result> {

@@ -5,6 +5,9 @@ import { asHoldfastError, HoldfastError, isError } from '../../model/errors.ts';
 import type { VmId } from '../../model/ids.ts';
 import { limits } from '../../model/limits.ts';
 import { formatSize } from '../../model/quantities.ts';
+import { assertNotReverting, layersOf } from '../../model/snapshots/chain.ts';
+import { diskHistoryLevel, withDisksNoted } from '../../model/snapshots/disk-history.ts';
+import { withSize } from '../../model/snapshots/edits.ts';
 import {
   type DiskResized,
   diskResizeKey,
@@ -21,12 +24,13 @@ import {
 } from '../../model/vm/vm.ts';
 import type { Guest } from '../../ports/guests.ts';
 import type { GrowableDisk, SettledSize } from '../../storage/api/disk-sizes.ts';
-import type { LockedVm } from '../ceph/image-writers.ts';
 import type { RunnerContext, RunnerStorage } from '../context.ts';
+import { growChain, prepareChainGrowth } from '../snapshots/growth.ts';
+import { type SnapshotVm } from '../snapshots/participant.ts';
 import type { ImageGrowth } from './image-growth.ts';
 
 export interface Holder {
-  readonly locked: LockedVm;
+  readonly locked: SnapshotVm;
   /** Null: the VM is off. */
   readonly guest: Guest | null;
   /** Rejects if the disk is not open and cannot be opened. */
@@ -64,11 +68,14 @@ export class Resizer {
     if (earlier !== null) await this.settle(earlier);
     const disk = this.#disk(name);
     if (disk === undefined) throw this.#refused(name, 'there is no such disk');
-    if (storage.vm(locked.vm)?.spec.snapshots !== undefined && !isScratch(disk)) {
-      const text = `Cannot resize ${locked.name}/${name}: the VM has snapshots`;
-      const todo = `Remove them first; \`holdfast snapshot list ${locked.name}\` shows them.`;
-      throw new HoldfastError('conflict', text, { todo });
+    const { spec } = locked.objects;
+    if (spec.snapshots !== undefined && !isScratch(disk)) {
+      this.#context.requireLevel(diskHistoryLevel, 'Changing the disks of a VM with snapshots');
+      assertNotReverting(spec);
+      await locked.objects.edit(withDisksNoted);
     }
+    if (!isPathDisk(disk) && layersOf(spec, name).length > 0)
+      return this.#resizeChain(name, disk.sizeBytes, change);
     const fromBytes = (await this.#sizeOf(disk)).sizeBytes;
     const sizeBytes = this.#wanted(name, fromBytes, change);
     const result = { disk: name, fromBytes, sizeBytes, needsRestart: false };
@@ -96,11 +103,39 @@ export class Resizer {
     return { ...result, needsRestart: this.#needsRestart };
   }
 
+  /** The announcement is the commit point: whoever settles it gives the top layer that size. */
+  async #resizeChain(disk: string, fromBytes: number, change: SizeChange): Promise<DiskResized> {
+    const { storage } = this.#context;
+    const { locked } = this.#holder;
+    const pending = { disk, sizeBytes: this.#wanted(disk, fromBytes, change) };
+    const result = { ...pending, fromBytes, needsRestart: false };
+    if (pending.sizeBytes === fromBytes) return result;
+    storage.diskSizes.check(locked.vm, disk, pending.sizeBytes); // the base grows at the last merge
+    await prepareChainGrowth(this.#context, locked, disk, pending.sizeBytes);
+    const condition = { heldAtEpoch: locked.epoch, expected: null };
+    await storage.setMetadata(locked.vm, runnerService, diskResizeKey, pending, condition);
+    await this.settle(pending).catch((error: unknown) => {
+      throw this.#unfinished(disk, null, asHoldfastError(error));
+    });
+    return result;
+  }
+
+  async #settleChain(name: string, fromBytes: number, sizeBytes: number): Promise<number> {
+    const { locked } = this.#holder;
+    await growChain(this.#context, locked, name, sizeBytes);
+    await locked.objects.edit((spec) => withSize(spec, name, sizeBytes));
+    await this.#context.storage.diskSizes.settle(locked.vm, locked.epoch, null);
+    if (sizeBytes > fromBytes) this.#emit(name, fromBytes, sizeBytes);
+    return sizeBytes;
+  }
+
   /** Brings the guest and the definition in line with the size that the disk has, and returns it. May be repeated. */
-  async settle({ disk: name, client }: PendingResize): Promise<number> {
+  async settle({ disk: name, client, sizeBytes: ofChain }: PendingResize): Promise<number> {
     const { storage } = this.#context;
     const { locked, guest } = this.#holder;
     const disk = this.#disk(name);
+    if (ofChain !== undefined && disk && !isPathDisk(disk))
+      return this.#settleChain(name, disk.sizeBytes, ofChain);
     const size = await (disk === undefined ? null : this.#sizeOf(disk, client))?.catch(
       (error: unknown) => {
         if (!isError(error, 'unknown-object')) throw error;

@@ -4,7 +4,7 @@
 import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
 import type { MigrationDetails } from '../../model/operations/history.ts';
 import type { Migration, MigrationOrder } from '../../model/operations/migration.ts';
-import { layersOf } from '../../model/snapshots/chain.ts';
+import { chainOf, deviceDisks } from '../../model/snapshots/chain.ts';
 import { efivarsName } from '../../model/vm/firmware.ts';
 import { type DiskSpec, isObjectDisk, objectDisks, type VmSpec } from '../../model/vm/vm.ts';
 import { type TypedPeer, typedPeer } from '../../peer/typed-peer.ts';
@@ -162,10 +162,9 @@ export class MigrationSource {
     const spec = { ...defined, disks: defined.disks.filter(isKept) };
     const machine = await this.#abort.unless(guest.machineState());
     const open = disks.disks.map(({ name }) => name);
-    const layers = spec.disks.flatMap((disk) => layersOf(spec, disk.name)).map(({ name }) => name);
-    const attached = objectDisks(spec.disks)
-      .map(({ name }) => name)
-      .filter((name) => (guest.disks ?? open).includes(name) || layers.includes(name));
+    const attached = objectDisks(deviceDisks(spec.disks))
+      .filter(({ name }) => (guest.disks ?? open).includes(name))
+      .flatMap(({ name }) => chainOf(spec, name));
     const closed = attached.find((name) => !open.includes(name));
     if (closed !== undefined) throw new HoldfastError('inaccessible', `${closed} is inaccessible`);
     const request = {
@@ -239,7 +238,7 @@ export class MigrationSource {
     const { entry, guest, spec } = this.#departure;
     const optional = objectDisks(spec.disks)
       .filter(({ name, required }) => required === false && guest.disks?.includes(name) !== false)
-      .map(({ name }) => name);
+      .flatMap(({ name }) => chainOf(spec, name));
     if (optional.length === 0 || storage.vm(entry.vm) === null) return null;
     const gone = storage
       .objects(entry.vm)

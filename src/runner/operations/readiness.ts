@@ -2,6 +2,7 @@
 
 import type { VmId } from '../../model/ids.ts';
 import { type OperationKind, operationRules } from '../../model/operations/conflicts.ts';
+import { chainOf } from '../../model/snapshots/chain.ts';
 import { imagesOf } from '../../model/vm/vm.ts';
 import type { RunnerContext } from '../context.ts';
 import { pendingResize } from '../disk-resize/resizer.ts';
@@ -46,20 +47,22 @@ export function stallOf(
   if (stalled !== null) return `it is waiting for storage ${stalled.storage}`;
   if (drains === 'ceph') return null;
   if (!view.accessible.accessible) return 'it is waiting for its disks';
+  const used = (guest?.disks ?? []).flatMap((name) => chainOf(view.spec, name));
   const away = storage
     .objects(vm)
-    .find(({ name, accessible }) => !accessible.accessible && guest?.disks?.includes(name));
+    .find(({ name, accessible }) => !accessible.accessible && used.includes(name));
   return away === undefined ? null : `its ${away.name} is not accessible`;
 }
 
 /** A copy would have another size than its definition. A migration's target would have the new size from the start, and so
- * never tell the guest. */
+ * never tell the guest. A merge or a revert would take away the layer that is to grow. */
 export function unfinishedResize(
   { storage }: RunnerContext,
   vm: VmId,
   kind: OperationKind,
 ): string | null {
-  const disk = operationRules[kind].copiesVm && pendingResize(storage, vm)?.disk;
+  const isAffected = operationRules[kind].copiesVm || kind === 'merge' || kind === 'revert';
+  const disk = isAffected ? pendingResize(storage, vm)?.disk : undefined;
   if (disk === undefined) return null;
   if (kind === 'migration' && storage.vm(vm)?.detached.includes(disk) === true) return null;
   return `its ${disk} is being resized`;

@@ -1,10 +1,10 @@
 // Brings a running guest's chains and the VM's record together again, after a failure or a restart of the daemon.
 
-import { asHoldfastError, isError } from '../../model/errors.ts';
+import { asHoldfastError, HoldfastError, isError } from '../../model/errors.ts';
 import { layersOf } from '../../model/snapshots/chain.ts';
 import { objectDisks } from '../../model/vm/vm.ts';
 import { pause } from '../../ports/clock.ts';
-import type { GuestLayers } from '../../ports/hypervisor/disk-layers.ts';
+import type { GuestLayers, LayerFormat } from '../../ports/hypervisor/disk-layers.ts';
 import type { OpenDisks } from '../../storage/api/storage.ts';
 import type { RunnerContext } from '../context.ts';
 import type { LocalVm, LocalVms } from '../local-vms.ts';
@@ -79,7 +79,7 @@ export class GuestChains {
         }
         if (layers.unsettled === null) return true;
       } catch (error) {
-        if (entry.guest?.state === 'paused') sinceMs = clock.now();
+        if (entry.guest?.state === 'paused' || this.#waitsForSpace(entry)) sinceMs = clock.now();
         if (isError(error, 'conflict') || clock.now() - sinceMs > settleTimeoutMs) {
           this.kill(entry, `its layers cannot be put in order: ${asHoldfastError(error).message}`);
           return false;
@@ -90,9 +90,27 @@ export class GuestChains {
     return false;
   }
 
+  /** A merge cannot end while its writes wait for a full device. */
+  #waitsForSpace({ vm }: LocalVm): boolean {
+    const { storage } = this.#context;
+    const objects = storage.vm(vm) === null ? [] : storage.objects(vm).map(({ object }) => object);
+    return storage.space.shortage({ objects, freesSpace: true }, true) !== null;
+  }
+
   kill(entry: LocalVm, why: string): void {
     if (this.#vms.isStopping(entry) || entry.isLost) return;
     this.#context.emit('vm.exited', `VM ${entry.name} was killed: ${why}`, entry);
     this.#teardown.crashed(entry);
   }
+}
+
+export function layersOfGuest({ guest }: LocalVm): GuestLayers {
+  if (guest?.layers === undefined) throw new HoldfastError('not-running', 'its guest stopped');
+  return guest.layers;
+}
+
+export function layerFormatOf({ self, guests }: RunnerContext): LayerFormat {
+  if (guests.layerFormat !== undefined) return guests.layerFormat;
+  const text = `the guests of ${self} do not support snapshots`;
+  throw new HoldfastError('conflict', text, { todo: '' });
 }

@@ -1,10 +1,12 @@
 // The disk objects of a VM, as the work on its snapshots reads, writes, adds and drops them under the VM's lock.
 
 import { HoldfastError, isError } from '../../model/errors.ts';
-import { withObject } from '../../model/snapshots/edits.ts';
+import { withObject, withSize } from '../../model/snapshots/edits.ts';
 import type { ObjectDisk, VmSpec } from '../../model/vm/vm.ts';
+import { hardDisks, isRemovedDisk, objectDisks } from '../../model/vm/vm.ts';
 import type { ServedObject } from '../../ports/hypervisor/disk-layers.ts';
 import type { SpecEditor } from '../../storage/api/catalog.ts';
+import { type GrowableDisk } from '../../storage/api/disk-sizes.ts';
 import type { ObjectIo } from '../../storage/api/disks.ts';
 import type { OpenDisks } from '../../storage/api/storage.ts';
 import type { RunnerContext } from '../context.ts';
@@ -47,12 +49,43 @@ export class VmObjects {
     if (this.obstacle !== null) throw this.obstacle;
   }
 
+  /** Whether a guest runs, and has this hard disk. */
+  isInGuest(disk: string): boolean {
+    const { running, vm } = this.#held;
+    if (running === null || !hardDisks(this.spec.disks).some(({ name }) => name === disk))
+      return false;
+    return (
+      running.guest.disks?.includes(disk) ?? !this.#context.storage.vm(vm)?.detached.includes(disk)
+    );
+  }
+
+  /** The error for the first of these objects that is not accessible; null if all are. */
+  lossOf(names: readonly string[]): HoldfastError | null {
+    const { storage } = this.#context;
+    const { vm, name: vmName } = this.#held;
+    if (storage.vm(vm) === null) return new HoldfastError('unknown-vm', 'the VM was removed');
+    for (const { kind, name, accessible } of storage.objects(vm)) {
+      if (kind !== 'disk' || accessible.accessible || !names.includes(name)) continue;
+      const { of = name, media } =
+        objectDisks(this.spec.disks).find((it) => it.name === name) ?? {};
+      const isRemoved = this.spec.disks.some((it) => it.name === of && isRemovedDisk(it));
+      const remedy = isRemoved ? 'delete it from the snapshots' : 'remove it first';
+      const todo = `If ${of} is lost for good, ${remedy}: \`holdfast disk remove ${vmName}/${of}\`.`;
+      return new HoldfastError('inaccessible', accessible.text, media === 'saved' ? {} : { todo });
+    }
+    return null;
+  }
+
   /** For I/O, which waits for as long as an object is inaccessible. */
-  async unlessOver<Result>(work: Promise<Result>): Promise<Result> {
+  async unlessOver<Result>(
+    work: Promise<Result>,
+    obstacleOf = () => this.obstacle,
+  ): Promise<Result> {
     const { clock } = this.#context;
     const { promise, reject } = rejectable();
     const poll = (): void => {
-      if (this.obstacle !== null) reject(this.obstacle);
+      const obstacle = obstacleOf();
+      if (obstacle !== null) reject(obstacle);
       else timer = clock.after(pollMs, poll);
     };
     let timer = clock.after(pollMs, poll);
@@ -75,9 +108,32 @@ export class VmObjects {
     return { name, socket: opened.socket };
   }
 
+  async growable(name: string): Promise<GrowableDisk> {
+    await this.open(name);
+    const object = (await this.#disks()).growable(name);
+    if (object === null) throw new HoldfastError('not-running', `${name} was closed`);
+    return object;
+  }
+
+  /** Gives an element of a chain at least this size, and has a guest reconnect to it. The definition of the base keeps the
+   * size that the guest sees. */
+  async grow(name: string, sizeBytes: number): Promise<void> {
+    const object = await this.growable(name);
+    if (object.sizeBytes < sizeBytes) {
+      const { diskSizes } = this.#context.storage;
+      const { isOvercommitted } = diskSizes.check(this.#held.vm, name, sizeBytes);
+      await this.unlessOver(object.grow(sizeBytes, isOvercommitted));
+      const isLayer = objectDisks(this.spec.disks).some(
+        (it) => it.name === name && it.media === 'layer',
+      );
+      if (isLayer) await this.edit((spec) => withSize(spec, name, sizeBytes));
+    }
+    object.disconnectClients();
+  }
+
   /** For small objects. */
   async readAll({ name, sizeBytes }: ObjectDisk): Promise<Uint8Array> {
-    const io = await this.#io(name);
+    const io = await this.io(name);
     const bytes = new Uint8Array(sizeBytes);
     const read = async (at: number) =>
       bytes.set(await io.read(at, Math.min(chunkBytes, sizeBytes - at)), at);
@@ -86,8 +142,9 @@ export class VmObjects {
   }
 
   /** Afterwards the object has these bytes at its start, durably, and reads as zeros behind them. */
-  async overwrite({ name, sizeBytes }: ObjectDisk, bytes: Uint8Array): Promise<void> {
-    const io = await this.#io(name);
+  async overwrite({ name }: ObjectDisk, bytes: Uint8Array): Promise<void> {
+    const io = await this.io(name);
+    const { sizeBytes } = await this.growable(name);
     for (const at of offsets(sizeBytes, wipeBytes)) {
       await this.unlessOver(io.zero(at, Math.min(wipeBytes, sizeBytes - at)));
     }
@@ -128,12 +185,27 @@ export class VmObjects {
   async drop(objects: readonly Pick<ObjectDisk, 'name'>[]): Promise<void> {
     if (objects.length === 0) return;
     const names = objects.map(({ name }) => name);
+    await this.change((spec) => ({
+      ...spec,
+      disks: spec.disks.filter(({ name }) => !names.includes(name)),
+    }));
+  }
+
+  /** Changes the definition, and deletes the disks and objects that leave it. No guest may have those. */
+  async change(edit: SpecEditor): Promise<void> {
+    const [before, after] = [this.spec, edit(this.spec)];
+    if (after === before) return;
+    const gone = before.disks.filter(({ name }) => !after.disks.some((it) => it.name === name));
+    const hardNames = ({ disks }: VmSpec) =>
+      hardDisks(disks)
+        .map(({ name }) => name)
+        .join();
+    if (gone.length === 0 && hardNames(before) === hardNames(after))
+      return this.edit((spec) => inOrderOf(spec, edit(spec)));
     // It comes first, because the record may drop them although the change reports an error.
     const disks = this.#ofGuest ?? (await this.#own);
-    for (const name of names) await disks?.closeDisk(name);
-    await this.#diskSets.change(this.#held, {
-      edit: (spec) => ({ ...spec, disks: spec.disks.filter(({ name }) => !names.includes(name)) }),
-    });
+    for (const { name } of gone) await disks?.closeDisk(name);
+    await this.#diskSets.change(this.#held, { edit });
     await this.#diskSets.collect(this.#held);
   }
 
@@ -154,7 +226,7 @@ export class VmObjects {
     await this.unlessOver(io.flush());
   }
 
-  async #io(name: string): Promise<ObjectIo> {
+  async io(name: string): Promise<ObjectIo> {
     await this.open(name);
     return (await this.#disks()).objectIo(name);
   }
@@ -168,6 +240,14 @@ export class VmObjects {
     });
     return this.#own;
   }
+}
+
+/** The record lists the objects in the order of the definition, which a plain edit must therefore keep. */
+function inOrderOf({ disks }: VmSpec, spec: VmSpec): VmSpec {
+  return {
+    ...spec,
+    disks: disks.flatMap(({ name }) => spec.disks.filter((it) => it.name === name)),
+  };
 }
 
 function offsets(totalBytes: number, stepBytes: number): number[] {

@@ -2,20 +2,32 @@
 // holds the lock next carries it out. See docs/internals/protocols/snapshots.md.
 
 import type { SnapshotViewRequest, VmCapture } from '../../model/capture/view.ts';
-import { HoldfastError, isError } from '../../model/errors.ts';
+import { asHoldfastError, HoldfastError, isError } from '../../model/errors.ts';
 import type { VmId } from '../../model/ids.ts';
-import { Control, hasVmMoved } from '../../model/operations/control.ts';
-import { assertNotReverting, readySnapshot, snapshotNamed } from '../../model/snapshots/chain.ts';
+import {
+  Control,
+  cancelledByUser as cancelled,
+  hasVmMoved,
+} from '../../model/operations/control.ts';
+import {
+  assertNotReverting,
+  chainOf,
+  coveredDisks,
+  readySnapshot,
+  snapshotNamed,
+} from '../../model/snapshots/chain.ts';
+import { diskHistoryLevel, presentSizes } from '../../model/snapshots/disk-history.ts';
 import {
   assertMayRevert,
   assertMaySnapshot,
   newSnapshot,
   type SnapshotRequest,
+  withRemovalStopped,
   withRevertBegun,
   withState,
 } from '../../model/snapshots/edits.ts';
-import { type SnapshotState, snapshotWorkKey } from '../../model/snapshots/snapshot.ts';
-import { type VmSnapshot } from '../../model/vm/vm.ts';
+import { hasWork, type SnapshotState, snapshotWorkKey } from '../../model/snapshots/snapshot.ts';
+import { objectDisks, type VmSnapshot } from '../../model/vm/vm.ts';
 import { pause } from '../../ports/clock.ts';
 import type { VmView } from '../../storage/api/storage.ts';
 import type { Snapshotter } from '../api.ts';
@@ -28,7 +40,9 @@ import type { Operations } from '../operations/operations.ts';
 import type { Sweepable } from '../operations/sweep.ts';
 import { Turn } from '../operations/turn.ts';
 import type { Teardown } from '../teardown.ts';
+import { assertRevertible } from './disk-revert.ts';
 import { GuestChains } from './guest-chains.ts';
+import { mergesOf } from './merge.ts';
 import { VmObjects } from './objects.ts';
 import type { HoldVm, SnapshotParticipant, SnapshotVm } from './participant.ts';
 import { SnapshotReaders } from './readers.ts';
@@ -92,7 +106,7 @@ export class Snapshots implements Snapshotter {
       const guest = held.running === null ? 'off' : 'running';
       // Each snapshot that was ever in the record has raised the revision.
       const facts = { id: revision, createdAtMs: clock.wallTime(), guest } as const;
-      const snapshot = newSnapshot(activeSpec, request, facts);
+      const snapshot = newSnapshot(activeSpec, request, { ...facts, ...this.#skippedDisks(held) });
       await this.#steps.create(held, snapshot).catch(async (error: unknown) => {
         await this.#steps.abandonCreations(held).catch(() => undefined);
         if (this.#find(vm, snapshot.id)?.state !== 'ready') throw error;
@@ -123,6 +137,7 @@ export class Snapshots implements Snapshotter {
     const { id } = assertMayRevert(spec, name, removeLater);
     const begin = async (held: SnapshotVm): Promise<void> => {
       await this.#steps.abandonCreations(held);
+      assertRevertible(this.#context, held, readySnapshot(held.objects.spec, name));
       held.commit();
       await held.objects.edit((current) => withRevertBegun(current, name, removeLater));
       this.#context.probe.reached({ at: 'snapshot.revertBegun', vm, snapshot: id });
@@ -140,13 +155,17 @@ export class Snapshots implements Snapshotter {
   }
 
   async remove(vm: VmId, name: string, control: Control): Promise<void> {
-    const { clock, requireLevel } = this.#context;
+    const { storage, requireLevel } = this.#context;
     requireLevel(2, 'A snapshot');
     const { spec } = this.#view(vm);
-    const { id, state } = snapshotNamed(spec, name);
+    const { id, state, stopped } = snapshotNamed(spec, name);
     const what = `Cannot remove snapshot ${name} of VM ${spec.name}`;
-    const mark = (held: SnapshotVm): Promise<void> => {
-      held.commit();
+    const mark = async (held: SnapshotVm): Promise<void> => {
+      const snapshot = this.#find(vm, id);
+      assertNotReverting(held.objects.spec);
+      if (snapshot?.state !== 'ready') return;
+      for (const merge of mergesOf(this.#context, held, snapshot)) await merge.check();
+      held.assertWanted();
       return held.objects.edit((current) => {
         assertNotReverting(current);
         return withState(current, id, 'ready', { state: 'removing' });
@@ -157,19 +176,74 @@ export class Snapshots implements Snapshotter {
         throw explained(error, what);
       });
     }
+    if (stopped !== undefined)
+      await storage.changeSpec(vm, (it) => withRemovalStopped(it, id, null));
+    await this.#followRemoval(vm, id, control).catch((error: unknown) => {
+      throw explained(error, `Snapshot ${name} of VM ${spec.name} will be removed later`);
+    });
+    const why = this.#find(vm, id)?.stopped;
+    if (why === undefined) return;
+    const remedy = why === cancelled ? 'To resume' : 'Free space or add a device, and resume';
+    const todo = `The VM's data is intact, but the snapshot can no longer be used. ${remedy}: \`holdfast snapshot remove ${spec.name} ${name}\`.`;
+    const code = why === cancelled ? 'stopped' : 'no-capacity';
+    throw new HoldfastError(code, stoppedText(spec.name, name, why), { todo });
+  }
+
+  /** Resolves when the snapshot is gone, or its removal is stopped. Another host carries on if the VM starts there. */
+  async #followRemoval(vm: VmId, id: number, control: Control): Promise<void> {
+    const { clock, storage, timings } = this.#context;
     const follower = { vm, report: control.reportBytes };
+    let accessibleAtMs = clock.now();
+    const failed = new Promise<never>((_resolve, reject) => {
+      // A daemon that stops ends only the task.
+      control.onCancel((reason) => {
+        if (reason.message === cancelled) this.#stopRemoval(vm, id, cancelled).catch(reject);
+        else reject(reason);
+      });
+    });
+    failed.catch(() => undefined);
     this.#followers.add(follower);
     try {
-      // Another host carries on if the VM starts there.
-      while (this.#find(vm, id) !== undefined) {
+      while (this.#unsettled(vm).some((one) => one.id === id)) {
         if (this.#parts.vms.isClosed) throw new HoldfastError('stopped', 'the daemon is stopping');
-        if (!(await this.#carryOn(vm))) await pause(clock, followMs);
+        const access = storage.vm(vm)?.accessible;
+        if (access?.accessible !== false) accessibleAtMs = clock.now();
+        else if (clock.now() - accessibleAtMs > timings.changeTimeoutMs) {
+          throw new HoldfastError('inaccessible', access.text);
+        }
+        if (!(await Promise.race([failed, this.#carryOn(vm)]))) await pause(clock, followMs);
       }
-    } catch (error) {
-      throw explained(error, `Snapshot ${name} of VM ${spec.name} will be removed later`);
     } finally {
       this.#followers.delete(follower);
     }
+  }
+
+  /** It takes no lock: the host that merges, which may be another, sees it in the record. */
+  async #stopRemoval(vm: VmId, id: number, why: string): Promise<void> {
+    const { storage, emit } = this.#context;
+    await storage.changeSpec(vm, (spec) => withRemovalStopped(spec, id, why));
+    const snapshot = this.#find(vm, id)?.name;
+    if (snapshot === undefined) return;
+    const { name } = this.#view(vm);
+    emit('snapshot.removalStopped', stoppedText(name, snapshot, why), { vm, name }, { snapshot });
+  }
+
+  /** A snapshot leaves out the optional disks that are missing. */
+  #skippedDisks({ objects, running }: SnapshotVm): Pick<VmSnapshot, 'disks'> {
+    const { spec } = objects;
+    const optional = objectDisks(coveredDisks(spec)).filter(({ required }) => required === false);
+    if (optional.length > 0)
+      this.#context.requireLevel(diskHistoryLevel, 'An optional disk with snapshots');
+    const missing = optional.filter(({ name }) =>
+      running === null ? objects.lossOf(chainOf(spec, name)) !== null : !objects.isInGuest(name),
+    );
+    if (missing.length === 0) return {};
+    return {
+      disks: {
+        ...presentSizes(spec),
+        ...Object.fromEntries(missing.map(({ name }) => [name, null])),
+      },
+    };
   }
 
   async read(vm: VmId, request: SnapshotViewRequest): Promise<VmCapture> {
@@ -230,7 +304,12 @@ export class Snapshots implements Snapshotter {
       else assertNotReverting(held.objects.spec);
       // From the bottom up, so that no data is copied twice.
       for (const one of this.#unsettled(vm, 'removing')) {
-        await this.#steps.completeRemoval(held, one);
+        await this.#steps.completeRemoval(held, one).catch(async (error: unknown) => {
+          const { code, message } = asHoldfastError(error);
+          if (this.#find(vm, one.id)?.stopped !== undefined) return;
+          if (code !== 'no-capacity' && code !== 'disk-full') throw error;
+          await this.#stopRemoval(vm, one.id, message);
+        });
       }
     });
   }
@@ -247,7 +326,7 @@ export class Snapshots implements Snapshotter {
 
   #unsettled(vm: VmId, state?: SnapshotState): VmSnapshot[] {
     const all = this.#context.storage.vm(vm)?.spec.snapshots ?? [];
-    return all.filter((one) => one.state !== 'ready' && one.state === (state ?? one.state));
+    return all.filter((one) => hasWork(one) && one.state === (state ?? one.state));
   }
 
   #find(vm: VmId, id: number): VmSnapshot | undefined {
@@ -259,4 +338,8 @@ export class Snapshots implements Snapshotter {
     if (view === null) throw new HoldfastError('unknown-vm', `VM ${vm} is not known on this host`);
     return view;
   }
+}
+
+function stoppedText(vm: string, snapshot: string, why: string): string {
+  return `The removal of snapshot ${snapshot} of VM ${vm} is stopped: ${why}`;
 }

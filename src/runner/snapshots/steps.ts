@@ -1,26 +1,21 @@
 // The steps that create, revert to and remove snapshots, for the holder of the VM's lock. The safety argument is in
 // docs/internals/protocols/snapshots.md.
 
-import { HoldfastError, isError } from '../../model/errors.ts';
-import { chainOf, coveredDisks, partsOf } from '../../model/snapshots/chain.ts';
-import {
-  withMerged,
-  withNewSnapshot,
-  withoutSnapshot,
-  withState,
-} from '../../model/snapshots/edits.ts';
+import { HoldfastError } from '../../model/errors.ts';
+import { coveredDisks, partsOf } from '../../model/snapshots/chain.ts';
+import { snapshotsWith, withDiskDeleted } from '../../model/snapshots/disk-history.ts';
+import { withNewSnapshot, withoutSnapshot, withState } from '../../model/snapshots/edits.ts';
 import { partName } from '../../model/snapshots/snapshot.ts';
-import { type ObjectDisk, objectDisks, type VmSnapshot } from '../../model/vm/vm.ts';
-import { pause } from '../../ports/clock.ts';
-import type { GuestLayers, LayerFormat, ServedObject } from '../../ports/hypervisor/disk-layers.ts';
+import { isRemovedDisk, type ObjectDisk, objectDisks, type VmSnapshot } from '../../model/vm/vm.ts';
+import type { LayerFormat, ServedObject } from '../../ports/hypervisor/disk-layers.ts';
 import type { SnapshotStep } from '../../ports/probe.ts';
 import { whileFrozen } from '../capture/freeze.ts';
 import type { RunnerContext } from '../context.ts';
 import type { LocalVm } from '../local-vms.ts';
-import type { GuestChains } from './guest-chains.ts';
+import { revertDisks } from './disk-revert.ts';
+import { type GuestChains, layerFormatOf, layersOfGuest } from './guest-chains.ts';
+import { mergesOf } from './merge.ts';
 import type { SnapshotParticipant, SnapshotVm } from './participant.ts';
-
-const pollMs = 100;
 
 export class SnapshotSteps {
   readonly #context: RunnerContext;
@@ -41,11 +36,12 @@ export class SnapshotSteps {
   async create(held: SnapshotVm, snapshot: VmSnapshot): Promise<void> {
     const { objects, running } = held;
     const { id } = snapshot;
-    const format = this.#format();
+    const format = layerFormatOf(this.#context);
     await objects.edit((spec) => withNewSnapshot(spec, snapshot));
     this.#reached(held, 'begun', id);
     const layers: Record<string, ServedObject> = {};
     for (const disk of objectDisks(coveredDisks(objects.spec))) {
+      if (snapshot.disks?.[disk.name] === null) continue;
       const layer = layerOf(disk, id, format);
       await objects.add(layer, disk.name, format.emptyHeader(disk.sizeBytes));
       this.#reached(held, 'layerAdded', id);
@@ -86,20 +82,15 @@ export class SnapshotSteps {
     }
   }
 
-  /** For a snapshot that is `reverting`, and a VM without a guest. It creates no layer, so it works with hosts down. */
+  /** For a snapshot that is `reverting`, and a VM without a guest. It creates no layer unless one is lost, so it works with hosts down. */
   async completeRevert(held: SnapshotVm, snapshot: VmSnapshot): Promise<void> {
     const { objects } = held;
     const { id, name } = snapshot;
-    await objects.drop(objectDisks(objects.spec.disks).filter((it) => (it.snapshot ?? 0) > id));
-    this.#reached(held, 'laterDropped', id);
-    for (const layer of partsOf(objects.spec, id).filter(({ media }) => media === 'layer')) {
-      const header = this.#format().emptyHeader(baseOf(held, layer).sizeBytes);
-      await objects.overwrite(layer, header);
-      this.#reached(held, 'layerEmptied', id);
-    }
+    const away = await revertDisks(this.#context, held, snapshot);
     for (const one of this.#participants) await one.revert?.(held, snapshot);
     await objects.edit((spec) => withState(spec, id, 'reverting', { state: 'ready' }));
-    const text = `Reverted VM ${held.name} to snapshot ${name}`;
+    const without = away.length === 0 ? '' : `, without the inaccessible ${away.join(', ')}`;
+    const text = `Reverted VM ${held.name} to snapshot ${name}${without}`;
     this.#context.log.info(text, { vm: held.vm });
     this.#context.emit('snapshot.reverted', text, held, { snapshot: name });
   }
@@ -108,9 +99,13 @@ export class SnapshotSteps {
   async completeRemoval(held: SnapshotVm, snapshot: VmSnapshot): Promise<void> {
     const { objects } = held;
     const { id, name } = snapshot;
-    for (const layer of partsOf(objects.spec, id).filter(({ media }) => media === 'layer')) {
-      if (layer.merged !== true) await this.#merge(held, layer, id);
-      await objects.drop([layer]);
+    for (const { name: disk } of objects.spec.disks.filter(isRemovedDisk)) {
+      if (snapshotsWith(objects.spec, disk).length === 0)
+        await objects.change((spec) => withDiskDeleted(spec, disk));
+    }
+    for (const merge of mergesOf(this.#context, held, snapshot)) {
+      await merge.run(this.#chains);
+      await objects.drop([{ name: merge.layer }]);
       this.#reached(held, 'layerDropped', id);
     }
     for (const one of this.#participants) await one.remove?.(held, snapshot);
@@ -160,65 +155,6 @@ export class SnapshotSteps {
       if (one.status === 'rejected') throw one.reason;
   }
 
-  /** Resolves when the record says that the layer is merged, and no guest has it open. */
-  async #merge(held: SnapshotVm, layer: ObjectDisk, id: number): Promise<void> {
-    const { objects, running } = held;
-    const base = baseOf(held, layer);
-    const commit = async (): Promise<void> => {
-      this.#reached(held, 'mergeReady', id);
-      objects.assertWanted();
-      await objects.edit((spec) => withMerged(spec, layer.name));
-      this.#reached(held, 'merged', id);
-    };
-    if (running === null) {
-      const chain: ServedObject[] = [];
-      for (const name of chainOf(objects.spec, base.name, id + 1)) {
-        chain.push(await objects.open(name));
-      }
-      this.#reached(held, 'merging', id);
-      await this.#format().merge({
-        ...{ chain, sizeBytes: base.sizeBytes, onProgress: held.report },
-        isCancelled: () => objects.obstacle !== null,
-      });
-      return commit();
-    }
-    const layers = layersOfGuest(running.entry);
-    let isRecordKnown = true;
-    let isSettled = false;
-    try {
-      await layers.startMerge(base.name, layer.name);
-      this.#reached(held, 'merging', id);
-      await this.#untilCopied(held, layers);
-      await objects.unlessOver(layers.holdMerge());
-      isRecordKnown = false;
-      await commit();
-      isRecordKnown = true;
-    } finally {
-      isSettled = await this.#chains.settle(running.entry, layers, isRecordKnown);
-    }
-    if (!isSettled) throw new HoldfastError('not-running', 'its guest or daemon stopped');
-  }
-
-  async #untilCopied({ objects, report }: SnapshotVm, layers: GuestLayers): Promise<void> {
-    for (let isReady = false; !isReady; ) {
-      await pause(this.#context.clock, pollMs);
-      objects.assertWanted();
-      const progress = await layers.mergeProgress().catch((error: unknown) => {
-        if (isError(error, 'timeout')) return null; // QEMU is busy
-        throw error;
-      });
-      if (progress !== null) report(progress.copiedBytes, progress.totalBytes);
-      isReady = progress?.isReady === true;
-    }
-  }
-
-  #format(): LayerFormat {
-    const { self, guests } = this.#context;
-    if (guests.layerFormat !== undefined) return guests.layerFormat;
-    const text = `the guests of ${self} do not support snapshots`;
-    throw new HoldfastError('conflict', text, { todo: '' });
-  }
-
   #reached({ vm }: SnapshotVm, step: SnapshotStep, snapshot: number): void {
     this.#context.probe.reached({ at: `snapshot.${step}`, vm, snapshot });
   }
@@ -229,15 +165,4 @@ function layerOf(disk: ObjectDisk, snapshot: number, format: LayerFormat): Objec
   const name = partName(disk.name, snapshot);
   const sizeBytes = format.objectBytes(disk.sizeBytes);
   return { name, sizeBytes, policy, media: 'layer', of: disk.name, snapshot };
-}
-
-function baseOf({ objects }: SnapshotVm, { name, of }: ObjectDisk): ObjectDisk {
-  const base = objectDisks(objects.spec.disks).find((disk) => disk.name === of);
-  if (base === undefined) throw new HoldfastError('internal', `layer ${name} has no disk`);
-  return base;
-}
-
-function layersOfGuest({ guest }: LocalVm): GuestLayers {
-  if (guest?.layers === undefined) throw new HoldfastError('not-running', 'its guest stopped');
-  return guest.layers;
 }

@@ -8,16 +8,10 @@ import type {
   VmCapture,
 } from '../../model/capture/view.ts';
 import { asHoldfastError, HoldfastError, isError } from '../../model/errors.ts';
-import {
-  assertNotReverting,
-  chainOf,
-  partsOf,
-  readySnapshot,
-  withHardwareOf,
-  withoutSnapshots,
-} from '../../model/snapshots/chain.ts';
+import { assertNotReverting, chainOf, readySnapshot } from '../../model/snapshots/chain.ts';
+import { definitionAt } from '../../model/snapshots/disk-history.ts';
 import { rbdSnapshotName } from '../../model/snapshots/snapshot.ts';
-import { type FirmwareMedia, firmwareObject, isFirmwareState } from '../../model/vm/firmware.ts';
+import { isFirmwareState } from '../../model/vm/firmware.ts';
 import type { RbdDisk } from '../../model/vm/rbd-disk.ts';
 import {
   hardDisks,
@@ -69,7 +63,7 @@ export class SnapshotView {
     const snapshot = readySnapshot(objects.spec, this.#request.snapshot);
     const spec = definitionAt(objects.spec, snapshot);
     const disks: CapturedDisk[] = [];
-    for (const disk of this.#wanted(spec)) {
+    for (const disk of this.#wanted(spec, snapshot)) {
       const place = isRbdDisk(disk)
         ? await this.#serveImage(disk, snapshot)
         : await this.#serveChain(disk, snapshot);
@@ -84,9 +78,11 @@ export class SnapshotView {
     for (const one of this.#exports.splice(0).reverse()) await one.close().catch(() => undefined);
   }
 
-  #wanted(spec: VmSpec): (ObjectDisk | RbdDisk)[] {
+  #wanted(spec: VmSpec, { disks: sizes }: VmSnapshot): (ObjectDisk | RbdDisk)[] {
     const { snapshot, only } = this.#request;
-    const disks = spec.disks.flatMap((disk) => (isPathDisk(disk) || isScratch(disk) ? [] : [disk]));
+    const disks = spec.disks.flatMap((disk) =>
+      isPathDisk(disk) || isScratch(disk) || sizes?.[disk.name] === null ? [] : [disk],
+    );
     // A copy of the VM gets the present CD-ROMs, although they are no part of the snapshot.
     if (only === undefined) return disks;
     const own = disks.filter((disk) => hardDisks([disk]).length > 0 || isFirmwareState(disk));
@@ -109,7 +105,8 @@ export class SnapshotView {
     try {
       for (const name of chainOf(objects.spec, disk.name, id)) chain.push(await objects.open(name));
     } catch (error) {
-      if (disk.required === false && isError(error, 'inaccessible')) return null;
+      if (disk.required === false && !this.#request.only && isError(error, 'inaccessible'))
+        return null;
       throw error;
     }
     const [base] = chain;
@@ -147,13 +144,4 @@ export class SnapshotView {
     );
     return { socket, exportName };
   }
-}
-
-/** The definition that a revert would give the VM, with flat disks. */
-function definitionAt(whole: VmSpec, snapshot: VmSnapshot): VmSpec {
-  const spec = withoutSnapshots(withHardwareOf(whole, snapshot));
-  const firmware = partsOf(whole, snapshot.id)
-    .filter(({ media }) => media === 'saved')
-    .map(({ of, sizeBytes, policy }) => firmwareObject(of as FirmwareMedia, sizeBytes, policy));
-  return { ...spec, disks: [...spec.disks.filter((it) => !isFirmwareState(it)), ...firmware] };
 }

@@ -1,7 +1,7 @@
 // Turns a VM's specification and its open disks into what the guest driver starts.
 
 import { HoldfastError } from '../../model/errors.ts';
-import { deviceDisks, layersOf } from '../../model/snapshots/chain.ts';
+import { chainOf, deviceDisks, layersOf } from '../../model/snapshots/chain.ts';
 import { attachmentsByDisk, limitsByDisk } from '../../model/vm/disk-settings.ts';
 import { uefiBuildOf } from '../../model/vm/firmware.ts';
 import { machineSettingsOf } from '../../model/vm/machine-settings.ts';
@@ -10,24 +10,38 @@ import type { GuestDisk, GuestLaunch } from '../../ports/guests.ts';
 import type { OpenDisks } from '../../storage/api/storage.ts';
 import type { Storages } from '../ceph/storages.ts';
 
+/** The disks that the guest must do without, because an object of their chain is not open. */
+export function missingDisks(
+  spec: VmSpec,
+  { missing }: Pick<OpenDisks, 'missing'>,
+): OpenDisks['missing'] {
+  return deviceDisks(spec.disks).flatMap(({ name }) => {
+    const chain = chainOf(spec, name);
+    const reason = missing.find((one) => chain.includes(one.name))?.reason;
+    return reason === undefined ? [] : [{ name, reason }];
+  });
+}
+
 export function launchOf(
   spec: VmSpec,
   opened: Pick<OpenDisks, 'disks' | 'missing'>,
   storages: Pick<Storages, 'access'>,
 ): Omit<GuestLaunch, 'vm' | 'epoch' | 'deadlineMs'> {
   const { name, cpus, memoryBytes, boot, hardware, nics, cloudInit, bootOrder } = spec;
+  const absentDisks = missingDisks(spec, opened).map((one) => one.name);
   const cdrom = cdromOf(spec);
   const uefi = uefiBuildOf(spec);
   return {
     ...{ name, cpus, memoryBytes, boot },
     disks: deviceDisks(spec.disks).flatMap((disk): readonly GuestDisk[] => {
+      if (absentDisks.includes(disk.name)) return [];
       if (isRbdDisk(disk)) {
         return [{ name: disk.name, image: disk.image, ceph: storages.access(disk.storage) }];
       }
       return isPathDisk(disk) ? [disk] : opened.disks.filter((one) => one.name === disk.name);
     }),
-    ...servedLayers(spec, opened),
-    absentDisks: opened.missing.map((one) => one.name),
+    ...servedLayers(spec, opened, absentDisks),
+    absentDisks,
     diskOrder: hardDisks(spec.disks).map((disk) => disk.name),
     ...(cdrom === null ? {} : { cdrom: { disk: cdrom.name, ejected: cdrom.ejected === true } }),
     ...(hardware === undefined ? {} : { hardware }),
@@ -41,13 +55,18 @@ export function launchOf(
   };
 }
 
-function servedLayers(spec: VmSpec, opened: Pick<OpenDisks, 'disks'>): Pick<GuestLaunch, 'layers'> {
+function servedLayers(
+  spec: VmSpec,
+  opened: Pick<OpenDisks, 'disks'>,
+  absent: readonly string[],
+): Pick<GuestLaunch, 'layers'> {
   const served = ({ name }: { readonly name: string }) => {
     const found = opened.disks.find((one) => one.name === name);
     if (found === undefined) throw new HoldfastError('inaccessible', `layer ${name} is not open`);
     return { name, socket: found.socket };
   };
   const chains = hardDisks(spec.disks)
+    .filter(({ name }) => !absent.includes(name))
     .map(({ name }) => [name, layersOf(spec, name).map(served)] as const)
     .filter(([, layers]) => layers.length > 0);
   return chains.length === 0 ? {} : { layers: Object.fromEntries(chains) };

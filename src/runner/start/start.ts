@@ -13,6 +13,7 @@ import type { LockOptions, OpenDisks, VmView } from '../../storage/api/storage.t
 import { recordAbsentDisks } from '../absent-disks.ts';
 import type { PowerListener, StartOptions } from '../api.ts';
 import type { ImageWriters } from '../ceph/image-writers.ts';
+import { discardLostCheckpoint } from '../checkpoints/record.ts';
 import { Resume } from '../checkpoints/resume.ts';
 import type { RunnerContext } from '../context.ts';
 import type { DiskSets } from '../disk-changes/disk-set.ts';
@@ -25,7 +26,7 @@ import type { Snapshots } from '../snapshots/snapshots.ts';
 import { closeDisks, type Teardown } from '../teardown.ts';
 import type { Admission } from './admission.ts';
 import { StartCancellation } from './cancellation.ts';
-import { launchOf } from './launch.ts';
+import { launchOf, missingDisks } from './launch.ts';
 import type { Standby, Standbys } from './standbys.ts';
 
 /** How long a stopping daemon waits for starts in progress. */
@@ -113,7 +114,10 @@ export class Starter {
       if (entry.spec.snapshots?.some(({ state }) => state === 'reverting') === true) {
         await standby?.discard();
         await this.#parts.snapshots.completeRevert(held);
+        entry.spec = this.#specOf(start);
       }
+      if (options.byHa && checkpointOf(entry.spec) !== null)
+        await discardLostCheckpoint(this.#context, this.#parts.diskSets, held);
       const locked = (storage.vm(vm) ?? view).activeSpec;
       const object = checkpointOf(locked)?.name;
       if (object !== undefined) {
@@ -182,7 +186,11 @@ export class Starter {
     const { vm, name } = view;
     await standbys.makeWayFor(vm);
     entry.disks = await disks.open(entry);
-    await recordAbsentDisks(this.#context, { vm, name, epoch }, entry.disks.missing);
+    await recordAbsentDisks(
+      this.#context,
+      { vm, name, epoch },
+      missingDisks(this.#specOf(start), entry.disks),
+    );
     const spec = this.#specOf(start);
     const usesCeph = rbdDisks(spec.disks).length + writers.listed(vm).length > 0;
     return usesCeph
@@ -276,8 +284,7 @@ export class Starter {
     const { probe, emit } = this.#context;
     probe.reached({ at: 'guest.started', vm: entry.vm, epoch });
     const { disks } = this.#parts;
-    const missing = entry.disks?.missing.map((one) => one.name) ?? [];
-    disks.hotplugLater(entry, resume ? disks.absent(entry) : missing);
+    disks.hotplugLater(entry, disks.absent(entry));
     const details = { epoch, restart: proof === undefined ? null : { ...proof } };
     const text = `VM ${view.name} was ${resume ? 'resumed from its saved memory' : 'started'} (epoch ${epoch})`;
     emit('vm.started', text, entry, resume ? { ...details, fromCheckpoint: true } : details);

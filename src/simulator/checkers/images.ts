@@ -2,7 +2,7 @@
 // once its successor uses the image, and fencing never hits the present owner.
 
 import type { VmId } from '../../model/ids.ts';
-import { rbdDisks, specOf } from '../../model/vm/vm.ts';
+import { isRbdDisk, specOf } from '../../model/vm/vm.ts';
 import type { CephObserver, VirtualCeph } from '../world/ceph/ceph.ts';
 import type { CephClient, Image } from '../world/ceph/image.ts';
 import type { Ledger } from './ledger.ts';
@@ -81,7 +81,9 @@ export class Images implements CephObserver {
 
   #imagesOf(vm: VmId): string[] {
     const record = this.#ledger.namespace(vm);
-    return record === null ? [] : rbdDisks(specOf(record).disks ?? []).map(({ image }) => image);
+    return record === null
+      ? []
+      : (specOf(record).disks ?? []).filter(isRbdDisk).map(({ image }) => image);
   }
 }
 

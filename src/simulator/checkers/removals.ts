@@ -4,7 +4,7 @@
 
 import type { VmId } from '../../model/ids.ts';
 import type { DiskRecord, NamespaceRecord } from '../../model/record.ts';
-import { isScratch } from '../../model/vm/vm.ts';
+import { isScratch, specOf } from '../../model/vm/vm.ts';
 import { diskRenewals } from '../world/disk/disk-renewals.ts';
 import type { Report } from './violation.ts';
 
@@ -56,6 +56,8 @@ export class Removals {
         this.#report('no-lost-write', `${what} was removed, but its guest on ${host} has it`);
       }
       if (isScratch(former) && after !== undefined && isScratch(after)) continue;
+      const target = specOf(before).snapshots?.find(({ state }) => state === 'reverting');
+      if (target?.disks !== undefined && !(name in target.disks)) continue;
       const request = this.#unwantedDisks.indexOf(what);
       if (request >= 0) this.#unwantedDisks.splice(request, 1);
       else this.#report('removed-by-user', `${what} was removed, but no user asked for that`);

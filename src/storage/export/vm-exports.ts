@@ -24,6 +24,8 @@ export class VmExports {
   private readonly opening = new Set<ObjectId>();
   /** Each export's request count at the last call of `activity`, and since when it has been stuck there. */
   private readonly lastActivity = new Map<DiskExport, { requests: number; sinceMs: number }>();
+  /** The calls of `openLate` that are under way, by the name of the disk. */
+  private readonly late = new Map<string, ReturnType<OpenDisks['openLate']>>();
   private isClosed = false;
 
   constructor(
@@ -84,7 +86,13 @@ export class VmExports {
   }
 
   /** See `OpenDisks.openLate`. */
-  async openLate(name: string): ReturnType<OpenDisks['openLate']> {
+  openLate(name: string): ReturnType<OpenDisks['openLate']> {
+    const opened = this.late.get(name) ?? this.openNow(name).finally(() => this.late.delete(name));
+    this.late.set(name, opened);
+    return opened;
+  }
+
+  private async openNow(name: string): ReturnType<OpenDisks['openLate']> {
     const { opening } = this;
     const record = this.opener.current(this.record);
     const existing = this.exports.find((one) => one.name === name);

@@ -5,16 +5,17 @@
 
 import { HoldfastError } from '../../model/errors.ts';
 import type { NamespaceRecord } from '../../model/record.ts';
-import { assertNoSnapshots } from '../../model/snapshots/chain.ts';
+import { isSnapshotPart } from '../../model/snapshots/chain.ts';
+import { optionalObjects } from '../../model/snapshots/dependence.ts';
 import { isFirmwareState } from '../../model/vm/firmware.ts';
 import {
   canBoot,
-  cdromNames,
   type DetachedDisks,
   detachedKey,
   diskName,
   isObjectDisk,
   isScratch,
+  objectDisks,
   runnerService,
   specOf,
   withSpec,
@@ -58,15 +59,25 @@ export function withRequired(
       `disk: ${disk} is a scratch disk, which is never required`,
     );
   }
-  const { optional = [], ...rest } = record;
-  if (optional.includes(object) !== required) return record;
-  if (!required && !cdromNames.some((drive) => drive === disk)) assertNoSnapshots(specOf(record));
-  const others = optional.filter((one) => one !== object);
-  const now = required ? others : [...others, object];
+  if (specOf(record).disks?.some((one) => one.name === disk && isSnapshotPart(one))) {
+    throw new HoldfastError('bad-request', `disk: ${disk} is no disk of the guest`);
+  }
+  if ((record.optional ?? []).includes(object) !== required) return record;
   const disks = (specOf(record).disks ?? []).map((one) => {
     if (one.name !== disk || !isObjectDisk(one)) return one;
     const { required: _, ...plain } = one;
     return required ? plain : { ...plain, required };
   });
-  return withSpec({ ...rest, ...(now.length === 0 ? {} : { optional: now }) }, { disks });
+  return withOptional(withSpec(record, { disks }));
+}
+
+/** Returns the record with `optional` as its definition implies; the same record if it is so already. */
+export function withOptional(record: NamespaceRecord, spec = specOf(record)): NamespaceRecord {
+  const names = new Set(optionalObjects(spec));
+  const disks = objectDisks(spec.disks ?? []);
+  const wanted = record.disks.filter((_, index) => names.has(disks[index]?.name ?? ''));
+  const { optional = [], ...rest } = record;
+  if (wanted.length === optional.length && wanted.every((id) => optional.includes(id)))
+    return record;
+  return wanted.length === 0 ? rest : { ...rest, optional: wanted };
 }

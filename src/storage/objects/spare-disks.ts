@@ -4,6 +4,7 @@
 import { HoldfastError } from '../../model/errors.ts';
 import type { HostId, ObjectId } from '../../model/ids.ts';
 import type { JsonValue } from '../../model/json.ts';
+import { limits } from '../../model/limits.ts';
 import { isQuorum, type NamespaceRecord, votingOf } from '../../model/record.ts';
 import { cephClientsKey, readClients } from '../../model/storage/clients.ts';
 import {
@@ -24,6 +25,7 @@ import {
   isObjectDisk,
   isPathDisk,
   isRbdDisk,
+  isRemovedDisk,
   isScratch,
   objectDisks,
   runnerService,
@@ -39,8 +41,12 @@ import type { Locks } from '../lock/locks.ts';
 import { withMetadata } from '../lock/record-edits.ts';
 import type { VmCreator } from './create.ts';
 import { readDescriptor } from './disk-descriptor.ts';
+import { withOptional } from './optional-disks.ts';
 import type { VmRemover } from './remove.ts';
 import { changedDisks, changedSpec } from './spec-change.ts';
+
+/** Snapshots leave room in the VM's record for its lock, its metadata and changes of its disks. */
+const maxBytesForSnapshots = limits.maxRecordBytes - 32 * 1024;
 
 export function createSpareDisks(parts: {
   readonly self: HostId;
@@ -103,6 +109,13 @@ function withTarget(record: NamespaceRecord, target: SpareDisk): NamespaceRecord
   if (JSON.stringify(same) === JSON.stringify(target)) return record;
   if (same !== undefined || spares.some(({ disk }) => isSameImage(disk, target.disk))) {
     throw new HoldfastError('conflict', 'an earlier change of its disks is not cleaned up yet');
+  }
+  const isForSnapshot = specOf(record).snapshots?.some(({ state }) => state === 'creating');
+  if (isForSnapshot && JSON.stringify(record).length > maxBytesForSnapshots) {
+    const todo = `Remove one first; \`holdfast snapshot list ${record.name}\` shows them.`;
+    throw new HoldfastError('conflict', 'a VM with so many disks can have no more snapshots', {
+      todo,
+    });
   }
   const named = withState(record, { spares: [...spares, target] });
   if (!isRbdDisk(target.disk)) return named;
@@ -174,7 +187,7 @@ function withDisk(record: NamespaceRecord, { disk, object }: SpareDisk): Namespa
   const disks = objectDisks(specOf(next).disks ?? []).flatMap(
     ({ name }) => objects.get(name) ?? [],
   );
-  return { ...next, files, disks };
+  return withOptional({ ...next, files, disks });
 }
 
 function withChangedDisks(record: NamespaceRecord, id: string, edit: SpecEditor): NamespaceRecord {
@@ -191,14 +204,19 @@ function withChangedDisks(record: NamespaceRecord, id: string, edit: SpecEditor)
   const entering = after.filter((disk) => !isKept(disk));
   const leaving = before.filter((disk) => !isKept(disk));
   const isCreated = (disk: DiskSpec) => isPathDisk(disk) || disk.name === target?.disk.name;
+  const retiredIn = (disks: readonly DiskSpec[]) =>
+    disks.filter(isRemovedDisk).map(({ name }) => name);
+  const isSame =
+    entering.length + leaving.length === 0 && retiredIn(before).join() === retiredIn(after).join();
   // A replacement whose target was abandoned is a change of nothing.
-  if (!entering.every(isCreated) || entering.length + leaving.length === 0) {
+  if (!entering.every(isCreated) || isSame) {
     throw new HoldfastError('conflict', 'the change was abandoned');
   }
-  const gone = leaving.map(({ name }) => name);
+  const gone = [...leaving.map(({ name }) => name), ...retiredIn(after)];
+  const snapshots = specOf(record).snapshots?.map((one) => one.id);
   const objects = new Map(record.disks.map((one) => [diskName(record, one), one]));
   const moved = Object.entries(movedAt(state, epoch)).filter(([name]) => !gone.includes(name));
-  const next = withState(withObjects(withoutTraces(edited, gone), objects, target), {
+  const next = withState(withObjects(withoutTraces(edited, gone, leaving), objects, target), {
     spares: state.spares.filter((one) => one !== target),
     changed: { epoch, id },
     ...(state.moved?.epoch === epoch ? { moved: { epoch, ids: Object.fromEntries(moved) } } : {}),
@@ -208,19 +226,23 @@ function withChangedDisks(record: NamespaceRecord, id: string, edit: SpecEditor)
     .map((disk): SpareDisk => {
       const former = { id: `${id}-${disk.name}`, role: 'garbage', disk } as const;
       const object = objects.get(disk.name);
-      if (object === undefined) return former;
+      if (object === undefined) return { ...former, ...(snapshots && { snapshots }) };
       return { ...former, object: { id: object, voters: readDescriptor(record, object).voters } };
     })
     .reduce(withGarbage, next);
 }
 
-/** The record without the descriptors of these disks, and without the notes that they grow or that its guest lacks them. */
-function withoutTraces(current: NamespaceRecord, names: readonly string[]): NamespaceRecord {
+/** The record without the notes that these disks grow or that its guest lacks them, nor the descriptors of `deleted`. */
+function withoutTraces(
+  current: NamespaceRecord,
+  names: readonly string[],
+  deleted: readonly DiskSpec[],
+): NamespaceRecord {
   const growing = readPendingResize(current.metadata[runnerService]?.[diskResizeKey])?.disk ?? '';
   const record = names.includes(growing)
     ? withMetadata(current, runnerService, diskResizeKey, null)
     : current;
-  const isGone = (file: string) => names.some((name) => file === `${name}.json`);
+  const isGone = (file: string) => deleted.some(({ name }) => file === `${name}.json`);
   const files = Object.fromEntries(Object.entries(record.files).filter(([it]) => !isGone(it)));
   const detached = record.metadata[runnerService]?.[detachedKey] as DetachedDisks | undefined;
   if (!detached) return { ...record, files };
@@ -230,11 +252,10 @@ function withoutTraces(current: NamespaceRecord, names: readonly string[]): Name
 
 /** Lists the objects in the order of the record's specification: the target's, and the others by their names. */
 function withObjects(
-  current: NamespaceRecord,
+  record: NamespaceRecord,
   others: ReadonlyMap<string, ObjectId>,
   target: SpareDisk | undefined,
 ): NamespaceRecord {
-  const { optional: _, ...record } = current;
   const objects = new Map(others);
   const files = { ...record.files };
   if (target?.object !== undefined) {
@@ -247,7 +268,6 @@ function withObjects(
     });
   }
   const wanted = objectDisks(specOf(record).disks ?? []);
-  const idsOf = (disks: typeof wanted) => disks.flatMap(({ name }) => objects.get(name) ?? []);
-  const optional = idsOf(wanted.filter(({ required }) => required === false));
-  return { ...record, files, disks: idsOf(wanted), ...(optional.length === 0 ? {} : { optional }) };
+  const disks = wanted.flatMap(({ name }) => objects.get(name) ?? []);
+  return withOptional({ ...record, files, disks });
 }

@@ -12,7 +12,7 @@ import {
   checkpointOf,
   isSuspendedByUser,
 } from '../../model/snapshots/checkpoint.ts';
-import { snapshotWorkKey } from '../../model/snapshots/snapshot.ts';
+import { hasWork, snapshotWorkKey } from '../../model/snapshots/snapshot.ts';
 import {
   attachmentOf,
   type DiskAttachment,
@@ -29,7 +29,7 @@ import {
   withSpec,
 } from '../../model/vm/vm.ts';
 import type { SpecEditor, SpecPatch } from '../api/catalog.ts';
-import { bootable, withRequired } from './optional-disks.ts';
+import { bootable, withOptional, withRequired } from './optional-disks.ts';
 
 /** The values that the fields of `startFields` had when the lock of this epoch was taken. */
 type StartedWith = {
@@ -70,7 +70,7 @@ export function changedSpec(
   record: NamespaceRecord,
   change: SpecEditor | SpecPatch,
 ): NamespaceRecord {
-  if (typeof change === 'function') return edited(record, change);
+  if (typeof change === 'function') return withOptional(edited(record, change));
   if ('boot' in change) return bootable(record, withSpec(record, { boot: change.boot }));
   return bootable(record, withRequired(record, change.disk, change.required));
 }
@@ -101,9 +101,9 @@ function edited(record: NamespaceRecord, change: SpecEditor): NamespaceRecord {
 }
 
 function withSnapshotWork(record: NamespaceRecord, { snapshots = [] }: VmSpec): NamespaceRecord {
-  const hasWork = snapshots.some(({ state }) => state !== 'ready');
-  if (hasWork === (record.metadata[runnerService]?.[snapshotWorkKey] === true)) return record;
-  return withValue(record, runnerService, snapshotWorkKey, hasWork);
+  const isPending = snapshots.some(hasWork);
+  if (isPending === (record.metadata[runnerService]?.[snapshotWorkKey] === true)) return record;
+  return withValue(record, runnerService, snapshotWorkKey, isPending);
 }
 
 function assertOff(record: NamespaceRecord): void {

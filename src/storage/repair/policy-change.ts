@@ -1,6 +1,6 @@
 // Gives an existing disk the policy that a user asks for. This is one change of the disk's record, after which repair
 // does the rest (docs/internals/protocols/policy.md). The namespace object of the VM follows: it survives whatever any of the
-// disks survives, and `vm.json` says what the disks' records say.
+// disks survives, and `vm.json` says what the disks' records say. The parts of snapshots follow too.
 
 import { HoldfastError } from '../../model/errors.ts';
 import type { ObjectId, VmId } from '../../model/ids.ts';
@@ -13,10 +13,13 @@ import {
   type NamespaceRecord,
   underPolicy,
 } from '../../model/record.ts';
+import { inheritedPolicy } from '../../model/snapshots/dependence.ts';
 import { isObjectDisk, objectDisks, specOf } from '../../model/vm/vm.ts';
+import { objectAccessibility, type StoreReachable } from '../directory/accessibility.ts';
 import type { Directory } from '../directory/directory.ts';
 import { assertSupported } from '../directory/needs.ts';
 import type { Records } from '../directory/records.ts';
+import { withOptional } from '../objects/optional-disks.ts';
 import { shapeOf } from '../placement/offers.ts';
 import { hasSpace, type PlacementHost } from '../placement/placement.ts';
 import { tooFewHosts } from '../placement/shortage.ts';
@@ -39,6 +42,7 @@ export function createPolicyChange(options: {
   readonly directory: Directory;
   readonly records: Records;
   readonly placementHosts: () => PlacementHost[];
+  readonly isReachable: StoreReachable;
   /** The number of hosts in the cluster. */
   readonly members: () => number;
 }): PolicyChange {
@@ -83,10 +87,15 @@ export function createPolicyChange(options: {
   }
 
   async function follow(vm: VmId, members?: number): Promise<void> {
-    await records.changeNamespace(vm, (current) => {
-      assertSupported(current);
-      return followed(current, disksOf(current), members);
-    });
+    const followDisks = () =>
+      records.changeNamespace(vm, (current) => {
+        assertSupported(current);
+        return followed(current, disksOf(current), members);
+      });
+    const strays = strayParts(await followDisks(), options);
+    for (const { id, policy } of strays)
+      await records.changeDisk(id, (it) => withPolicy(it, policy));
+    if (strays.length > 0) await followDisks();
   }
 
   return {
@@ -101,9 +110,26 @@ export function createPolicyChange(options: {
       const { failuresToTolerate } = vm.policy;
       return disksOf(vm).every((disk) => disk.policy.failuresToTolerate <= failuresToTolerate);
     },
-    isFollowing: (vm) => followed(vm, disksOf(vm)) === vm,
+    isFollowing: (vm) => followed(vm, disksOf(vm)) === vm && strayParts(vm, options).length === 0,
     follow: (vm) => follow(vm.vm),
   };
+}
+
+/** The parts of snapshots that lack the policy that they inherit, and can be given it now. */
+function strayParts(
+  vm: NamespaceRecord,
+  {
+    directory,
+    isReachable,
+  }: { readonly directory: Directory; readonly isReachable: StoreReachable },
+): Pick<DiskRecord, 'id' | 'policy'>[] {
+  const spec = specOf(vm);
+  return objectDisks(spec.disks ?? []).flatMap((disk, index) => {
+    const policy = inheritedPolicy(spec, disk, vm.policy);
+    const record = policy && directory.disk(vm.disks[index] as ObjectId);
+    if (policy === null || record === null || isSamePolicy(record.policy, policy)) return [];
+    return objectAccessibility(record, isReachable).accessible ? [{ id: record.id, policy }] : [];
+  });
 }
 
 /** Returns the same record if it has this policy already. */
@@ -155,7 +181,8 @@ export function followed(
   const least = Math.min(kept, Math.max(ofPaths, Math.floor((members - 1) / 2)));
   const wanted = isKnown ? Math.max(needed, least) : Math.max(needed, tolerated);
   const isSaid = said.every((disk, index) => disk === spec.disks?.[index]);
-  if (wanted === tolerated && isSaid) return current;
+  // An older release counts all parts of snapshots as required.
+  if (wanted === tolerated && isSaid) return withOptional(current, spec);
   return {
     ...current,
     policy: { ...current.policy, failuresToTolerate: wanted },

@@ -143,7 +143,9 @@ class RepairScheduler implements RepairStatus {
     previous: ObjectRecord | null,
   ): NamespaceRecord | null {
     if (record.kind === 'namespace') {
-      return previous === null || this.pending.has(record.id) ? record : null;
+      const hasOtherDisks =
+        previous?.kind !== 'namespace' || previous.disks.length !== record.disks.length;
+      return hasOtherDisks || this.pending.has(record.id) ? record : null;
     }
     if (record.kind !== 'disk') return null;
     const isUnchanged = previous !== null && isSamePolicy(record.policy, previous.policy);

@@ -46,6 +46,26 @@ it('creates, reverts and removes snapshots of a VM with disks of both kinds', as
   await web.writes();
 });
 
+it('reverts images that were added, grown and removed, and deletes those that nothing has', async () => {
+  const { web, ceph, manager, ended, image } = helpersOf(await WebOnCeph.running([onCeph, onCeph]));
+  const done = async (task: Promise<Task>) => expect((await ended(task)).error).toBeNull();
+  const { sizeBytes } = image();
+  await done(manager.snapshots.create('web', { name: 'a' }, null));
+  await done(manager.resizeDisk('web', 'disk0', { addBytes: MiB }, null));
+  await done(manager.addDisk('web', onCeph, null));
+  web.cluster.world.stepApplied({ kind: 'removeDisk', vm: 'web', disk: 'disk1', via: null });
+  await done(manager.removeDisk('web', 'disk1', null));
+  await done(manager.snapshots.create('web', { name: 'b' }, null));
+  expect([...ceph.images.values()].map(({ snapshots }) => snapshots.size)).toEqual([2, 1, 1]);
+  await done(manager.snapshots.revert('web', 'a', true, null));
+  await web.writes();
+  expect(manager.vm('web').spec.disks).toMatchObject([{ sizeBytes }, { name: 'disk1' }]);
+  expect([image().sizeBytes, ceph.images.size]).toEqual([sizeBytes, 2]);
+  await done(manager.removeDisk('web', 'disk1', null));
+  await done(manager.snapshots.remove('web', 'a', null));
+  expect(ceph.images.size).toBe(1);
+});
+
 it('lets the guest go on if Ceph is slow, and the late creation leaves no RBD snapshot', async () => {
   const { web, cluster, ceph, image, create, states } = helpersOf(await WebOnCeph.running());
   ceph.delaysMs.set('createSnapshot', 15_000);

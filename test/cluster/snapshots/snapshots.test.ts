@@ -66,27 +66,19 @@ it('reverts the firmware and the TPM of a VM that is off, and a start interrupts
   expect(web.objects()).toEqual(['disk0', 'disk1', 'efivars']);
 });
 
-it('refuses a ninth snapshot, and what a chain would not survive', async () => {
+it('refuses a 33rd snapshot, and the move of a chain', async () => {
   const web = await webWithSnapshots(true, { disks: [{ sizeBytes: MiB }] });
   const { cluster, owner, outcome } = web;
   const { manager } = owner;
-  for (let count = 0; count < 8; count += 1) await outcome(web.snapshots().create('web', {}, null));
-  expect(web.listed().at(-1)).toBe('snap8 ready');
+  for (let count = 0; count < 32; count += 1)
+    await outcome(web.snapshots().create('web', {}, null));
+  expect(web.listed().at(-1)).toBe('snap32 ready');
   const create = (name: string) => cluster.wait(web.snapshots().create('web', { name }, null));
   await expect(create('snap1')).rejects.toThrow('has a snapshot snap1 already');
   await expect(create('more')).rejects.toThrow('the most that a VM can have');
-  expect(await outcome(manager.addDisk('web', { sizeBytes: MiB }, null))).toContain(
-    'has snapshots',
-  );
-  expect(await outcome(manager.resizeDisk('web', 'disk0', { addBytes: MiB }, null))).toContain(
-    'has snapshots',
-  );
   await expect(
     cluster.wait(manager.moveDisk('web', 'disk0', { to: '/shared/a.raw' }, null)),
   ).rejects.toThrow('has snapshots');
-  await expect(cluster.wait(manager.setRequired('web', 'disk0', false))).rejects.toThrow(
-    'has snapshots',
-  );
   await web.stop();
   await cluster.wait(manager.removeVm('web'));
   await cluster.until(() => web.components() === 0, 20_000);
@@ -115,19 +107,14 @@ it('is no difference for `apply`, and passes a new policy on to its layers', asy
   expect(striped.map(({ name }) => name.split('-')[0])).toEqual(['disk0', 'disk0', 'disk0']);
 });
 
-it('refuses a disk at a path, an optional disk and missing hosts, and leaves nothing behind', async () => {
+it('refuses a disk at a path and missing hosts, and leaves nothing behind', async () => {
   const web = await webWithSnapshots(false);
   const { cluster, owner } = web;
   const create = (vm: string) => web.snapshots().create(vm, {}, null);
   const { memoryBytes, cpus, boot } = owner.manager.vm('web').spec;
-  for (const [name, disk, why] of [
-    ['shared', { path: '/shared/a.raw' }, 'disk1 is at a path'],
-    ['optional', { sizeBytes: MiB, required: false }, 'disk1 is optional'],
-  ] as const) {
-    const disks = [{ sizeBytes: MiB }, disk];
-    await cluster.wait(owner.manager.createVm({ name, memoryBytes, cpus, boot, disks }));
-    await expect(cluster.wait(create(name))).rejects.toThrow(why);
-  }
+  const disks = [{ sizeBytes: MiB }, { path: '/shared/a.raw' }];
+  await cluster.wait(owner.manager.createVm({ name: 'shared', memoryBytes, cpus, boot, disks }));
+  await expect(cluster.wait(create('shared'))).rejects.toThrow('disk1 is at a path');
   cluster.machine('host-2').crash();
   await cluster.run(4000);
   expect(await web.outcome(create('web'))).toContain('needs 3 hosts');

@@ -1,9 +1,10 @@
 // The VM `web` on three hosts, with requests for its snapshots. Its guests check every block that they read through its
 // layers, also after merges and reverts.
 
-import { expect } from 'vitest';
+import { expect, vi } from 'vitest';
 import type { VmRequest } from '../../../src/manager/api.ts';
 import { hasTaskEnded, type Task } from '../../../src/model/operations/task.ts';
+import { presentSizes } from '../../../src/model/snapshots/disk-history.ts';
 import { Cluster } from '../../support/cluster.ts';
 
 export const MiB = 2 ** 20;
@@ -49,6 +50,27 @@ export async function webWithSnapshots(
   if (isRunning) await start();
   return {
     ...{ cluster, owner, other, snapshots, outcome, writes, start, stop },
+    done,
+    removeDisk(disk: string): Promise<void> {
+      cluster.world.stepApplied({ kind: 'removeDisk', vm: 'web', disk, via: null });
+      return done(owner.manager.removeDisk('web', disk, null));
+    },
+    /** The size of each hard disk, in MiB. */
+    disks: () =>
+      Object.fromEntries(
+        Object.entries(presentSizes(other().vm('web').spec)).map(([name, bytes]) => [
+          name,
+          Number(bytes) / MiB,
+        ]),
+      ),
+    /** Makes each device one of 1000 MiB, with this much left below its limit of 95%. */
+    async leaveRoom(bytes: number): Promise<void> {
+      for (const { disk } of cluster.machines) {
+        disk.capacityBytes = 1000 * MiB;
+        vi.spyOn(disk, 'usedBytes', 'get').mockReturnValue(950 * MiB - bytes);
+      }
+      await cluster.run(600);
+    },
     create: (name: string) => done(snapshots().create('web', { name }, null)),
     revert: (name: string) => done(snapshots().revert('web', name, true, null)),
     remove: (name: string) => done(snapshots().remove('web', name, null)),

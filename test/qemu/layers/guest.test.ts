@@ -137,6 +137,10 @@ describe('layers', { timeout: patience }, () => {
     expect(await io(2, true, 'read -P1 0 1M')).toBe(0);
     expect(await io(1, true, ...newest)).toBe(1);
     expect(await io(3, true, ...newest)).toBe(0);
+    await layerFormat.grow(chain, sizeBytes + 2 ** 20);
+    expect(await io(3, false, 'write -P3 64M 1M')).toBe(0);
+    newest.push('read -P3 64M 1M');
+    truncateSync(chain[0].path, sizeBytes + 2 ** 20);
     await merge(3);
     await merge(2);
     expect(await io(1, true, ...newest)).toBe(0);

@@ -19,6 +19,11 @@ export const SnapshotSchema = closed({
   ),
   settings: field(Type.Unknown(), 'The hardware that a revert restores, as fields of `spec`.'),
   attachments: optional(Type.Unknown(), 'By disk, the `bus` and `serial` that a revert restores.'),
+  disks: optional(
+    Type.Record(Type.String(), Type.Union([Type.Integer(), Type.Null()])),
+    'The size of each hard disk that the VM had; null for an optional one that was missing. Absent: as the VM has them now.',
+  ),
+  stopped: optional(Type.String(), 'Why its removal is stopped. Removing it again resumes that.'),
   hasMemory: optional(Type.Literal(true), "It has the guest's memory."),
 });
 

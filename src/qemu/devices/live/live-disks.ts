@@ -13,6 +13,7 @@ import type { ServedDisk } from '../../../ports/guests.ts';
 import type { DiskHotplug, DiskPresence } from '../../../ports/hypervisor/disk-hotplug.ts';
 import { imageChain } from '../../jail/image-chain.ts';
 import { importDisk } from '../../jail/sockets.ts';
+import { chainNodes } from '../../layers/nodes.ts';
 import type { StartedMachine } from '../../machine-launch.ts';
 import { PathProbes } from '../../path-probes.ts';
 import type { QmpClient } from '../../qmp/qmp.ts';
@@ -21,7 +22,7 @@ import { throttle } from '../../qmp/throttle.ts';
 import { guestFailed, type LaunchRecord, type RunFiles } from '../../run-files.ts';
 import { runTool } from '../../tool.ts';
 import { deviceId, diskDevice } from '../disk-buses.ts';
-import { type ImageLayer, nbdNode, pathNode } from '../disks.ts';
+import { emptyNodeName, type ImageLayer, nbdNode, pathNode } from '../disks.ts';
 
 interface LiveDisksOptions {
   readonly vm: string;
@@ -90,12 +91,20 @@ export class LiveDisks implements DiskHotplug {
     );
   }
 
-  async plug(disk: DiskSpec, socket: string | null): Promise<void> {
+  async plug(
+    disk: DiskSpec,
+    socket: string | null,
+    layers: readonly ServedDisk[] = [],
+  ): Promise<void> {
     const { record, attachAbsent, betweenChanges } = this.#options;
     const { name } = disk;
     const isExpected = record()?.machine?.diskOrder.includes(name) !== false;
     if (socket !== null && isExpected && !this.changed.includes(name)) {
-      return attachAbsent({ name, socket });
+      if (layers.length === 0) return attachAbsent({ name, socket });
+      // QEMU merges no layer that lies below the node of a placeholder.
+      if ((await blockNodes(this.#options.qmp())).has(emptyNodeName(name))) {
+        throw guestFailed('a disk with snapshots cannot take the place of its placeholder');
+      }
     }
     const refusal = await this.refusal(disk);
     if (refusal !== null) throw guestFailed(refusal);
@@ -103,7 +112,7 @@ export class LiveDisks implements DiskHotplug {
       this.#refuseWhileMigrating();
       if ((await this.#presence(name)) !== 'absent') return;
       try {
-        await this.#add(disk, socket);
+        await this.#add(disk, socket, layers);
       } catch (error) {
         if (isError(error, 'guest-failed')) await this.#presence(name);
         throw error;
@@ -150,7 +159,10 @@ export class LiveDisks implements DiskHotplug {
     this.#refuseWhileMigrating();
     // Those of a placeholder and of moves, each after the node above it.
     const isOwn = (node: string): boolean => node === name || node.startsWith(`${name}-`);
-    for (const node of [...(await blockNodes(qmp))].filter(isOwn).sort()) {
+    // Layers come first, from the top down.
+    const height = (node: string): number => Number(/-s(\d+)$/.exec(node)?.[1] ?? 0);
+    const nodes = [...(await blockNodes(qmp))].filter(isOwn).sort();
+    for (const node of nodes.sort((a, b) => height(b) - height(a))) {
       await qmp.execute('blockdev-del', { 'node-name': node }, closeTimeoutMs).catch(ifRefused);
     }
     // QEMU frees a device a moment after it has gone.
@@ -159,7 +171,7 @@ export class LiveDisks implements DiskHotplug {
     return 'absent';
   }
 
-  async #add(disk: DiskSpec, socket: string | null): Promise<void> {
+  async #add(disk: DiskSpec, socket: string | null, layers: readonly ServedDisk[]): Promise<void> {
     const { qmp, record, save, isQemu } = this.#options;
     const { name, limits } = disk;
     const { machine, disks, jail, physicalBlockBytes = 512, diskLimits } = record() as LaunchRecord;
@@ -171,13 +183,22 @@ export class LiveDisks implements DiskHotplug {
     });
     if (isPathDisk(disk)) await this.#addFile(disk);
     else {
-      const served = { name, socket: socket as string };
-      await qmp().execute('blockdev-add', nbdNode(jail ? await importDisk(jail, served) : served));
+      const chain: ServedDisk[] = [];
+      for (const served of [{ name, socket: socket as string }, ...layers]) {
+        chain.push(jail ? await importDisk(jail, served) : served);
+      }
+      for (const node of chainNodes(chain.map(nbdNode))) await qmp().execute('blockdev-add', node);
     }
     const source = socket === null ? 'path' : 'served';
     const hasThread = await hasIoThread(qmp());
     const [driver, properties] = diskDevice(name, source, physicalBlockBytes, disk, hasThread);
-    await qmp().execute('device_add', { driver, ...properties, ...(!isQemu && { bus: 'added' }) });
+    const drive = layers.at(-1)?.name ?? name;
+    await qmp().execute('device_add', {
+      driver,
+      ...properties,
+      drive,
+      ...(!isQemu && { bus: 'added' }),
+    });
     if (limits !== undefined && isQemu) await throttle(qmp(), { [name]: limits });
   }
 

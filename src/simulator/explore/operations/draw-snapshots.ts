@@ -14,14 +14,7 @@ interface Timeline {
 /** It only adds to a plan, and begins before the plan's first fault if it can: a snapshot needs a healthy cluster. */
 export function withSnapshots<Plan extends Timeline>(random: SeededRandom, plan: Plan): Plan {
   const { scenario } = plan;
-  // A VM with snapshots refuses changes of its disks, which most plans that have them shall still test.
-  const mayCollide = random.chance(0.2);
-  const changesDisks = (name: string) =>
-    scenario.steps.some((step) => step.kind === 'addDisk' && step.vm === name);
-  const able = scenario.vms.filter(
-    ({ name, storage, required }) =>
-      storage !== 'shared' && required === null && (mayCollide || !changesDisks(name)),
-  );
+  const able = scenario.vms.filter(({ storage }) => storage !== 'shared');
   if (!random.chance(0.5) || able.length === 0) return plan;
   const vms = new Set([random.pick(able).name, random.pick(able).name]);
   const own = [...vms]

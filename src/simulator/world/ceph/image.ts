@@ -36,6 +36,8 @@ export class Image {
   sizeBytes: number;
   readonly data = new Pages();
   readonly snapshots = new Map<string, Pages>();
+  /** The image's size in each of them. */
+  readonly snapshotSizes = new WeakMap<Pages, number>();
   readonly metadata = new Map<string, string>();
   /** The clients that have opened it for writing and have not closed it. */
   readonly watches = new Map<CephClient, Watch>();
@@ -70,6 +72,7 @@ export class Image {
   /** Rolls back the objects of one placement group. */
   rollBack(snapshot: Pages, group: number): void {
     const pages = new Set([...this.data.indices(), ...snapshot.indices()]);
+    this.sizeBytes = this.snapshotSizes.get(snapshot) ?? this.sizeBytes;
     const { sizeBytes } = this.data;
     const isInGroup = (page: number) => this.groups(page * pageBytes, 1).includes(group);
     this.data.share(snapshot, [...pages].filter(isInGroup));

@@ -214,7 +214,7 @@ export class VirtualProvider implements ImageProvider {
         session.write(offset, length, data, (isFenced) => finish(isFenced ? fenced : () => {}));
       });
     return {
-      sizeBytes: image.sizeBytes,
+      sizeBytes: (shown && image.snapshotSizes.get(shown)) ?? image.sizeBytes,
       client: session.client.address,
       read: (offset, length) =>
         this.#timed('read', 'read', (finish) => {

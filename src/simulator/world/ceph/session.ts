@@ -105,7 +105,11 @@ export class ImageSession {
 
   createSnapshot(name: string, done: (isFenced: boolean) => void): void {
     const { image } = this;
-    const create = () => void image.snapshots.set(name, image.data.copy());
+    const create = (): void => {
+      const pages = image.data.copy();
+      image.snapshots.set(name, pages);
+      image.snapshotSizes.set(pages, image.sizeBytes);
+    };
     this.#request({ groups: [image.headerGroup], kind: 'write' }, create, done);
   }
 

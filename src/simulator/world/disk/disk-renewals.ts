@@ -2,7 +2,14 @@
 
 import type { NamespaceRecord } from '../../../model/record.ts';
 import { diskMovesKey, readMoveState } from '../../../model/storage/disk-move.ts';
-import { type DiskSpec, diskName, hardDisks, runnerService, specOf } from '../../../model/vm/vm.ts';
+import {
+  type DiskSpec,
+  diskName,
+  hardDisks,
+  isRemovedDisk,
+  runnerService,
+  specOf,
+} from '../../../model/vm/vm.ts';
 
 interface DiskRenewal {
   readonly name: string;
@@ -30,8 +37,9 @@ function lastChange({ metadata }: NamespaceRecord): string | undefined {
 
 function storageOf(record: NamespaceRecord): Map<string, { id: string; disk: DiskSpec }> {
   const objects = new Map(record.disks.map((object) => [diskName(record, object), object]));
+  const { disks = [] } = specOf(record);
   return new Map(
-    hardDisks(specOf(record).disks ?? []).map((disk) => {
+    [...hardDisks(disks), ...disks.filter(isRemovedDisk)].map((disk) => {
       const id = 'image' in disk ? disk.image : (objects.get(disk.name) ?? 'a path');
       return [disk.name, { id, disk }];
     }),

@@ -131,7 +131,7 @@ export class VirtualGuest implements DiskWriter {
       {
         isRunning: () => this.#state === 'running',
         has: (name) => this.diskNames.includes(name),
-        attach: (disk) => this.attachDisk(disk),
+        attach: (disk, layers) => this.attachDisk(disk, layers),
         release: (name, done) => this.#release(name, done),
       },
       launch.absentDisks,
@@ -305,7 +305,7 @@ export class VirtualGuest implements DiskWriter {
   }
 
   /** Plugs a disk in. This takes a running processor, so it rejects with `not-running` if the guest is paused. */
-  async attachDisk(served: ServedDisk): Promise<void> {
+  async attachDisk(served: ServedDisk, layers: readonly ServedDisk[] = []): Promise<void> {
     const { name } = served;
     if (this.#state !== 'running') {
       throw new HoldfastError('not-running', `the guest of ${this.name} is ${this.#state}`);
@@ -314,6 +314,7 @@ export class VirtualGuest implements DiskWriter {
     const disk = { number: numberOf(name), disk: served };
     this.#disks.push(disk);
     this.#program.attach(disk);
+    this.layers.open({ [name]: layers });
     this.#with.changed(this);
   }
 
@@ -328,6 +329,7 @@ export class VirtualGuest implements DiskWriter {
       this.#images.delete(name);
       this.mirror.forget(number);
       this.diskSizes.forget(name);
+      this.layers.forget(name);
       done();
     });
   }

@@ -10,7 +10,7 @@ import type { VirtualTime } from '../time.ts';
 interface Devices {
   isRunning(): boolean;
   has(name: string): boolean;
-  attach(disk: ServedDisk): Promise<void>;
+  attach(disk: ServedDisk, layers: readonly ServedDisk[]): Promise<void>;
   /** Calls back when the guest has flushed and closed the disk. */
   release(name: string, done: () => void): void;
 }
@@ -52,15 +52,15 @@ export class VirtualHotplug {
         return [...changes].flatMap(([name, how]) => (how === 'other' ? [] : [name]));
       },
       refusal: async (disk) => ('path' in disk ? 'files are not modelled' : null),
-      plug: (disk, socket) => {
+      plug: (disk, socket, layers = []) => {
         const served = { name: disk.name, socket: socket ?? '' };
         if (this.#expected.includes(disk.name) && !changes.has(disk.name) && daemon.isAlive) {
-          return devices.attach(served);
+          return devices.attach(served, layers);
         }
         return command(() => {
           if (devices.has(disk.name)) return;
           changes.set(disk.name, isRbdDisk(disk) ? 'relayed' : 'served');
-          return devices.attach(served);
+          return devices.attach(served, layers);
         });
       },
       unplug: (name) => command(() => this.#unplug(name)),

@@ -24,6 +24,9 @@ export function virtualLayerFormat(surroundings: Surroundings, daemon: Process):
   return {
     objectBytes: (diskBytes) => diskBytes + blockBytes,
     emptyHeader: layerHeader,
+    // The guests use the first blocks of a disk, all of which count as new.
+    mergeBytes: async () => surroundings.usedBlocks(0).length * blockBytes,
+    grow: async () => {}, // a simulated layer has the size of its object
     merge: (request) => merge(surroundings, daemon, request),
     serve(request) {
       const blocks = surroundings.usedBlocks(numberOf(request.chain[0]?.name ?? ''));

@@ -73,6 +73,11 @@ export class VirtualLayers {
     return Object.fromEntries([...this.#chains].map(([disk, chain]) => [disk, layers(chain)]));
   }
 
+  /** The guest has released the disk. */
+  forget(disk: string): void {
+    this.#chains.delete(disk);
+  }
+
   /** The guest has exited. */
   end(): void {
     for (const { client } of this.#prepared.values()) client.close();

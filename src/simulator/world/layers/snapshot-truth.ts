@@ -14,11 +14,13 @@ export function followSnapshots(
   if (before.files['vm.json'] === after.files['vm.json']) return;
   const { snapshots: were = [] } = specOf(before);
   const { snapshots = [], disks = [] } = specOf(after);
-  for (const { id, state, hasMemory } of snapshots) {
+  for (const { id, state, hasMemory, disks: sizes } of snapshots) {
     const former = were.find((one) => one.id === id)?.state;
     if (former === undefined) truth().snapshotBegun(id, after.lock.epoch);
     if (former !== 'reverting' || state === 'reverting') continue;
-    const covered = coveredDisks({ disks }).map(({ name }) => numberOf(name));
+    const covered = coveredDisks({ disks })
+      .filter(({ name }) => sizes?.[name] !== null)
+      .map(({ name }) => numberOf(name));
     truth().reverted(id, covered, after.lock.epoch);
     truth().memoryReverted(id, hasMemory === true);
   }

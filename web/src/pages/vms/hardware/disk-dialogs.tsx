@@ -196,7 +196,9 @@ export function askToRemoveDisk(vm: VmReply, disk: Disk): void {
   const isKept = 'path' in disk || 'adopted' in disk;
   const fate = isKept
     ? 'The VM loses the disk. Its file or image is not deleted.'
-    : 'The disk and its data are destroyed. This cannot be undone.';
+    : vm.spec.snapshots
+      ? 'The VM loses the disk, and all its data that no snapshot has.'
+      : 'The disk and its data are destroyed. This cannot be undone.';
   confirm({
     title: `Remove ${name}?`,
     body: vm.power === 'off' ? fate : `${fate} Unmount it in the guest first.`,

@@ -4,6 +4,7 @@ import { useState } from 'preact/hooks';
 import type { SnapshotReply } from '../../../../../src/api/schema/operations/snapshots.ts';
 import type { TaskReply } from '../../../../../src/api/schema/operations/tasks.ts';
 import type { VmReply } from '../../../../../src/api/schema/vm.ts';
+import { disksAddedSince } from '../../../../../src/model/snapshots/snapshot.ts';
 import { api, path } from '../../../api/client.ts';
 import { confirm, Dialog } from '../../../components/dialog.tsx';
 import { binder, CheckField, TextField } from '../../../components/fields.tsx';
@@ -52,6 +53,7 @@ function revertEffects(vm: VmReply, snapshot: SnapshotReply, later: readonly str
   return [
     ...(later.length === 0 ? [] : [`The later snapshots are removed: ${later.join(', ')}.`]),
     ...(vm.power === 'off' ? [] : [`The guest is killed, and ${next}.`]),
+    ...disksAddedSince(vm.spec.disks, snapshot).map((disk) => `Its later ${disk} is removed.`),
     ...(vm.suspended === undefined ? [] : ['Its saved memory is discarded.']),
   ];
 }

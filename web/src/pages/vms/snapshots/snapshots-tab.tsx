@@ -39,7 +39,12 @@ function Actions(props: { vm: VmReply; snapshot: SnapshotReply; onClone: () => v
       <Button {...common('Clone')} icon={Copy} onClick={onClone}>
         Clone
       </Button>
-      <Button {...common('Remove')} icon={Trash2} onClick={() => askToRemoveSnapshot(vm, snapshot)}>
+      <Button
+        {...common('Remove')}
+        {...(snapshot.stopped ? { disabledReason: null } : {})}
+        icon={Trash2}
+        onClick={() => askToRemoveSnapshot(vm, snapshot)}
+      >
         Remove
       </Button>
     </div>
@@ -53,9 +58,12 @@ export function SnapshotsTab({ vm }: { vm: VmReply }) {
   const columns: readonly Column<SnapshotReply>[] = [
     {
       header: 'Name',
-      cell: ({ name, state }) => (
+      cell: ({ name, state, stopped }) => (
         <>
-          {name} {state !== 'ready' && <Badge tone="info">{busyStates[state]}</Badge>}
+          {name}{' '}
+          {state !== 'ready' && (
+            <Badge tone="info">{stopped ? 'Removal stopped' : busyStates[state]}</Badge>
+          )}
         </>
       ),
     },
@@ -68,7 +76,11 @@ export function SnapshotsTab({ vm }: { vm: VmReply }) {
     {
       header: 'Description',
       secondary: true,
-      cell: ({ description }) => <span class="vm-description">{description ?? '–'}</span>,
+      cell: ({ description, stopped }) => (
+        <span class="vm-description">
+          {stopped ? `Stopped: ${stopped}. Remove it again to resume.` : (description ?? '–')}
+        </span>
+      ),
     },
     {
       header: 'Actions',

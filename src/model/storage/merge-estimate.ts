@@ -1,0 +1,107 @@
+// Estimates how much the element below a layer grows when the layer is merged into it. The layer's tables tell which
+// blocks are written, and an even sample of those tells which share of them has no space below yet.
+
+import { clusterBytes, l2EntryBytes } from './layer-image.ts';
+
+const blockBytes = 4096;
+const blocksPerCluster = clusterBytes / blockBytes;
+const clustersPerTable = clusterBytes / l2EntryBytes;
+const offsetMask = 0x00ff_ffff_ffff_fe00n;
+const maxSamples = 1500;
+const queriesAtOnce = 64;
+
+/** Offsets and lengths are multiples of 4 KiB. */
+interface ObjectReader {
+  read(offset: number, length: number): Promise<Uint8Array>;
+  emptyBytes(offset: number, length: number): Promise<number>;
+}
+
+export interface MergeObjects {
+  readonly layer: ObjectReader;
+  readonly below: ObjectReader;
+  /** The size of `below` if it is the raw base; null if it is a layer. */
+  readonly baseBytes: number | null;
+  /** QEMU merges the top of a chain in pieces of 64 KiB, and keeps zeros sparse. Of another layer it writes the zeros. */
+  readonly isTop: boolean;
+}
+
+export async function estimateMergeBytes(objects: MergeObjects): Promise<number> {
+  const sample = await writtenBlocks(objects);
+  const hasSpace = await allocationBelow(objects);
+  let lacking = 0;
+  for (let at = 0; at < sample.blocks.length; at += queriesAtOnce) {
+    const found = await Promise.all(sample.blocks.slice(at, at + queriesAtOnce).map(hasSpace));
+    lacking += found.filter((has) => !has).length;
+  }
+  return Math.ceil((sample.count * lacking) / Math.max(1, sample.blocks.length)) * blockBytes;
+}
+
+/** Every n-th block. The step is odd, so that it visits all places within a cluster. */
+class Sample {
+  count = 0;
+  blocks: number[] = [];
+  #step = 1;
+
+  add(block: number): void {
+    if (this.count % this.#step === 0) this.blocks.push(block);
+    this.count += 1;
+    if (this.blocks.length <= maxSamples) return;
+    this.blocks = this.blocks.filter((_, index) => index % 3 === 0);
+    this.#step *= 3;
+  }
+}
+
+async function writtenBlocks({ layer, isTop }: MergeObjects): Promise<Sample> {
+  const sample = new Sample();
+  for (const [index, offset] of (await tableOffsets(layer)).entries()) {
+    if (offset === 0) continue;
+    const table = await view(layer, offset, clusterBytes);
+    for (let entry = 0; entry < clustersPerTable; entry += 1) {
+      const { data, zeros } = bitmapsAt(table, entry * l2EntryBytes);
+      const halves = (data & 0xffff && 0xffff) | (data >>> 16 && 0xffff_0000);
+      let block = (index * clustersPerTable + entry) * blocksPerCluster;
+      for (let bits = isTop ? halves : data | zeros; bits !== 0; bits >>>= 1, block += 1) {
+        if ((bits & 1) === 1) sample.add(block);
+      }
+    }
+  }
+  return sample;
+}
+
+async function allocationBelow({
+  below,
+  baseBytes,
+}: MergeObjects): Promise<(block: number) => Promise<boolean>> {
+  if (baseBytes !== null) {
+    return async (block) =>
+      block * blockBytes < baseBytes &&
+      (await below.emptyBytes(block * blockBytes, blockBytes)) === 0;
+  }
+  const tables = await tableOffsets(below);
+  return async (block) => {
+    const cluster = Math.floor(block / blocksPerCluster);
+    const table = tables[Math.floor(cluster / clustersPerTable)] ?? 0;
+    if (table === 0) return false;
+    const at = table + (cluster % clustersPerTable) * l2EntryBytes;
+    const page = await view(below, at - (at % blockBytes), blockBytes);
+    return ((bitmapsAt(page, at % blockBytes).data >>> (block % blocksPerCluster)) & 1) === 1;
+  };
+}
+
+/** Where the L2 tables are; 0 for one that does not exist. */
+async function tableOffsets(image: ObjectReader): Promise<number[]> {
+  const header = await view(image, 0, blockBytes);
+  const length = header.getUint32(36);
+  const tableBytes = Math.ceil((length * 8) / blockBytes) * blockBytes;
+  const table = await view(image, Number(header.getBigUint64(40)), tableBytes);
+  return Array.from({ length }, (_, index) => Number(table.getBigUint64(index * 8) & offsetMask));
+}
+
+function bitmapsAt(table: DataView, entryOffset: number): { data: number; zeros: number } {
+  return { zeros: table.getUint32(entryOffset + 8), data: table.getUint32(entryOffset + 12) };
+}
+
+async function view(image: ObjectReader, offset: number, length: number): Promise<DataView> {
+  const bytes = await image.read(offset, length);
+  return new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
+}

@@ -1,0 +1,58 @@
+// Removals that do not fit, run short of space, or are cancelled.
+
+import { expect, it } from 'vitest';
+import { MiB, webWithSnapshots } from './web-with-snapshots.ts';
+
+async function merging() {
+  const web = await webWithSnapshots(true);
+  const { cluster } = web;
+  await web.create('a');
+  await web.writes();
+  const removal = web.snapshots().remove('web', 'a', null);
+  await cluster.until(() => cluster.points.some(({ at }) => at === 'snapshot.merging'), 5000, 1);
+  return { ...web, removal, stopped: () => web.other().vm('web').spec.snapshots?.[0]?.stopped };
+}
+
+it('keeps a snapshot whose merge would not fit, but merges beyond the limit for new objects', async () => {
+  const web = await webWithSnapshots(true);
+  await web.create('a');
+  await web.leaveRoom(-40 * MiB);
+  expect(await web.outcome(web.snapshots().remove('web', 'a', null))).toContain(
+    'which has room for',
+  );
+  expect(web.listed()).toEqual(['a ready']);
+  await web.leaveRoom(-MiB);
+  await web.remove('a');
+});
+
+it('stops a merge that runs short of space, and resumes it on request', async () => {
+  const web = await merging();
+  await web.leaveRoom(-40 * MiB);
+  expect(await web.outcome(web.removal)).toContain('is stopped');
+  await web.writes();
+  await web.leaveRoom(100 * MiB);
+  await web.cluster.run(4000);
+  expect(web.stopped()).toContain('host-');
+  await web.remove('a');
+  await web.writes();
+  expect([web.objects(), web.cluster.boots('web')]).toEqual([['disk0', 'disk1'], 1]);
+});
+
+it('keeps a cancelled removal stopped through a restart and other snapshots', async () => {
+  const web = await merging();
+  const { cluster, other } = web;
+  await cluster.wait(other().tasks.cancel((await web.removal).id));
+  expect(await web.outcome(web.removal)).toContain('is stopped: it was cancelled');
+  await expect(cluster.wait(web.snapshots().revert('web', 'a', true, null))).rejects.toThrow(
+    'partly removed',
+  );
+  await web.create('b');
+  await web.writes();
+  await web.revert('b');
+  await web.remove('b');
+  await web.stop();
+  await cluster.run(4000);
+  expect([web.listed(), web.stopped()]).toEqual([['a removing'], 'it was cancelled']);
+  await web.remove('a');
+  await web.start();
+});
