@@ -63,7 +63,7 @@ it('grows a striped disk under its guest, also after a migration, and refuses wh
   expect(await resize({ sizeBytes: 8 * MiB })).toContain('cannot shrink');
   expect(await resize({ sizeBytes: 2 ** 40 })).toMatch(/disk0 needs .* more on host-1/);
   await begin({ addBytes: MiB });
-  expect(await resize({ addBytes: MiB })).toBeNull();
+  expect(await resize({ addBytes: MiB })).toMatchObject({ sizeBytes: 66 * MiB });
   await web.writes();
   expect([cluster.boots('web'), other().object('web/disk0').problems]).toEqual([1, []]);
 });
@@ -112,7 +112,7 @@ it('a resize takes turns with a migration and a move, and a moved disk keeps its
   expect(other().vm('web').spec.disks).toMatchObject([{ sizeBytes: 8 * MiB, limits }]);
   await migrate();
   await cluster.until(() => cluster.points.some(({ at }) => at === 'migration.copying'), 5000, 1);
-  expect(await resize({ addBytes: MiB })).toBeNull();
+  expect(await resize({ addBytes: MiB })).toMatchObject({ fromBytes: 8 * MiB });
   expect(other().vm('web').spec.disks).toMatchObject([{ sizeBytes: 9 * MiB }]);
 });
 
