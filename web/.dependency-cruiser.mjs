@@ -16,7 +16,7 @@ export default {
         path: '^src/',
         pathNot: [
           '^src/api/schema/',
-          '^src/model/(events|operations/(access|footprint|history|partitions))\\.ts$',
+          '^src/model/(events|snapshots/snapshot|operations/(access|footprint|history|partitions))\\.ts$',
         ],
       },
     },
