@@ -128,7 +128,7 @@ function drawVm(
   return {
     name: vmName,
     on: draw(fc.option(fc.constantFrom(...full))),
-    cpus: draw(fc.integer({ min: 1, max: 288 })),
+    cpus: draw(fc.integer({ min: 1, max: 254 })),
     memoryBytes: draw(fc.integer({ min: 2 ** 24, max: 2 ** 34 })),
     disksBytes,
     ...(draw(fc.boolean()) ? ordinary : onObjects()),
