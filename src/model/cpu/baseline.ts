@@ -2,7 +2,7 @@
 // configuration on x86 hosts".
 
 import { type CpuOffer, cpuChoiceOf, type GuestCpu, offeredModels } from './cpu.ts';
-import { archCapabilities, effectiveFlags, words } from './flags.ts';
+import { archCapabilities, words } from './flags.ts';
 
 type Hosts = readonly (CpuOffer & { readonly accelerator: string })[];
 
@@ -81,10 +81,9 @@ export function baselineCpu(hosts: Hosts): GuestCpu {
 
 /** The baseline, if it has flags and the guest has a bare x86-64 level, which has no mitigations; else null. */
 export function betterCpu(guest: GuestCpu, hosts: Hosts): GuestCpu | null {
-  const flags = effectiveFlags(guest);
-  const isBare =
-    /^(qemu64|kvm64|x86-64-v)/.test(guest.cpuModel) && !commonFlags.some((it) => flags.has(it));
-  if (!isBare) return null;
+  const isLevel = /^(qemu64|kvm64|x86-64-v)/.test(guest.cpuModel);
+  const wasChosen = guest.baseCpuFlags?.some((flag) => flag !== '+topoext') === true;
+  if (!isLevel || wasChosen || guest.cpuFlags?.some((flag) => flag.endsWith('ssbd'))) return null;
   const best = baselineCpu(hosts);
   return best.baseCpuFlags === undefined ? null : best;
 }

@@ -77,6 +77,7 @@ it('reads the current state of a Proxmox VM, not its snapshots or pending change
     ...{ name: 'files', description: 'File server: Köln\nsecond line', tags: ['prod', 'win'] },
     ...{ os: 'windows', uuid: '6c305acb-a6b6-4cdd-a431-129be2dda0cf', memoryBytes: 8 * 2 ** 30 },
     ...{ cpus: 4, topology: { sockets: 2, cores: 2, threads: 1 }, cpuModel: 'x86-64-v2-AES' },
+    cpuFlags: ['+pcid'],
     ...{ firmware: 'uefi', secureBoot: true, tpm: true, balloon: true },
     ...{ boot: 'disk', bootOrder: ['disk0', 'nic0'] },
     disks: [
@@ -102,9 +103,24 @@ it('reads the current state of a Proxmox VM, not its snapshots or pending change
   expect(JSON.stringify(conversion)).not.toContain('secret');
 });
 
+it('keeps a named CPU model and each flag only if every host has it', () => {
+  const definition = debian.replace('>qemu64<', '>Haswell-v4<');
+  const host = (models: string[], flags: string[]) => ({
+    capabilities: { cpuModels: [], cpu: { models, flags, missingFlags: [] } },
+  });
+  const newer = host(['Haswell-v4'], ['hypervisor', 'lahf-lm']);
+  const cpuOn = (level: number, ...hosts: object[]) => {
+    const { vm } = convertDefinition(definition, { destination: { level, hosts } });
+    return [vm.cpuModel, vm.cpuFlags];
+  };
+  expect(cpuOn(3, newer)).toEqual(['Haswell-v4', ['+hypervisor', '+lahf-lm']]);
+  expect(cpuOn(3, newer, host([], ['lahf-lm']))).toEqual([undefined, ['+lahf-lm']]);
+  expect(cpuOn(2, newer)).toEqual([undefined, undefined]);
+});
+
 it('reads the default size of an OVF from VMware, through the API too', async () => {
   const app = createApp(silentLog);
-  addConversionRoute(app);
+  addConversionRoute(app, { upgrade: { level: 3 }, hosts: () => [] });
   const payload = { definition: vmware, networks: { 'VM Network': 'br0' } };
   const conversion: Conversion = (
     await app.inject({ method: 'POST', url: '/v1/conversions', payload })

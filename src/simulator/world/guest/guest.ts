@@ -33,6 +33,7 @@ import {
 
 export interface GuestSurroundings extends ProgramSurroundings {
   readonly host: HostId;
+  readonly cpuVendor?: string | undefined;
   readonly ceph: VirtualCeph;
   readonly clock: MachineClock;
   readonly load: GuestLoad;
@@ -186,7 +187,8 @@ export class VirtualGuest implements DiskWriter {
 
   /** Two guests can exchange their memory only if this is equal. */
   get hardware(): string {
-    return `${this.#cpus} CPUs, ${this.memoryBytes} bytes, ${this.diskNames.sort().join(' ')}`;
+    const processors = [this.#cpus, this.#with.cpuVendor ?? []].flat().join(' ');
+    return `${processors} CPUs, ${this.memoryBytes} bytes, ${this.diskNames.sort().join(' ')}`;
   }
 
   usage(): GuestUsage {

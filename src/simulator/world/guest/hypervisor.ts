@@ -146,7 +146,8 @@ export class Hypervisor {
     // The guard refuses a guest that it would have to stop at once.
     if (launch.deadlineMs <= surroundings.clock.now())
       return failure(launch, 'is past its deadline');
-    const guest = new VirtualGuest(surroundings, launch, request !== null);
+    const cpuVendor = this.#host.capabilities.cpu?.vendor;
+    const guest = new VirtualGuest({ ...surroundings, cpuVendor }, launch, request !== null);
     if (launch.isStandby === true) incoming.set(guest, null);
     else if (request === null) {
       guests.set(launch.vm, guest);
@@ -156,7 +157,8 @@ export class Hypervisor {
       incoming.set(guest, new StreamReceiver(time, daemon, guest, this.#receivers));
     } else {
       guest.kill();
-      return failure(launch, `was built with other hardware than it has: ${guest.hardware}`);
+      const text = `VM ${launch.name} was built with other hardware than it has: ${guest.hardware}`;
+      return new HoldfastError('conflict', text);
     }
     return guest;
   }
