@@ -130,13 +130,17 @@ export function specOf({ files }: Pick<NamespaceRecord, 'files'>): Partial<VmSpe
   return JSON.parse(files['vm.json'] ?? '{}') as Partial<VmSpec>;
 }
 
+/** A VM with snapshots may have hundreds of objects, so its definition is not parsed for each. */
+const objectNames = new WeakMap<NamespaceRecord['files'], readonly string[]>();
+
 /** Returns the name of a disk object as its VM's record has it: the disk's own record may not be known here yet. */
 export function diskName(
   record: Pick<NamespaceRecord, 'files' | 'disks'>,
   object: ObjectId,
 ): string {
-  const index = record.disks.indexOf(object);
-  return objectDisks(specOf(record).disks ?? [])[index]?.name ?? object;
+  const names = objectNames.get(record.files) ?? objectDisks(specOf(record).disks ?? []).map(({ name }) => name);
+  objectNames.set(record.files, names);
+  return names[record.disks.indexOf(object)] ?? object;
 }
 
 /** Returns the record with `change` applied to its VM's specification. */

@@ -1,5 +1,6 @@
 // A VM with snapshots needs only what its guest reads, and has a way out when a disk is lost.
 
+import { followed } from '../../../src/storage/repair/policy-change.ts';
 import { expect, it } from 'vitest';
 import { uefiBuilds } from '../../../src/model/vm/firmware.ts';
 import { diskName } from '../../../src/model/vm/vm.ts';
@@ -101,4 +102,22 @@ it('passes each policy on to saved memory and firmware state, and needs neither'
   const record = cluster.ledger.namespace(id)!;
   const optional = record.optional?.map((object) => kindOf(diskName(record, object)));
   expect(optional?.sort()).toEqual(['efivars+', 'memory+']);
+  const { optional: _, ...ofOlderRelease } = record;
+  expect(followed(ofOlderRelease, []).optional).toEqual(record.optional);
+});
+
+it('replaces a lost layer in a revert', async () => {
+  const web = await webWithSnapshots(false, { disks: [{ sizeBytes: MiB, policy: single }], objectHosts: { disk0: ['host-1'] } });
+  const { cluster } = web;
+  const lost = cluster.machine('host-2');
+  await web.leaveRoom(-MiB);
+  lost.disk.capacityBytes *= 2;
+  await cluster.run(600);
+  await web.create('a');
+  await web.leaveRoom(100 * MiB);
+  lost.crash();
+  await cluster.run(4000);
+  await expect(web.start()).rejects.toThrow('disk0-s');
+  await web.revert('a');
+  await web.start();
 });
