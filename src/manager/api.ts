@@ -332,7 +332,7 @@ export interface Manager extends VmRecoverer {
     request: DiskRequest,
     user: string | null,
   ): Promise<Omit<VmImport, 'writtenBytes'>>;
-  /** Begins to move a disk of a running VM to other storage. */
+  /** Begins to move a disk of a VM to other storage. */
   moveDisk(vm: string, disk: string, request: DiskMoveRequest, user: string | null): Promise<Task>;
   /** Begins to grow a disk. The task's result is a `DiskResized`. */
   resizeDisk(vm: string, disk: string, change: SizeChange, user: string | null): Promise<Task>;

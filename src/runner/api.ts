@@ -66,7 +66,8 @@ export interface Migrations {
 export interface VmOperations {
   /** `text` is a clause such as "it is being backed up (task h1.7f3a)". */
   busyWith(vm: VmId): { readonly kind: OperationKind; readonly text: string } | null;
-  /** Waits for the VM's operation or cancels it. Rejects with `conflict` if it may do neither. */
+  /** Waits for the VM's operation or cancels it. Rejects if it may do neither. For a start, further operations are
+   * kept away until somebody has taken the lock, or for some seconds. */
   makeWay(vm: VmId, request: 'start' | 'reboot'): Promise<void>;
   /** Cancels every operation for which a migration waits. */
   hastenMigrations(why: string): void;
@@ -82,7 +83,7 @@ export interface DiskMoveOrder {
 export interface DiskMover {
   /** Throws if the VM's definition does not allow the move. */
   check(vm: VmId, disk: string, to: MoveDestination): void;
-  /** For a guest of this host. After any error but `outcome-unknown` the disk is where it was. */
+  /** For a VM that runs on this host or is off. After any error but `outcome-unknown` the disk is where it was. */
   move(vm: VmId, order: DiskMoveOrder, control: Control): Promise<void>;
   /** Deletes what earlier moves have left of a VM that does not run. */
   collect(vm: VmId): Promise<void>;

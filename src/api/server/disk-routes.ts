@@ -63,7 +63,7 @@ export function addDiskRoutes(app: App, manager: Manager): DiskRoutes {
     '/v1/vms/:vm/disks/:disk/move',
     {
       schema: {
-        summary: 'Move a disk of a running VM to other storage (status 202).',
+        summary: 'Move a disk of a VM to other storage (status 202).',
         details: 'The reply is the task that does it.',
         params: DiskParamsSchema,
         body: DiskMoveRequestSchema,

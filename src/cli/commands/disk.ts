@@ -155,7 +155,7 @@ export function diskCommands(open: OpenSession): Command {
 function addMove(disk: Command, open: OpenSession): void {
   disk
     .command('move')
-    .description('Move a disk of a running VM to other storage')
+    .description('Move a disk of a VM to other storage')
     .argument('<disk>', 'VM/DISK, such as web/disk0')
     .requiredOption(
       '--to <storage>',

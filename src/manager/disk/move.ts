@@ -1,6 +1,5 @@
 // The task of `disk move`.
 
-import { HoldfastError } from '../../model/errors.ts';
 import type { HostId } from '../../model/ids.ts';
 import { destinationText, type MoveDestination } from '../../model/storage/disk-move.ts';
 import { builtInStorage } from '../../model/storage/storage.ts';
@@ -36,12 +35,6 @@ export function createDiskMoving(options: {
     describe: ({ name }, { disk, to }) => ({
       title: `Move ${name}/${disk} to ${destinationText(to)}`,
     }),
-    check({ name }, _order, isRunning) {
-      if (isRunning) return;
-      const text = `VM ${name} is not running, and a disk moves only while its VM runs`;
-      const todo = `Start it: \`holdfast vm start ${name}\`.`;
-      throw new HoldfastError('not-running', text, { todo });
-    },
     admit: ({ vm }, { disk, to }) => runner.diskMoves.check(vm, disk, to),
     async work({ vm }, { disk, to }, task) {
       task.progress('Creating the target');

@@ -148,7 +148,7 @@ const rules = {
   diskMove: {
     title: 'disk move',
     busy: 'a disk is being moved',
-    power: 'running',
+    power: 'any',
     duration: 'long',
     content: 'changes',
     finalStep: 'the VM is switching to the new disk',
@@ -220,12 +220,17 @@ export function operationOutcome(kind: OperationKind, rank: Rank, active: Operat
   return wanted.neverWaits || duration === 'open' ? 'refuse' : 'wait';
 }
 
+/** Whether its task begins it again after a start, stop or reboot has cancelled it. */
+export function isRepeatable(kind: OperationKind): boolean {
+  const { duration, content } = operationRules[kind];
+  return duration === 'long' && content === 'reads';
+}
+
 export function requestOutcome(request: GuestRequest, active: OperationKind): Outcome {
-  const { copiesMemory, yields, duration, content } = operationRules[active];
+  const { copiesMemory, yields, duration } = operationRules[active];
   if (request === 'stop') return 'cancel';
   if (copiesMemory) return 'refuse';
   if (request === 'devices') return 'overlap';
   if (duration === 'short') return 'wait';
-  const canBeRepeated = yields || (duration === 'long' && content === 'reads');
-  return request === 'reboot' || canBeRepeated ? 'cancel' : 'refuse';
+  return request === 'reboot' || yields || isRepeatable(active) ? 'cancel' : 'refuse';
 }

@@ -9,7 +9,7 @@ import type { DiskReader } from '../../storage/api/local-nbd.ts';
 import { ClusterSet } from './cluster-set.ts';
 import { whileFrozen } from './freeze.ts';
 import { PreservedDisk, sink } from './preserved-disk.ts';
-import type { ViewScope } from './readers.ts';
+import type { ViewScope } from './scope.ts';
 
 /** Runs the work while the guest's processors are stopped and its disks are flushed. */
 export type WhileHeld = (work: () => Promise<void>) => Promise<void>;

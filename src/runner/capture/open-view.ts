@@ -22,46 +22,19 @@ import type { DiskReader } from '../../storage/api/local-nbd.ts';
 import type { RunnerContext } from '../context.ts';
 import type { SnapshotVm } from '../snapshots/participant.ts';
 import { GuestInstant, type WhileHeld } from './guest-instant.ts';
-import { inMemory, openDisk, type ViewScope } from './readers.ts';
+import { inMemory, openDisk } from './readers.ts';
+import { ViewScope } from './scope.ts';
 
 const changesContext = 'qemu:dirty-bitmap:changes';
 
-export class OpenView implements ViewScope {
-  readonly context: RunnerContext;
-  readonly held: SnapshotVm;
-  readonly broken: Promise<HoldfastError>;
+export class OpenView extends ViewScope {
   readonly #request: CaptureRequest;
-  readonly #resources: { close(): unknown }[] = [];
-  #onBroken: (error: HoldfastError) => void = () => {};
-  #failure: HoldfastError | null = null;
   #instant: GuestInstant | null = null;
   #verified: Promise<unknown> = Promise.resolve();
-  #sockets = 0;
-  #isClosed = false;
 
   constructor(context: RunnerContext, held: SnapshotVm, request: CaptureRequest) {
-    this.context = context;
-    this.held = held;
+    super(context, held);
     this.#request = request;
-    this.broken = new Promise((resolve) => {
-      this.#onBroken = resolve;
-    });
-  }
-
-  newSocket(): string {
-    return this.context.socketPath(this.held.vm, `v${this.#sockets++}`);
-  }
-
-  own<Resource extends { close(): unknown }>(resource: Resource): Resource {
-    this.#resources.push(resource);
-    if (this.#isClosed) void this.close();
-    return resource;
-  }
-
-  fail({ code, message, todo }: HoldfastError): void {
-    if (this.#isClosed || this.#failure !== null) return;
-    this.#failure = new HoldfastError(code, `VM ${this.held.name}: ${message}`, { todo });
-    this.#onBroken(this.#failure);
   }
 
   async open(whileHeld: WhileHeld): Promise<Omit<VmCapture, 'close'>> {
@@ -97,20 +70,14 @@ export class OpenView implements ViewScope {
   /** Never rejects: without the bitmap, the next consumer reads everything. */
   async keep(name: string): Promise<void> {
     const { trackFor } = this.#request;
-    if (trackFor === undefined || this.#failure !== null) return;
+    if (trackFor === undefined || this.failure !== null) return;
     await this.#instant?.keep(trackFor, name).catch((error: unknown) => {
       this.context.log.warn(`${this.held.name}: its changes are not tracked: ${String(error)}`);
     });
   }
 
-  /** Never rejects. */
-  async close(): Promise<void> {
-    this.#isClosed = true;
-    for (const resource of this.#resources.splice(0).reverse()) {
-      await (async () => resource.close())().catch((error: unknown) => {
-        this.context.log.debug(`${this.held.name}: closing a view: ${String(error)}`);
-      });
-    }
+  override async close(): Promise<void> {
+    await super.close();
     await this.#verified;
   }
 
@@ -141,7 +108,7 @@ export class OpenView implements ViewScope {
     const failed = (error: unknown): never => {
       const { code, message } = asHoldfastError(error, 'disk-error');
       const own = new HoldfastError(code, `${name} cannot be read: ${message}`, { todo: '' });
-      this.fail(this.held.objects.obstacle ?? own);
+      this.fail(own);
       throw error;
     };
     const server = await this.context.nbd.serve(address, {
@@ -162,15 +129,15 @@ export class OpenView implements ViewScope {
     const { objects } = this.held;
     const verified = this.#verified.then(async () => {
       try {
-        if (this.#failure === null && !this.#isClosed) {
+        if (this.failure === null && !this.isClosed) {
           await objects.unlessOver(this.#instant?.assertPreserved() ?? Promise.resolve());
           objects.assertWanted();
         }
       } catch (error) {
-        this.fail(objects.obstacle ?? asHoldfastError(error));
+        this.fail(asHoldfastError(error));
       }
-      if (this.#failure !== null) throw this.#failure;
-      if (this.#isClosed) throw new HoldfastError('stopped', 'The view was closed');
+      if (this.failure !== null) throw this.failure;
+      if (this.isClosed) throw new HoldfastError('stopped', 'The view was closed');
     });
     this.#verified = verified.catch(() => undefined);
     return verified;

@@ -8,20 +8,7 @@ import { type DiskSpec, isPathDisk, isRbdDisk } from '../../model/vm/vm.ts';
 import type { PathExportRequest, ServedObject } from '../../ports/hypervisor/disk-layers.ts';
 import type { ExportAddress } from '../../storage/api/export-copy.ts';
 import type { DiskReader } from '../../storage/api/local-nbd.ts';
-import type { RunnerContext } from '../context.ts';
-import type { SnapshotVm } from '../snapshots/participant.ts';
-
-/** What the parts of one view share. */
-export interface ViewScope {
-  readonly context: RunnerContext;
-  readonly held: SnapshotVm;
-  /** A path for one more socket. */
-  newSocket(): string;
-  /** Closes it when the view ends, in reverse order; at once if it has ended. */
-  own<Resource extends { close(): unknown }>(resource: Resource): Resource;
-  /** Breaks the view. */
-  fail(error: HoldfastError): void;
-}
+import type { ViewScope } from './scope.ts';
 
 /** `chain` names the objects, the raw base first. */
 async function openChain(scope: ViewScope, chain: readonly ServedObject[]): Promise<DiskReader> {

@@ -5,10 +5,19 @@ export interface ExportAddress {
   readonly exportName: string;
 }
 
-/** Copies all but the zeros, so `to` must read as zeros. It does not flush. */
+export interface DiskReader {
+  readonly sizeBytes: number;
+  read(offset: number, length: number): Promise<Uint8Array>;
+  /** How many bytes from `offset` on are known to be zeros. */
+  zeroBytes(offset: number, length: number): Promise<number>;
+}
+
+/** Copies all but the zeros, so `to` must read as zeros. */
 export type CopyExport = (job: {
-  readonly from: ExportAddress;
+  readonly from: ExportAddress | DiskReader;
   readonly to: ExportAddress;
+  /** Whether `to` is flushed at the end. */
+  readonly flush?: boolean;
   /** Counts what was skipped too. */
   readonly onProgress: (doneBytes: number) => void;
   /** The copy rejects when this settles. */

@@ -1,13 +1,8 @@
 // NBD between the daemon and programs on its host, for data that is not one of the store's disks.
 
-import type { ExportAddress } from './export-copy.ts';
+import type { CopyExport, DiskReader, ExportAddress } from './export-copy.ts';
 
-export interface DiskReader {
-  readonly sizeBytes: number;
-  read(offset: number, length: number): Promise<Uint8Array>;
-  /** How many bytes from `offset` on are known to be zeros. */
-  zeroBytes(offset: number, length: number): Promise<number>;
-}
+export type { DiskReader };
 
 export interface PlainDevice extends DiskReader {
   /** Absent: it is read-only. `bytes` is null for zeros, and is only valid until this settles. Flushes do nothing. */
@@ -21,6 +16,7 @@ export interface PlainDevice extends DiskReader {
 }
 
 export interface LocalNbd {
+  readonly copy: CopyExport;
   /** The reader does not reconnect. */
   connect(address: ExportAddress): Promise<DiskReader & { close(): void }>;
   serve(address: ExportAddress, device: PlainDevice): Promise<{ close(): Promise<void> }>;

@@ -7,6 +7,7 @@ import type { LocalNbd, PlainDevice } from '../api/local-nbd.ts';
 import type { BlockDevice, Extent } from '../block/block-device.ts';
 import { NbdClient } from './nbd/client.ts';
 import { serveNbd } from './nbd/server.ts';
+import { createExportCopier } from './nbd/sparse-copy.ts';
 
 /** The store finds the end of its data by reading it. So only the start of each stretch is probed, and a stretch that
  * begins with data is reported as data. */
@@ -16,6 +17,7 @@ const maxExtents = 1024;
 
 export function createLocalNbd(streams: Streams, log: Log): LocalNbd {
   return {
+    copy: createExportCopier(streams),
     async connect({ socket, exportName }) {
       const stream = await streams.connect?.(socket);
       if (stream === undefined) throw new HoldfastError('internal', 'This host has no NBD client');

@@ -8,13 +8,13 @@ import { MiB, onCeph, storage, WebOnCeph } from './web-on-ceph.ts';
 
 const inStore = { sizeBytes: 4 * MiB };
 
-async function moving(to: string) {
+async function moving(to: string, isOff = false) {
   const web = await WebOnCeph.running([to === storage ? inStore : { ...onCeph, ...inStore }]);
   const { cluster, manager } = web;
   const owner = cluster.machine('host-1');
   const { mirror } = owner.guest('web');
   const begin = (where: string) =>
-    cluster.wait(manager.moveDisk('web', 'disk0', { to: where }, null));
+    cluster.wait((isOff ? owner.manager : manager).moveDisk('web', 'disk0', { to: where }, null));
   async function ended(id: string) {
     for (;;) {
       const task = await cluster.wait(manager.tasks.get(id));
@@ -29,13 +29,23 @@ async function moving(to: string) {
     const objects = () =>
       cluster.machines.flatMap(({ disk }) => [...disk.files.keys()]).filter(isReplica).length;
     await cluster.until(() => counts() === (where() === storage ? '1,0' : '0,2'), 40_000);
+    if (isOff) await cluster.wait(manager.startVm('web', {}));
     await cluster.until(() => cluster.running('web').length === 1, 20_000);
     await web.writes();
     await cluster.wait(manager.rebootVm('web'));
     await web.writes();
     cluster.assertSafe();
   }
+  if (isOff) {
+    await cluster.wait(manager.stopVm('web', { force: false }));
+    await cluster.run(500);
+    web.ceph.delaysMs.set('read', 2000).set('write', 2000);
+  }
   const task = await begin(to);
+  if (isOff) {
+    await cluster.run(1000);
+    web.ceph.delaysMs.clear();
+  }
   return { web, cluster, manager, owner, mirror, task, begin, ended, where, expectOneCompleteDisk };
 }
 
@@ -67,8 +77,6 @@ it('moves to Ceph and back under one guest, whose next start does not need Ceph'
   const calls = web.ceph.calls.filter(({ call }) => call !== 'probe').length;
   await expectOneCompleteDisk();
   expect(web.ceph.calls.filter(({ call }) => call !== 'probe')).toHaveLength(calls);
-  await cluster.wait(manager.stopVm('web', { force: true }));
-  await expect(begin(storage)).rejects.toThrow('is not running');
 });
 
 it('a cancelled move, and one whose pool fills up, leave the guest on its disk', async () => {
@@ -110,5 +118,33 @@ describe.each([storage, 'builtin'])('a move to %s', (to) => {
     await expectOneCompleteDisk();
     if (step === 'settled') expect(where()).toBe(to);
     if (fault === 'daemon') expect(cluster.boots('web')).toBe(2);
+  });
+});
+
+describe.each([storage, 'builtin'])('a move to %s while the VM is off', (to) => {
+  it('shows its progress, and keeps the VM from starting', async () => {
+    const { cluster, manager, task, ended, where, expectOneCompleteDisk } = await moving(to, true);
+    expect((await cluster.wait(manager.tasks.get(task.id))).progress.percent).toBeGreaterThan(0);
+    const start = cluster.wait(manager.startVm('web', {}));
+    await expect(start).rejects.toThrow(`a disk is being moved (task ${task.id})`);
+    expect([(await ended(task.id)).error, where()]).toEqual([null, to]);
+    await expectOneCompleteDisk();
+  });
+
+  it.each(['cancel', 'crash', 'partition'])('leaves the former disk after a %s', async (fault) => {
+    const { cluster, manager, owner, task, ended, where, expectOneCompleteDisk } = await moving(
+      to,
+      true,
+    );
+    if (fault === 'cancel') await cluster.wait(manager.tasks.cancel(task.id));
+    else if (fault === 'crash') owner.crash();
+    else cluster.world.isolate('both', owner.name);
+    await cluster.run(fault === 'partition' ? 30_000 : 1000);
+    cluster.world.heal('both');
+    if (fault === 'crash') await owner.boot();
+    await cluster.run(8000);
+    if (fault === 'cancel') expect((await ended(task.id)).state).toBe('cancelled');
+    await expectOneCompleteDisk();
+    expect(where()).not.toBe(to);
   });
 });

@@ -11,7 +11,7 @@ import type { ScratchFiles } from '../../../src/ports/capture/scratch-files.ts';
 import { createQemuDriver } from '../../../src/qemu/driver.ts';
 import { runFiles } from '../../../src/qemu/run-files.ts';
 import { GuestInstant } from '../../../src/runner/capture/guest-instant.ts';
-import type { ViewScope } from '../../../src/runner/capture/readers.ts';
+import type { ViewScope } from '../../../src/runner/capture/scope.ts';
 import { createLocalNbd } from '../../../src/storage/export/local-nbd.ts';
 import { patience } from '../../support/guest-conformance.ts';
 import {

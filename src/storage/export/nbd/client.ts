@@ -89,6 +89,10 @@ export class NbdClient {
     await this.#request(command.write, { offset, length: data.length, data });
   }
 
+  async flush(): Promise<void> {
+    await this.#request(command.flush, { offset: 0, length: 0 });
+  }
+
   /** How many bytes from `offset` on are known to be zeros. */
   async zeroBytes(offset: number, length: number): Promise<number> {
     if (!this.#hasStatus) return 0;
@@ -157,8 +161,8 @@ export class NbdClient {
       }
       this.#pending.delete(cookie);
       const { error } = pending;
-      const code = error === nbdError.enospc ? 'disk-full' : 'disk-error';
-      pending.settle(error === 0 ? null : this.#error(`has returned the error ${error}`, code));
+      if (error === nbdError.enospc) pending.settle(this.#error('has no space left', 'disk-full'));
+      else pending.settle(error === 0 ? null : this.#error(`has returned the error ${error}`));
     }
   }
 

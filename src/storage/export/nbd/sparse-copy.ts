@@ -3,7 +3,7 @@
 
 import { HoldfastError } from '../../../model/errors.ts';
 import type { Streams } from '../../../ports/streams.ts';
-import type { CopyExport, ExportAddress } from '../../api/export-copy.ts';
+import type { CopyExport, DiskReader, ExportAddress } from '../../api/export-copy.ts';
 import { zeroRuns } from '../../block/zero-runs.ts';
 import { NbdClient } from './client.ts';
 
@@ -13,7 +13,7 @@ const depth = 4;
 const maxStatusBytes = 2 ** 30;
 
 export function createExportCopier(streams: Streams): CopyExport {
-  return async ({ from, to, onProgress, until }) => {
+  return async ({ from, to, onProgress, until, flush }) => {
     const clients: NbdClient[] = [];
     let isOver = false;
     const end = (): void => {
@@ -31,7 +31,10 @@ export function createExportCopier(streams: Streams): CopyExport {
     }
     until.then(end, end);
     try {
-      await copy(await connect(from), await connect(to), onProgress);
+      const source = 'read' in from ? from : await connect(from);
+      const target = await connect(to);
+      await copy(source, target, onProgress);
+      if (flush === true) await target.flush();
     } finally {
       end();
     }
@@ -39,7 +42,7 @@ export function createExportCopier(streams: Streams): CopyExport {
 }
 
 async function copy(
-  source: NbdClient,
+  source: DiskReader,
   target: NbdClient,
   onProgress: (doneBytes: number) => void,
 ): Promise<void> {

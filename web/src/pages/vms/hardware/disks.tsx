@@ -44,12 +44,7 @@ function Actions(props: { vm: VmReply; disk: Disk; open: (dialog: DiskDialog) =>
       <Button {...common('Resize')} icon={Maximize2} onClick={() => open(ResizeDiskDialog)}>
         Resize
       </Button>
-      <Button
-        {...common('Move')}
-        icon={ArrowRightLeft}
-        disabledReason={vm.power === 'running' ? null : 'A disk moves only while its VM runs.'}
-        onClick={() => open(MoveDiskDialog)}
-      >
+      <Button {...common('Move')} icon={ArrowRightLeft} onClick={() => open(MoveDiskDialog)}>
         Move
       </Button>
       <Button {...common('Remove')} icon={Trash2} onClick={() => askToRemoveDisk(vm, disk)}>

@@ -1,0 +1,179 @@
+// Mirrors disks of this host's guests to other storage, and resolves the moves that an earlier daemon has left. The safety
+// argument is in docs/internals/protocols/disk-move.md.
+
+import { asHoldfastError, HoldfastError, isError } from '../../model/errors.ts';
+import { limits } from '../../model/limits.ts';
+import { movedAt, type SpareDisk } from '../../model/storage/disk-move.ts';
+import { isObjectDisk, isRbdDisk, rbdDisks } from '../../model/vm/vm.ts';
+import { pause } from '../../ports/clock.ts';
+import type { DiskMirror, MirrorTarget } from '../../ports/hypervisor/disk-mirror.ts';
+import type { OpenDisks } from '../../storage/api/storage.ts';
+import type { ImageWriters } from '../ceph/image-writers.ts';
+import type { RunnerContext } from '../context.ts';
+import type { LocalVm, LocalVms } from '../local-vms.ts';
+import { hasEnded, type RunningGuest } from '../operations/held.ts';
+import { closeRelays, type Teardown } from '../teardown.ts';
+import type { MoveGarbage } from './garbage.ts';
+import type { Move } from './move.ts';
+import { openRelay } from './relays.ts';
+
+const pollMs = 200;
+/** A guest whose mirror cannot be ended for so long is killed. */
+const settleTimeoutMs = 60_000;
+
+export interface LiveParts {
+  readonly vms: LocalVms;
+  readonly writers: ImageWriters;
+  readonly teardown: Teardown;
+  readonly garbage: MoveGarbage;
+}
+
+interface MirroringGuest extends RunningGuest {
+  readonly mirror: DiskMirror;
+}
+
+export class LiveMoves {
+  readonly #context: RunnerContext;
+  readonly #parts: LiveParts;
+
+  constructor(context: RunnerContext, parts: LiveParts) {
+    this.#context = context;
+    this.#parts = parts;
+  }
+
+  /** Resolves with whether the disk has moved. */
+  async run(move: Move, running: MirroringGuest): Promise<boolean> {
+    await this.#copyAndCommit(move, running).catch(move.fail);
+    return move.target !== null && this.#finish(move, running);
+  }
+
+  /** Opens the disks of an adopted guest with `open`, as the record names them once no commit can be on its way. */
+  async reopen(
+    entry: LocalVm,
+    mirror: DiskMirror,
+    open: () => Promise<OpenDisks>,
+  ): Promise<OpenDisks> {
+    const { storage } = this.#context;
+    const ids = movedAt(await storage.spareDisks.abandon(entry.vm), entry.epoch);
+    entry.spec = null;
+    const disks = await open();
+    try {
+      const exports = disks.disks.filter(({ name }) => ids[name] !== undefined);
+      for (const disk of rbdDisks(storage.vm(entry.vm)?.spec.disks ?? [])) {
+        const id = ids[disk.name];
+        if (id === undefined) continue;
+        const onError = (error: HoldfastError) => this.#kill(entry, error);
+        const { writers } = this.#parts;
+        exports.push(await openRelay(this.#context, writers, entry, { id, disk }, onError));
+      }
+      await mirror.reconnect(exports);
+    } catch (error) {
+      await Promise.all([closeRelays(entry), disks.close()]);
+      throw error;
+    }
+    // Not awaited: QEMU answers only once a paused guest has been resumed.
+    const { last } = mirror;
+    void this.#settle(entry, mirror, last !== null && ids[last.disk] === last.id);
+    return disks;
+  }
+
+  async #copyAndCommit(move: Move, running: MirroringGuest): Promise<void> {
+    const { storage } = this.#context;
+    const { blockBytes } = limits;
+    const sizeBytes = await running.mirror.sizeOf(move.source.name);
+    if (!('path' in move.to) && sizeBytes % blockBytes !== 0) {
+      const todo = 'Move it while the VM is off; it is then rounded up.';
+      throw new HoldfastError('bad-request', `its size is not a multiple of ${blockBytes} bytes`, {
+        todo,
+      });
+    }
+    const spare = await move.createTarget(sizeBytes);
+    const target = await this.#open(move, spare, running);
+    const release =
+      spare.object && storage.space.reserve({ objects: [spare.object.id] }, move.fail);
+    await this.#copy(move, running.mirror, target).finally(release);
+    move.assertWanted();
+    await running.mirror.hold();
+    await move.commit();
+  }
+
+  async #copy(move: Move, mirror: DiskMirror, target: MirrorTarget): Promise<void> {
+    move.assertWanted();
+    await mirror.start(move.source.name, move.id, target);
+    for (let isReady = false; !isReady; ) {
+      await pause(this.#context.clock, pollMs);
+      move.assertWanted();
+      const progress = await mirror.progress().catch((error: unknown) => {
+        if (isError(error, 'timeout')) return null; // QEMU is busy
+        throw error;
+      });
+      if (progress !== null) move.operation.report(progress.copiedBytes, progress.totalBytes);
+      isReady = progress?.isReady === true;
+    }
+  }
+
+  async #open(
+    move: Move,
+    target: SpareDisk,
+    { entry, disks }: RunningGuest,
+  ): Promise<MirrorTarget> {
+    const { id, disk, draft } = target;
+    const onError = (error: HoldfastError): void => {
+      if (move.mayBeCommitted) this.#kill(entry, error);
+      else move.fail(error);
+    };
+    if (draft !== undefined) return { path: draft };
+    if (isRbdDisk(disk)) {
+      return openRelay(this.#context, this.#parts.writers, entry, { id, disk }, onError);
+    }
+    const onWritesLost = () =>
+      onError(new HoldfastError('disk-error', `${disk.name} has lost writes`));
+    return disks.openSpare(target, onWritesLost);
+  }
+
+  /** Lets the guest continue on the side that the record names, and removes the other. Returns whether it has moved. */
+  async #finish(move: Move, { entry, mirror, disks }: MirroringGuest): Promise<boolean> {
+    const { vms, garbage } = this.#parts;
+    const isCommitted = await move.isCommitted();
+    entry.spec = null;
+    vms.changed(entry);
+    const isSettled = await this.#settle(entry, mirror, isCommitted);
+    if (vms.isClosed) return isCommitted;
+    await move.removeUnused(garbage, async (unused) => {
+      if (isObjectDisk(unused)) await disks.closeDisk(unused.name);
+      // A relay is known by its move, and a disk has had at most one before this move.
+      const isUnused = (key: string, disk: string) =>
+        disk === unused.name && (key === move.id) !== isCommitted;
+      if (isRbdDisk(unused)) await closeRelays(entry, isUnused);
+      return isSettled && isCommitted;
+    });
+    return isCommitted;
+  }
+
+  /** Never rejects. False: the guest has ended, or is left to the next daemon. */
+  async #settle(entry: LocalVm, mirror: DiskMirror, isCommitted: boolean): Promise<boolean> {
+    const { clock } = this.#context;
+    let sinceMs = clock.now();
+    while (!this.#parts.vms.isClosed && entry.guest !== null && entry.guest.state !== 'exited') {
+      try {
+        await mirror.settle(isCommitted ? 'target' : 'source');
+        return true;
+      } catch (error) {
+        if (entry.guest?.state === 'paused') sinceMs = clock.now();
+        if (isError(error, 'conflict') || clock.now() - sinceMs > settleTimeoutMs) {
+          this.#kill(entry, asHoldfastError(error));
+          return false;
+        }
+      }
+      await pause(clock, pollMs);
+    }
+    return false;
+  }
+
+  #kill(entry: LocalVm, { message }: HoldfastError): void {
+    if (hasEnded(this.#parts.vms, entry)) return;
+    const text = `VM ${entry.name} was killed: a disk has failed during or after its move: ${message}`;
+    this.#context.emit('vm.exited', text, entry);
+    this.#parts.teardown.crashed(entry);
+  }
+}

@@ -1,0 +1,72 @@
+// Moves a disk of a stopped VM. The daemon copies the data under the VM's lock, so nobody writes the source meanwhile.
+
+import { limits } from '../../model/limits.ts';
+import { isObjectDisk, isRbdDisk } from '../../model/vm/vm.ts';
+import type { ExportAddress } from '../../storage/api/export-copy.ts';
+import { openDisk, servePath } from '../capture/readers.ts';
+import { ViewScope } from '../capture/scope.ts';
+import type { ImageWriters } from '../ceph/image-writers.ts';
+import type { RunnerContext } from '../context.ts';
+import type { DiskSets } from '../disk-changes/disk-set.ts';
+import { fillTarget } from '../disk-changes/fill.ts';
+import { VmObjects } from '../snapshots/objects.ts';
+import type { MoveGarbage } from './garbage.ts';
+import type { Move } from './move.ts';
+
+export interface OfflineParts {
+  readonly writers: ImageWriters;
+  readonly diskSets: DiskSets;
+  readonly garbage: MoveGarbage;
+}
+
+/** Resolves with whether the disk has moved. */
+export async function moveOffline(
+  context: RunnerContext,
+  { writers, diskSets, garbage }: OfflineParts,
+  move: Move,
+): Promise<boolean> {
+  const { operation } = move;
+  const objects = new VmObjects(context, diskSets, operation);
+  const scope = new ViewScope(context, { ...operation, objects });
+  scope.own(objects);
+  const release = garbage.hold(operation.vm);
+  try {
+    await copy(scope, writers, move).catch(move.fail);
+    await scope.close();
+    await move.commit().catch(move.fail);
+    const isCommitted = await move.isCommitted();
+    await move.removeUnused(garbage, async () => false);
+    return isCommitted;
+  } finally {
+    release();
+  }
+}
+
+/** Resolves when the target has all of the source, durably. */
+async function copy(scope: ViewScope, writers: ImageWriters, move: Move): Promise<void> {
+  const { context, held } = scope;
+  const { objects } = held;
+  const { source } = move;
+  const { name } = source;
+  if (isRbdDisk(source)) {
+    await writers.assertOwner(held, [source]);
+    await writers.list(held, [], await writers.fenceFormer(held));
+  }
+  const chain = isObjectDisk(source) ? [await objects.open(name)] : [];
+  const from = await objects.unlessOver(openDisk(scope, source, chain));
+  // A file or an adopted image may have any size.
+  const unitBytes = 'path' in move.to ? 1 : limits.blockBytes;
+  const target = await move.createTarget(Math.ceil(from.sizeBytes / unitBytes) * unitBytes);
+  move.assertWanted();
+
+  const until = new Promise<void>((close) => scope.own({ close }));
+  const onProgress = (doneBytes: number) => held.report(doneBytes, from.sizeBytes);
+  const copyTo = (to: ExportAddress) =>
+    objects.unlessOver(context.nbd.copy({ from, to, onProgress, until, flush: true }));
+  if (target.draft !== undefined) {
+    return copyTo(await servePath(scope, { name, path: target.draft, format: 'raw' }, 'write'));
+  }
+  await fillTarget(context, { writers, disks: null }, held, target, (served) =>
+    copyTo({ socket: served.socket, exportName: served.name }),
+  );
+}
