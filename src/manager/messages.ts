@@ -10,6 +10,9 @@ import type { Message } from '../peer/typed-peer.ts';
 export interface ManagerMessages {
   /** Starts the VM on the receiver. The response is the epoch of its lock. */
   'manager.start': Message<VmAction, Epoch>;
+  /** Ends or awaits the receiver's operation on a stopped VM that is about to be started. The response has the record
+   * with the released lock. Release 0.3.0 does not know it. */
+  'manager.makeWay': Message<{ readonly vm: VmId }, VmAction>;
   /** Powers the VM off. The response is `stopping` if the receiver has not been able to record that yet. */
   'manager.stop': Message<{ readonly vm: VmId; readonly force: boolean }, PowerState>;
   /** Records a power-off at this epoch that the sender cannot record. */

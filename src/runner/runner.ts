@@ -12,7 +12,7 @@
 //   power-off, guest-control   what users ask of a running guest
 //   operations/          gives a VM to one of the following at a time
 //   migration/           moves a running guest to another host, or receives one
-//   disk-move/           moves a disk of a running guest to other storage
+//   disk-move/           moves a disk to other storage
 //   disk-resize/         grows a disk
 //   disk-changes/        adds and removes disks, and renews scratch disks
 //   snapshots/           creates snapshots, reverts to them, and merges their layers
@@ -123,7 +123,7 @@ export function createRunner(context: RunnerContext): Runner {
     start: (vm, options) => starter.start(vm, options),
     standbys,
     async stopVm(vm, { force }) {
-      await (operations.interrupt(vm, 'the VM is being stopped') ?? incoming.pending(vm));
+      await (operations.makeWayForStop(vm) ?? incoming.pending(vm));
       const entry = vms.get(vm);
       // Wait for a start in progress. If it is HA's and fails, the user still wants the VM to stay off. Do not wait for
       // a start that has lost its lock: it may hang forever.

@@ -90,10 +90,11 @@ export class CloneJob {
 
   async #fill(capture: VmCapture, work: Work): Promise<void> {
     const task = this.#task;
-    void capture.broken.then(({ code, message }) => {
+    void capture.broken.then((cause) => {
       if (task.isCommitted()) return;
+      const { code, message } = cause;
       const text = `${message}; ${this.#request.name} was not created`;
-      work.abort(new HoldfastError(code, text, { todo: 'Run the command again.' }));
+      work.abort(new HoldfastError(code, text, { todo: 'Run the command again.', cause }));
     });
     const disks = capture.disks.filter(({ name }) => isCopied(capture.spec, name, this.#request));
     const totalBytes = disks.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);

@@ -93,7 +93,7 @@ export async function noteReader(
   await storage.setMetadata(vm, serveService, key, { epoch, purpose }, { heldAtEpoch: epoch });
 }
 
-function noteOf(storage: StorageMetadata, { vm, lock }: VmView) {
+export function noteOf(storage: StorageMetadata, { vm, lock }: VmView) {
   if (lock.holder === null) return null;
   const note = storage.getMetadata(serveService, key, [vm]).values[0]?.value as
     | { epoch: Epoch; disk?: string; socket?: string; purpose?: string }

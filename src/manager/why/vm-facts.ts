@@ -16,6 +16,7 @@ import type { VmSpec } from '../../model/vm/vm.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { ObjectView, Storage, VmView } from '../../storage/api/storage.ts';
 import type { AdmissionControl, AdmissionPreview } from '../capacity/admission.ts';
+import { noteOf } from '../disk/export.ts';
 import { type Hypervisors, hypervisorsOf, suggestedCpu } from '../vm/devices/cpu.ts';
 import type { VmInfo } from '../vm/info.ts';
 import type { VmViews } from '../vm/views.ts';
@@ -39,6 +40,8 @@ export interface VmFacts {
   readonly place: { readonly host: HostId; readonly guest: RunningVm } | null;
   readonly objects: readonly ObjectView[];
   readonly servedBy: string | null;
+  /** By `disk serve`, which unlike a backup does not give way to a start. */
+  readonly isExported: boolean;
   /** How long the voters still protect the lock of a VM without a known guest; null if they could not be asked. */
   readonly leaseLeftMs: number | null;
   /** As the master of this host's partition has it. */
@@ -92,6 +95,7 @@ export async function vmFacts(
     ref: namesakes.length > 1 ? view.vm : view.name,
     objects: storage.objects(view.vm),
     servedBy: views.servedBy(view),
+    isExported: noteOf(storage, view)?.disk !== undefined,
     failover: failoverOf(ha, view, survey),
     need: placeable(restartFacts(view.spec, view.needs), (name) =>
       hosts.some(({ host }) => host === name),

@@ -17,7 +17,7 @@ export function guestlessVerdict(facts: VmFacts): Verdict & { readonly wouldStar
   const hasRecord = facts.objects.some((it) => it.kind === 'namespace' && it.accessible.accessible);
   if (!hasRecord) return withoutRecord(facts);
   const isHeld = holder !== null && leaseLeftMs !== 0;
-  if (isHeld && servedBy !== null) {
+  if (isHeld && servedBy !== null && facts.isExported) {
     const main = finding('disk-served', `VM ${view.name} is off and cannot start: ${servedBy}`, {
       next: 'It stays locked until that command ends.',
       hosts: [holder],
@@ -216,6 +216,15 @@ function off(facts: VmFacts, holder: HostId | null): Verdict & { readonly wouldS
         run('Make a VM from it', `vm clone ${ref} NAME`),
         run('Unmark it', `vm set ${ref} --template no`),
       ],
+    });
+    return { state: 'off', main };
+  }
+  if (holder !== null && view.lock.use === 'serve' && survey.own.ha.includes(holder)) {
+    const work = facts.servedBy ?? `${holder} is working on it`;
+    const main = finding('off', `VM ${view.name} is off, and ${work}`, {
+      next: 'It stays off until it is started.',
+      hosts: [holder],
+      actions: [run('See the work', 'task list')],
     });
     return { state: 'off', main };
   }

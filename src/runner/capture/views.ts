@@ -92,6 +92,8 @@ export class Views {
         .unlessOver(Promise.race([closing, view.broken]))
         .catch((error: unknown) => view.fail(asHoldfastError(error)));
       if (typeof end === 'string') await view.keep(end);
+    } catch (error) {
+      throw held.obstacle() ?? error;
     } finally {
       await view.close();
       if (entry !== undefined) await this.#settle(entry);

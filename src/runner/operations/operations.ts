@@ -23,6 +23,8 @@ import { Turn } from './turn.ts';
 const pollMs = 100;
 /** How long an operation waits for a VM that is not ready, and a request for an operation to end. */
 const patienceMs = 30_000;
+/** How long a VM is kept free for a start that has asked for it. */
+const reservationMs = 10_000;
 
 type Work<Result> = (operation: Operation) => Promise<Result>;
 
@@ -40,6 +42,8 @@ export class Operations implements VmOperations {
   readonly #context: RunnerContext;
   readonly #vms: LocalVms;
   readonly #active = new Map<VmId, Turn>();
+  /** The VMs that are kept free for a request, until their lock has a later epoch. */
+  readonly #reservations = new Set<{ readonly vm: VmId; readonly why: string; epoch: number }>();
   /** By rank, then by arrival. */
   #waiters: Waiter[] = [];
 
@@ -134,14 +138,30 @@ export class Operations implements VmOperations {
   }
 
   async makeWay(vm: VmId, request: 'start' | 'reboot'): Promise<void> {
-    const { clock } = this.#context;
-    const untilMs = clock.now() + patienceMs;
-    for (let turn = this.#active.get(vm); turn !== undefined; turn = this.#active.get(vm)) {
-      const outcome = requestOutcome(request, turn.kind);
-      if (outcome === 'refuse' || clock.now() >= untilMs) throw this.#busy(vm, turn);
-      if (outcome === 'cancel') turn.interrupt(`the VM is being ${request}ed`);
-      await atMost(clock, untilMs - clock.now(), turn.ended);
-    }
+    const { clock, storage } = this.#context;
+    const turn = this.#active.get(vm);
+    // A VM that runs already is not started again.
+    if (turn === undefined || (request === 'start' && !turn.isOffline)) return;
+    const outcome = requestOutcome(request, turn.kind);
+    if (outcome === 'refuse') throw this.#busy(vm, turn);
+    const reservation = { vm, why: `the VM is being ${request}ed`, epoch: Infinity };
+    const release = () => void this.#reservations.delete(reservation);
+    this.#reservations.add(reservation);
+    if (outcome === 'cancel') turn.displace(reservation.why);
+    await atMost(clock, patienceMs, turn.ended);
+    const isBusy = this.#active.get(vm) === turn;
+    reservation.epoch = storage.vm(vm)?.lock.epoch ?? 0;
+    if (isBusy || request === 'reboot') release();
+    else clock.after(reservationMs, release);
+    if (isBusy) throw this.#busy(vm, turn);
+  }
+
+  /** Like `interrupt`, for a user's stop. */
+  makeWayForStop(vm: VmId): Promise<void> | undefined {
+    const why = 'the VM is being stopped';
+    const turn = this.#active.get(vm);
+    if (turn?.isOffline === false) turn.displace(why);
+    return this.interrupt(vm, why);
   }
 
   /** For a guest that is about to be stopped. An operation that may have stopped its processors is waited for, for a limited
@@ -187,9 +207,18 @@ export class Operations implements VmOperations {
       if (outcome === 'cancel') active.interrupt(turn.text);
       return active.text;
     }
-    const reason = this.#hindrance(waiter) ?? this.#predecessor(waiter)?.turn.text ?? null;
+    const reason =
+      this.#reservation(vm) ??
+      this.#hindrance(waiter) ??
+      this.#predecessor(waiter)?.turn.text ??
+      null;
     if (reason !== null && turn.control.rank === 'background') throw refusal(turn, reason);
     return reason;
+  }
+
+  #reservation(vm: VmId): string | null {
+    const epoch = this.#context.storage.vm(vm)?.lock.epoch ?? 0;
+    return [...this.#reservations].find((one) => one.vm === vm && one.epoch >= epoch)?.why ?? null;
   }
 
   /** One that is hindered is passed over, because it may be waiting for the clean-up behind it. */
@@ -199,7 +228,7 @@ export class Operations implements VmOperations {
   }
 
   #hindrance(waiter: Waiter): string | null {
-    const { self, clock } = this.#context;
+    const { self, clock, timings } = this.#context;
     const { vm, turn } = waiter;
     if (this.#vms.isIncoming(vm)) return `it is migrating to ${self}`;
     const entry = this.#vms.get(vm);
@@ -216,7 +245,8 @@ export class Operations implements VmOperations {
     if (hindrance === null) return null;
     // A user who has just asked is told of a fault at once.
     const isPatient = hindrance.isPassing || waiter.reason !== null || turn.control.rank !== 'user';
-    if (isPatient && clock.now() - (waiter.hinderedSinceMs ?? 0) < patienceMs) {
+    const graceMs = entry?.life.is('starting', 'stopping') ? timings.powerOffGraceMs : 0;
+    if (isPatient && clock.now() - (waiter.hinderedSinceMs ?? 0) < patienceMs + graceMs) {
       return hindrance.reason;
     }
     throw new HoldfastError('conflict', hindrance.reason, { todo: tryAgain });

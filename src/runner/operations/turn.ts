@@ -1,11 +1,13 @@
 // One operation's claim to a VM, from its request to its end.
 
+import { HoldfastError } from '../../model/errors.ts';
 import {
+  isRepeatable,
   type OperationKind,
   type OperationRule,
   operationRules,
 } from '../../model/operations/conflicts.ts';
-import { Control } from '../../model/operations/control.ts';
+import { Control, VmMoved } from '../../model/operations/control.ts';
 import { type Hold, holdEnded, type Operation } from './held.ts';
 
 export class Turn {
@@ -21,6 +23,7 @@ export class Turn {
   /** Not the requester's token: after an interruption, its task may want to begin again. */
   readonly #token = new Control();
   #isCommitted = false;
+  #isDisplaced = false;
 
   constructor(kind: OperationKind, control: Control) {
     this.kind = kind;
@@ -40,13 +43,28 @@ export class Turn {
     if (!this.#isCommitted) this.#token.cancel(why);
   }
 
+  /** Interrupts it for a start, stop or reboot. If it only reads, its task then begins it again. */
+  displace(why: string): void {
+    this.#isDisplaced ||= this.#token.cancellation === null;
+    this.interrupt(why);
+  }
+
   assertWanted(): void {
-    this.#token.assertWanted();
+    const found = this.#obstacle(null);
+    if (found !== null) throw found;
+  }
+
+  #obstacle(hold: Hold | null): HoldfastError | null {
+    const { cancellation } = this.#token;
+    const found = cancellation ?? (hold?.isOver() ? holdEnded() : null);
+    // Not after a crash, which the operation itself may have caused.
+    const isDisplaced = cancellation ? this.#isDisplaced : hold?.running?.entry.exit === 'clean';
+    if (found === null || !isDisplaced || !isRepeatable(this.kind)) return found;
+    return new HoldfastError(found.code, found.message, { todo: '', cause: new VmMoved() });
   }
 
   on(hold: Hold): Operation {
-    const obstacle: Operation['obstacle'] = () =>
-      this.#token.cancellation ?? (hold.isOver() ? holdEnded() : null);
+    const obstacle: Operation['obstacle'] = () => this.#obstacle(hold);
     const assertWanted = (): void => {
       const found = obstacle();
       if (found !== null) throw found;

@@ -157,5 +157,8 @@ function lossOf({ name, objects, running }: SnapshotVm): HoldfastError | null {
   if (objects.obstacle === null && !isReopened) return null;
   const text = `The snapshot of VM ${name} can no longer be read: ${message}`;
   // `stopped` would tell the reader that its own user has ended it.
-  return new HoldfastError(code === 'stopped' ? 'not-running' : code, text, { todo: 'Run the command again.' });
+  return new HoldfastError(code === 'stopped' ? 'not-running' : code, text, {
+    todo: 'Run the command again.',
+    cause: objects.obstacle,
+  });
 }

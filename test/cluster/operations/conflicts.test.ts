@@ -53,6 +53,7 @@ it.each(['running', 'off'])(
       expect(seen, `${request} during ${active}`).toBe(requestOutcome(request, active));
       first.end();
       await until(() => operations.busyWith(vm) === null);
+      if (request === 'start') await cluster.run(10_000); // the VM is kept free for the start
     }
   },
 );

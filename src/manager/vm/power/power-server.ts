@@ -16,7 +16,7 @@ import { isOnHaNetwork, isOnline } from '../views.ts';
 
 export function servePowerRequests(options: {
   readonly peer: Peer;
-  readonly storage: Pick<StorageCatalog, 'importEntries' | 'vm'>;
+  readonly storage: Pick<StorageCatalog, 'importEntries' | 'exportEntries' | 'vm'>;
   readonly upgrade: Pick<Upgrade, 'level'>;
   readonly ha: Ha;
   readonly runner: Runner;
@@ -44,6 +44,11 @@ export function servePowerRequests(options: {
     const isRequester = (one: HaHostView) => one.host === from && isOnHaNetwork(one, timings);
     const isWanted = () => from === self || (reply.isAwaited() && ha.hosts().some(isRequester));
     runner.start(vm, { byHa: false, isWanted }).then((epoch) => reply.ok(epoch), failing(reply));
+  });
+
+  peer.on('manager.makeWay', (_from, { vm }, _payload, reply) => {
+    const answer = () => reply.ok({ vm, knowledge: storage.exportEntries(vm) });
+    runner.operations.makeWay(vm, 'start').then(answer, failing(reply));
   });
 
   peer.on('manager.stop', (_from, { vm, force }, _payload, reply) => {

@@ -30,6 +30,8 @@ const responseTimeoutMs = haLimits.longestStartMs;
 /** A resume is given the time to load its memory at this speed. */
 const slowestLoadBytesPerMs = 10_000;
 const firstProbeWaitMs = 4000;
+/** An operation that has waited on a third host may take the lock before the start does. */
+const maxLockAttempts = 5;
 
 interface VmPowerOptions {
   readonly peer: Peer;
@@ -64,7 +66,6 @@ export class VmPower {
       const text = `VM ${view.name} is ${already}${at.guest.state} on ${at.host}`;
       throw new HoldfastError('already-running', text);
     }
-    await inUse.assertNotExported(view);
     assertAccessible(view);
     if (on !== undefined && !ha.hosts().some((host) => host.host === on)) {
       throw new HoldfastError('bad-request', `on: there is no host ${on}`, {
@@ -110,22 +111,53 @@ export class VmPower {
   }
 
   async #startOn(vm: VmId, target: HostId, admitted: AdmittedStart | null): Promise<VmInfo> {
-    const request = { vm, knowledge: this.#options.storage.exportEntries(vm) };
-    const saved = checkpointOf(this.#options.storage.vm(vm)?.spec ?? {});
-    const timeoutMs =
-      responseTimeoutMs + Math.ceil((saved?.sizeBytes ?? 0) / slowestLoadBytesPerMs);
-    const epoch = await this.#peer
-      .ask(target, 'manager.start', request, timeoutMs)
-      .catch((error: unknown) => {
-        const { code, message, todo } = asHoldfastError(error);
-        admitted?.end(unknownOutcomes.includes(code));
-        if (message.includes(target)) throw error;
-        // The message may say "here", or name files that each host has, so the host is added.
-        throw new HoldfastError(code, `${target}: ${message}`, { cause: error, todo });
-      });
+    const epoch = await this.#askToStart(vm, target).catch((error: unknown) => {
+      const { code, message, todo } = asHoldfastError(error);
+      admitted?.end(unknownOutcomes.includes(code));
+      if (message.includes(target) || code === 'lock-held') throw error;
+      // The message may say "here", or name files that each host has, so the host is added.
+      throw new HoldfastError(code, `${target}: ${message}`, { cause: error, todo });
+    });
     admitted?.end(true);
     const info = this.#started(vm, target, epoch);
     return admitted?.warning == null ? info : { ...info, warning: admitted.warning };
+  }
+
+  async #askToStart(vm: VmId, target: HostId, attempt = 1): Promise<Epoch> {
+    const { views, inUse } = this.#options;
+    const { lock } = views.find(vm);
+    try {
+      if (lock.holder !== null && lock.use === 'serve') await this.#makeWay(vm, lock.holder);
+      await inUse.assertNotExported(views.find(vm));
+      const request = { vm, knowledge: this.#options.storage.exportEntries(vm) };
+      const saved = checkpointOf(this.#options.storage.vm(vm)?.spec ?? {});
+      const timeoutMs =
+        responseTimeoutMs + Math.ceil((saved?.sizeBytes ?? 0) / slowestLoadBytesPerMs);
+      return await this.#peer.ask(target, 'manager.start', request, timeoutMs);
+    } catch (error) {
+      if (!isError(error, 'lock-held') || attempt === maxLockAttempts) throw error;
+      const { use, epoch } = views.find(vm).lock;
+      if (use !== 'serve' || epoch === lock.epoch) throw error;
+      return this.#askToStart(vm, target, attempt + 1);
+    }
+  }
+
+  /** If the holder is down or of an older release, the lock alone decides. */
+  async #makeWay(vm: VmId, holder: HostId): Promise<void> {
+    const { ha, storage } = this.#options;
+    if (!ha.hosts().some((one) => one.host === holder && isOnline(one))) return;
+    try {
+      const { knowledge } = await this.#peer.ask(
+        holder,
+        'manager.makeWay',
+        { vm },
+        responseTimeoutMs,
+      );
+      storage.importEntries(knowledge);
+    } catch (error) {
+      const { code, message, todo } = asHoldfastError(error);
+      if (code === 'conflict') throw new HoldfastError('lock-held', message, { todo });
+    }
   }
 
   async #admit(view: VmView, host: HostId, place?: Placement): Promise<AdmittedStart> {
