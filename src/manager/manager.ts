@@ -43,6 +43,7 @@ import { createDiskResizing } from './disk/resize.ts';
 import { serveSnapshot } from './disk/snapshot-export.ts';
 import { withForwarding } from './forward/forwarding.ts';
 import { createHostRemoval } from './host/removal.ts';
+import { IdentityClaims } from './identity/claims.ts';
 import { createMigrations } from './migration/migrations.ts';
 import { HostMonitoring } from './monitoring/monitoring.ts';
 import { VmSampler } from './monitoring/vm-stats.ts';
@@ -120,26 +121,23 @@ export function createManager(options: ManagerOptions): Manager & { stop(): Prom
   const consoles = createConsoles({ ...options, views });
   const stats = new VmSampler({ ...options, views });
   const emit: Emit = (...event) => events.emit(...event);
-  const creation = createVmCreation({ ...options, emit });
+  const peers = [peer, options.storagePeer];
+  const hosts = () => ha.hosts().map(({ host }) => host);
+  const identities = new IdentityClaims({ ...options, self, peers, hosts });
+  const creation = createVmCreation({ ...options, identities, emit });
   const { create } = creation;
   const keys = new IdempotentCreation(storage);
   const control = createVmControl({ ...options, views });
   const imports = createVmImports({ ...options, self });
 
   const inUse = createInUseChecks({ storage, ha, views });
-  const changes = createVmChanges({ ...options, views, inUse, emit });
+  const changes = createVmChanges({ ...options, identities, views, inUse, emit });
   const capacity = createCapacity({ ...options, views, emit });
   const { admission } = capacity;
   const power = new VmPower({ ...options, views, inUse, admission, assertAwakeSince });
   const { objects, object } = createObjectViews({ self, storage, views });
   const status = createStatus({ ...options, self, views });
-  const tasks = new Tasks({
-    ...options,
-    self,
-    peers: [peer, options.storagePeer],
-    hosts: () => ha.hosts().map(({ host }) => host),
-    moves: ha.moves,
-  });
+  const tasks = new Tasks({ ...options, self, peers, hosts, moves: ha.moves });
   const ceph = createCeph({
     ...{ ...options, self, emit, creation, hosts: status.hosts, storages: options.runner.storages },
     start: (vm) => power.start(vm, undefined),
@@ -279,7 +277,7 @@ export function createManager(options: ManagerOptions): Manager & { stop(): Prom
     ...createDiskChanges({ ...options, views, inUse, tasks, dispatcher }),
     moveDisk: createDiskMoving({ ...options, dispatcher, vmHosts }),
     resizeDisk: createDiskResizing(dispatcher, options.runner),
-    snapshots: createSnapshots({ ...options, views, dispatcher }),
+    snapshots: createSnapshots({ ...options, identities, views, dispatcher }),
     createBackup: backups.create,
     cloneVm,
     setDiskPolicy: createPolicySetting({ ...options, views, object }),
@@ -299,7 +297,7 @@ export function createManager(options: ManagerOptions): Manager & { stop(): Prom
     events: () => events.all(),
     onEvent: (listener) => events.onEvent(listener),
   };
-  return withForwarding(local, { ...options, views, assertAwakeSince });
+  return withForwarding(local, { ...options, repository, views, assertAwakeSince });
 }
 
 function detailOf(options: ManagerOptions, view: VmView, info: (view: VmView) => VmInfo): VmDetail {

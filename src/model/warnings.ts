@@ -27,6 +27,7 @@ export const warningCodes = [
   'vm-degraded',
   'vm-not-redundant',
   'vm-breaks-rule',
+  'vm-duplicate-identity',
   'backup-failed',
   'backup-missed',
   'ca-key',

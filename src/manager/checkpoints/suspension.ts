@@ -5,6 +5,7 @@ import { checkpointOf, resumeOrDiscard } from '../../model/snapshots/checkpoint.
 import type { Runner } from '../../runner/api.ts';
 import type { StorageCatalog } from '../../storage/api/storage.ts';
 import type { Manager } from '../api.ts';
+import { duplicateText } from '../identity/duplicates.ts';
 import type { TaskDefinition } from '../tasks/definition.ts';
 import type { TaskDispatcher } from '../tasks/dispatcher.ts';
 import type { VmPower } from '../vm/power/power.ts';
@@ -57,7 +58,11 @@ export function createSuspension(options: {
           throw new HoldfastError('conflict', `VM ${view.name} is not suspended`, { todo });
         }
       }
-      return power.start(nameOrId, on);
+      const started = await power.start(nameOrId, on);
+      // Only a VM with a network card can disturb its twin, and the search goes through all VMs.
+      const duplicate = started.spec.nics && duplicateText(started, storage.vms());
+      if (!duplicate) return started;
+      return { ...started, warning: [duplicate, started.warning ?? []].flat().join('. ') };
     },
 
     async stopVm(nameOrId, { force }) {

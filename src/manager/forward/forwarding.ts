@@ -5,6 +5,7 @@
 import { HoldfastError, isError } from '../../model/errors.ts';
 import type { HostId } from '../../model/ids.ts';
 import type { Manager, VmDetail, VmInfo, VmRequest } from '../api.ts';
+import type { RepositoryTasks } from '../backup/repository/admin.ts';
 import type { VmViews } from '../vm/views.ts';
 import type { Arguments, Calls, Result, VmMethod } from './messages.ts';
 import { readRouted, setRouted } from './metadata.ts';
@@ -14,6 +15,7 @@ import { ForwardRpc, type ForwardRpcOptions, isRead } from './rpc.ts';
 type ForwardingOptions = ProxiesOptions &
   ForwardRpcOptions & {
     readonly views: VmViews;
+    readonly repository: RepositoryTasks;
     /** Throws if this host has stalled since. */
     readonly assertAwakeSince: (atMs: number) => void;
   };
@@ -23,7 +25,7 @@ export function withForwarding<Local extends Manager>(
   options: ForwardingOptions,
 ): Local {
   const { peer, views, clock, assertAwakeSince } = options;
-  const calls = callsOf(local);
+  const calls = callsOf(local, options.repository);
   const proxies = new Proxies(options);
   const rpc = new ForwardRpc(options, calls);
 
@@ -99,6 +101,7 @@ export function withForwarding<Local extends Manager>(
     ...local,
     showVm,
     createVm,
+    repository: routedRepository(options.repository, rpc, creatorAfter),
     ...routedRequests(local, routed),
     stopVm: (name, how) => (runsHere(name) ? local.stopVm : routed('stopVm'))(name, how),
     removeVm: (name, ...condition) =>
@@ -131,10 +134,11 @@ export function withForwarding<Local extends Manager>(
   } satisfies Manager;
 }
 
-function callsOf(local: Manager): Calls {
+function callsOf(local: Manager, repository: RepositoryTasks): Calls {
   const { snapshots, migrations, backupSchedules } = local;
   return {
     ...local,
+    beginRestore: (...args) => repository.beginRestore(...args),
     listSnapshots: (...args) => snapshots.list(...args),
     createSnapshot: (...args) => snapshots.create(...args),
     revertSnapshot: (...args) => snapshots.revert(...args),
@@ -189,6 +193,26 @@ function routedRequests(
       remove: routed('removeSchedule'),
     },
   } satisfies Partial<Manager>;
+}
+
+/** A restore is forwarded like a creation. */
+function routedRepository(
+  repository: RepositoryTasks,
+  rpc: ForwardRpc,
+  creatorAfter: (error: unknown, request: VmRequest) => Promise<HostId>,
+): Manager['repository'] {
+  return {
+    list: (request) => repository.list(request),
+    verify: (...args) => repository.verify(...args),
+    prune: (...args) => repository.prune(...args),
+    async restore(backup, request, check, user) {
+      const order = await repository.orderRestore(backup, request, check);
+      return repository.beginRestore(order, user).catch(async (error: unknown) => {
+        const host = await creatorAfter(error, order.copy.request);
+        return rpc.call(host, 'beginRestore', [order, user]);
+      });
+    },
+  };
 }
 
 function namingProxy<Value>(proxies: Proxies, name: string, work: Promise<Value>): Promise<Value> {

@@ -4,6 +4,7 @@ import type { ErrorCode } from '../../model/errors.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
 import type { Message } from '../../peer/typed-peer.ts';
 import type { Manager } from '../api.ts';
+import type { RepositoryTasks } from '../backup/repository/admin.ts';
 
 export interface ForwardMessages {
   /** Asks what the receiver reaches on the storage network. It changes nothing. */
@@ -42,7 +43,7 @@ interface PartCalls {
   readonly removeSchedule: Manager['backupSchedules']['remove'];
 }
 
-type Methods = Manager & PartCalls;
+type Methods = Manager & PartCalls & Pick<RepositoryTasks, 'beginRestore'>;
 
 /** The requests whose first argument names a VM. */
 export type VmMethod =
@@ -66,7 +67,7 @@ export type VmMethod =
   | 'resizeDisk'
   | keyof PartCalls;
 
-export type Method = VmMethod | 'createVm' | 'readMetadata' | 'setMetadata';
+export type Method = VmMethod | 'createVm' | 'beginRestore' | 'readMetadata' | 'setMetadata';
 export type Arguments<Name extends Method> = Parameters<Methods[Name]>;
 export type Result<Name extends Method> = Awaited<ReturnType<Methods[Name]>>;
 /** The manager's methods, in a form in which the compiler matches a name with its arguments and result. */

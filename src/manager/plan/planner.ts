@@ -10,6 +10,7 @@ import { vmEntityTag } from '../../model/vm/entity-tag.ts';
 import { canBoot, objectDisks, pathDisks, rbdDisks, type VmSpec } from '../../model/vm/vm.ts';
 import type { Storage, VmView } from '../../storage/api/storage.ts';
 import type { Policies, VmDefinition, VmPlan, VmRequest } from '../api.ts';
+import { identityOf, identityText } from '../identity/identity.ts';
 import type { Upgrade } from '../settings/upgrade.ts';
 import type { VmChanges } from '../vm/change.ts';
 import type { VmCreation } from '../vm/create.ts';
@@ -76,7 +77,7 @@ function withRulesCompared(
 class Planner {
   readonly #options: PlannerOptions;
   readonly #place: ReturnType<Storage['trialPlacement']>;
-  /** The names, MAC addresses, paths and images of the definitions so far, with their VMs. */
+  /** The names, UUIDs, MAC addresses, paths and images of the definitions so far, with their VMs. */
   readonly #taken = new Map<string, string>();
 
   constructor(options: PlannerOptions) {
@@ -146,9 +147,10 @@ class Planner {
   }
 
   /** The checks of a single request know only the VMs that exist. */
-  #takeDevices({ name, nics = [], disks }: VmSpec): void {
+  #takeDevices(spec: VmSpec): void {
+    const { name, disks } = spec;
     this.#take(name, [
-      ...nics.map(({ mac }) => `The MAC address ${mac}`),
+      ...identityOf(spec).map((value) => `The ${identityText(value)}`),
       ...pathDisks(disks).map(({ path }) => `The path ${path}`),
       ...rbdDisks(disks).map(({ storage, image }) => `The image ${storage}/${image}`),
     ]);

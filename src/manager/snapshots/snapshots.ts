@@ -13,6 +13,8 @@ import { maxDescriptionLength } from '../../model/snapshots/snapshot.ts';
 import type { VmSnapshot } from '../../model/vm/vm.ts';
 import type { Runner } from '../../runner/api.ts';
 import type { StorageCatalog } from '../../storage/api/storage.ts';
+import type { IdentityClaims } from '../identity/claims.ts';
+import { IdentityInUse, identityOf } from '../identity/identity.ts';
 import type { TaskDefinition } from '../tasks/definition.ts';
 import type { TaskDispatcher } from '../tasks/dispatcher.ts';
 import { refused } from '../vm/refused.ts';
@@ -31,6 +33,7 @@ interface Options {
   readonly dispatcher: TaskDispatcher;
   readonly storage: StorageCatalog;
   readonly runner: Pick<Runner, 'snapshots'>;
+  readonly identities: IdentityClaims;
   readonly views: VmViews;
 }
 
@@ -88,7 +91,10 @@ function createTask({ runner }: Options): SnapshotTask<{ create: SnapshotRequest
   };
 }
 
-function revertTask({ runner }: Options): SnapshotTask<{ revert: string; removeLater: boolean }> {
+function revertTask({
+  runner,
+  identities,
+}: Options): SnapshotTask<{ revert: string; removeLater: boolean }> {
   return {
     ...common,
     kind: 'snapshot.revert',
@@ -101,8 +107,15 @@ function revertTask({ runner }: Options): SnapshotTask<{ revert: string; removeL
     check({ spec }, { change }) {
       assertMayRevert(spec, change.revert, change.removeLater);
     },
-    async work({ vm }, { change }, { control }) {
-      await runner.snapshots.revert(vm, change.revert, change.removeLater, control);
+    async work({ vm, name, spec }, { change }, { control }) {
+      const values = identityOf(snapshotNamed(spec, change.revert).settings, vm);
+      const revert = () => runner.snapshots.revert(vm, change.revert, change.removeLater, control);
+      await identities.holding({ vm, name, values }, revert).catch((cause: unknown) => {
+        if (!(cause instanceof IdentityInUse)) throw cause;
+        const text = `${cause.message}, and snapshot ${change.revert} would give it to ${name} too`;
+        const todo = `Change that VM with \`holdfast vm set\`, or copy the snapshot: \`holdfast vm clone ${name} NEW --snapshot ${change.revert}\`.`;
+        throw new HoldfastError(cause.code, text, { todo });
+      });
       return { snapshot: change.revert };
     },
   };

@@ -25,13 +25,15 @@ import {
   withChangedFirmware,
 } from '../firmware/change.ts';
 import { assertFirmware } from '../firmware/request.ts';
+import type { IdentityClaims } from '../identity/claims.ts';
+import { identityOf, ownersAmong } from '../identity/identity.ts';
+import type { Claim } from '../identity/messages.ts';
 import type { Upgrade } from '../settings/upgrade.ts';
 import { specCheck, type VmCondition } from './condition.ts';
 import { assertApicIds, hypervisorsOf, maxNarrowMemoryBytes } from './devices/cpu.ts';
 import {
   assertMachineLevel,
   assertTopology,
-  assertUuidFree,
   type CdromChange,
   withChangedDisks,
   withStoredSettings,
@@ -45,7 +47,7 @@ import {
   withSpareNicPorts,
 } from './hardware.ts';
 import type { InUseChecks } from './in-use.ts';
-import { changedNics, macOwners, type NicChanges } from './nics.ts';
+import { changedNics, type NicChanges } from './nics.ts';
 import {
   assertFitsOtherRules,
   assertPlacementRules,
@@ -73,10 +75,11 @@ export function createVmChanges(options: {
   readonly policies: Policies;
   readonly views: VmViews;
   readonly inUse: InUseChecks;
+  readonly identities: IdentityClaims;
   readonly emit: Emit;
   readonly isWitness: (host: HostId) => boolean;
 }): VmChanges {
-  const { storage, ha, runner, upgrade, emit } = options;
+  const { storage, ha, runner, upgrade, identities, emit } = options;
 
   /** Otherwise a typo would be noticed only at the VM's next start. */
   async function assertBootable(boot: string): Promise<void> {
@@ -85,9 +88,8 @@ export function createVmChanges(options: {
     if (problem !== null) throw refused('boot', problem);
   }
 
-  function assertValues(vm: VmId, { name, memoryBytes, cpus, topology, uuid }: VmChange): void {
+  function assertValues(vm: VmId, { name, memoryBytes, cpus, topology }: VmChange): void {
     if (topology) within('topology', cpusOf(topology), 1, limits.maxCpus);
-    if (uuid) assertUuidFree(uuid, storage.vms(), vm);
     if (memoryBytes !== undefined) {
       withinSize('memoryBytes', memoryBytes, limits.minMemoryBytes, limits.maxMemoryBytes);
     }
@@ -116,7 +118,7 @@ export function createVmChanges(options: {
     const hosts = ha.hosts();
     const hypervisors = hypervisorsOf(hosts, options);
     const touchesNics = nics !== undefined || addNics !== undefined;
-    const owners = macOwners(touchesNics ? storage.vms().filter((one) => one.vm !== vm) : []);
+    const owners = ownersAmong(touchesNics ? storage.vms().filter((one) => one.vm !== vm) : []);
     return (current) => {
       // The flag goes with the groups that it applies to.
       const implied = plain.separate === null ? { separateRequired: null } : {};
@@ -197,7 +199,9 @@ export function createVmChanges(options: {
     }
     const check = specCheck(vm, condition);
     if (wanted.template === true) await endStaleLock(storage, vm);
-    if (touchesFirmware(wanted)) {
+    const claim = claimOf(vm, wanted, () => edit(storage.vm(vm)?.spec ?? spec));
+    await identities.holding(claim, async () => {
+      if (!touchesFirmware(wanted)) return storage.changeSpec(vm, edit, check);
       const common = await options.policies.resolve('policy', undefined);
       const objects = (current: VmSpec) => {
         check?.(current);
@@ -205,7 +209,7 @@ export function createVmChanges(options: {
         return objectsForChange(current, wanted, common);
       };
       await runner.changeFirmware(vm, { objects, edit });
-    } else await storage.changeSpec(vm, edit, check);
+    });
     const now = wanted.name ?? name;
     const was = now === name ? '' : ` (formerly ${name})`;
     const fields = Object.keys(wanted).join(', ');
@@ -215,7 +219,11 @@ export function createVmChanges(options: {
 
   return {
     change,
-    check: async ({ vm, spec }, wanted) => (await checkedEditor(vm, wanted))(spec),
+    async check({ vm, spec }, wanted) {
+      const changed = (await checkedEditor(vm, wanted))(spec);
+      identities.check(claimOf(vm, wanted, () => changed));
+      return changed;
+    },
     async setBoot({ vm }, boot, condition) {
       await assertBootable(boot);
       const withBoot: SpecEditor = (spec) => {
@@ -246,6 +254,12 @@ export function createVmChanges(options: {
       emit('vm.changed', text, { vm, name });
     },
   };
+}
+
+function claimOf(vm: VmId, { uuid, nics, addNics }: VmChange, changed: () => VmSpec): Claim {
+  if ([uuid, nics, addNics].every((one) => one === undefined)) return { vm, name: vm, values: [] };
+  const spec = changed();
+  return { vm, name: spec.name, values: identityOf(spec, vm) };
 }
 
 function merged(

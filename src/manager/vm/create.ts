@@ -10,12 +10,14 @@ import type { Creation, StorageCatalog } from '../../storage/api/storage.ts';
 import type { Emit } from '../../telemetry/event-log.ts';
 import type { Policies, VmRequest } from '../api.ts';
 import { withDiskLayout, withDiskPlaces } from '../clone/layout.ts';
+import type { IdentityClaims } from '../identity/claims.ts';
+import { identityOf, ownersAmong } from '../identity/identity.ts';
 import type { Upgrade } from '../settings/upgrade.ts';
 import { assertCloudInit } from './cloud-init.ts';
 import { hypervisorsOf } from './devices/cpu.ts';
-import { assertMachineLevel, assertUuidFree } from './devices/machine.ts';
+import { assertMachineLevel } from './devices/machine.ts';
 import { assertSomeHostCanRun, withNewHardware, withSpareNicPorts } from './hardware.ts';
-import { changedNics, macOwners, withNicQueues } from './nics.ts';
+import { changedNics, withNicQueues } from './nics.ts';
 import { assertFitsOtherRules, assertPlacementRules, normalised } from './placement-rules.ts';
 import { assertUnowned, withDefaultStorage, withImages } from './rbd-disks.ts';
 import { assertBootOrder, assertNotMedium, assertPathFormats, assertRules } from './rules.ts';
@@ -58,6 +60,7 @@ export function createVmCreation(options: {
   readonly runner: Runner;
   readonly policies: Policies;
   readonly upgrade: Upgrade;
+  readonly identities: IdentityClaims;
   readonly emit: Emit;
   readonly isWitness: (host: HostId) => boolean;
 }): VmCreation {
@@ -68,7 +71,7 @@ export function createVmCreation(options: {
     const { nics: addNics = [], cloudInit, bootOrder, layout } = request;
     const named = layout?.nics.map((name, index) => [name, addNics[index] ?? null] as const);
     const cards = named === undefined ? { addNics } : { nics: Object.fromEntries(named) };
-    const nics = vm === undefined ? [] : changedNics(vm, [], cards, macOwners(storage.vms()));
+    const nics = vm === undefined ? [] : changedNics(vm, [], cards, ownersAmong(storage.vms()));
     if (cloudInit !== undefined) assertCloudInit(cloudInit, nics);
     const devices = {
       ...(nics.length === 0 ? {} : { nics }),
@@ -107,7 +110,7 @@ export function createVmCreation(options: {
     assertMachineLevel(base, upgrade);
     if (base.uuid !== undefined) {
       await storage.caughtUp();
-      assertUuidFree(base.uuid, storage.vms());
+      options.identities.check({ vm: null, name: base.name, values: identityOf(base) });
     }
     await assertNotMedium(base.boot, runner);
     if (pathDisks(base.disks).length > 0) await assertPathFormats(request.disks, runner);
@@ -131,10 +134,15 @@ export function createVmCreation(options: {
     if (request.skipRuleCheck !== true) {
       await assertFitsOtherRules(options, { ...spec, vm: spec.name as VmId });
     }
-    const vm = await storage.createVm({ ...spec, ...keyOf(request) }, request, {
-      ...(id === undefined ? {} : { vm: id }),
-      ...(fill === undefined ? {} : { fill, mayOvercommit }),
-    });
+    // What is derived from the VM's random id needs no claim.
+    const isGiven = spec.uuid !== undefined || request.nics?.some(({ mac }) => mac !== undefined);
+    const claim = { vm: null, name: spec.name, values: isGiven ? identityOf(spec) : [] };
+    const vm = await options.identities.holding(claim, () =>
+      storage.createVm({ ...spec, ...keyOf(request) }, request, {
+        ...(id === undefined ? {} : { vm: id }),
+        ...(fill === undefined ? {} : { fill, mayOvercommit }),
+      }),
+    );
     emit('vm.created', `Created VM ${spec.name}`, { vm, name: spec.name });
     return vm;
   }

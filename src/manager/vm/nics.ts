@@ -1,11 +1,10 @@
 // Builds the network cards of a VM's definition from a request, and checks them against the other VMs.
 
-import { HoldfastError } from '../../model/errors.ts';
 import type { VmId } from '../../model/ids.ts';
 import { crc32 } from '../../model/primitives/crc32.ts';
 import { maxNics, type Nic, type NicModel, type PortForward } from '../../model/vm/nic.ts';
 import type { VmSpec } from '../../model/vm/vm.ts';
-import type { VmView } from '../../storage/api/storage.ts';
+import { IdentityInUse, type Owners } from '../identity/identity.ts';
 import { refused } from './refused.ts';
 
 export interface NicRequest {
@@ -31,25 +30,12 @@ export interface NicChanges {
 
 export const nicNames: readonly string[] = Array.from({ length: maxNics }, (_, i) => `nic${i}`);
 
-/** Who has which MAC address. The directory may lag, so this catches mistakes and guarantees nothing. */
-export type MacOwners = ReadonlyMap<string, string>;
-
-export function macOwners(others: readonly VmView[]): MacOwners {
-  return new Map(
-    others.flatMap(({ name, spec, activeSpec }) =>
-      [...(activeSpec.nics ?? []), ...(spec.nics ?? [])].map(
-        (nic) => [nic.mac, `${nic.name} of VM ${name}`] as const,
-      ),
-    ),
-  );
-}
-
 /** Returns the VM's cards after the changes, ordered by name. */
 export function changedNics(
   vm: VmId,
   current: readonly Nic[],
   { nics = {}, addNics = [] }: NicChanges,
-  owners: MacOwners,
+  owners: Owners,
 ): Nic[] {
   const cards = new Map(current.map((nic) => [nic.name, nic]));
   const wanted = new Map<string, NicRequest>();
@@ -68,7 +54,8 @@ export function changedNics(
     cards.set(name, toNic(name, checkedMac(name, mac), request));
   }
   const result = nicNames.flatMap((name) => cards.get(name) ?? []);
-  assertDistinct(result, (name) => (wanted.has(name) ? owners : new Map()));
+  const isKept = (name: string) => current.some(({ mac }) => mac === cards.get(name)?.mac);
+  assertDistinct(result, (name) => (isKept(name) ? new Map() : owners));
   return result;
 }
 
@@ -123,7 +110,7 @@ function checkedMac(name: string, given: string): string {
 }
 
 /** A locally administered address. It is derived, because a cluster without a quorum cannot allocate numbers. */
-function derivedMac(vm: VmId, name: string, owners: MacOwners): string {
+function derivedMac(vm: VmId, name: string, owners: Owners): string {
   for (let attempt = 0; ; attempt += 1) {
     const hash = crc32(new TextEncoder().encode(`${vm}/${name}/${attempt}`)) >>> 0;
     const mac = `5248${hash.toString(16).padStart(8, '0')}`.replace(/(..)(?!$)/g, '$1:');
@@ -131,16 +118,12 @@ function derivedMac(vm: VmId, name: string, owners: MacOwners): string {
   }
 }
 
-function assertDistinct(nics: readonly Nic[], ownersFor: (name: string) => MacOwners): void {
+function assertDistinct(nics: readonly Nic[], ownersFor: (name: string) => Owners): void {
   const own = new Map<string, string>();
   const ports = new Set<string>();
   for (const nic of nics) {
     const owner = own.get(nic.mac) ?? ownersFor(nic.name).get(nic.mac);
-    if (owner !== undefined) {
-      throw new HoldfastError('name-in-use', `The MAC address ${nic.mac} is in use by ${owner}`, {
-        todo: 'Choose another address, or leave `mac` out to get a free one.',
-      });
-    }
+    if (owner !== undefined) throw new IdentityInUse(nic.mac, owner);
     own.set(nic.mac, `${nic.name} of this VM`);
     for (const { protocol, hostAddress, hostPort } of ('user' in nic ? nic.forwards : []) ?? []) {
       const port = `${protocol} port ${hostAddress}:${hostPort}`;

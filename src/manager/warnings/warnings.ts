@@ -6,6 +6,7 @@ import type { HostId } from '../../model/ids.ts';
 import type { Warning } from '../../model/warnings.ts';
 import type { ClusterStatus, VmInfo } from '../api.ts';
 import type { ScheduleInfo } from '../backup/schedules/api.ts';
+import { duplicateWarnings } from '../identity/duplicates.ts';
 import { backupWarnings } from './backups.ts';
 import { caKeyWarnings } from './ca-key.ts';
 import { hostWarnings } from './hosts.ts';
@@ -33,6 +34,7 @@ const sources: readonly ((facts: ClusterFacts) => Warning[])[] = [
   ({ status, vms }) => processorWarnings(status.hosts, vms),
   ({ status }) => storageWarnings(status.hosts),
   ({ status, vms }) => vmWarnings(vms, status.waiting),
+  ({ vms }) => duplicateWarnings(vms),
   ({ violations }) => ruleWarnings(violations),
   ({ schedules }) => backupWarnings(schedules),
   ({ status, caKeyHolders }) => caKeyWarnings(caKeyHolders, status.hosts.length),

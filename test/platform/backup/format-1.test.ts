@@ -29,7 +29,7 @@ test('its definition becomes a valid request, without what the new cluster lacks
   const detail = await call(at, 'read', ids[1]);
   expect(detail.backup).toMatchObject({ vmName: 'web', consistency: 'crash', schedule: 'hourly' });
   const problemsOf = compileCheck(VmRequestSchema);
-  const destination = { vms: [], hosts: [], hasStorage: () => false };
+  const destination = { hosts: [], hasStorage: () => false };
   const check = (request: unknown) => problemsText(problemsOf(request)) || null;
   const { request, notes } = planRestore(detail, { repository: at.path }, destination, check);
   expect(request).toMatchObject({

@@ -23,14 +23,14 @@ import type {
   RequestCheck,
   RestoreRequest,
 } from './requests.ts';
-import { restoreVm } from './restore-job.ts';
+import { type RestoreOrder, restoreVm, withFreeIdentity } from './restore-job.ts';
 import { planRestore } from './restore-plan.ts';
 import { assertPruneRequest, backupsOf, selected, toPrune } from './selection.ts';
 
 interface Options {
   readonly self: HostId;
   readonly repositories?: BackupRepositories | undefined;
-  readonly storage: Pick<StorageCatalog, 'caughtUp' | 'vms' | 'vmsNamed'>;
+  readonly storage: Pick<StorageCatalog, 'caughtUp' | 'trialPlacement' | 'vmsNamed'>;
   readonly ha: Pick<Ha, 'hosts'>;
   readonly runner: Pick<Runner, 'storages'>;
   readonly creation: VmCreation;
@@ -102,26 +102,50 @@ export class RepositoryTasks implements RepositoryAdmin {
     check: RequestCheck,
     user: string | null,
   ): Promise<Task> {
-    const { storage, ha, runner, creation, imports, tasks, emit } = this.#options;
-    const repositories = this.#repositories;
+    return this.beginRestore(await this.orderRestore(id, request, check), user);
+  }
+
+  async orderRestore(
+    id: string,
+    request: RestoreRequest,
+    check: RequestCheck,
+  ): Promise<RestoreOrder> {
+    const { ha, runner } = this.#options;
     const at = addressOf(request);
-    const detail = await repositories.read(at, id);
-    await storage.caughtUp();
+    const detail = await this.#repositories.read(at, id);
     const hasStorage = (name: string): boolean => !runner.storages.isUndefined(name);
-    const destination = { vms: storage.vms(), hosts: ha.hosts(), hasStorage };
-    const copy = planRestore(detail, request, destination, check);
-    await this.#assertCreatable(copy);
-    const { name } = copy.request;
-    const parts = { repositories, imports, create: creation.create };
-    const about = { title: `Restore backup ${id} as VM ${name}`, vm: { vm: null, name }, user };
-    const spec = { kind: 'backup.restore', ...about, bytesVerb: 'restored' };
-    const started = tasks.start(spec, async (task) => {
-      const vm = await restoreVm(parts, { at, backup: detail.backup, copy }, task.control);
-      task.setVm({ vm, name });
-      const text = `VM ${name} was restored from backup ${id} in ${at.path}`;
-      emit('backup.restored', text, { vm, name }, { backup: id });
-      return { vm, name, backup: id, notes: copy.notes };
-    });
+    const plan = (wanted: RestoreRequest) =>
+      planRestore(detail, wanted, { hosts: ha.hosts(), hasStorage }, check);
+    const copy = plan(request);
+    const renewed = request.identity === undefined ? plan({ ...request, identity: 'new' }) : null;
+    return { at, backup: detail.backup, copy, renewed };
+  }
+
+  /** If it rejects, nothing has been created. */
+  async beginRestore(order: RestoreOrder, user: string | null): Promise<Task> {
+    const { storage, creation, imports, tasks, emit } = this.#options;
+    const parts = { repositories: this.#repositories, imports, create: creation.create };
+    await storage.caughtUp();
+    await withFreeIdentity(order, (copy) => this.#assertCreatable(copy));
+    const { id } = order.backup;
+    const { name } = order.copy.request;
+    const title = `Restore backup ${id} as VM ${name}`;
+    const spec = {
+      kind: 'backup.restore',
+      title,
+      vm: { vm: null, name },
+      user,
+      bytesVerb: 'restored',
+    };
+    const started = tasks.start(spec, (task) =>
+      withFreeIdentity(order, async (copy) => {
+        const vm = await restoreVm(parts, { ...order, copy }, task.control);
+        task.setVm({ vm, name });
+        const text = `VM ${name} was restored from backup ${id} in ${order.at.path}`;
+        emit('backup.restored', text, { vm, name }, { backup: id });
+        return { vm, name, backup: id, notes: copy.notes };
+      }),
+    );
     return tasks.get(started.id);
   }
 
@@ -144,12 +168,13 @@ export class RepositoryTasks implements RepositoryAdmin {
         todo: 'A restore replaces nothing. Give another name with --as, or remove that VM first.',
       });
     }
-    await creation.check({ ...request, layout }).catch((cause: unknown) => {
+    const spec = await creation.check({ ...request, layout }).catch((cause: unknown) => {
       const { code, message } = asHoldfastError(cause);
       if (!message.includes('no bridge')) throw cause;
       const todo = 'Create the bridge on the hosts, or give another with --bridge.';
       throw new HoldfastError(code, message, { cause, todo });
     });
+    storage.trialPlacement()(spec, request, true);
   }
 
   #verified({ path }: RepositoryAddress, result: VerifyResult): object {

@@ -6,6 +6,7 @@ import type { VmId } from '../../../model/ids.ts';
 import type { Control } from '../../../model/operations/control.ts';
 import type { BackupRepositories, OnProgress } from '../../../ports/backup-repositories.ts';
 import { createCopy, type VmCopy } from '../../clone/vm-copy.ts';
+import { IdentityInUse } from '../../identity/identity.ts';
 import { cancellableFill, type Fill } from '../../tasks/cancellable-fill.ts';
 import type { CreateVm } from '../../vm/create.ts';
 import type { VmImports } from '../../vm/import.ts';
@@ -20,6 +21,26 @@ export interface RestoreOrder {
   readonly at: RepositoryAddress;
   readonly backup: Backup;
   readonly copy: VmCopy;
+  /** The same with a new identity, in case another VM has the old one. Null: the user has chosen. */
+  readonly renewed: VmCopy | null;
+}
+
+/** Takes the step with the order's copy, and again with the renewed one if its identity is in use. */
+export async function withFreeIdentity<Result>(
+  { copy, renewed }: RestoreOrder,
+  step: (copy: VmCopy) => Promise<Result>,
+): Promise<Result> {
+  try {
+    return await step(copy);
+  } catch (cause) {
+    if (!(cause instanceof IdentityInUse)) throw cause;
+    if (renewed === null) {
+      const todo = 'Use `--identity new`, or remove that VM first.';
+      throw new HoldfastError(cause.code, cause.message, { todo });
+    }
+    const note = `It has new MAC addresses and a new UUID, because ${cause.owner} has the old identity`;
+    return step({ ...renewed, notes: [note, ...renewed.notes] });
+  }
 }
 
 export function restoreVm(

@@ -6,18 +6,14 @@ import { cpuChoiceOf } from '../../../model/cpu/cpu.ts';
 import { HoldfastError } from '../../../model/errors.ts';
 import { builtInStorage } from '../../../model/storage/storage.ts';
 import { unmetText } from '../../../model/vm/capabilities.ts';
-import { uuidOf } from '../../../model/vm/machine-settings.ts';
 import type { VmSpec } from '../../../model/vm/vm.ts';
-import type { VmView } from '../../../storage/api/storage.ts';
 import type { VmRequest } from '../../api.ts';
 import { planCopy, type VmCopy } from '../../clone/vm-copy.ts';
 import { withOfferedHardware } from '../../vm/hardware.ts';
-import { macOwners } from '../../vm/nics.ts';
 import { refused } from '../../vm/refused.ts';
 import type { RequestCheck, RestoreRequest } from './requests.ts';
 
 export interface Destination {
-  readonly vms: readonly VmView[];
   readonly hosts: readonly Pick<HaHostView, 'host' | 'offer'>[];
   readonly hasStorage: (name: string) => boolean;
 }
@@ -25,7 +21,7 @@ export interface Destination {
 export function planRestore(
   { backup, definition }: BackupDetail,
   wanted: RestoreRequest,
-  { vms, hosts, hasStorage }: Destination,
+  { hosts, hasStorage }: Destination,
   check: RequestCheck,
 ): VmCopy {
   const { name = backup.vmName, storage, policy, bridge, allowDegraded } = wanted;
@@ -33,20 +29,14 @@ export function planRestore(
     throw refused('policy', `only ${builtInStorage} has policies`);
   }
   const source = { vm: backup.vm, spec: definition as unknown as VmSpec, disks: backup.disks };
-  function plan(identity: 'keep' | 'new'): VmCopy {
-    const copy = planCopy(source, { name, identity, storage, policy, hasStorage });
-    const problem = check(copy.request);
-    if (problem === null) return copy;
+  const { identity = 'keep' } = wanted;
+  const copy = planCopy(source, { name, identity, storage, policy, hasStorage });
+  const problem = check(copy.request);
+  if (problem !== null) {
     const text = `The definition in backup ${backup.id} is invalid: ${problem}`;
     throw new HoldfastError('bad-request', text, { todo: 'A newer release may have written it.' });
   }
-  let copy = plan(wanted.identity ?? 'keep');
   const notes: string[] = [];
-  const twin = wanted.identity === undefined ? twinOf(copy.request, vms) : null;
-  if (twin !== null) {
-    copy = plan('new');
-    notes.push(`It has new MAC addresses and a new UUID, because ${twin} has the old identity`);
-  }
   const offers = hosts.flatMap(({ offer }) => offer ?? []);
   let request = withOfferedHardware(
     withKnownHosts(copy.request, hosts, notes),
@@ -61,21 +51,13 @@ export function planRestore(
       hosts.filter(({ offer }) => offer),
     );
   if (unmet) notes.push(`It cannot run on every host: ${unmet}`);
-  if (twin !== null || wanted.identity === 'new') request = withoutGroups(request, notes);
+  if (identity === 'new') request = withoutGroups(request, notes);
   const nics = request.nics?.map((nic) => (nic.bridge && bridge ? { ...nic, bridge } : nic)) ?? [];
   return {
     ...copy,
     request: { ...request, nics, ...(allowDegraded === true && { allowDegraded }) },
     notes: [...notes, ...copy.notes],
   };
-}
-
-/** Who has the UUID or a MAC address of the request. */
-function twinOf({ uuid, nics = [] }: VmRequest, vms: readonly VmView[]): string | null {
-  const owner = vms.find(({ vm, spec }) => (spec.uuid ?? uuidOf(vm)) === uuid);
-  if (owner !== undefined) return `VM ${owner.name}`;
-  const owners = macOwners(vms);
-  return nics.flatMap(({ mac = '' }) => owners.get(mac) ?? [])[0] ?? null;
 }
 
 function withKnownHosts(

@@ -1,7 +1,5 @@
 // Applies and checks the optional settings of a VM's machine and disks, for creating and changing a VM.
 
-import { HoldfastError } from '../../../model/errors.ts';
-import type { VmId } from '../../../model/ids.ts';
 import { consistencyLevel, freezeSettingOf } from '../../../model/snapshots/consistency.ts';
 import {
   bandwidthKeys,
@@ -16,7 +14,6 @@ import {
   labelsOf,
   machineKeys,
   machineSettingsOf,
-  uuidOf,
 } from '../../../model/vm/machine-settings.ts';
 import { templateMarkOf } from '../../../model/vm/template.ts';
 import {
@@ -26,7 +23,6 @@ import {
   usesGuestDevices,
   type VmSpec,
 } from '../../../model/vm/vm.ts';
-import type { VmView } from '../../../storage/api/storage.ts';
 import type { Upgrade } from '../../settings/upgrade.ts';
 import { refused } from '../refused.ts';
 
@@ -70,15 +66,6 @@ export function assertMachineLevel(spec: VmSpec, upgrade: Pick<Upgrade, 'require
 }
 
 /** The directory may lag, so this catches mistakes, such as a second import, and guarantees nothing. */
-export function assertUuidFree(uuid: string, others: readonly VmView[], self?: VmId): void {
-  const wanted = uuid.toLowerCase();
-  const owner = others.find(({ vm, spec }) => vm !== self && (spec.uuid ?? uuidOf(vm)) === wanted);
-  if (owner === undefined) return;
-  throw new HoldfastError('name-in-use', `The UUID ${wanted} is in use by VM ${owner.name}`, {
-    todo: 'Choose another, or leave `uuid` out.',
-  });
-}
-
 /** Returns the definition with its machine settings and labels in their stored form. Other keys keep their order. */
 export function withStoredSettings(spec: VmSpec): VmSpec {
   const stored = {

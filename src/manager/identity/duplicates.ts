@@ -1,0 +1,46 @@
+// Reports VMs that share a UUID or a MAC address. Hosts that could not reach each other may both have given it out.
+
+import type { Warning } from '../../model/warnings.ts';
+import type { VmView } from '../../storage/api/storage.ts';
+import type { VmInfo } from '../vm/info.ts';
+import { firstFew } from '../warnings/vms.ts';
+import { identityOf, identityText, isMac, ownersAmong } from './identity.ts';
+
+const code = 'vm-duplicate-identity';
+
+export function duplicateWarnings(vms: readonly VmInfo[]): Warning[] {
+  const owners = new Map<string, VmInfo>();
+  const warnings: Warning[] = [];
+  for (const vm of vms) {
+    for (const value of valuesOf(vm)) {
+      const owner = owners.get(value);
+      if (owner === undefined) owners.set(value, vm);
+      else warnings.push(warningOf(value, owner, vm));
+    }
+  }
+  return firstFew(code, warnings, 'holdfast vm list --json');
+}
+
+/** For the user who starts the VM; null if its identity is its own. */
+export function duplicateText({ id, name, spec }: VmInfo, vms: readonly VmView[]): string | null {
+  const owners = ownersAmong(vms.filter(({ vm }) => vm !== id));
+  const value = identityOf(spec, id).find((one) => owners.has(one));
+  if (value === undefined) return null;
+  return `VM ${name} shares the ${identityText(value)} with ${owners.get(value)}`;
+}
+
+function valuesOf({ id, spec, pending }: VmInfo): Iterable<string> {
+  if (pending.length === 0) return identityOf(spec, id);
+  const started = Object.fromEntries(pending.map(({ field, active }) => [field, active]));
+  return new Set([...identityOf(spec, id), ...identityOf({ ...spec, ...started }, id)]);
+}
+
+function warningOf(value: string, a: VmInfo, b: VmInfo): Warning {
+  const names = (a.name === b.name ? [a.id, b.id] : [a.name, b.name]).sort();
+  const option = isMac(value) ? '--nic nicN,bridge=BRIDGE,mac=MAC' : '--uuid UUID';
+  return {
+    code,
+    text: `VMs ${names.join(' and ')} have the same ${identityText(value)}`,
+    fix: `Remove one of them, or change it with \`holdfast vm set NAME ${option}\` and restart it.`,
+  };
+}
