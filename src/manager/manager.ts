@@ -62,7 +62,7 @@ import { createVmCreation } from './vm/create.ts';
 import { createLiveChanges } from './vm/devices/live-change.ts';
 import { IdempotentCreation } from './vm/idempotency.ts';
 import { createVmImports, finishedImport } from './vm/import.ts';
-import { assertAccessible, createInUseChecks } from './vm/in-use.ts';
+import { assertReadable, createInUseChecks } from './vm/in-use.ts';
 import { createVmMetadata } from './vm/metadata.ts';
 import { createVmControl } from './vm/power/control.ts';
 import { VmPower } from './vm/power/power.ts';
@@ -187,7 +187,7 @@ export function createManager(options: ManagerOptions): Manager & { stop(): Prom
     }
     await inUse.assertNotExported(view);
     inUse.assertNotProtected(view);
-    assertAccessible(view);
+    assertReadable(storage, view, request.disk);
     return diskServices.serve(view, request);
   }
 
@@ -268,7 +268,7 @@ export function createManager(options: ManagerOptions): Manager & { stop(): Prom
       const begin = () => imports.begin((fill) => create(request, fill));
       return keys.once(request.idempotency, begin, finishedImport);
     },
-    ...createVmRecoverer({ storage, views, imports, create }),
+    ...createVmRecoverer({ storage, runner: options.runner, views, imports, create }),
     ...createLiveChanges({ views, changes, control }),
     rebootVm: (nameOrId) => after(nameOrId, (view) => control(view, 'reboot')),
     resetVm: (nameOrId) => after(nameOrId, (view) => control(view, 'reset')),

@@ -17,6 +17,7 @@ import type { Boot, DiskSpec, GuestState, ObjectDisk, VmSnapshot, VmSpec } from 
 import type { DiskProvider } from '../ports/disk-provider.ts';
 import type { ServedDisk } from '../ports/guests.ts';
 import type { GuestUsage } from '../ports/hypervisor/migration.ts';
+import type { ReadChain } from '../storage/api/salvage.ts';
 import type { ImageWriters } from './ceph/image-writers.ts';
 import type { Storages } from './ceph/storages.ts';
 
@@ -225,6 +226,8 @@ export interface Runner extends VmRunner, GuestControl {
   readonly diskChanges: DiskChanger;
   readonly suspensions: Suspender;
   readonly snapshots: Snapshotter;
+  /** Writes the content of a chain to an empty disk of the VM. Rejects when `until` settles. */
+  flatten(chain: ReadChain, vm: VmId, to: ServedDisk, until: Promise<unknown>): Promise<void>;
   /** Of the present state of a VM that runs on this host, or is off. */
   readonly views: { readonly open: CaptureSource };
   /** The providers of the disks that are in none of the `storages`. */

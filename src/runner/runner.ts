@@ -49,6 +49,7 @@ import { prepareRestart } from './prepare-restart.ts';
 import { createPathProvider } from './providers/path-provider.ts';
 import { createStoreProvider } from './providers/store-provider.ts';
 import { firmwareParticipant } from './snapshots/firmware-state.ts';
+import { flatten } from './snapshots/flatten.ts';
 import { Snapshots } from './snapshots/snapshots.ts';
 import { Admission } from './start/admission.ts';
 import { Standbys } from './start/standbys.ts';
@@ -156,6 +157,7 @@ export function createRunner(context: RunnerContext): Runner {
     suspensions,
     snapshots,
     views,
+    flatten: (...job) => flatten(context, ...job),
     changeFirmware: (vm, change) => changeFirmware(context, shared, vm, change),
     diskChanges: new DiskChanges(context, shared),
     checkIncoming(refusal) {

@@ -5,14 +5,19 @@ import { HoldfastError } from '../../model/errors.ts';
 import type { HostId } from '../../model/ids.ts';
 import { readySnapshot } from '../../model/snapshots/chain.ts';
 import type { Runner } from '../../runner/api.ts';
-import type { StorageCatalog, StorageMetadata, VmView } from '../../storage/api/storage.ts';
-import { assertAccessible, type InUseChecks } from '../vm/in-use.ts';
+import type {
+  StorageCatalog,
+  StorageInventory,
+  StorageMetadata,
+  VmView,
+} from '../../storage/api/storage.ts';
+import { assertReadable, type InUseChecks } from '../vm/in-use.ts';
 import type { VmViews } from '../vm/views.ts';
 import { type DiskService, type DiskServiceRequest, recordExport } from './export.ts';
 
 interface Options {
   readonly self: HostId;
-  readonly storage: StorageCatalog & StorageMetadata;
+  readonly storage: StorageCatalog & StorageInventory & StorageMetadata;
   readonly runner: Pick<Runner, 'snapshots'>;
   readonly views: Pick<VmViews, 'running'>;
   readonly inUse: InUseChecks;
@@ -25,7 +30,7 @@ export async function serveSnapshot(
 ): Promise<DiskService> {
   const { vm, name } = view;
   const { disk, socket, snapshot } = request;
-  readySnapshot(view.spec, snapshot);
+  const { id } = readySnapshot(view.spec, snapshot);
   const at = views.running(view);
   if (at !== null && at.host !== self) {
     const text = `VM ${name} runs on ${at.host}, and only that host can read its snapshots`;
@@ -35,7 +40,7 @@ export async function serveSnapshot(
     if (!runner.snapshots.isRead(vm)) await inUse.assertNotExported(view);
     inUse.assertNotProtected(view);
   }
-  assertAccessible(view);
+  assertReadable(storage, view, disk, id);
   const only = { disk, socket };
   const capture = await runner.snapshots.read(vm, { purpose: 'exported', snapshot, only });
   try {

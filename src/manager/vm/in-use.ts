@@ -3,7 +3,8 @@
 import type { Ha } from '../../ha/api.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import { stillProtectedError } from '../../model/ha/protection.ts';
-import type { StorageLocks, VmView } from '../../storage/api/storage.ts';
+import { chainOf } from '../../model/snapshots/chain.ts';
+import type { StorageInventory, StorageLocks, VmView } from '../../storage/api/storage.ts';
 import type { Place, VmViews } from './views.ts';
 
 export interface InUseChecks {
@@ -45,4 +46,17 @@ export function createInUseChecks(options: {
 export function assertAccessible({ name, accessible }: VmView): void {
   if (accessible.accessible) return;
   throw new HoldfastError('inaccessible', `VM ${name}: ${accessible.text}`);
+}
+
+/** One disk, as it is now or in a snapshot, can be read whatever has become of the VM's other disks. */
+export function assertReadable(
+  storage: Pick<StorageInventory, 'objects'>,
+  view: VmView,
+  disk: string,
+  snapshot?: number,
+): void {
+  const chain = chainOf(view.spec, disk, snapshot);
+  for (const { kind, name, accessible } of storage.objects(view.vm)) {
+    if (kind === 'namespace' || chain.includes(name)) assertAccessible({ ...view, accessible });
+  }
 }

@@ -5,7 +5,6 @@
 import { cpuChoiceOf } from '../../model/cpu/cpu.ts';
 import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
 import { Control } from '../../model/operations/control.ts';
-import { hasLayers } from '../../model/snapshots/chain.ts';
 import { freezeSettingOf } from '../../model/snapshots/consistency.ts';
 import { diskSettingsOf } from '../../model/vm/disk-settings.ts';
 import { efivarsName, firmwareSettingsOf, isFirmwareState } from '../../model/vm/firmware.ts';
@@ -20,6 +19,8 @@ import {
   rulesOf,
   type VmSpec,
 } from '../../model/vm/vm.ts';
+import type { ServedDisk } from '../../ports/guests.ts';
+import type { Runner } from '../../runner/api.ts';
 import type { SalvagedDisk, Storage, VmSurvey, VmView } from '../../storage/api/storage.ts';
 import type { RecoveredVm, RecoveryRequest, VmRecoverer, VmRequest, VmSurvivors } from '../api.ts';
 import { cancellableFill } from '../tasks/cancellable-fill.ts';
@@ -30,11 +31,12 @@ import type { VmViews } from './views.ts';
 
 export function createVmRecoverer(options: {
   readonly storage: Storage;
+  readonly runner: Pick<Runner, 'flatten'>;
   readonly views: Pick<VmViews, 'find' | 'again' | 'running'>;
   readonly imports: VmImports;
   readonly create: CreateVm;
 }): VmRecoverer {
-  const { storage, views, imports, create } = options;
+  const { storage, runner, views, imports, create } = options;
 
   function refusalFor(view: VmView, { disks, outdatedHosts }: VmSurvey): string | null {
     const { vm, name, lifecycle, accessible } = view;
@@ -52,10 +54,6 @@ export function createVmRecoverer(options: {
       return `The disks of VM ${name} are on Ceph; remove the VM once its lost hosts are removed, and run \`holdfast vm recover --from ${image.storage}\``;
     }
     if (!hasDisks) return `VM ${name} has only disks on shared storage`;
-    // A disk's own object has only the content of the oldest snapshot.
-    if (hasLayers(view.spec)) {
-      return `VM ${name} has snapshots, and its disks cannot be recovered from their layers; bring one of its hosts back, or restore a backup`;
-    }
     if (outdatedHosts.length > 0) {
       return `Some data of VM ${name} is only on hosts whose release cannot recover disks; upgrade ${outdatedHosts.join(', ')}`;
     }
@@ -96,7 +94,16 @@ export function createVmRecoverer(options: {
     let isOver = false;
     let disks: readonly SalvagedDisk[] = [];
     const salvage = cancellableFill(request.name, control, async () => {
-      disks = await storage.salvageDisks(vm, work.vm, survey.disks, () => isOver);
+      disks = await storage.salvageDisks(
+        vm,
+        work.vm,
+        survey.disks,
+        () => isOver,
+        (chain, target) => {
+          const to = work.disks.find((one) => one.name === target) as ServedDisk;
+          return runner.flatten(chain, work.vm, to, work.done);
+        },
+      );
     });
     salvage(work).then(work.finish, (error: unknown) => work.abort(asHoldfastError(error)));
     await work.done.finally(() => {

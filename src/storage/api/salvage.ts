@@ -2,6 +2,7 @@
 // and so it never writes to the objects or their components.
 
 import type { ComponentId, HostId, VmId } from '../../model/ids.ts';
+import type { DiskReader } from './export-copy.ts';
 
 /**
  * What a component holds, by the newest record that a reachable host has. `current`: it is in the in-sync set. `stale`:
@@ -47,16 +48,21 @@ export interface VmSurvey {
   readonly outdatedHosts: readonly HostId[];
 }
 
+/** The objects of a disk with snapshots, the raw base first. */
+export type ReadChain = readonly { readonly name: string; readonly reader: DiskReader }[];
+
 export interface StorageSalvage {
-  /** Examines the components of the VM's disk objects, in the order of the disks. */
+  /** Examines the components of the VM's disk objects, in the order of the disks, and then those of their layers. */
   surveyDisks(vm: VmId): Promise<VmSurvey>;
   /** Copies what survives of each disk of `from` to the disk in the same position of `to`, whose disks are empty and open
    * on this host. Rejects with `conflict` if a stripe's source is worse than in `accepted`, the survey that the caller
-   * went by, or was written or opened meanwhile, and with `stopped` soon after `isCancelled` becomes true. */
+   * went by, or was written or opened meanwhile, and with `stopped` soon after `isCancelled` becomes true.
+   * A disk with layers is left to `flatten`, which gets the name of its target. */
   salvageDisks(
     from: VmId,
     to: VmId,
     accepted: readonly SurvivingDisk[],
     isCancelled: () => boolean,
+    flatten: (chain: ReadChain, target: string) => Promise<void>,
   ): Promise<SalvagedDisk[]>;
 }

@@ -3,8 +3,8 @@
 
 import { HoldfastError } from '../../model/errors.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
-import { limits } from '../../model/limits.ts';
 import { compareFences, type DiskRecord } from '../../model/record.ts';
+import { deviceDisks, layersOf } from '../../model/snapshots/chain.ts';
 import { type ObjectDisk, objectDisks, specOf } from '../../model/vm/vm.ts';
 import type { Peer } from '../../peer/peer.ts';
 import { type TypedPeer, typedPeer } from '../../peer/typed-peer.ts';
@@ -12,22 +12,9 @@ import type { SalvagedDisk, StorageSalvage, SurvivingDisk } from '../api/salvage
 import type { BlockDevice } from '../block/block-device.ts';
 import { type Directory, requireVm } from '../directory/directory.ts';
 import { assertSupportedWithDisks } from '../directory/needs.ts';
-import type { SalvagedPiece, SalvageMessages } from './messages.ts';
-import {
-  describe,
-  inspect,
-  outdatedHosts,
-  type Survey,
-  type Survivor,
-  setback,
-  survey,
-} from './survey.ts';
-
-const { blockBytes } = limits;
-/** A drive may take seconds for each block that it cannot read. */
-const readTimeoutMs = 300_000;
-/** Zeros are skipped in pieces of this size, so that the copy stays thin. */
-const sparseBytes = 64 * 1024;
+import type { SalvageMessages } from './messages.ts';
+import { describe, inspect, outdatedHosts, setback, survey } from './survey.ts';
+import { type Source, SurvivorReader } from './survivor-reader.ts';
 
 interface Options {
   readonly self: HostId;
@@ -36,33 +23,35 @@ interface Options {
   readonly openDisk: (record: DiskRecord) => BlockDevice | null;
 }
 
-interface Source {
-  /** Null: no reachable host has it. */
-  readonly record: DiskRecord | null;
-  readonly stripes: Survey;
-  readonly view: SurvivingDisk;
-}
-
-type Piece = SalvagedPiece & { readonly bytes: Uint8Array };
-
 export function createSalvage({ self, directory, openDisk, ...options }: Options): StorageSalvage {
   const peer = typedPeer<SalvageMessages>(options.peer);
 
   function sourcesOf(vm: VmId): Promise<Source[]> {
     const namespace = requireVm(directory, vm, self);
     assertSupportedWithDisks(directory, namespace);
-    const sources = objectDisks(specOf(namespace).disks ?? []).map(async (spec, index) => {
-      const object = namespace.disks[index];
-      const record = object === undefined ? null : directory.disk(object);
-      const stripes = record === null ? [] : await survey(peer, record);
-      // The definition is behind a disk whose resize is not settled, and the guest may have used the new space.
-      const sizeBytes = Math.max(spec.sizeBytes, record?.sizeBytes ?? 0);
-      return { record, stripes, view: describe({ ...spec, sizeBytes }, stripes) };
-    });
+    const all = objectDisks(specOf(namespace).disks ?? []).map(({ name }) => name);
+    const disks = disksOf(vm);
+    const sources = [...disks, ...disks.flatMap(({ name }) => layersIn(vm, name))].map(
+      async (spec) => {
+        const object = namespace.disks[all.indexOf(spec.name)];
+        const record = object === undefined ? null : directory.disk(object);
+        const stripes = record === null ? [] : await survey(peer, record);
+        // The definition is behind a disk whose resize is not settled, and the guest may have used the new space.
+        const sizeBytes = Math.max(spec.sizeBytes, record?.sizeBytes ?? 0);
+        return { record, stripes, view: describe({ ...spec, sizeBytes }, stripes) };
+      },
+    );
     return Promise.all(sources);
   }
 
-  const disksOf = (vm: VmId) => objectDisks(specOf(requireVm(directory, vm, self)).disks ?? []);
+  const disksOf = (vm: VmId) =>
+    objectDisks(deviceDisks(specOf(requireVm(directory, vm, self)).disks ?? []));
+
+  /** A revert that has begun may have emptied a part of the later layers. */
+  function layersIn(vm: VmId, disk: string): ObjectDisk[] {
+    const { disks = [], snapshots } = specOf(requireVm(directory, vm, self));
+    return layersOf({ disks }, disk, snapshots?.find(({ state }) => state === 'reverting')?.id);
+  }
 
   function targetOf(vm: VmId, index: number): BlockDevice {
     const object = requireVm(directory, vm, self).disks[index];
@@ -81,7 +70,7 @@ export function createSalvage({ self, directory, openDisk, ...options }: Options
         outdatedHosts: [...new Set(sources.flatMap(({ stripes }) => outdatedHosts(stripes)))],
       };
     },
-    async salvageDisks(from, to, accepted, isCancelled) {
+    async salvageDisks(from, to, accepted, isCancelled, flatten) {
       const sources = await sourcesOf(from);
       assertNoWorse(accepted, sources);
       const places = placesIn(disksOf(to), disksOf(from));
@@ -89,13 +78,27 @@ export function createSalvage({ self, directory, openDisk, ...options }: Options
       for (const [index, source] of sources.entries()) {
         const place = places[index] ?? -1;
         if (place < 0) continue;
-        const copy = new DiskCopy(peer, source, targetOf(to, place), isCancelled);
-        salvaged.push({ ...source.view, ...(await copy.run()) });
+        const names = layersIn(from, source.view.name).map(({ name }) => name);
+        const layers = sources.filter(({ view }) => names.includes(view.name));
+        const base = new SurvivorReader(peer, source, isCancelled);
+        const readers = [base, ...layers.map((one) => new SurvivorReader(peer, one, isCancelled))];
+        const chain = readers
+          .slice(0, 1 + usableCount(layers))
+          .map((reader) => ({ name: reader.name, reader }));
+        if (chain.length === 1) await base.copyTo(targetOf(to, place));
+        else await flatten(chain, (disksOf(to)[place] as ObjectDisk).name);
+        salvaged.push(...readers.map((reader) => reader.outcome()));
       }
       await Promise.all(sources.map((source) => assertUnchanged(peer, source)));
       return salvaged;
     },
   };
+}
+
+/** The layers below the first that is missing show the disk at one instant. With those above it they would not. */
+function usableCount(layers: readonly Source[]): number {
+  const missing = layers.findIndex(({ view }) => view.state === 'lost' || view.state === 'partial');
+  return missing < 0 ? layers.length : missing;
 }
 
 /** The index in `targets` of each source; -1 if the new VM does without it. Hard disks are renumbered, in their order.
@@ -133,102 +136,5 @@ async function assertUnchanged(
     throw new HoldfastError('conflict', `${where} was used while it was being copied`, {
       todo: 'The original VM may be accessible again: see `holdfast vm list`.',
     });
-  }
-}
-
-class DiskCopy {
-  readonly #peer: TypedPeer<SalvageMessages>;
-  readonly #source: Source;
-  readonly #target: BlockDevice;
-  readonly #isCancelled: () => boolean;
-
-  constructor(
-    peer: TypedPeer<SalvageMessages>,
-    source: Source,
-    target: BlockDevice,
-    isCancelled: () => boolean,
-  ) {
-    this.#peer = peer;
-    this.#source = source;
-    this.#target = target;
-    this.#isCancelled = isCancelled;
-  }
-
-  async run(): Promise<Pick<SalvagedDisk, 'unreadableBytes' | 'unverifiedBytes'>> {
-    let unverifiedBytes = 0;
-    let unreadableBytes = 0;
-    for (const [stripe, [best, ...others]] of this.#source.stripes.entries()) {
-      if (best?.facts == null) continue;
-      // Only a replica with the same content may stand in for a bad block.
-      const spares = others.filter(({ state }) => state === 'current');
-      const end = best.component.sizeBytes;
-      for (let offset = 0; offset < end; ) {
-        const piece = await this.#read(best, offset, end);
-        await this.#write(stripe, piece);
-        unverifiedBytes += piece.unverifiedBytes;
-        for (const at of piece.bad) {
-          if (!(await this.#copyBlock(stripe, spares, at))) unreadableBytes += blockBytes;
-        }
-        offset = piece.offset + piece.bytes.length;
-      }
-    }
-    return { unreadableBytes, unverifiedBytes };
-  }
-
-  async #copyBlock(stripe: number, from: readonly Survivor[], offset: number): Promise<boolean> {
-    for (const spare of from) {
-      const piece = await this.#read(spare, offset, offset + blockBytes).catch(() => null);
-      if (piece === null || piece.bad.length + piece.unverifiedBytes > 0) continue;
-      await this.#write(stripe, piece);
-      return true;
-    }
-    return false;
-  }
-
-  #read({ component: { id, host } }: Survivor, offset: number, end: number): Promise<Piece> {
-    return new Promise((resolve, reject) => {
-      if (this.#isCancelled()) throw new HoldfastError('stopped', 'The copy was cancelled');
-      const request = { component: id, offset, end };
-      this.#peer.request(
-        host,
-        'salvage.read',
-        request,
-        new Uint8Array(0),
-        readTimeoutMs,
-        (error, piece, bytes) => (error === null ? resolve({ ...piece, bytes }) : reject(error)),
-      );
-    });
-  }
-
-  /** Writes a piece of a stripe to its places on the disk. The last chunk of a stripe may reach beyond the disk. */
-  async #write(stripe: number, { offset, bytes }: Piece): Promise<void> {
-    const { record, stripes } = this.#source;
-    const { stripeBytes } = record?.blueprint ?? limits;
-    const writes: Promise<void>[] = [];
-    for (let at = 0, length = 0; at < bytes.length; at += length) {
-      const [chunk, within] = [
-        Math.floor((offset + at) / stripeBytes),
-        (offset + at) % stripeBytes,
-      ];
-      length = Math.min(
-        sparseBytes - (within % sparseBytes),
-        stripeBytes - within,
-        bytes.length - at,
-      );
-      const to = (chunk * stripes.length + stripe) * stripeBytes + within;
-      const part = bytes.subarray(
-        at,
-        at + Math.max(0, Math.min(length, this.#target.sizeBytes - to)),
-      );
-      if (part.every((byte) => byte === 0)) continue;
-      writes.push(
-        new Promise((resolve, reject) => {
-          this.#target.write(to, part, false, (error) =>
-            error === null ? resolve() : reject(error),
-          );
-        }),
-      );
-    }
-    await Promise.all(writes);
   }
 }

@@ -1,0 +1,38 @@
+// Copies a chain of layers whose objects cannot be opened, for a recovery. Their readers are served over NBD, so that the
+// hypervisor reads the layers as it always does.
+
+import { HoldfastError } from '../../model/errors.ts';
+import type { VmId } from '../../model/ids.ts';
+import type { ServedDisk } from '../../ports/guests.ts';
+import type { ServedObject } from '../../ports/hypervisor/disk-layers.ts';
+import type { ReadChain } from '../../storage/api/salvage.ts';
+import type { RunnerContext } from '../context.ts';
+
+export async function flatten(
+  { self, nbd, guests, socketPath }: RunnerContext,
+  objects: ReadChain,
+  vm: VmId,
+  { name, socket }: ServedDisk,
+  until: Promise<unknown>,
+): Promise<void> {
+  const servers: { close(): Promise<void> }[] = [];
+  const newSocket = (): string => socketPath(vm, `v${servers.length}`);
+  try {
+    const chain: ServedObject[] = [];
+    for (const object of objects) {
+      const address = { socket: newSocket(), exportName: object.name };
+      servers.push(await nbd.serve(address, object.reader));
+      chain.push({ name: object.name, socket: address.socket });
+    }
+    const from = { socket: newSocket(), exportName: name };
+    const flat = await guests.layerFormat?.serve?.({ ...from, chain, readOnly: true });
+    if (flat === undefined) {
+      const todo = 'Run the command on a host that runs VMs.';
+      throw new HoldfastError('bad-request', `${self} cannot read snapshot layers`, { todo });
+    }
+    servers.push(flat);
+    await nbd.copy({ from, to: { socket, exportName: name }, onProgress() {}, until });
+  } finally {
+    for (const server of servers.reverse()) await server.close();
+  }
+}

@@ -1,0 +1,187 @@
+// Reads one disk object from its surviving components. What no component has reads as zeros.
+
+import { HoldfastError } from '../../model/errors.ts';
+import { limits } from '../../model/limits.ts';
+import type { DiskRecord } from '../../model/record.ts';
+import type { TypedPeer } from '../../peer/typed-peer.ts';
+import type { DiskReader } from '../api/export-copy.ts';
+import type { SalvagedDisk, SurvivingDisk } from '../api/salvage.ts';
+import type { BlockDevice } from '../block/block-device.ts';
+import type { SalvagedPiece, SalvageMessages } from './messages.ts';
+import type { Survey, Survivor } from './survey.ts';
+
+const { blockBytes } = limits;
+/** A drive may take seconds for each block that it cannot read. */
+const readTimeoutMs = 300_000;
+/** Zeros are skipped in pieces of this size, so that the copy stays thin. */
+const sparseBytes = 64 * 1024;
+
+export interface Source {
+  /** Null: no reachable host has it. */
+  readonly record: DiskRecord | null;
+  readonly stripes: Survey;
+  readonly view: SurvivingDisk;
+}
+
+type Piece = SalvagedPiece & { readonly bytes: Uint8Array };
+
+/** A range of the disk, as it lies in one stripe's component. */
+interface Extent {
+  readonly stripe: number;
+  readonly offset: number;
+  readonly length: number;
+}
+
+export class SurvivorReader implements DiskReader {
+  readonly name: string;
+  readonly sizeBytes: number;
+  readonly #peer: TypedPeer<SalvageMessages>;
+  readonly #source: Source;
+  readonly #isCancelled: () => boolean;
+  /** For each stripe, the last hole that was found, and the data behind it. */
+  readonly #holes = new Map<number, { from: number; dataFrom: number; dataEnd: number }>();
+  #unreadableBytes = 0;
+  #unverifiedBytes = 0;
+
+  constructor(peer: TypedPeer<SalvageMessages>, source: Source, isCancelled: () => boolean) {
+    this.name = source.view.name;
+    this.sizeBytes = source.view.sizeBytes;
+    this.#peer = peer;
+    this.#source = source;
+    this.#isCancelled = isCancelled;
+  }
+
+  /** Counts what has been read so far. */
+  outcome(): SalvagedDisk {
+    return {
+      ...this.#source.view,
+      unreadableBytes: this.#unreadableBytes,
+      unverifiedBytes: this.#unverifiedBytes,
+    };
+  }
+
+  async copyTo(target: BlockDevice): Promise<void> {
+    for (const [stripe, [best]] of this.#source.stripes.entries()) {
+      for await (const piece of this.#pieces(stripe, 0, best?.component.sizeBytes ?? 0)) {
+        await this.#write(target, stripe, piece);
+      }
+    }
+  }
+
+  async read(from: number, length: number): Promise<Uint8Array> {
+    const lead = from % blockBytes;
+    const bytes = new Uint8Array(Math.ceil((lead + length) / blockBytes) * blockBytes);
+    for (let at = 0; at < bytes.length; ) {
+      const extent = this.#extentAt(from - lead + at, bytes.length - at);
+      const { stripe, offset } = extent;
+      for await (const piece of this.#pieces(stripe, offset, offset + extent.length)) {
+        bytes.set(piece.bytes, at + piece.offset - offset);
+      }
+      at += extent.length;
+    }
+    return bytes.subarray(lead, lead + length);
+  }
+
+  async zeroBytes(from: number, length: number): Promise<number> {
+    for (let at = 0; at < length; ) {
+      const extent = this.#extentAt(from + at, length - at);
+      const zeros = (await this.#nextData(extent)) - extent.offset;
+      if (zeros < extent.length) return at + Math.max(0, zeros);
+      at += extent.length;
+    }
+    return length;
+  }
+
+  #extentAt(at: number, length: number): Extent {
+    const { record, stripes } = this.#source;
+    if (record === null || stripes.length === 1) return { stripe: 0, offset: at, length };
+    const { stripeBytes } = record.blueprint;
+    const [chunk, within] = [Math.floor(at / stripeBytes), at % stripeBytes];
+    return {
+      stripe: chunk % stripes.length,
+      offset: Math.floor(chunk / stripes.length) * stripeBytes + within,
+      length: Math.min(length, stripeBytes - within),
+    };
+  }
+
+  async #nextData({ stripe, offset }: Extent): Promise<number> {
+    const [best] = this.#source.stripes[stripe] ?? [];
+    if (best?.facts == null || offset >= best.component.sizeBytes) return Infinity;
+    const known = this.#holes.get(stripe);
+    if (known && offset >= known.from && offset < known.dataEnd) return known.dataFrom;
+    const from = offset - (offset % blockBytes);
+    const { offset: dataFrom, bytes } = await this.#request(best, from, best.component.sizeBytes);
+    this.#holes.set(stripe, { from, dataFrom, dataEnd: dataFrom + bytes.length });
+    return dataFrom;
+  }
+
+  /** The data in a range of a stripe. A bad block is zeros, and follows once more if another replica has it. */
+  async *#pieces(stripe: number, from: number, to: number): AsyncGenerator<Piece> {
+    const [best, ...others] = this.#source.stripes[stripe] ?? [];
+    if (best?.facts == null) return;
+    // Only a replica with the same content may stand in for a bad block.
+    const spares = others.filter(({ state }) => state === 'current');
+    const end = Math.min(to, best.component.sizeBytes);
+    for (let offset = from; offset < end; ) {
+      const piece = await this.#request(best, offset, end);
+      this.#unverifiedBytes += piece.unverifiedBytes;
+      yield piece;
+      for (const at of piece.bad) {
+        const block = await this.#goodBlock(spares, at);
+        if (block === null) this.#unreadableBytes += blockBytes;
+        else yield block;
+      }
+      offset = piece.offset + piece.bytes.length;
+    }
+  }
+
+  async #goodBlock(from: readonly Survivor[], offset: number): Promise<Piece | null> {
+    for (const spare of from) {
+      const piece = await this.#request(spare, offset, offset + blockBytes).catch(() => null);
+      if (piece !== null && piece.bad.length + piece.unverifiedBytes === 0) return piece;
+    }
+    return null;
+  }
+
+  #request({ component: { id, host } }: Survivor, offset: number, end: number): Promise<Piece> {
+    return new Promise((resolve, reject) => {
+      if (this.#isCancelled()) throw new HoldfastError('stopped', 'The copy was cancelled');
+      const request = { component: id, offset, end };
+      this.#peer.request(
+        host,
+        'salvage.read',
+        request,
+        new Uint8Array(0),
+        readTimeoutMs,
+        (error, piece, bytes) => (error === null ? resolve({ ...piece, bytes }) : reject(error)),
+      );
+    });
+  }
+
+  /** Writes a piece of a stripe to its places on the disk. The last chunk of a stripe may reach beyond the disk. */
+  async #write(target: BlockDevice, stripe: number, { offset, bytes }: Piece): Promise<void> {
+    const { record, stripes } = this.#source;
+    const { stripeBytes } = record?.blueprint ?? limits;
+    const writes: Promise<void>[] = [];
+    for (let at = 0, length = 0; at < bytes.length; at += length) {
+      const [chunk, within] = [
+        Math.floor((offset + at) / stripeBytes),
+        (offset + at) % stripeBytes,
+      ];
+      length = Math.min(
+        sparseBytes - (within % sparseBytes),
+        stripeBytes - within,
+        bytes.length - at,
+      );
+      const to = (chunk * stripes.length + stripe) * stripeBytes + within;
+      const part = bytes.subarray(at, at + Math.max(0, Math.min(length, target.sizeBytes - to)));
+      if (part.every((byte) => byte === 0)) continue;
+      writes.push(
+        new Promise((resolve, reject) => {
+          target.write(to, part, false, (error) => (error === null ? resolve() : reject(error)));
+        }),
+      );
+    }
+    await Promise.all(writes);
+  }
+}
