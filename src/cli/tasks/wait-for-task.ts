@@ -55,5 +55,6 @@ export async function waitForTask(
     return task;
   } finally {
     if (!json && io.errIsTerminal) io.err(lineStart + eraseToEnd);
+    if (!json && task.warning !== undefined) io.err(`warning: ${inline(task.warning)}\n`);
   }
 }

@@ -16,6 +16,7 @@ function suspendTask(
 ): TaskDefinition<object, { power: 'off'; host: null }> {
   return {
     kind: 'vm.suspend',
+    addsObjectsTo: ({ vm }) => vm,
     level: 2,
     feature: 'Suspending a VM',
     message: 'manager.suspend',

@@ -22,6 +22,7 @@ interface CloningOptions extends CloneParts {
 export function createCloning(options: CloningOptions): Manager['cloneVm'] {
   const clone = options.dispatcher.define<{ request: CloneRequest }, CloneResult>({
     kind: 'vm.clone',
+    addsObjectsTo: (_source, { vm }) => vm,
     level: 2,
     feature: 'Cloning a VM',
     message: 'manager.cloneVm',

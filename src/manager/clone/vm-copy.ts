@@ -76,7 +76,9 @@ export async function createCopy(
   { request, layout }: Pick<VmCopy, 'request' | 'layout'>,
   fill: (work: Omit<VmImport, 'finish'>) => Promise<void>,
 ): Promise<VmId> {
-  const work = await imports.begin((filled) => create({ ...request, layout }, filled));
+  const work = await imports.begin((filled) =>
+    create({ ...request, layout, toleratesOutage: true, offersDegraded: false }, filled),
+  );
   const filling = async (): Promise<void> => await fill(work);
   filling().then(work.finish, (error: unknown) => work.abort(asHoldfastError(error)));
   await work.done;

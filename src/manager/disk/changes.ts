@@ -43,6 +43,7 @@ export function createDiskChanges(
   const add = dispatcher.define<{ change: { add: DiskSpec } }, AddedDisk>({
     ...diskChange,
     kind: 'disk.add',
+    addsObjectsTo: ({ vm }) => vm,
     variant: 'add',
     describe: ({ name }) => ({ title: `Add a disk to VM ${name}` }),
     work: ({ vm }, { change }, { control }) => runner.diskChanges.add(vm, change.add, control),

@@ -68,6 +68,7 @@ function createTask({ runner }: Options): SnapshotTask<{ create: SnapshotRequest
   return {
     ...common,
     kind: 'snapshot.create',
+    addsObjectsTo: ({ vm }) => vm,
     variant: 'create',
     describe: ({ name }) => ({ title: `Snapshot VM ${name}`, bytesVerb: 'saved' }),
     check(view, { change }, isRunning) {

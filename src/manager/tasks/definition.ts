@@ -36,6 +36,8 @@ export interface TaskDefinition<Order extends object, Result> {
   readonly toleratesLostDisks?: true;
   /** If it rejects with `VmMoved` or `lock-held` before it commits, it must have changed nothing: it is run again. */
   work(view: VmView, order: Order, task: TaskControl): Promise<Result>;
+  /** The VM that the work has given new objects. The task warns if hosts were missing for them. */
+  addsObjectsTo?(view: VmView, result: Result): VmId;
   /** Called once, on the last host of the task. */
   onFailure?(view: VmView, order: Order, error: HoldfastError): void;
 }

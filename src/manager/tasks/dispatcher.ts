@@ -13,6 +13,7 @@ import type { Clock } from '../../ports/clock.ts';
 import type { StorageCatalog, VmView } from '../../storage/api/storage.ts';
 import type { VmAction } from '../messages.ts';
 import type { DefinedTask, TaskDefinition } from './definition.ts';
+import { type ObjectLister, warnIfDegraded } from './degraded-warning.ts';
 import {
   assertMayLock,
   hostFor,
@@ -37,7 +38,7 @@ interface Job<Order extends object = object, Result = unknown> {
 }
 
 interface DispatcherOptions extends PlacementContext {
-  readonly storage: StorageCatalog;
+  readonly storage: StorageCatalog & ObjectLister;
   readonly tasks: Tasks;
   readonly clock: Clock;
   readonly timings: Timings;
@@ -155,8 +156,10 @@ export class TaskDispatcher {
           throw withSubject(error, spec.title, task);
         })
         .finally(() => this.#endingWithDaemon.delete(task));
-      if ('result' in outcome) return outcome.result;
-      return (await tasks.resultOf(outcome.successor)) as Result;
+      if ('successor' in outcome) return (await tasks.resultOf(outcome.successor)) as Result;
+      const owner = definition.addsObjectsTo?.(view, outcome.result);
+      if (owner !== undefined) warnIfDegraded(this.#options.storage, owner, task);
+      return outcome.result;
     });
   }
 

@@ -47,6 +47,7 @@ export interface TaskControl {
   readonly control: Control;
   progress(text: string, percent?: number | null): void;
   setVm(vm: TaskVm): void;
+  warn(text: string): void;
   /** Whether the work has passed its point of no return. */
   isCommitted(): boolean;
   /** Another host has taken the task over, and answers for it from now on. */
@@ -106,6 +107,10 @@ class Entry implements TaskControl {
 
   progress(text: string, percent: number | null = null): void {
     this.update({ progress: { text: clipped(text), percent: wholePercent(percent) } });
+  }
+
+  warn(text: string): void {
+    this.update({ warning: clipped(text) });
   }
 
   setVm({ vm, name }: TaskVm): void {

@@ -47,6 +47,8 @@ export interface Task {
   readonly cancelRole: 'operator' | 'admin' | null;
   /** The step since which it cannot be cancelled, as a clause: "the disk has begun to grow". */
   readonly finalStep?: string;
+  /** What its user should know although it has succeeded. */
+  readonly warning?: string;
   /** Milliseconds since 1970. */
   readonly startedAt: number;
   readonly endedAt: number | null;

@@ -58,7 +58,10 @@ export class DiskSets {
         const isNewImage = isRbdDisk(create) && create.adopted !== true;
         const disk = isNewImage ? { ...create, image: `${create.image}-${id}` } : create;
         const target = { id, role: 'target', disk } as const;
-        await storage.spareDisks.add(vm, epoch, target, (it) => named.push(it), placement);
+        await storage.spareDisks.add(vm, epoch, target, (it) => named.push(it), {
+          ...placement,
+          toleratesOutage: true,
+        });
         await this.#createImage(held, target);
         await prepare?.(named[0] as SpareDisk);
       }

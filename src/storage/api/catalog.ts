@@ -45,6 +45,10 @@ export interface VmPlacement {
   /** If too few hosts are reachable for an object's policy, it gets fewer replicas and voters, and repair adds the others
    * later. Does not apply to objects whose hosts are chosen. */
   readonly allowDegraded?: boolean;
+  /** The same, but only while no more hosts are down than the policy tolerates. */
+  readonly toleratesOutage?: boolean;
+  /** The request could have had `allowDegraded`, so a refusal may suggest it. Absent: true. */
+  readonly offersDegraded?: boolean;
 }
 
 export interface Creation {

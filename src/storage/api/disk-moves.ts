@@ -10,6 +10,8 @@ export interface SparePlacement {
   readonly preferred?: readonly HostId[];
   /** It stays empty for now, so it may be larger than the free space. */
   readonly mayOvercommit?: boolean;
+  /** As in `VmPlacement`. */
+  readonly toleratesOutage?: boolean;
 }
 
 export interface SpareDisks {

@@ -104,11 +104,18 @@ export class VmCreator {
   async createDisk(
     vm: VmId,
     spec: VmSpec,
-    { preferred = [], mayOvercommit = false }: SparePlacement,
+    { preferred = [], mayOvercommit = false, toleratesOutage = false }: SparePlacement,
     name: (disk: DiskRecord) => Promise<void>,
   ): Promise<void> {
     const creation = { fill: () => Promise.resolve(), mayOvercommit: [mayOvercommit] };
-    const { disks } = this.#plan(vm, spec, {}, creation, [], preferred);
+    const { disks } = this.#plan(
+      vm,
+      spec,
+      { toleratesOutage, offersDegraded: false },
+      creation,
+      [],
+      preferred,
+    );
     this.#disks.set(vm, disks);
     try {
       for (const disk of disks) {

@@ -83,7 +83,7 @@ class Planner {
   readonly #vm: VmId;
   readonly #wanted: readonly ObjectDisk[];
   readonly #pinOf: ReturnType<typeof pinsOf>;
-  readonly #allowDegraded: boolean;
+  readonly #placement: VmPlacement;
   readonly #reserved = new Map<StoreId, Reservation>();
   /** The voters of the first disk, which all further objects prefer. */
   #preferred: readonly HostId[];
@@ -98,7 +98,7 @@ class Planner {
     this.#vm = vm;
     this.#preferred = context.preferred ?? [];
     this.#wanted = wanted;
-    this.#allowDegraded = placement.allowDegraded === true;
+    this.#placement = placement;
     const pinOf = pinsOf(
       placement,
       wanted.map((disk) => disk.name),
@@ -197,12 +197,21 @@ class Planner {
     if (pin === null) {
       const label = name === namespaceName ? 'the VM' : name;
       const needed = hostsNeeded(policy);
-      if (!this.#allowDegraded && hosts.length < needed && this.#context.members.length >= needed) {
-        const todo =
-          'Bring back the missing hosts, or use `--allow-degraded`: the VM then gets the rest of its replicas and votes when they return.';
-        throw tooFewHosts(label, policy, hosts, todo);
+      const { allowDegraded, toleratesOutage, offersDegraded = true } = this.#placement;
+      const isOutage = hosts.length < needed && this.#context.members.length >= needed;
+      const isTolerated = isOutage && hosts.length > policy.failuresToTolerate;
+      const isDegraded = allowDegraded === true || (toleratesOutage === true && isTolerated);
+      if (isOutage && !isDegraded) {
+        const option =
+          ', or use `--allow-degraded`: the VM then gets the rest of its replicas and votes when they return';
+        throw tooFewHosts(
+          label,
+          policy,
+          hosts,
+          `Bring back the missing hosts${offersDegraded ? option : ''}.`,
+        );
       }
-      return placeObject(policy, sizeBytes, hosts, this.#preferred, label, this.#allowDegraded);
+      return placeObject(policy, sizeBytes, hosts, this.#preferred, label, isDegraded);
     }
     return placePinned(name, pin, policy, sizeBytes, hosts, this.#context.members);
   }

@@ -28,6 +28,13 @@ export function TaskState({ task }: { task: TaskReply }) {
   const { percent, text } = task.progress;
   if (task.state === 'queued' && text !== '')
     return <Progress label={task.title} fraction={0} text={text} />;
+  if (task.state === 'succeeded' && task.warning !== undefined) {
+    return (
+      <>
+        <Badge tone="warning">Succeeded</Badge> <small>{task.warning}</small>
+      </>
+    );
+  }
   if (task.state !== 'running')
     return <Badge tone={states[task.state][1]}>{states[task.state][0]}</Badge>;
   const note = [percent === null ? '' : `${percent}%`, text].filter(Boolean).join(' · ');

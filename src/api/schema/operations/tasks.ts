@@ -60,6 +60,7 @@ export const TaskSchema = closed({
     'The role that can cancel it now; null if nobody can.',
   ),
   finalStep: optional(Type.String(), 'The step since which it can no longer be cancelled.'),
+  warning: optional(Type.String(), 'What to know although it has succeeded.'),
   startedAt: number('Milliseconds since 1970.'),
   endedAt: field(nullable(Type.Number()), 'Milliseconds since 1970.'),
   result: field(Type.Unknown(), 'Null unless it has succeeded. The keys depend on the kind.'),

@@ -11,6 +11,7 @@ import type { StorageCatalog } from '../../../storage/api/storage.ts';
 import type { Emit } from '../../../telemetry/event-log.ts';
 import type { VmCopy } from '../../clone/vm-copy.ts';
 import type { Upgrade } from '../../settings/upgrade.ts';
+import { type ObjectLister, warnIfDegraded } from '../../tasks/degraded-warning.ts';
 import type { TaskControl, TaskSpec } from '../../tasks/registry.ts';
 import type { Tasks } from '../../tasks/tasks.ts';
 import type { VmCreation } from '../../vm/create.ts';
@@ -30,7 +31,7 @@ import { assertPruneRequest, backupsOf, selected, toPrune } from './selection.ts
 interface Options {
   readonly self: HostId;
   readonly repositories?: BackupRepositories | undefined;
-  readonly storage: Pick<StorageCatalog, 'caughtUp' | 'trialPlacement' | 'vmsNamed'>;
+  readonly storage: Pick<StorageCatalog, 'caughtUp' | 'trialPlacement' | 'vmsNamed'> & ObjectLister;
   readonly ha: Pick<Ha, 'hosts'>;
   readonly runner: Pick<Runner, 'storages'>;
   readonly creation: VmCreation;
@@ -141,6 +142,7 @@ export class RepositoryTasks implements RepositoryAdmin {
       withFreeIdentity(order, async (copy) => {
         const vm = await restoreVm(parts, { ...order, copy }, task.control);
         task.setVm({ vm, name });
+        warnIfDegraded(storage, vm, task);
         const text = `VM ${name} was restored from backup ${id} in ${order.at.path}`;
         emit('backup.restored', text, { vm, name }, { backup: id });
         return { vm, name, backup: id, notes: copy.notes };
@@ -174,7 +176,7 @@ export class RepositoryTasks implements RepositoryAdmin {
       const todo = 'Create the bridge on the hosts, or give another with --bridge.';
       throw new HoldfastError(code, message, { cause, todo });
     });
-    storage.trialPlacement()(spec, request, true);
+    storage.trialPlacement()(spec, { ...request, toleratesOutage: true }, true);
   }
 
   #verified({ path }: RepositoryAddress, result: VerifyResult): object {
