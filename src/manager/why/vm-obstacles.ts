@@ -6,8 +6,9 @@ import { drainText } from '../../model/operations/drain.ts';
 import type { Advice } from '../../model/operations/explanation.ts';
 import { footprintBytes, footprintText, overheadBytes } from '../../model/operations/footprint.ts';
 import { formatSize, roundSize } from '../../model/quantities.ts';
+import { checkpointOf } from '../../model/snapshots/checkpoint.ts';
 import { unmetRequirement, unmetText } from '../../model/vm/capabilities.ts';
-import { restartPriorities } from '../../model/vm/vm.ts';
+import { hardDisks, objectDisks, restartPriorities } from '../../model/vm/vm.ts';
 import { isOnline } from '../vm/views.ts';
 import { byHand, inspectHosts, named, type Obstacle, run } from './finding.ts';
 import type { VmFacts } from './vm-facts.ts';
@@ -18,14 +19,23 @@ export function about({ details = [], hosts = [], vms = [], object = null, actio
 }
 
 /** Null if this host reaches all objects that the VM requires. */
-export function storageObstacle({ view, objects, ref, survey }: VmFacts): Obstacle | null {
-  if (view.accessible.accessible) return null;
-  const { text, hosts, object: id } = view.accessible;
+export function storageObstacle(facts: VmFacts): Obstacle | null {
+  const { view, objects, ref, survey } = facts;
+  const memory = objects.find(
+    (it) => it.kind === 'disk' && it.name === checkpointOf(view.spec)?.name,
+  );
+  const access = view.accessible.accessible ? memory?.accessible : view.accessible;
+  if (access === undefined || access.accessible) return null;
+  const { text, hosts, object: id } = access;
   const object = objects.find((it) => it.object === id);
   const label = object?.kind === 'disk' ? object.name : 'namespace';
   const isUp = (host: HostId) => survey.own.ha.includes(host);
   const stale = (object?.components ?? []).filter(({ state }) => state === 'stale');
-  const isDataDisk = object?.kind === 'disk' && view.spec.disks[0]?.name !== label;
+  const disk = objectDisks(view.spec.disks).find(({ name }) => name === label)?.of ?? label;
+  const isDataDisk = hardDisks(view.spec.disks)
+    .slice(1)
+    .some(({ name }) => name === disk);
+  const without = run(`Let it start without ${disk}`, `vm set ${ref} --disk ${disk} --required no`);
   const hasRecord = objects.some((it) => it.kind === 'namespace' && it.accessible.accessible);
   const actions = [
     ...(hosts.length === 0
@@ -38,10 +48,10 @@ export function storageObstacle({ view, objects, ref, survey }: VmFacts): Obstac
           ),
         ]),
     ...inspectHosts(hosts),
-    ...(isDataDisk && hasRecord
-      ? [run(`Let it start without ${label}`, `vm set ${ref} --disk ${label} --required no`)]
+    ...(hasRecord && (isDataDisk || (memory && object === memory))
+      ? [atNextBoot(facts, without)]
       : []),
-    ...(hosts.some((host) => !isUp(host))
+    ...(hosts.length === 0 || hosts.some((host) => !isUp(host))
       ? [run('If the hosts are lost permanently, see what can be recovered', `vm recover ${ref}`)]
       : []),
   ];
@@ -50,6 +60,15 @@ export function storageObstacle({ view, objects, ref, survey }: VmFacts): Obstac
     object: object === undefined ? null : `${view.name}/${label}`,
     details: stale.map(({ host }) => `The replica on ${host} has missed writes, and is not used.`),
   };
+}
+
+/** A suspended VM resumes with the hardware that it had, so a change of that would not help yet. */
+function atNextBoot({ view, ref }: VmFacts, change: Advice): Advice {
+  if (checkpointOf(view.spec) === null) return change;
+  return run(
+    'Discard its saved memory, which ties it to what it ran with',
+    `vm stop ${ref} --force`,
+  );
 }
 
 export function shutdownObstacle({ shutdown, hosts }: VmFacts): Obstacle | null {
@@ -111,7 +130,9 @@ export function hostObstacle(facts: VmFacts, masterText: string | null): Obstacl
   const { vms, actions } = freeMemory(facts, suited);
   const cpus = Math.max(0, ...targets.map((it) => (it.isDraining ? 0 : it.cpus)));
   const lacksCpus = cpus > 0 && cpus < need.cpus;
-  const shrink = lacksCpus ? [run(`Give it fewer CPUs`, `vm set ${ref} --cpus ${cpus}`)] : [];
+  const shrink = lacksCpus
+    ? [atNextBoot(facts, run(`Give it fewer CPUs`, `vm set ${ref} --cpus ${cpus}`))]
+    : [];
   const shortage = lacksCpus
     ? `it has ${need.cpus} CPUs, and the largest host has ${cpus}`
     : memoryShortage(facts, suited);
@@ -191,7 +212,9 @@ function freeMemory(
     ...(stop === undefined
       ? []
       : [run(`Free memory on ${stop.host} by stopping VMs`, `vm stop ${stop.vms.join(' ')}`)]),
-    ...(fitBytes > 0 ? [run('Give it less memory', `vm set ${facts.ref} --memory ${size}`)] : []),
+    ...(fitBytes > 0
+      ? [atNextBoot(facts, run('Give it less memory', `vm set ${facts.ref} --memory ${size}`))]
+      : []),
   ];
   return { vms: stop?.vms ?? [], actions };
 }

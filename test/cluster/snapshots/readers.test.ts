@@ -10,15 +10,12 @@ import { MiB, webWithSnapshots } from './web-with-snapshots.ts';
 const program = { receive: (callback: () => void) => callback() };
 const whole = { disk: 'disk0', socket: '/s/web.sock', readOnly: false, onEnded() {} };
 
-it('never serves or recovers the base of a chain as if it were the disk', async () => {
+it('never serves the base of a chain as if it were the disk', async () => {
   const { cluster, owner, create } = await webWithSnapshots(false);
   await create('one');
   await expect(cluster.wait(owner.manager.serveDisk('web', whole))).rejects.toThrow('read-only');
   const layer = { ...whole, disk: owner.manager.vm('web').spec.disks.at(-1)?.name ?? '' };
   await expect(cluster.wait(owner.manager.serveDisk('web', layer))).rejects.toThrow('has no disk');
-  for (const machine of cluster.machines) if (machine !== owner) machine.crash();
-  await cluster.run(10_000);
-  expect((await cluster.wait(owner.manager.survivors('web'))).refusal).toContain('has snapshots');
 });
 
 it('gives a VM with layers no standby guest', async () => {

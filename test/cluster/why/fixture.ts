@@ -47,6 +47,9 @@ type Call = (manager: Manager, first: string, second: string) => Promise<unknown
 const calls: readonly (readonly [RegExp, Call])[] = [
   [/^vm start (\S+)$/, (it, vm) => it.startVm(vm, {})],
   [/^vm stop (\S+)$/, (it, vm) => it.stopVm(vm, { force: false })],
+  [/^vm stop (\S+) --force$/, (it, vm) => it.stopVm(vm, { force: true })],
+  [/^vm set (\S+) --template no$/, (it, vm) => it.changeVm(vm, { template: false })],
+  [/^vm recover (\S+)$/, (it, vm) => it.recoverVm(vm, { name: 'recovered', acceptDataLoss: true })],
   [/^vm migrate (\S+) --cancel$/, (it, vm) => it.migrations.cancel(vm)],
   [/^vm set (\S+) --protected yes$/, (it, vm) => it.changeVm(vm, { protected: true })],
   [/^vm set (\S+) --unset affinity$/, (it, vm) => it.changeVm(vm, { affinity: null })],
