@@ -43,6 +43,8 @@ export function cpuOption(
   // `qemu64` has SVM under TCG but not under KVM.
   const flags = new Map<string, boolean>(level && [['svm', false]]);
   for (const flag of level ?? []) flags.set(flag, true);
+  // QEMU 7.2's emulator lets a guest enable XSAVE only if it has an extension of it too. Linux hangs otherwise.
+  if (accelerator === 'tcg' && level?.includes('xsave') === true) flags.set('xsaveopt', true);
   for (const [flag, isOn] of own) flags.set(flag, isOn);
   for (const flag of hidden) flags.set(flag, false);
   const options = [name, ...[...flags].map(([flag, isOn]) => `${flag}=${isOn ? 'on' : 'off'}`)];
