@@ -229,4 +229,49 @@ describe('holdfast disk serve', () => {
     await io(file, 'read -P1 80M 1M', 'read -P2 81M 2M');
     expect(readFileSync(file).subarray(0, MiB).some(Boolean)).toBe(true);
   });
+
+  it('exports and recovers a chain whose VM has lost another disk, and then its quorum', async () => {
+    const ask = (line: string) => cluster.ask('host-1', ...line.split(' '));
+    const policy = { failuresToTolerate: 1, stripes: 2 };
+    await cluster.api('host-1').createVm({
+      name: 'torn',
+      memoryBytes: 96 * MiB,
+      disks: [
+        { sizeBytes: 16 * MiB, policy },
+        { sizeBytes: MiB, policy: 'single' },
+      ],
+      objectHosts: { namespace: hosts, disk0: hosts, disk1: ['host-3'] },
+    });
+    services = new DiskServices(cluster, 'torn/disk0');
+    const wanted = Buffer.alloc(16 * MiB);
+    const writes = [
+      [1, 0, 5 * MiB],
+      [0, MiB, MiB],
+      [3, 4 * MiB + 512, 3 * MiB],
+    ] as const;
+    for (const [index, [byte, at, length]] of writes.entries()) {
+      if (index > 0) await ask(`snapshot create torn s${index}`);
+      const { uri, end } = await serve();
+      await done('qemu-io', '-fraw', `-cwrite ${byte ? `-P${byte}` : '-z'} ${at} ${length}`, uri);
+      expect(await end('SIGINT')).toBe(0);
+      wanted.fill(byte, at, at + length);
+    }
+    async function lose(host: string, object: string): Promise<void> {
+      cluster.cutPower(host);
+      await until(`${object} is inaccessible`, async () => {
+        const objects = await cluster.api('host-1').objects({ vm: 'torn' });
+        return objects.some(({ label, accessible }) => label === object && !accessible.accessible);
+      });
+    }
+    async function isWhole(vm: string): Promise<boolean> {
+      const file = join(cluster.folder, `${vm}.img`);
+      await ask(`disk export ${vm}/disk0 ${file}`);
+      return readFileSync(file).equals(wanted);
+    }
+    await lose('host-3', 'disk1');
+    expect(await isWhole('torn')).toBe(true);
+    await lose('host-2', 'disk0');
+    await ask('vm recover torn --as whole --accept-data-loss');
+    expect(await isWhole('whole')).toBe(true);
+  });
 });

@@ -60,7 +60,12 @@ const states = [
     first: snapshot,
     fault: (cluster) => crash(cluster, 1, 3, 4),
   },
-  { name: 'no host has room', reason: 'capacity', vm: { memoryBytes: GiB }, fault: fillOtherHosts },
+  {
+    name: 'no host has room',
+    reason: 'capacity',
+    vm: { memoryBytes: 2 * GiB },
+    fault: fillOtherHosts,
+  },
   { name: 'its only host is down', reason: 'rule', vm: onlyOn(4) },
   {
     name: 'it is suspended, and its only host is down',
@@ -122,7 +127,11 @@ it.each(states)('when $name', async (state) => {
       expect(command, `${followed.join('; ')}: ${answer.summary}`).toBeDefined();
       followed.push(command);
       await cluster.follow(answer, command);
-      if (command.includes('vm recover')) name = 'recovered';
+      if (command.includes('vm recover')) {
+        name = 'recovered';
+        // Its guest finds what the original's has written.
+        cluster.allowViolation('no-lost-write');
+      }
       await cluster.run(3000);
       answer = await cluster.why(name);
     }

@@ -19,7 +19,7 @@ import type { Peer } from '../../../peer/peer.ts';
 import { type TypedPeer, typedPeer } from '../../../peer/typed-peer.ts';
 import { type Clock, pause } from '../../../ports/clock.ts';
 import type { Runner } from '../../../runner/api.ts';
-import type { StorageCatalog, VmView } from '../../../storage/api/storage.ts';
+import type { StorageAccess, StorageCatalog, VmView } from '../../../storage/api/storage.ts';
 import type { AdmissionControl, AdmittedStart, Placement } from '../../capacity/admission.ts';
 import type { ManagerMessages } from '../../messages.ts';
 import { assertAccessible, type InUseChecks } from '../in-use.ts';
@@ -35,7 +35,7 @@ const maxLockAttempts = 5;
 
 interface VmPowerOptions {
   readonly peer: Peer;
-  readonly storage: StorageCatalog;
+  readonly storage: StorageAccess & StorageCatalog;
   readonly ha: Ha;
   readonly runner: Pick<Runner, 'isHere'>;
   readonly views: VmViews;
@@ -270,9 +270,11 @@ export class VmPower {
 
   #notRunning(view: VmView): HoldfastError {
     const { holder } = view.lock;
-    if (view.spec.protected && !view.accessible.accessible) {
+    // The record alone tells whether it is off, whatever has become of its disks.
+    const record = this.#options.storage.accessibility([view.vm], 'namespace').get(view.vm);
+    if (view.spec.protected && record?.accessible === false) {
       const text = `VM ${view.name} cannot be marked as powered off now, so HA may restart it`;
-      return new HoldfastError('inaccessible', `${text}: ${view.accessible.text}`);
+      return new HoldfastError('inaccessible', `${text}: ${record.text}`);
     }
     if (this.#options.views.powerWhenNotRunning(view) === 'off') {
       return new HoldfastError('not-running', `VM ${view.name} is not running`);
