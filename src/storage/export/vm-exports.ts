@@ -5,7 +5,7 @@ import { HoldfastError, isError } from '../../model/errors.ts';
 import type { ObjectId } from '../../model/ids.ts';
 import type { NamespaceRecord } from '../../model/record.ts';
 import type { SpareDisk } from '../../model/storage/disk-move.ts';
-import { diskName, withSpec } from '../../model/vm/vm.ts';
+import { diskName, objectDisks, specOf, withSpec } from '../../model/vm/vm.ts';
 import type { OpenDisks } from '../api/disks.ts';
 import type { OpenDisk } from '../disk/open-disk.ts';
 import type { DiskExport, DiskOpener, DiskOpenerOptions, OpenRequest } from './disk-opener.ts';
@@ -49,8 +49,8 @@ export class VmExports {
     };
   }
 
-  /** Opens the requested disks one after the other; parked ones all at once, because their guest is waiting. If this
-   * rejects, the caller has to `close`. */
+  /** Opens the requested disks one after the other; parked ones all at once, because their guest is waiting, and
+   * so the layers, which may be hundreds. If this rejects, the caller has to `close`. */
   async open(): Promise<void> {
     const { record, request } = this;
     const { only, without, parked } = request;
@@ -59,11 +59,17 @@ export class VmExports {
       await Promise.all(objects.map((object) => this.openOne(object)));
       return;
     }
-    for (const object of record.disks) {
+    const specs = objectDisks(specOf(record).disks ?? []);
+    const layers: ObjectId[] = [];
+    for (const [index, object] of record.disks.entries()) {
       const name = diskName(record, object);
-      if (only !== undefined && name !== only.disk) continue;
-      if (without?.includes(name) !== true) await this.openOne(object);
+      if ((only !== undefined && name !== only.disk) || without?.includes(name) === true) continue;
+      if (specs[index]?.media === 'layer') layers.push(object);
+      else await this.openOne(object);
     }
+    if (layers.length === 0) return;
+    const opened = await Promise.allSettled(layers.map((object) => this.openOne(object)));
+    for (const one of opened) if (one.status === 'rejected') throw one.reason;
   }
 
   private async openOne(object: ObjectId): Promise<void> {
