@@ -1,6 +1,7 @@
 // A VM that has lost more hosts than its policy tolerates is recovered as a new one, and the original is left as it is.
 
 import { expect, it } from 'vitest';
+import { recoverVmTask } from '../../../src/manager/tasks/vm-tasks.ts';
 import { HoldfastError } from '../../../src/model/errors.ts';
 import { DiskError } from '../../../src/ports/disk.ts';
 import { NbdClient } from '../../../src/simulator/world/guest/nbd-client.ts';
@@ -277,5 +278,15 @@ it('refuses a VM that runs on the other side of a storage partition', async () =
   await expect(cluster.wait(two.manager.recoverVm('web', consent))).rejects.toThrow(
     'VM web is running on host-1',
   );
+  expect(two.manager.vms().map(({ name }) => name)).toEqual(['web']);
+});
+
+it('leaves nothing if its task is cancelled', async () => {
+  const { cluster, one, two, three } = await written(1);
+  await lose(cluster, one);
+  await lose(cluster, three);
+  const { id, done } = recoverVmTask(two.manager, null, 'web', consent);
+  await cluster.wait(two.manager.tasks.cancel(id));
+  await expect(cluster.wait(done)).rejects.toThrow('VM web2 was not created: it was cancelled');
   expect(two.manager.vms().map(({ name }) => name)).toEqual(['web']);
 });

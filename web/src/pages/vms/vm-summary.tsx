@@ -120,7 +120,7 @@ export function VmSummary({ vm }: { vm: VmReply }) {
     <>
       <Loaded resource={why}>{(reply) => <Why why={reply} />}</Loaded>
       {vm.migration && <Migration migration={vm.migration} />}
-      <VmTasks vm={vm} kinds={/^vm\.(clone|suspend|resume)$/} />
+      <VmTasks vm={vm} kinds={/^vm\.(clone|suspend|resume)$|^backup\.create$/} />
       {spec.description !== undefined && (
         <Card title="Description">
           <p class="vm-description">{spec.description}</p>
