@@ -76,7 +76,10 @@ it('backs up, clones and moves disks at paths', async () => {
   await expectContents('clone');
 
   await ask('vm', 'stop', 'db', '--force');
-  expect(await backUp()).toMatchObject({ consistency: 'offline', storedBytes: 0 });
+  const third = await backUp();
+  expect(third).toMatchObject({ consistency: 'offline' });
+  await ask('backup', 'restore', third.id, '--from', repository, '--as', 'offline');
+  await expectContents('offline');
   await ask('disk', 'move', 'db/disk0', '--to', 'builtin');
   await ask('disk', 'move', 'db/disk0', '--to', file('c.raw'));
   await ask('disk', 'move', 'db/disk1', '--to', file('d.raw'));
