@@ -129,11 +129,12 @@ export class LabCluster {
     await this.#devices(first);
     await this.#boot(first);
     signal.throwIfAborted();
-    const { accelerator } = await first.client.cluster();
+    const client = createClient([first.socket], { questionTimeoutMs: upWithinMs });
+    const { accelerator } = await client.cluster();
     await Promise.all(
       this.hosts.map(async (host) => {
         if (host === first) return;
-        const token = await first.client.createToken();
+        const token = await client.createToken();
         await this.#make(host, settingsOf(scenario, specOf(host), accelerator), token);
         await this.#devices(host);
         await this.#boot(host);

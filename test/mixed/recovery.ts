@@ -3,6 +3,7 @@
 import { readdirSync, statfsSync, statSync } from 'node:fs';
 import { basename } from 'node:path';
 import { hostShutdown, setMaintenance } from '../../src/api/client/maintenance.ts';
+import { removeSnapshot } from '../../src/api/client/operations/snapshots.ts';
 import { listTasks } from '../../src/api/client/operations/tasks.ts';
 import type { VmReply } from '../../src/api/schema/vm.ts';
 import type { LabHost } from '../../src/lab/host.ts';
@@ -21,6 +22,9 @@ export async function recover(testbed: Testbed, mayBeOff: boolean): Promise<VmRe
     if (mayBeOff && vm.power === 'off' && vm.protection.status !== 'protected') {
       await client.startVm(vmName);
     }
+    // A removal that was cancelled or short of space waits for its user.
+    const stopped = vm.spec.snapshots?.find((snapshot) => 'stopped' in snapshot);
+    if (stopped) await testbed.follow(removeSnapshot(client, vmName, stopped.name));
     guest.poll();
     const problem = vmProblem(vm);
     if (problem !== null) reports = guest.reports;
@@ -66,7 +70,9 @@ function vmProblem({ power, protection, note, spec, migration }: VmReply): strin
   const unsettled = snapshots.find(({ state }) => state !== 'ready');
   if (unsettled !== undefined) return `snapshot ${unsettled.name} is ${unsettled.state}`;
   const orphan = disks.find(
-    (disk) => 'media' in disk && snapshots.every(({ id }) => id !== disk.snapshot),
+    (disk) =>
+      'media' in disk &&
+      !snapshots.some(({ id }) => disk.media === 'removed' || id === disk.snapshot),
   );
   return orphan === undefined ? null : `it keeps ${orphan.name}`;
 }

@@ -8,8 +8,8 @@ import type { Step } from './steps.ts';
 interface Refusal {
   /** Absent: any operation. */
   readonly of?: readonly OperationName[];
-  /** The step's other operation, its fault or its condition. */
-  readonly beside: readonly (OperationName | Step['fault'] | 'hostDown')[];
+  /** The step's other operation, its fault or its condition. Absent: any other operation. */
+  readonly beside?: readonly (OperationName | Step['fault'] | 'hostDown')[];
   /** Matches `CODE: MESSAGE`. */
   readonly error: RegExp;
 }
@@ -21,6 +21,24 @@ const refusals: readonly Refusal[] = [
   { of: ['export', 'exportSnapshot', 'start'], beside: ['start'], error: /^already-running/ },
   { beside: ['removeSnapshot', 'revert'], error: /has no snapshot|is being removed/ },
   { beside: ['removeDisk', 'revert'], error: /has no disk/ },
+  {
+    of: ['snapshot', 'memorySnapshot', 'suspend', 'moveToPath'],
+    beside: ['moveToPath'],
+    error: /at (a|the) path/,
+  },
+  { of: ['moveToPath'], beside: ['snapshot', 'memorySnapshot'], error: /has snapshots/ },
+  { of: ['moveToStore'], beside: ['moveToStore'], error: /already/ },
+  // The table in docs/reference/operations.md refuses or cancels it, and the error names the other operation.
+  { beside: ['stop', 'reboot'], error: /is being (stopped|rebooted)/ },
+  { beside: ['export', 'exportSnapshot'], error: /^(conflict|lock-held).* (served|read)/ },
+  { of: ['export', 'exportSnapshot'], error: /^(conflict|lock-held).* (being|migrating)/ },
+  { of: ['start'], beside: ['moveToPath', 'moveToStore'], error: /being moved/ },
+  { of: ['reboot'], beside: ['memorySnapshot'], error: /is busy/ },
+  {
+    of: ['reboot', 'migrate'],
+    beside: ['migrate', 'maintenance', 'drainHost'],
+    error: /^conflict.* migrat/,
+  },
   { of: ['restore', 'prune'], beside: ['prune'], error: /^unknown-backup/ },
 ];
 
@@ -32,7 +50,7 @@ export function isExpected({ code, message }: ApiError, step: Step, index: numbe
   return refusals.some(
     ({ of, beside, error }) =>
       (of?.some((name) => name === operations[index]) ?? true) &&
-      beside.some((cause) => causes.includes(cause)) &&
+      (beside?.some((cause) => causes.includes(cause)) ?? operations.length > 1) &&
       error.test(`${code}: ${message}`),
   );
 }
