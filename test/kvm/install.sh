@@ -47,6 +47,7 @@ join h3 --address 127.0.0.3 --kind witness
 kill $!
 wait
 configure /var/lib/holdfast
+echo "capacity: {cpus: 4}" | tee -a /var/lib/holdfast{,-h2}/config.yaml
 
 install -d -o nobody /srv/backups /mnt/backups
 usermod --password '*' root

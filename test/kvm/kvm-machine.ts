@@ -74,8 +74,9 @@ export class KvmMachine extends Machine {
   async boot(): Promise<void> {
     rmSync(this.#file('console'), { force: true });
     this.#port = await freePort();
-    const processor = this.isEmulated ? '-accel tcg -cpu EPYC,check=off' : '-accel kvm -cpu host';
-    const options = `-machine q35 ${processor} -smp 2 -m 4G -nodefaults -display none -no-reboot
+    // With two emulated CPUs, QEMU 7.2 has hung or aborted while the machine's guests were booting.
+    const processor = this.isEmulated ? '-accel tcg -cpu EPYC,check=off -smp 1' : '-accel kvm -cpu host -smp 2';
+    const options = `-machine q35 ${processor} -m 4G -nodefaults -display none -no-reboot
       -serial file:console -drive file=disk,format=raw,if=virtio,cache=unsafe -device virtio-rng-pci
       -nic user,model=virtio-net-pci,restrict=on,hostfwd=tcp:127.0.0.1:${this.#port}-10.0.2.15:22`;
     const kernel = [
@@ -99,6 +100,7 @@ export class KvmMachine extends Machine {
 
   #login(): string[] {
     const options = `-F none -p ${this.#port} -o BatchMode=yes -o IdentitiesOnly=yes -o LogLevel=error
+      -o ServerAliveInterval=60
       -o StrictHostKeyChecking=no -o UserKnownHostsFile=/dev/null -o StreamLocalBindUnlink=yes root@127.0.0.1`;
     return ['-i', this.#file('key'), '-S', this.#file('ssh'), ...options.split(/\s+/)];
   }
