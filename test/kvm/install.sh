@@ -3,7 +3,7 @@
 # command takes a second, and under emulation half a minute.
 #
 #   h1  the package's own service
-#   h2  a copy of that service, without vhost-net
+#   h2  a copy of that service, without vhost-net and I/O workers
 #   h3  a witness
 #
 # Usage: install.sh ACCELERATOR
@@ -13,7 +13,7 @@ accelerator=$1
 configure() {
     local file=$1/config.yaml
     grep -q '^hypervisor:' "$file" || echo 'hypervisor:' >>"$file"
-    sed -i -e "s/^hypervisor:/&\n  accelerator: $accelerator/" -e 's/append: console=/append: holdfast.interval_ms=2000 console=/' "$file"
+    sed -i -e "s/^hypervisor:/&\n  accelerator: $accelerator/" -e 's/append: console=/append: holdfast.interval_ms=4000 console=/' "$file"
     cat >>"$file" <<END
 timings:
   heartbeatInterval: 5s
@@ -25,6 +25,10 @@ timings:
   registerTimeout: 20s
   commitTimeout: 10s
   changeTimeout: 90s
+  directorySync: 30s
+  repairInterval: 20s
+  resyncRetry: 5s
+  bitmapClear: 60s
   guestSilentAfter: 10m
 END
 }
@@ -48,6 +52,12 @@ kill $!
 wait
 configure /var/lib/holdfast
 echo "capacity: {cpus: 4}" | tee -a /var/lib/holdfast{,-h2}/config.yaml
+sed -i 's/^storage:/&\n  workers: 0/' /var/lib/holdfast-h2/config.yaml
+
+# At their usual priority, three daemons on one slow CPU keep QEMU from starting in time.
+for unit in holdfast{,-h2,-h3}; do
+    printf '[Service]\nNice=-1\n' | install -D -m 644 /dev/stdin "/etc/systemd/system/$unit.service.d/nice.conf"
+done
 
 install -d -o nobody /srv/backups /mnt/backups
 usermod --password '*' root

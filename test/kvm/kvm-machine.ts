@@ -120,7 +120,7 @@ export class KvmMachine extends Machine {
   /** Repeats the attempt while it rejects or gives false. Gives up at once if the machine has crashed. */
   async until<T>(what: string, attempt: () => Promise<T | false>): Promise<T> {
     let problem: unknown;
-    for (const endMs = Date.now() + patienceMs; Date.now() < endMs; await sleep(3000)) {
+    for (const endMs = Date.now() + patienceMs; Date.now() < endMs; await sleep(5000)) {
       if (!this.isOn) throw new Error(`the machine went off before ${what}`);
       try {
         const result = await attempt();

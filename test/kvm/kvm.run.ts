@@ -69,14 +69,25 @@ async function resultOf(id: string): Promise<unknown> {
     const task = await getTask(api, id);
     return task.endedAt !== null && task;
   });
-  expect(ended).toMatchObject({ state: 'succeeded', error: null });
+  if (ended.state !== 'succeeded') throw new Error(`${ended.title}: ${ended.error?.message}`);
   return ended.result;
+}
+
+/** Has a second try if the emulated machine was too slow for the daemon's limit on a start of QEMU. */
+function patiently<T>(start: () => Promise<T>): Promise<T> {
+  return start().catch((error: Error) => {
+    if (!machine.isEmulated || !error.message.includes('QEMU did not respond within')) throw error;
+    console.log(`Trying again: ${error.message}`);
+    return start();
+  });
 }
 
 /** The guest must continue: the same boot, and further writes. */
 async function migrate(to: string): Promise<void> {
   const { boot } = await answer();
-  for (const { id } of await migrateVm(api, 'web', { to })) await resultOf(id);
+  await patiently(async () => {
+    for (const { id } of await migrateVm(api, 'web', { to })) await resultOf(id);
+  });
   await untilSafeOn(to);
   expect(await answer((await answer()).counter)).toMatchObject({ boot });
 }
@@ -131,7 +142,7 @@ it('starts a jailed guest with the default hardware, which answers on its VLAN',
   console.log(`The guest's CPU model is ${spec.hardware?.cpuModel}.`);
   await machine.sh('head -c 16M /dev/urandom >data');
   await withDataDisk('web', 'qemu-img convert -n -f raw -O raw data');
-  await api.startVm('web', { on: 'h2' });
+  await patiently(() => api.startVm('web', { on: 'h2' }));
   expect(await answer()).toMatchObject({ counterAtBoot: 0, intact: true });
 
   const pid = await guestPid();
@@ -211,7 +222,7 @@ it('backs the running guest up to NFS, and restores its data', async () => {
   );
 
   await api.changeVm('copy', { cpus: 1, nics: { nic0: null, nic1: null } });
-  const { id } = await api.startVm('copy', { on: 'h1' });
+  const { id } = await patiently(() => api.startVm('copy', { on: 'h1' }));
   const reports = await machine.until('the copy has checked its disk', () =>
     machine.sh(`grep -B 9 -E 'verify (ok|bad)' /run/holdfast/${id}/serial.log`),
   );
@@ -228,7 +239,7 @@ it('migrates it back to the host without vhost-net', async () => {
 
 it('restarts it with every flushed write when its host dies', async () => {
   const before = await answer();
-  await machine.sh(`systemctl disable holdfast-h2
+  await machine.sh(`systemctl --no-reload disable holdfast-h2
     echo 1 >/sys/fs/cgroup/system.slice/holdfast-h2.service/cgroup.kill
     systemctl stop holdfast-h2`);
   const serial = await machine.sh(`cat /run/holdfast-h2/${(await api.vm('web')).id}/serial.log`);
@@ -244,12 +255,12 @@ it('restarts it with every flushed write when its host dies', async () => {
 
 it('shuts the guest down when its host reboots, and starts it again', async () => {
   const before = await answer();
-  expect(await machine.reboot()).not.toMatch(/FAILED|Waiting for process/);
+  expect.soft(await machine.reboot()).not.toMatch(/FAILED|Waiting for process/);
   const journal = await machine.sh(
     'journalctl --boot -1 --output cat --unit holdfast --unit holdfast-shutdown',
   );
-  expect(journal).toContain('its guests: 0 migrated, 1 shut down');
-  expect(journal).toContain('holdfast-shutdown.service: Deactivated successfully');
+  expect.soft(journal).toContain('its guests: 0 migrated, 1 shut down');
+  expect.soft(journal).toContain('holdfast-shutdown.service: Deactivated successfully');
 
   const after = await answer(before.counter);
   expect(after.intact).toBe(true);
