@@ -76,6 +76,17 @@ export class StorageDaemon {
 
   /** Leaves no process and no socket behind if it rejects. */
   static async start(options: StorageDaemonOptions, request: ChainRequest): Promise<StorageDaemon> {
+    return StorageDaemon.#launch(options, request).catch((error: unknown) => {
+      // On a busy host, QEMU 7.2's monitor rarely greets an early client and then never answers anyone.
+      if (!isError(error, 'timeout')) throw error;
+      return StorageDaemon.#launch(options, request);
+    });
+  }
+
+  static async #launch(
+    options: StorageDaemonOptions,
+    request: ChainRequest,
+  ): Promise<StorageDaemon> {
     const { serve } = request;
     const settings = await options.jail();
     const jail = settings === null ? [] : toolJailOptions(storageDaemonProgram, settings);
