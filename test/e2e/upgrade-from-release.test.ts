@@ -43,26 +43,10 @@ async function convert(args: (uri: string) => string[]): Promise<void> {
   await service.end('SIGTERM');
 }
 
-async function untilGuestWrites(host: string): Promise<void> {
-  const { wrote } = cluster.reports(host, vm);
-  await until('the guest writes', () => cluster.reports(host, vm).wrote > wrote + 1);
-}
-
-/** What the operator waits for before the next host. */
-async function untilHealthy(host: string): Promise<void> {
-  await until(`${host} is back and all copies are in sync`, async () => {
-    const known = await api(host).hosts();
-    const isBack = known.every(
-      ({ state, storage }) => /master/i.test(state) && storage === 'reachable',
-    );
-    return isBack && (await api(host).objects({ problems: true })).length === 0;
-  });
-}
+const untilGuestWrites = (host: string) => cluster.untilGuestWrites(host, vm);
 
 async function install(host: string, program: string): Promise<void> {
-  await cluster.stopDaemon(host);
-  await cluster.using(program, () => cluster.boot(host));
-  await untilHealthy(host);
+  await cluster.install(host, program);
   await untilGuestWrites('host-1');
 }
 
@@ -70,9 +54,8 @@ beforeAll(async () => {
   oldProgram = await buildRelease('fea5fc9');
   cluster = new MixedCluster();
   services = new DiskServices(cluster, 'archive/disk0');
+  await cluster.startWith(oldProgram);
   await cluster.using(oldProgram, async () => {
-    // With a long lease the guest outlives the restart of its daemon on a busy machine, too.
-    await cluster.start(3, (config) => `${config}timings:\n  leaseDuration: 20s\n`);
     await cluster.ask('host-1', 'vm', 'create', 'web', '--memory', '96MiB', '--disk', '64MiB');
     await cluster.ask('host-1', 'vm', 'start', 'web', '--on', 'host-1');
     await cluster.ask('host-1', 'vm', 'create', 'archive', '--memory', '96MiB', '--disk', '8MiB');

@@ -15,7 +15,7 @@ import {
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
-import { type Ran, RealCluster } from './real-cluster.ts';
+import { type Ran, RealCluster, until } from './real-cluster.ts';
 
 const checkout = fileURLToPath(new URL('../../..', import.meta.url));
 const execute = promisify(execFile);
@@ -55,7 +55,8 @@ async function buildIn(folder: string, commit: string): Promise<void> {
   await execute('tar', ['-xf', archive], { cwd: folder });
   if (hasSamePackages(folder)) symlinkSync('../../../node_modules', join(folder, 'node_modules'));
   else await execute('npm', ['ci', '--loglevel=error'], { cwd: folder });
-  await execute('make', ['-o', 'packages', '-o', 'node_modules/.stamp', 'build'], { cwd: folder });
+  const skipped = ['packages', 'node_modules/.stamp', 'dist/web/index.html'];
+  await execute('make', [...skipped.flatMap((target) => ['-o', target]), 'build'], { cwd: folder });
   // The guest is only the workload, so that of this checkout will do.
   mkdirSync(join(folder, 'build'));
   symlinkSync('../../../guest', join(folder, 'build/guest'));
@@ -96,6 +97,37 @@ export class MixedCluster extends RealCluster {
     closeSync(log);
     this.daemons.set(host, child);
     return child;
+  }
+
+  /** Three hosts. With their long lease a guest outlives the restart of its daemon on a busy machine, too. */
+  startWith(program: string): Promise<void> {
+    return this.using(program, () =>
+      this.start(3, (config) => `${config}timings:\n  leaseDuration: 50s\n`),
+    );
+  }
+
+  programOf(host: string): string {
+    return this.daemons.get(host)?.spawnargs[1] ?? this.program;
+  }
+
+  /** Restarts a daemon with another program, and waits for what an operator waits for before the next host. */
+  async install(host: string, program: string): Promise<void> {
+    await this.stopDaemon(host);
+    await this.using(program, () => this.boot(host));
+    const api = this.api(host);
+    await until(`${host} is back and all copies are in sync`, async () => {
+      const isBack = (await api.hosts()).every(
+        ({ state, storage }) => /master/i.test(state) && storage === 'reachable',
+      );
+      return isBack && (await api.objects({ problems: true })).length === 0;
+    });
+  }
+
+  /** Counts lines, because a revert takes the guest's number back. */
+  async untilGuestWrites(host: string, vm: string): Promise<void> {
+    const writes = () => this.said(host, vm).split('holdfast: wrote').length;
+    const before = writes();
+    await until(`the guest writes on ${host}`, () => writes() > before + 1);
   }
 
   /** Runs `work` with another program. */
