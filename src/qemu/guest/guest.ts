@@ -447,14 +447,14 @@ export class QemuGuest implements Guest {
 
   async #onPanic(canContinue: boolean): Promise<void> {
     const { machine, clock, log } = this.#context;
-    // A migration or a snapshot may rely on the processors staying stopped.
-    const isHeld = () =>
-      this.#migration.isActive || this.#launch.record?.layerWork?.kind === 'hold';
     if (canContinue && machine.hasAgentPort && !this.#isReleased) {
       this.#events.emit({ type: 'dumping' });
       try {
         await this.#saveOrThrow({ hasPanicked: true });
-        if (!isHeld()) await runUntilDumped(this.#requireQmp(), clock);
+        const qmp = this.#requireQmp();
+        const mustStayStopped =
+          (await isHeld(qmp, () => this.#launch.record)) || this.#migration.isActive;
+        if (!mustStayStopped) await runUntilDumped(qmp, clock);
       } catch (error) {
         log.debug('no longer waiting for a crash dump', { vm: this.name, error: String(error) });
       }
