@@ -63,6 +63,32 @@ export function guestCpuOf(hardware: GuestCpu): GuestCpu {
   return { ...cpuChoiceOf(hardware), ...(addressBits === undefined ? {} : { addressBits }) };
 }
 
+function unmetFlag(guest: Partial<GuestCpu>, cpu: HostCpu | undefined): string | null {
+  for (const [flag, isOn] of effectiveFlags(guest)) {
+    const isMet = cpu?.flags.includes(flag) || (!isOn && cpu?.missingFlags.includes(flag));
+    if (!isMet) return flag;
+  }
+  return null;
+}
+
+/** Placement asks for each VM and host, and thousands of VMs share a few lists of some thirty flags. */
+const unmetFlags = new WeakMap<HostCpu, Map<string, string | null>>();
+const maxCachedLists = 256;
+
+function cachedUnmetFlag(guest: Partial<GuestCpu>, cpu: HostCpu | undefined): string | null {
+  const { baseCpuFlags = [], cpuFlags = [] } = guest;
+  if (baseCpuFlags.length + cpuFlags.length === 0) return null;
+  if (cpu === undefined) return unmetFlag(guest, cpu);
+  const known = unmetFlags.get(cpu) ?? new Map<string, string | null>();
+  const key = `${baseCpuFlags.join()},${cpuFlags.join()}`;
+  const cached = known.get(key);
+  if (cached !== undefined) return cached;
+  if (known.size >= maxCachedLists) known.clear();
+  const flag = unmetFlag(guest, cpu);
+  unmetFlags.set(cpu, known.set(key, flag));
+  return flag;
+}
+
 /** Returns what the host lacks, such as `CPU flag pcid`; null if it can run the guest. */
 export function unmetCpu(guest: Partial<GuestCpu>, offer: CpuOffer | undefined): string | null {
   const { cpuModel, addressBits = 0 } = guest;
@@ -70,10 +96,8 @@ export function unmetCpu(guest: Partial<GuestCpu>, offer: CpuOffer | undefined):
   if (cpuModel && !offer?.cpuModels.includes(cpuModel) && !cpu?.models.includes(cpuModel)) {
     return `CPU model ${cpuModel}`;
   }
-  for (const [flag, isOn] of effectiveFlags(guest)) {
-    const isMet = cpu?.flags.includes(flag) || (!isOn && cpu?.missingFlags.includes(flag));
-    if (!isMet) return `CPU flag ${flag}`;
-  }
+  const flag = cachedUnmetFlag(guest, cpu);
+  if (flag !== null) return `CPU flag ${flag}`;
   if (addressBits <= (cpu?.addressBits ?? 0)) return null;
   return `processor with the ${addressBits} address bits that this much memory needs`;
 }
