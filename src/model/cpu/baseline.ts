@@ -79,13 +79,17 @@ export function baselineCpu(hosts: Hosts): GuestCpu {
   return cpuChoiceOf({ cpuModel: named ?? level, baseCpuFlags: flags.map((it) => `+${it}`) });
 }
 
-/** The baseline, if it has flags and the guest has a bare x86-64 level, which has no mitigations; else null. */
+/** Each vendor has a flag against Speculative Store Bypass, which stands for all mitigations here. */
+function namesMitigations({ baseCpuFlags = [], cpuFlags = [] }: GuestCpu): boolean {
+  return [...baseCpuFlags, ...cpuFlags].some((flag) => flag.endsWith('ssbd'));
+}
+
+/** The baseline, if it has mitigations and the guest has an x86-64 level without them; else null. */
 export function betterCpu(guest: GuestCpu, hosts: Hosts): GuestCpu | null {
   const isLevel = /^(qemu64|kvm64|x86-64-v)/.test(guest.cpuModel);
-  const wasChosen = guest.baseCpuFlags?.some((flag) => flag !== '+topoext') === true;
-  if (!isLevel || wasChosen || guest.cpuFlags?.some((flag) => flag.endsWith('ssbd'))) return null;
+  if (!isLevel || namesMitigations(guest)) return null;
   const best = baselineCpu(hosts);
-  return best.baseCpuFlags === undefined ? null : best;
+  return namesMitigations(best) ? best : null;
 }
 
 /** On AMD, a guest sees the threads of a core only with the flag `topoext`. */

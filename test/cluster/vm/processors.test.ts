@@ -2,6 +2,7 @@
 
 import { afterEach, expect, it } from 'vitest';
 import type { VmRequest } from '../../../src/manager/api.ts';
+import { chooseCpu } from '../../../src/manager/vm/devices/cpu.ts';
 import { withOfferedHardware } from '../../../src/manager/vm/hardware.ts';
 import type { Cluster } from '../../support/cluster.ts';
 import { disks, MiB, offer, threeHosts } from './support.ts';
@@ -97,6 +98,30 @@ it('counts a host that is down, and assumes little of one that it has never seen
   expect(findings.find(({ reason }) => reason === 'basic-cpu')?.text).toContain('Haswell-v4');
   await change({ cpuModel: 'auto' });
   expect(hardware().cpuModel).toBe('Haswell-v4');
+});
+
+it('suggests mitigations to a VM that was created while a host emulated', async () => {
+  const emulating = { accelerator: 'tcg', cpu: { ...skylake.cpu, flags: ['smep'] } };
+  cluster = await threeHosts([skylake, skylake, emulating]);
+  await create();
+  expect(hardware().baseCpuFlags).toEqual(['+smep']);
+  const reasons = async () =>
+    (await cluster.wait(manager().why.vm('web'))).findings.map(({ reason }) => reason);
+  expect(await reasons()).not.toContain('basic-cpu');
+  offer(cluster, 'host-3', skylake);
+  await cluster.run(2000);
+  expect(await reasons()).toContain('basic-cpu');
+});
+
+it('allows 1 TiB at feature level 2 only with the model host', async () => {
+  cluster = await threeHosts([skylake, skylake, skylake]);
+  await create();
+  const spec = { ...manager().vm('web').spec, memoryBytes: 2 ** 40 };
+  const upgrade = { level: 2, require: (level: number) => expect.unreachable(`level ${level}`) };
+  const choose = (cpuModel: string) =>
+    chooseCpu(spec, { cpuModel }, { offers: [], unknown: [], upgrade });
+  expect(choose('host')).toEqual({ cpuModel: 'host' });
+  expect(() => choose('x86-64-v3')).toThrow('level 3');
 });
 
 it('warns of a host that lacks the processor of a VM, and fails over to another', async () => {

@@ -96,6 +96,8 @@ export function chooseCpu(
     cpuFlags,
   });
   if (memoryBytes <= maxNarrowMemoryBytes) return cpu;
+  // Under KVM this model has the address width of its host, in every release.
+  if (cpuModel === 'host' && upgrade.level < 3) return cpu;
   upgrade.require(3, `More than ${formatSize(maxNarrowMemoryBytes)} of memory`);
   return { ...cpu, addressBits: addressBitsFor(memoryBytes) };
 }
