@@ -99,12 +99,19 @@ export type AddedDisk = {
   readonly isAttached: boolean;
 };
 
-/** For a VM that runs on this host, or is off. After any error but `outcome-unknown` it has the disks that it had. */
+/** For a VM that runs on this host, or is off. After any error but `outcome-unknown` it has the disks that it had.
+ * `check` runs under the VM's lock, after any wait, and refuses the change by throwing. */
 export interface DiskChanger {
   /** Chooses the name of the disk, and that of a new image. */
-  add(vm: VmId, disk: DiskSpec, control: Control, fill?: FillDisk): Promise<AddedDisk>;
+  add(
+    vm: VmId,
+    disk: DiskSpec,
+    control: Control,
+    check: () => void,
+    fill?: FillDisk,
+  ): Promise<AddedDisk>;
   /** Deletes the disk, unless it is a file or an adopted image. */
-  remove(vm: VmId, disk: string, control: Control): Promise<void>;
+  remove(vm: VmId, disk: string, control: Control, check: () => void): Promise<void>;
 }
 
 /** For a VM that runs on this host, or is off. */

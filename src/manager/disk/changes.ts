@@ -4,7 +4,13 @@ import type { Ha } from '../../ha/api.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import { withRemovedDisk } from '../../model/vm/disk-list.ts';
 import { unusableText } from '../../model/vm/path-disk.ts';
-import { type DiskSpec, isPathDisk, isRbdDisk, type VmSpec } from '../../model/vm/vm.ts';
+import {
+  type DiskSpec,
+  isPathDisk,
+  isRbdDisk,
+  isRemovedDisk,
+  type VmSpec,
+} from '../../model/vm/vm.ts';
 import type { AddedDisk, FillDisk, Runner } from '../../runner/api.ts';
 import type { StorageCatalog, VmView } from '../../storage/api/storage.ts';
 import type { DiskRequest, Manager, Policies } from '../api.ts';
@@ -14,7 +20,12 @@ import type { Tasks } from '../tasks/tasks.ts';
 import { withChangedHardware } from '../vm/hardware.ts';
 import type { VmImport } from '../vm/import.ts';
 import { assertAccessible } from '../vm/in-use.ts';
-import { assertUnowned, withDefaultStorage, withImages } from '../vm/rbd-disks.ts';
+import {
+  assertImagesFree,
+  assertUnowned,
+  withDefaultStorage,
+  withImages,
+} from '../vm/rbd-disks.ts';
 import { refused } from '../vm/refused.ts';
 import { assertPathFormats } from '../vm/rules.ts';
 import { assertPathsFree, toDisk } from '../vm/spec.ts';
@@ -29,6 +40,12 @@ interface Options extends PlacementContext {
   readonly policies: Policies;
 }
 
+interface Removal {
+  readonly remove: string;
+  /** Only snapshots had the disk when the user asked. */
+  readonly fromSnapshots?: true;
+}
+
 const diskChange = {
   level: 2,
   feature: 'Adding or removing a disk',
@@ -39,23 +56,30 @@ const diskChange = {
 export function createDiskChanges(
   options: Options,
 ): Pick<Manager, 'addDisk' | 'importDisk' | 'removeDisk'> {
-  const { dispatcher, runner } = options;
+  const { dispatcher, runner, storage, views } = options;
   const add = dispatcher.define<{ change: { add: DiskSpec } }, AddedDisk>({
     ...diskChange,
     kind: 'disk.add',
     addsObjectsTo: ({ vm }) => vm,
     variant: 'add',
     describe: ({ name }) => ({ title: `Add a disk to VM ${name}` }),
-    work: ({ vm }, { change }, { control }) => runner.diskChanges.add(vm, change.add, control),
+    work: ({ vm, spec }, { change }, { control }) =>
+      runner.diskChanges.add(vm, change.add, control, () => {
+        const alone = { ...spec, disks: [change.add] };
+        assertPathsFree(alone, () => storage.vms());
+        assertImagesFree(alone, () => storage.vms());
+      }),
   });
-  const remove = dispatcher.define<{ change: { remove: string } }, { disk: string }>({
+  const remove = dispatcher.define<{ change: Removal }, { disk: string }>({
     ...diskChange,
     kind: 'disk.remove',
     toleratesLostDisks: true,
     variant: 'remove',
     describe: ({ name }, { change }) => ({ title: `Remove ${name}/${change.remove}` }),
     async work({ vm }, { change }, { control }) {
-      await runner.diskChanges.remove(vm, change.remove, control);
+      await runner.diskChanges.remove(vm, change.remove, control, () =>
+        assertAsAsked(views.find(vm).spec, change),
+      );
       return { disk: change.remove };
     },
   });
@@ -68,10 +92,19 @@ export function createDiskChanges(
       importDisk(options, await dispatcher.find(diskChange, nameOrId), request, user),
     removeDisk: (nameOrId, disk, user) =>
       remove.request(nameOrId, user, async (view) => {
-        await pinAddresses(options, view, diskNamed(view.spec, disk));
-        return { change: { remove: disk } };
+        const found = diskNamed(view.spec, disk);
+        await pinAddresses(options, view, found);
+        return { change: { remove: disk, ...(isRemovedDisk(found) && { fromSnapshots: true }) } };
       }),
   };
+}
+
+/** Of two equal requests that have waited, the second must not delete the disk from the snapshots. */
+function assertAsAsked({ disks }: VmSpec, { remove, fromSnapshots }: Removal): void {
+  const disk = disks.find(({ name }) => name === remove);
+  if (disk === undefined || isRemovedDisk(disk) === (fromSnapshots === true)) return;
+  const text = fromSnapshots ? 'the VM has got it back meanwhile' : 'it was removed meanwhile';
+  throw new HoldfastError('conflict', text, { todo: '' });
 }
 
 /** Without recorded addresses, the disks behind a removed one would move up. */
@@ -164,7 +197,7 @@ function beginImport(
     };
     const started = tasks.start({ ...spec, cancelRole: 'operator' }, ({ control }) => {
       control.onCancel(abort);
-      return runner.diskChanges.add(vm, disk, control, fill);
+      return runner.diskChanges.add(vm, disk, control, () => {}, fill);
     });
     const done = started.done.then(() => undefined);
     done.catch(reject);

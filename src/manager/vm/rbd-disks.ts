@@ -83,7 +83,7 @@ async function assertUsable(storage: string, storages: Storages): Promise<void> 
 }
 
 /** This catches mistakes and guarantees nothing: the directory may lag, and two storages may name one pool. */
-function assertImagesFree(spec: VmSpec, others: () => readonly VmView[]): void {
+export function assertImagesFree(spec: VmSpec, others: () => readonly VmView[]): void {
   const disks = rbdDisks(spec.disks).filter((disk) => disk.adopted === true);
   if (disks.length === 0) return;
   const keyOf = ({ storage, image }: RbdDisk) => `${storage}/${image}`;

@@ -17,6 +17,7 @@ import {
   objectDisks,
   type VmSpec,
 } from '../../model/vm/vm.ts';
+import { pause } from '../../ports/clock.ts';
 import type { ServedObject } from '../../ports/hypervisor/disk-layers.ts';
 import type { DiskReader } from '../../storage/api/local-nbd.ts';
 import type { RunnerContext } from '../context.ts';
@@ -26,6 +27,7 @@ import { inMemory, openDisk } from './readers.ts';
 import { ViewScope } from './scope.ts';
 
 const changesContext = 'qemu:dirty-bitmap:changes';
+const leasePollMs = 100;
 
 export class OpenView extends ViewScope {
   readonly #request: CaptureRequest;
@@ -130,7 +132,7 @@ export class OpenView extends ViewScope {
     const verified = this.#verified.then(async () => {
       try {
         if (this.failure === null && !this.isClosed) {
-          await objects.unlessOver(this.#instant?.assertPreserved() ?? Promise.resolve());
+          await objects.unlessOver(this.#instant?.assertPreserved() ?? this.#untilLeased());
           objects.assertWanted();
         }
       } catch (error) {
@@ -141,6 +143,14 @@ export class OpenView extends ViewScope {
     });
     this.#verified = verified.catch(() => undefined);
     return verified;
+  }
+
+  /** Files and RBD images can be read without a lease. Only a valid one proves that no other host has started the VM. */
+  async #untilLeased(): Promise<void> {
+    const { storage, clock } = this.context;
+    while (storage.leaseDeadline(this.held.vm) === null && !this.isClosed) {
+      await pause(clock, leasePollMs);
+    }
   }
 }
 

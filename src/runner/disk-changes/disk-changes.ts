@@ -63,10 +63,17 @@ export class DiskChanges implements DiskChanger {
     this.#parts = parts;
   }
 
-  add(vm: VmId, wanted: DiskSpec, control: Control, fill?: FillDisk): Promise<AddedDisk> {
+  add(
+    vm: VmId,
+    wanted: DiskSpec,
+    control: Control,
+    check: () => void,
+    fill?: FillDisk,
+  ): Promise<AddedDisk> {
     return this.#run(vm, 'diskAdd', control, 'Cannot add a disk to VM ', async (held) => {
       const { self, storage, emit } = this.#context;
       const disk = await this.#named(held, wanted);
+      check();
       const voters = storage.objects(vm).find(({ kind }) => kind === 'namespace')?.voters ?? [];
       const preferred = isScratch(disk) ? [self] : voters;
       const parts = { writers: this.#parts.writers, disks: held.running?.disks ?? null };
@@ -87,10 +94,11 @@ export class DiskChanges implements DiskChanger {
     });
   }
 
-  remove(vm: VmId, name: string, control: Control): Promise<void> {
+  remove(vm: VmId, name: string, control: Control, check: () => void): Promise<void> {
     return this.#run(vm, 'diskRemove', control, `Cannot remove ${name} from VM `, async (held) => {
       const { spec } = this.#view(vm);
       const isRemoved = spec.disks.some((disk) => disk.name === name && isRemovedDisk(disk));
+      check();
       withRemovedDisk(spec, name); // throws before the guest is asked
       held.commit();
       if (held.running !== null && !isRemoved) await this.#unplug(held, held.running, name);

@@ -19,6 +19,7 @@ import {
   type DiskSpec,
   isPathDisk,
   isRbdDisk,
+  isRemovedDisk,
   isScratch,
   runnerService,
 } from '../../model/vm/vm.ts';
@@ -68,6 +69,7 @@ export class Resizer {
     if (earlier !== null) await this.settle(earlier);
     const disk = this.#disk(name);
     if (disk === undefined) throw this.#refused(name, 'there is no such disk');
+    if (isRemovedDisk(disk)) throw this.#refused(name, 'it was removed meanwhile');
     const { spec } = locked.objects;
     if (spec.snapshots !== undefined && !isScratch(disk)) {
       this.#context.requireLevel(diskHistoryLevel, 'Changing the disks of a VM with snapshots');

@@ -57,7 +57,7 @@ export class Operations implements VmOperations {
       await turn.ended;
     });
     context.storage.onLease({
-      // Reads wait in the disks until the lease is valid again, so nothing has to be paused.
+      // Nothing has to be paused: reads of the store wait for the lease, and so does the verification of a view.
       lapsed: (vm, onPaused) => {
         const turn = this.#active.get(vm);
         if (turn?.isOffline && turn.rule.content === 'reads' && !vms.has(vm)) onPaused();
