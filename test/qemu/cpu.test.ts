@@ -57,7 +57,7 @@ describe('the processor of a guest', { timeout: patience }, () => {
     await guest.migrate();
     const expected = { model: 44, smep: true, smap: false, svm: true, 'phys-bits': 42 };
     for (const [property, value] of Object.entries(expected)) {
-      expect(await guest.onTarget(property), property).toBe(value);
+      expect([property, await guest.onTarget(property)]).toEqual([property, value]);
     }
   });
 

@@ -60,10 +60,6 @@ export function chainOf(spec: Disks, disk: string, at?: number): string[] {
   return [disk, ...layersOf(spec, disk, at).map(({ name }) => name)];
 }
 
-export function hasLayers({ disks }: Disks): boolean {
-  return objectDisks(disks).some(({ media }) => media === 'layer');
-}
-
 /** The definition of a copy of the VM, whose disks are flat. */
 export function withoutSnapshots(whole: VmSpec): VmSpec {
   const { snapshots: _, ...spec } = whole;

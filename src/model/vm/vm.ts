@@ -138,7 +138,9 @@ export function diskName(
   record: Pick<NamespaceRecord, 'files' | 'disks'>,
   object: ObjectId,
 ): string {
-  const names = objectNames.get(record.files) ?? objectDisks(specOf(record).disks ?? []).map(({ name }) => name);
+  const names =
+    objectNames.get(record.files) ??
+    objectDisks(specOf(record).disks ?? []).map(({ name }) => name);
   objectNames.set(record.files, names);
   return names[record.disks.indexOf(object)] ?? object;
 }

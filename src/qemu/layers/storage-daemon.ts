@@ -17,7 +17,7 @@ import { QmpClient } from '../qmp/qmp.ts';
 import { settlesWithin } from '../run-files.ts';
 import { chainNodes } from './nodes.ts';
 
-export const storageDaemonProgram = 'qemu-storage-daemon';
+const storageDaemonProgram = 'qemu-storage-daemon';
 
 export interface StorageDaemonOptions {
   readonly runDir: string;

@@ -88,12 +88,15 @@ export class DiskResizes {
     });
   }
 
-  #with<Result>(operation: Operation, disk: string, work: Work<Result>): Promise<Result> {
+  async #with<Result>(operation: Operation, disk: string, work: Work<Result>): Promise<Result> {
     const { running } = operation;
     const held = { ...operation, objects: new VmObjects(this.#context, this.#diskSets, operation) };
-    return running === null
-      ? this.#withoutGuest(held, disk, work).finally(() => held.objects.close())
-      : work(this.#ofGuest(held, running));
+    if (running !== null) return work(this.#ofGuest(held, running));
+    try {
+      return await this.#withoutGuest(held, disk, work);
+    } finally {
+      await held.objects.close();
+    }
   }
 
   #ofGuest(locked: SnapshotVm, { entry, guest, disks }: RunningGuest): Resizer {

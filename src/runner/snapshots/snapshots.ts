@@ -274,7 +274,11 @@ export class Snapshots implements Snapshotter {
       throw new HoldfastError('conflict', text, { todo: '' });
     }
     const objects = new VmObjects(this.#context, this.#parts.diskSets, operation);
-    return work({ ...operation, objects }).finally(() => objects.close());
+    try {
+      return await work({ ...operation, objects });
+    } finally {
+      await objects.close();
+    }
   }
 
   async #revertNow(held: SnapshotVm): Promise<void> {

@@ -1,9 +1,9 @@
 // A VM with snapshots needs only what its guest reads, and has a way out when a disk is lost.
 
-import { followed } from '../../../src/storage/repair/policy-change.ts';
 import { expect, it } from 'vitest';
 import { uefiBuilds } from '../../../src/model/vm/firmware.ts';
 import { diskName } from '../../../src/model/vm/vm.ts';
+import { followed } from '../../../src/storage/repair/policy-change.ts';
 import { offer } from '../vm/support.ts';
 import { MiB, webWithSnapshots } from './web-with-snapshots.ts';
 
@@ -107,7 +107,10 @@ it('passes each policy on to saved memory and firmware state, and needs neither'
 });
 
 it('replaces a lost layer in a revert', async () => {
-  const web = await webWithSnapshots(false, { disks: [{ sizeBytes: MiB, policy: single }], objectHosts: { disk0: ['host-1'] } });
+  const web = await webWithSnapshots(false, {
+    disks: [{ sizeBytes: MiB, policy: single }],
+    objectHosts: { disk0: ['host-1'] },
+  });
   const { cluster } = web;
   const lost = cluster.machine('host-2');
   await web.leaveRoom(-MiB);

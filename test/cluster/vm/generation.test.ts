@@ -1,8 +1,6 @@
 // When a guest's VM generation id changes, and that copies of a VM keep its freeze setting.
 
 import { expect, it } from 'vitest';
-import type { GuestLaunch } from '../../../src/ports/guests.ts';
-import { generationDevice } from '../../../src/qemu/devices/machine-settings.ts';
 import { suspendableWeb } from '../checkpoints/suspendable-web.ts';
 
 it('keeps the id across a suspend and a failover, and changes it at each revert and in each copy', async () => {
@@ -13,8 +11,7 @@ it('keeps the id across a suspend and a failover, and changes it at each revert 
     await cluster.run(600);
     const { id, spec } = owner.manager.vm(name);
     expect(spec).toMatchObject({ freeze: false, generation: expect.any(Number) });
-    return ids.add(generationDevice({ vm: id, generation: spec.generation } as GuestLaunch).join())
-      .size;
+    return ids.add(`${id} ${spec.generation}`).size; // the driver hashes these two
   }
   await countIds();
   await web.createWithMemory('a');

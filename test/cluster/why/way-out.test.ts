@@ -98,7 +98,7 @@ const states = [
   },
 ];
 
-async function arrange({ vm = {}, first, fault = (cluster) => crash(cluster, 4) }) {
+async function arrange({ vm = {}, first, fault = async (cluster) => crash(cluster, 4) }) {
   const cluster = await WhyCluster.started({ hosts: 4 });
   await cluster.addVm('web', 4, vm);
   if (first !== undefined) await cluster.wait(first(cluster));
@@ -135,7 +135,7 @@ it.each(states)('when $name', async (state) => {
       await cluster.run(3000);
       answer = await cluster.why(name);
     }
-    expect(cluster.running(name), followed.join('; ')).toHaveLength(1);
+    expect(cluster.running(name), `after ${followed.join('; ')}`).toHaveLength(1);
   }
 });
 

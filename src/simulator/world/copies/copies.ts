@@ -1,14 +1,20 @@
 // Reads the backups and clones that steps have asked for, and has the oracle of their source judge them.
 
+import type { Host } from '../../../host/create-host.ts';
 import type { ClusterEvent } from '../../../model/events.ts';
 import { hardDisks, isScratch } from '../../../model/vm/vm.ts';
 import type { NbdDisk } from '../../../ports/backup-repositories.ts';
 import { blockBytes, type CopiedBlock, type DiskTruth } from '../guest/disk-truth.ts';
 import { numberOf } from '../guest/program.ts';
-import type { Machine } from '../machine.ts';
 import type { LocalStreams } from '../streams.ts';
 import type { VirtualTime } from '../time.ts';
 import { connectOnce } from './connection.ts';
+
+interface Machine {
+  readonly host: Host | null;
+  readonly isFrozen: boolean;
+  readonly streams: LocalStreams;
+}
 
 interface Surroundings {
   readonly time: VirtualTime;
