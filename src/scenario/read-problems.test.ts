@@ -175,7 +175,7 @@ describe('VMs', () => {
     ['{name: v, cpus: 1.5}', 'cpus: expected a whole number from 1 to 254, found 1.5'],
     [
       '{name: v, memoryMiB: 8}',
-      'memoryMiB: expected a number from 16 to 16777216, in whole bytes, found 8',
+      'memoryMiB: expected a number from 16 to 8388608, in whole bytes, found 8',
     ],
     ['{name: v, disks: []}', 'disks: expected a list of 1 to 16, found 0'],
     ['{name: v, disks: 8GiB}', 'disks: expected a list, found "8GiB"'],

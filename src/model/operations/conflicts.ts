@@ -138,7 +138,7 @@ const rules = {
   },
   snapshotExport: {
     title: 'export of a snapshot',
-    busy: 'one of its snapshots is being read',
+    busy: 'one of its snapshots is being read by `disk serve` or `disk export`',
     power: 'any',
     duration: 'open',
     content: 'reads',

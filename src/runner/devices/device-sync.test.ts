@@ -24,6 +24,7 @@ function running() {
   };
   let record = {
     ...{ lifecycle: 'ready', lock: { holder: 'h1', epoch: 1 }, metadata: {} },
+    disks: [],
     files: { 'vm.json': JSON.stringify(first) },
   };
   const view = (spec = specOf(record)) => ({

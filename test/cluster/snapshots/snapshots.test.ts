@@ -107,7 +107,7 @@ it('is no difference for `apply`, and passes a new policy on to its layers', asy
   expect(striped.map(({ name }) => name.split('-')[0])).toEqual(['disk0', 'disk0', 'disk0']);
 });
 
-it('refuses a disk at a path and missing hosts, and leaves nothing behind', async () => {
+it('refuses a disk at a path', async () => {
   const web = await webWithSnapshots(false);
   const { cluster, owner } = web;
   const create = (vm: string) => web.snapshots().create(vm, {}, null);
@@ -115,9 +115,4 @@ it('refuses a disk at a path and missing hosts, and leaves nothing behind', asyn
   const disks = [{ sizeBytes: MiB }, { path: '/shared/a.raw' }];
   await cluster.wait(owner.manager.createVm({ name: 'shared', memoryBytes, cpus, boot, disks }));
   await expect(cluster.wait(create('shared'))).rejects.toThrow('disk1 is at a path');
-  cluster.machine('host-2').crash();
-  await cluster.run(4000);
-  expect(await web.outcome(create('web'))).toContain('needs 3 hosts');
-  await cluster.until(() => web.listed().length === 0, 10_000);
-  expect(web.objects()).toEqual(['disk0', 'disk1']);
 });

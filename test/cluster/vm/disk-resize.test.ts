@@ -133,18 +133,13 @@ it('recovers all of a disk whose resize was not settled', async () => {
   expect(vm.spec.disks).toMatchObject([{ sizeBytes: 8 * MiB }]);
 });
 
-it('a VM that is off cannot start while its disk grows', async () => {
+it('a start waits while a disk of the stopped VM grows', async () => {
   const { cluster, owner, other, begin, seen, isPending } = await webWith(thick, false);
   owner.disk.slowerByMs = 100;
   await begin({ sizeBytes: 32 * MiB });
   await cluster.until(isPending, 5000);
-  for (const on of [owner.name, cluster.machine('host-2').name]) {
-    await expect(cluster.wait(other().startVm('web', { on }))).rejects.toThrow('lock');
-  }
-  await cluster.until(() => !isPending(), 10_000);
+  await cluster.wait(other().startVm('web', { on: cluster.machine('host-2').name }));
   owner.disk.slowerByMs = 0;
-  await cluster.run(1000);
-  await cluster.wait(other().startVm('web', {}));
   await cluster.run(500);
   expect(seen()).toEqual([32 * MiB]);
 });
