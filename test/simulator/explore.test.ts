@@ -108,7 +108,9 @@ describe('a plan', () => {
   it('leaves kinds of faults out, and has all of them over many seeds', () => {
     // Operations on VMs are added to any mix of faults.
     const faultsOf = (seed: number) =>
-      planOf(seed).scenario.steps.filter(({ kind }) => !/Snapshot$|^(backup|clone|suspend|moveDisk|setVm)$/.test(kind));
+      planOf(seed).scenario.steps.filter(
+        ({ kind }) => !/Snapshot$|^(backup|clone|suspend|moveDisk|setVm)$/.test(kind),
+      );
     const kindsOf = (seed: number) => new Set(faultsOf(seed).map((step) => step.kind));
     const all = Array.from({ length: 60 }, (_, seed) => kindsOf(seed));
     expect(new Set(all.flatMap((kinds) => [...kinds])).size).toBeGreaterThanOrEqual(16);

@@ -1,7 +1,7 @@
 // Runs the operations on this host's VMs, and on stopped ones, one at a time for each VM. It enforces the table in
 // src/model/operations/conflicts.ts. See docs/internals/protocols/operations.md.
 
-import { type ErrorCode, HoldfastError } from '../../model/errors.ts';
+import { HoldfastError } from '../../model/errors.ts';
 import type { VmId } from '../../model/ids.ts';
 import {
   type GuestRequest,
@@ -191,8 +191,7 @@ export class Operations implements VmOperations {
   }
 
   #busy(vm: VmId, turn: Turn): HoldfastError {
-    const text = `VM ${this.#context.storage.vm(vm)?.name ?? vm} is busy: ${turn.text}`;
- return refusal(turn, text, turn.isOffline ? 'lock-held' : 'conflict');
+    return refusal(turn, `VM ${this.#context.storage.vm(vm)?.name ?? vm} is busy: ${turn.text}`);
   }
 
   /** Null: it is the waiter's turn. Throws if that will not come. */
@@ -289,7 +288,7 @@ export class Operations implements VmOperations {
 
 const tryAgain = 'Try again when that has ended.';
 
-function refusal({ control: { task } }: Turn, message: string, code: ErrorCode = 'conflict'): HoldfastError {
+function refusal({ control: { task } }: Turn, message: string): HoldfastError {
   const todo = task && `Wait for it, or end it: \`holdfast task cancel ${task}\`.`;
-  return new HoldfastError(code, message, { todo: todo ?? tryAgain });
+  return new HoldfastError('conflict', message, { todo: todo ?? tryAgain });
 }

@@ -11,7 +11,10 @@ import { GuestChains } from './guest-chains.ts';
 
 it('does not let the retry of an adoption end a hold that has begun since', async () => {
   const clock = new VirtualClock();
-  const context = { clock, storage: { vm: () => null } } as unknown as RunnerContext;
+  const context = {
+    clock,
+    storage: { vm: () => null, space: { shortage: () => null } },
+  } as unknown as RunnerContext;
   const chains = new GuestChains(context, { isClosed: false } as LocalVms, {} as Teardown);
   const entry = { guest: { state: 'running' } } as LocalVm;
   const guest = { isConnected: false, unsettled: { kind: 'hold' } as LayerWork | null };

@@ -85,7 +85,9 @@ it('imports a disk for a VM that is off, and leaves nothing of an interrupted im
   await cluster.run(1000);
   const other = cluster.machine('host-3');
   await cluster.wait(other.manager.importDisk('web', inStore, null));
-  await expect(cluster.wait(manager.startVm('web', {}))).rejects.toMatchObject({ code: 'lock-held' });
+  await expect(cluster.wait(manager.startVm('web', {}))).rejects.toMatchObject({
+    code: 'lock-held',
+  });
   expect(replicas()).toBe(4);
   other.killDaemon();
   await other.boot();
