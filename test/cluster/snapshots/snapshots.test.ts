@@ -57,6 +57,7 @@ it('reverts the firmware and the TPM of a VM that is off, and a start interrupts
   expect(owner.manager.vm('web').spec.tpm).toBeUndefined();
   expect(web.objects().slice(4)).toEqual(['efivars', 'efivars+']);
 
+  await cluster.run(1000); // until no other host's sweep tries for the lock
   const removal = web.snapshots().remove('web', 'a', null);
   await cluster.until(() => cluster.points.some(({ at }) => at === 'snapshot.merging'), 5000, 1);
   await cluster.wait(web.other().startVm('web', { on: cluster.machine('host-2').name }));
