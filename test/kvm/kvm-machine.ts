@@ -75,7 +75,9 @@ export class KvmMachine extends Machine {
     rmSync(this.#file('console'), { force: true });
     this.#port = await freePort();
     // With two emulated CPUs, QEMU 7.2 has hung or aborted while the machine's guests were booting.
-    const processor = this.isEmulated ? '-accel tcg -cpu EPYC,check=off -smp 1' : '-accel kvm -cpu host -smp 2';
+    const processor = this.isEmulated
+      ? '-accel tcg -cpu EPYC,check=off -smp 1'
+      : '-accel kvm -cpu host -smp 2';
     const options = `-machine q35 ${processor} -m 4G -nodefaults -display none -no-reboot
       -serial file:console -drive file=disk,format=raw,if=virtio,cache=unsafe -device virtio-rng-pci
       -nic user,model=virtio-net-pci,restrict=on,hostfwd=tcp:127.0.0.1:${this.#port}-10.0.2.15:22`;
