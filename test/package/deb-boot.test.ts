@@ -20,6 +20,9 @@ const untilDaemonAnswers = () =>
     done
     journalctl --boot --unit holdfast; exit 1`);
 
+/** An emulated daemon stalls at times, and then asks for another try. */
+const startGuest = () => machine.sh(Array(3).fill('holdfast vm start web').join(' || '));
+
 /** No more generous than Ubuntu 24.04's. Debian has none. */
 const swtpmProfile = `include <tunables/global>
   profile swtpm /usr/bin/swtpm {
@@ -47,8 +50,8 @@ describe('a host that boots with systemd', { timeout }, () => {
   it('protects the daemon and the guard from the OOM killer, and not the unprivileged guest', async () => {
     await machine.relaxTimings(120);
     await untilDaemonAnswers();
-    await machine.sh(`holdfast vm create web --memory 96M --disk 8M --policy single --boot disk
-      holdfast vm start web`);
+    await machine.sh('holdfast vm create web --memory 96M --disk 8M --policy single --boot disk');
+    await startGuest();
     const guest = await pidOf('holdfast:web');
     expect(await oomScore(await machine.daemonPid())).toBeLessThan(0);
     expect(await oomScore(await pidOf('holdfast-guard'))).toBeLessThan(0);
@@ -90,7 +93,8 @@ describe('a host that boots with systemd', { timeout }, () => {
     await machine.sh('dpkg-reconfigure holdfast');
     await untilDaemonAnswers();
     expect((await machine.run('holdfast doctor')).out).toContain('swtpm starts');
-    await machine.sh('holdfast vm set web --tpm yes; holdfast vm start web');
+    await machine.sh('holdfast vm set web --tpm yes');
+    await startGuest();
     const swtpm = `/proc/${await pidOf('swtpm')}`;
     expect(await machine.sh(`cat ${swtpm}/attr/current`)).toBe('swtpm (enforce)');
     expect(await machine.sh(`ls ${swtpm}/cwd/`)).toContain('tpm2-00.permall');

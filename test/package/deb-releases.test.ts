@@ -57,7 +57,7 @@ it('`doctor` says what each release has', async () => {
 it.each([old, new1])('a guest with bridged cards migrates from $name and back', async (first) => {
   await start(
     first,
-    `--cpus 2 --nic bridge=br0 --nic bridge=br0,model=e1000e --ip 192.0.2.50/24 --boot-order disk,net
+    `--cpus 2 --nic bridge=br0 --nic bridge=br0,model=e1000e --ip 192.0.2.50/24
     --disk 8M,bus=scsi --disk 8M,bus=sata --balloon --watchdog`,
   );
   await untilAnswers(new2, '192.0.2.50', 80);
@@ -65,6 +65,14 @@ it.each([old, new1])('a guest with bridged cards migrates from $name and back', 
     await migrateTo(host);
     await untilAnswers(new2, '192.0.2.50', 80);
   }
+});
+
+it('a guest whose cards have boot ROMs migrates', async () => {
+  await start(old, '--nic bridge=br0 --nic bridge=br0,model=e1000e --boot-order net');
+  for (const host of [new1, old]) await migrateTo(host);
+  await old.sh('holdfast vm stop web --force; holdfast vm start web --on new1');
+  await migrateTo(old);
+  expect(old.guestPids()).toHaveLength(1);
 });
 
 it('a guest with user-mode cards migrates, also after they have changed', async () => {
@@ -99,9 +107,10 @@ it('a guest with the CPU model `host` migrates to the newer QEMU and back', asyn
 
 it("a guest with secure boot and a TPM migrates, and has Microsoft's certificates of both years", async () => {
   await start(new1, '--os windows --boot disk --secure-boot --tpm');
-  await eventually('the firmware has written its variables', () =>
-    new1.succeeds("grep -q 'No bootable option' /run/holdfast/*/serial.log"),
-  );
+  // A migration is aborted while the firmware writes its variables.
+  await expect
+    .poll(() => new1.sh('tail /run/holdfast/*/*.log'), { interval: 2000, timeout: 600_000 })
+    .toContain('No bootable option');
   for (const host of [old, new1]) await migrateTo(host);
   const variables = await new1.sh(`holdfast vm stop web --force
     holdfast disk export web/efivars /tmp/efivars.raw
