@@ -5,29 +5,18 @@
 
 import { machineTests } from './scripts/test-groups.mjs';
 
-export const core = [
-  'model',
-  'ports',
-  'peer',
-  'telemetry',
-  'storage',
-  'runner',
-  'ha',
-  'manager',
-  'host',
-];
+export const core = ['model', 'ports', 'peer', 'storage', 'runner', 'ha', 'manager', 'host'];
 
 /** Module -> the modules, or parts of modules, that it may import besides itself. */
 export const mayImport = {
   model: [],
   ports: ['model'],
   peer: ['model', 'ports'],
-  telemetry: ['model', 'ports'],
   storage: ['model', 'ports', 'peer'],
-  runner: ['model', 'ports', 'peer', 'telemetry', 'storage/api/'],
+  runner: ['model', 'ports', 'peer', 'storage/api/'],
   ha: ['model', 'ports', 'peer', 'storage/api/', 'runner'],
-  manager: ['model', 'ports', 'peer', 'telemetry', 'storage/api/', 'runner', 'ha'],
-  host: ['model', 'ports', 'peer', 'telemetry', 'storage', 'runner', 'ha', 'manager'],
+  manager: ['model', 'ports', 'peer', 'storage/api/', 'runner', 'ha'],
+  host: ['model', 'ports', 'peer', 'storage', 'runner', 'ha', 'manager'],
   platform: ['model', 'ports'],
   qemu: [
     'model',
@@ -38,11 +27,11 @@ export const mayImport = {
     'platform/linux/boot-id.ts',
   ],
   'process-guest': ['model', 'ports', 'qemu'],
-  api: ['model', 'ports', 'peer', 'storage/api/', 'ha', 'manager', 'conversion'],
-  reader: ['model'],
-  conversion: ['model'],
-  daemon: [...core, 'platform', 'qemu', 'process-guest', 'api', 'reader'],
-  scenario: ['model', 'reader'],
+  api: ['model', 'ports', 'peer', 'storage/api/', 'ha', 'manager', 'import'],
+  yaml: ['model'],
+  import: ['model'],
+  daemon: [...core, 'platform', 'qemu', 'process-guest', 'api', 'yaml'],
+  scenario: ['model', 'yaml'],
   // Not the parts of `scenario` that read files.
   simulator: [
     ...core,
@@ -56,17 +45,17 @@ export const mayImport = {
     'scenario/logged-events.ts',
     'scenario/verdicts.ts',
   ],
-  lab: ['model', 'api/client/', 'api/schema/', 'reader', 'scenario'],
+  lab: ['model', 'api/client/', 'api/schema/', 'yaml', 'scenario'],
   cli: [
     'model',
     'api/client/',
     'api/schema/',
-    'conversion',
+    'import',
     'daemon',
     'manager/vm/offline-check.ts',
     'platform/net/pki.ts',
     'platform/promises.ts',
-    'reader',
+    'yaml',
     'scenario',
     'lab',
     'simulator',

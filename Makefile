@@ -53,7 +53,7 @@ test-package: packages-test build guest $(if $(filter npm% checkout%,$(ARGS)),,p
 	@$(SANDBOX) $(NODE) $(VITEST) --project 'package*' --maxWorkers=1 $(ARGS)
 
 test-kvm: packages-debian package ## the package on KVM, in a machine that is emulated if need be; not part of `make test`
-	@test/kvm/debian-root.sh
+	@test/suites/kvm/debian-root.sh
 	@$(SANDBOX) $(NODE) $(VITEST) --project kvm --bail 1 --reporter verbose
 
 test-long: node24 node_modules/.stamp ## property tests with more seeds, and every strategy on every patent scenario
@@ -61,7 +61,7 @@ test-long: node24 node_modules/.stamp ## property tests with more seeds, and eve
 	@SEEDS=20 $(TS_NODE) $(VITEST) --project machine routes.property.test
 
 golden: node24 node_modules/.stamp ## rewrite the golden logs in scenarios/; read the diff before you commit it
-	@UPDATE_GOLDEN=1 $(TS_NODE) $(VITEST) --project virtual test/simulator/scenarios.test.ts $(ARGS)
+	@UPDATE_GOLDEN=1 $(TS_NODE) $(VITEST) --project virtual test/virtual/simulator/scenarios.test.ts $(ARGS)
 
 planted-bugs: packages-test node24 build guest ## check that the tests find each planted bug; ARGS="voter margin" selects by name
 	@$(SANDBOX) $(TS_NODE) scripts/planted-bugs.mjs $(ARGS)
@@ -141,8 +141,8 @@ clean: ## remove dist/ and build/
 # The clean Debian 12 and 13 into which `make test-package` installs the package.
 package-root: package
 	@scripts/setup.sh test-package
-	@test/package/support/debian-root.sh bookworm
-	@test/package/support/debian-root.sh trixie
+	@test/suites/package/support/debian-root.sh bookworm
+	@test/suites/package/support/debian-root.sh trixie
 
 packages:
 	@scripts/setup.sh demo

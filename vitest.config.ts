@@ -115,7 +115,7 @@ export default defineConfig({
       {
         test: {
           name: 'monitoring',
-          include: ['test/monitoring/*.run.ts'],
+          include: ['test/suites/monitoring/*.run.ts'],
           testTimeout: 5 * MINUTE_MS,
           hookTimeout: 5 * MINUTE_MS,
         },
@@ -123,28 +123,32 @@ export default defineConfig({
       {
         test: {
           name: 'ceph',
-          include: ['test/ceph/*.run.ts'],
+          include: ['test/suites/ceph/*.run.ts'],
           testTimeout: 5 * MINUTE_MS,
           hookTimeout: 2 * MINUTE_MS,
         },
       },
       {
-        test: { name: 'backup', include: ['test/backup/*.run.ts'], testTimeout: 10 * MINUTE_MS },
+        test: {
+          name: 'backup',
+          include: ['test/suites/backup/*.run.ts'],
+          testTimeout: 10 * MINUTE_MS,
+        },
       },
-      { test: { name: 'mixed', include: ['test/mixed/*.run.ts'] } },
+      { test: { name: 'mixed', include: ['test/suites/mixed/*.run.ts'] } },
       {
         test: {
           name: 'kvm',
-          include: ['test/kvm/*.run.ts'],
+          include: ['test/suites/kvm/*.run.ts'],
           testTimeout: 20 * MINUTE_MS,
           hookTimeout: 2 * MINUTE_MS,
         },
       },
-      { test: { name: 'crash', include: ['test/crash/*.run.ts'] } },
+      { test: { name: 'crash', include: ['test/suites/crash/*.run.ts'] } },
       {
         test: {
           name: 'migration',
-          include: ['test/migration/*.run.ts'],
+          include: ['test/suites/migration/*.run.ts'],
           maxConcurrency: 3,
           hookTimeout: 2 * MINUTE_MS,
         },

@@ -76,8 +76,14 @@ async function clientOptions(host) {
   const read = (name) => readFileSync(join(lab, host, name), 'utf8');
   const { ha, tls } = parse(read('config.yaml'));
   return {
-    ...{ address: ha.address.split(':')[0], servername: host, ca: read(tls.ca) },
-    ...{ streamTokens, requestToken: await tokenOfNewUser('requests'), streams, rate, seconds },
+    address: ha.address.split(':')[0],
+    servername: host,
+    ca: read(tls.ca),
+    streamTokens,
+    requestToken: await tokenOfNewUser('requests'),
+    streams,
+    rate,
+    seconds,
   };
 }
 

@@ -254,7 +254,13 @@ async function whatIf() {
 
 const onCeph = () => import('./failover/ceph.mjs');
 const parts = {
-  ...{ crash, many, ha, storage, load, migration, 'what-if': whatIf },
+  crash,
+  many,
+  ha,
+  storage,
+  load,
+  migration,
+  'what-if': whatIf,
   'ceph-restart': async () => (await onCeph()).restarts(play, row, failures),
   ceph: async () => (await onCeph()).steadyState(row, interrupted.signal),
 };

@@ -76,8 +76,12 @@ async function addImages(host) {
 
 async function measure() {
   const cluster = await LabCluster.start({
-    ...{ lab, scenario, signal: new AbortController().signal, guestIntervalMs: null },
-    ...{ say() {}, onDaemonExit },
+    lab,
+    scenario,
+    signal: new AbortController().signal,
+    guestIntervalMs: null,
+    say() {},
+    onDaemonExit,
   });
   const [host] = cluster.hosts;
   const holdfast = (...args) => run([process.execPath, program, '--socket', host.socket, ...args]);

@@ -235,8 +235,12 @@ async function failover() {
 const [loadBefore] = loadavg();
 try {
   ({ hosts } = await LabCluster.start({
-    ...{ lab, scenario, signal: new AbortController().signal, guestIntervalMs },
-    ...{ say() {}, onDaemonExit },
+    lab,
+    scenario,
+    signal: new AbortController().signal,
+    guestIntervalMs,
+    say() {},
+    onDaemonExit,
   }));
   await configure();
   for (const part of chosen) await parts[part]();

@@ -82,7 +82,7 @@ for (const name of [native, '@koromix']) {
 // Without it, checksums are computed by zlib, which takes longer.
 const crcSource = join(root, 'src/platform/disk/block-crc.c');
 const crcLibrary = join(`${program}.new`, 'block-crc.so');
-spawnSync('gcc', ['-O2', '-shared', '-fPIC', '-nostdlib', '-o', crcLibrary, crcSource]);
+spawnSync('gcc', ['-O2', '-shared', '-fPIC', '-Wl,--no-as-needed', '-o', crcLibrary, crcSource]);
 // Renamed into place, for the same reason.
 rmSync(program, { recursive: true, force: true });
 renameSync(`${program}.new`, program);

@@ -8,9 +8,9 @@ const slowest = [
   'test/e2e/crash.test.ts',
   'test/e2e/mixed.test.ts',
   'test/e2e/guest.test.ts',
-  'test/qemu/driver.test.ts',
-  'test/simulator/compare.test.ts',
-  'test/simulator/scenarios.test.ts',
+  'test/machine/qemu/driver.test.ts',
+  'test/virtual/simulator/compare.test.ts',
+  'test/virtual/simulator/scenarios.test.ts',
   '.property.test.ts',
 ];
 

@@ -133,8 +133,13 @@ export async function steadyState(row, signal) {
   const reaper = startReaper(holdfast, ['lab', 'down', lab.id]);
   try {
     const cluster = await LabCluster.start({
-      ...{ lab, scenario, signal, guestIntervalMs: 0, accelerator: 'tcg' },
-      ...{ say: () => undefined, onDaemonExit: () => undefined },
+      lab,
+      scenario,
+      signal,
+      guestIntervalMs: 0,
+      accelerator: 'tcg',
+      say: () => undefined,
+      onDaemonExit: () => undefined,
     });
     await probes(cluster, row);
     await throughput(cluster, row);

@@ -12,7 +12,7 @@ import { LabCluster } from '../../dist/lab/cluster.js';
 import { besideHosts } from '../../dist/lab/infra/namespaces.js';
 import { registerLab, remove } from '../../dist/lab/labs.js';
 import { holdfast, run } from '../../dist/lab/program.js';
-import { hasEnded } from '../../dist/model/operations/migration.js';
+import { hasEnded } from '../../dist/model/ha/migration.js';
 import { readScenario } from '../../dist/scenario/read.js';
 import { waitFor } from '../storage/processes.mjs';
 import { median } from '../storage/samples.mjs';
@@ -109,7 +109,12 @@ export async function migration(options, row, signal) {
   let isOver = false;
   try {
     const cluster = await LabCluster.start({
-      ...{ lab, scenario, signal, guestIntervalMs: null, guestNetwork: true, accelerator: 'tcg' },
+      lab,
+      scenario,
+      signal,
+      guestIntervalMs: null,
+      guestNetwork: true,
+      accelerator: 'tcg',
       say: () => undefined,
       onDaemonExit: (host, why) => isOver || console.error(`the daemon of ${host} exited: ${why}`),
     });

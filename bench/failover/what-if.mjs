@@ -35,12 +35,20 @@ function addRecords(directory, index, spec, data) {
   const base = { vm, revision: 1, policy: { failuresToTolerate: 1 }, voters };
   const replicas = data.slice(0, 2).map((host) => ({ id: `${vm}-${host}`, host, store: host }));
   const disk = {
-    ...{ ...base, id: `${vm}-disk`, kind: 'disk', name: 'disk0' },
+    ...base,
+    id: `${vm}-disk`,
+    kind: 'disk',
+    name: 'disk0',
     blueprint: { mirrors: replicas.map((one) => ({ stripes: [one] })) },
     inSync: replicas.map(({ id }) => id),
   };
   const namespace = {
-    ...{ ...base, id: vm, kind: 'namespace', name: spec.name, lifecycle: 'ready', metadata: {} },
+    ...base,
+    id: vm,
+    kind: 'namespace',
+    name: spec.name,
+    lifecycle: 'ready',
+    metadata: {},
     lock: { holder: data[0], epoch: 1 },
     files: { 'vm.json': JSON.stringify(spec) },
     disks: [disk.id],

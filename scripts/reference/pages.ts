@@ -1,4 +1,4 @@
-// The generated pages of docs/reference. test/cli/reference.test.ts fails if the files differ from them.
+// The generated pages of docs/reference. test/machine/cli/reference.test.ts fails if the files differ from them.
 
 import { apiPage } from './api.ts';
 import { errorsPage, eventsPage } from './catalogues.ts';

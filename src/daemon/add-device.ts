@@ -14,13 +14,13 @@ import { flock } from '../platform/linux/flock.ts';
 import { createRandom } from '../platform/random.ts';
 import { identityFile } from '../ports/device.ts';
 import { DiskError } from '../ports/disk.ts';
-import { editableDocument } from '../reader/documents.ts';
-import { readYamlText } from '../reader/text-file.ts';
 import {
   type DeviceIdentity,
   initialiseDevice,
   readIdentity,
 } from '../storage/devices/identity.ts';
+import { editableDocument } from '../yaml/documents.ts';
+import { readYamlText } from '../yaml/text-file.ts';
 import { configFileKind, type HostConfig, parseConfig, readConfig } from './config.ts';
 
 const lockRetryMs = 100;
@@ -191,7 +191,8 @@ async function withDevice(
 ): Promise<string> {
   const document = editableDocument(await readYamlText(config.file, configFileKind));
   const entry = {
-    ...{ path, class: deviceClass },
+    path,
+    class: deviceClass,
     ...(capacity === undefined ? {} : { capacity }),
     ...(id === null ? {} : { id }),
   };

@@ -21,12 +21,12 @@ import type { LogLevel } from '../platform/log.ts';
 import { maxSocketPathBytes } from '../platform/net/streams.ts';
 import { defaultFirstUid, uidCount } from '../qemu/jail/uids.ts';
 import { runFiles } from '../qemu/run-files.ts';
-import { YamlFile } from '../reader/documents.ts';
-import { resolvePath } from '../reader/paths.ts';
-import type { Place } from '../reader/place.ts';
-import { durationAt, sizeAt } from '../reader/scalars.ts';
-import { readBySchema } from '../reader/schema.ts';
-import { readYamlText } from '../reader/text-file.ts';
+import { YamlFile } from '../yaml/documents.ts';
+import { resolvePath } from '../yaml/paths.ts';
+import type { Place } from '../yaml/place.ts';
+import { durationAt, sizeAt } from '../yaml/scalars.ts';
+import { readBySchema } from '../yaml/schema.ts';
+import { readYamlText } from '../yaml/text-file.ts';
 import { type ConfigSettings, configSchema } from './config-schema.ts';
 
 export type { ConfigSettings } from './config-schema.ts';

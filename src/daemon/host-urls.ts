@@ -2,7 +2,7 @@
 // configuration says otherwise. Only then does a host publish its URL, as a cluster setting.
 
 import { formatAddress, parseAddress } from '../model/address.ts';
-import type { ClusterSettings } from '../model/operations/settings.ts';
+import type { ClusterSettings } from '../model/settings/settings.ts';
 import type { Members } from '../platform/net/members.ts';
 import type { HostConfig } from './config.ts';
 

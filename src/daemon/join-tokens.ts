@@ -202,7 +202,9 @@ export function createJoinTokens(
     const numbered = installation > 1 ? { installation } : {};
     const sendsKey = version >= 2 && needsCaKey(name);
     const member: Member = {
-      ...{ ...described.member, joinedWith: asked, ...numbered },
+      ...described.member,
+      joinedWith: asked,
+      ...numbered,
       ...(sendsKey ? { caKeySent: true } : {}),
     };
     let use = lastOf(name, used);

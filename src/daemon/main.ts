@@ -243,7 +243,10 @@ function openWorkers(
   const count = config.storage.workers ?? defaultWorkerCount();
   if (count === 0 || config.kind === 'witness') return undefined;
   return new IoThreads({
-    ...{ count, log, logLevel: config.log.level, idleTimeoutMs },
+    count,
+    log,
+    logLevel: config.log.level,
+    idleTimeoutMs,
     credentials: () => certificates.current,
     peer(host) {
       const member = members.get(host);

@@ -28,7 +28,9 @@ export function remoteOptions(
   return {
     host: name,
     access: createAccess({
-      ...{ self: name, clock: ports.clock, random: ports.random },
+      self: name,
+      clock: ports.clock,
+      random: ports.random,
       settings: host.settings,
       secrets: createSecrets(),
       upgrade: host.manager.upgrade,

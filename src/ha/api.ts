@@ -1,10 +1,10 @@
 // The HA module as the manager and the host see it.
 
+import type { DrainReason } from '../model/ha/drain.ts';
 import type { ProtectionStatus } from '../model/ha/protection.ts';
 import type { VmRecovery, WaitReason } from '../model/ha/recovery.ts';
 import type { HostId, Term, VmId } from '../model/ids.ts';
 import type { LinkHealth } from '../model/link-health.ts';
-import type { DrainReason } from '../model/operations/drain.ts';
 import type { Offer } from '../model/vm/capabilities.ts';
 import type { RunningVm } from '../runner/api.ts';
 import type {
@@ -15,7 +15,7 @@ import type {
   StorageMetadata,
   StorageMoves,
 } from '../storage/api/storage.ts';
-import type { Moves } from './moves/api.ts';
+import type { Moves } from './migration/api.ts';
 import type { Target } from './placement/placement.ts';
 
 export type { RunningVm };

@@ -4,17 +4,17 @@
 
 import { HoldfastError } from '../model/errors.ts';
 import type { ClusterEvent, EventDetails, EventType } from '../model/events.ts';
+import type { DrainReason } from '../model/ha/drain.ts';
 import { haService } from '../model/ha/protection.ts';
 import type { HostKind } from '../model/host.ts';
 import type { HostId, Term, VmId } from '../model/ids.ts';
 import { type Timings, timingsProblem } from '../model/limits.ts';
-import type { DrainReason } from '../model/operations/drain.ts';
-import type { ClusterSettings } from '../model/operations/settings.ts';
+import type { ClusterSettings } from '../model/settings/settings.ts';
 import {
   type FailoverTimings,
   followTimingProfile,
   timingProfileOf,
-} from '../model/operations/timing-profile.ts';
+} from '../model/settings/timing-profile.ts';
 import { noPayload } from '../peer/frame.ts';
 import type { Peer } from '../peer/peer.ts';
 import { type TypedPeer, type TypedReply, typedPeer } from '../peer/typed-peer.ts';
@@ -41,8 +41,8 @@ import { viewOf } from './membership/host-view.ts';
 import { Membership } from './membership/membership.ts';
 import { StallDetector } from './membership/stall-detector.ts';
 import type { HaMessages, Heartbeat, ProtectReport, VmList } from './messages.ts';
-import type { MoveMessages } from './moves/messages.ts';
-import { MoveModule } from './moves/moves.ts';
+import type { MoveMessages } from './migration/messages.ts';
+import { MoveModule } from './migration/moves.ts';
 import { lessStarts, Targets } from './placement/targets.ts';
 import { Evacuation } from './quarantine/evacuation.ts';
 import { QuarantineEvents } from './quarantine/quarantine-events.ts';
@@ -173,7 +173,10 @@ class HaModule implements Ha {
     this.#view = new ProtectionView(storage, clock);
     this.#own = ownVmAccess(storage, this.#view);
     this.#reachability = new ReachabilityReport({
-      ...{ storage, view: this.#view, clock, instance },
+      storage,
+      view: this.#view,
+      clock,
+      instance,
       notifyMaster: (master) => this.#peer.send(master, 'ha.news', null),
     });
     this.#protection = new ProtectionAgent(
@@ -189,13 +192,18 @@ class HaModule implements Ha {
       this.#view,
     );
     this.#disarm = new DisarmWatch({
-      ...{ clock, settings: options.settings, members: options.members },
+      clock,
+      settings: options.settings,
+      members: options.members,
       membership: this.#membership,
       emit: (type, text) => this.#emit(type, text),
     });
     options.settings.onChange(() => this.#scheduleTurn());
     this.#evacuation = new Evacuation({
-      ...{ self, storage, runner, membership: this.#membership },
+      self,
+      storage,
+      runner,
+      membership: this.#membership,
       targets: () => {
         const master = this.master();
         return master === null ? [] : this.#targets.list(clock.now(), master);
@@ -229,8 +237,14 @@ class HaModule implements Ha {
     const { cpus, memoryBytes } = runner.capacity();
     const running = runner.running();
     const own = {
-      ...{ host: this.#self, state: this.state, silentForMs: 0 },
-      ...{ running, offer: runner.offer(), cpus, memoryBytes, link: storage.linkHealth() },
+      host: this.#self,
+      state: this.state,
+      silentForMs: 0,
+      running,
+      offer: runner.offer(),
+      cpus,
+      memoryBytes,
+      link: storage.linkHealth(),
       drain: runner.drain() ?? undefined,
     };
     const nowMs = this.#clock.now();
@@ -586,7 +600,14 @@ class HaModule implements Ha {
   #createMoves(instance: string): MoveModule {
     const { self, kind, clock, random, storage, runner, settings, level } = this.#options;
     return new MoveModule({
-      ...{ self, kind, instance, clock, storage, runner, settings, level },
+      self,
+      kind,
+      instance,
+      clock,
+      storage,
+      runner,
+      settings,
+      level,
       peer: typedPeer<MoveMessages>(this.#options.peer),
       random: random.stream('moves'),
       log: this.#log,

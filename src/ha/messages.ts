@@ -2,12 +2,12 @@
 // has authenticated the sender, so bodies are not validated.
 
 import type { ErrorCode } from '../model/errors.ts';
+import type { DrainReason } from '../model/ha/drain.ts';
 import type { ProtectionState, RestartFacts } from '../model/ha/protection.ts';
 import type { Attempts, RestartReason } from '../model/ha/restart.ts';
 import type { HostKind } from '../model/host.ts';
 import type { Epoch, HostId, Term, VmId } from '../model/ids.ts';
 import type { LinkHealth } from '../model/link-health.ts';
-import type { DrainReason } from '../model/operations/drain.ts';
 import type { Offer } from '../model/vm/capabilities.ts';
 import type { Message } from '../peer/typed-peer.ts';
 import type { IncomingVm } from '../runner/api.ts';

@@ -1,12 +1,12 @@
 // Gives a host a new key and certificate. The host generates the key itself, and sends only a signing request to a
 // holder of the CA key, which certifies it for the name that the sender has proved. Sessions that are up stay up.
 
+import type { EventLog } from '../manager/history/event-log.ts';
 import { asHoldfastError, HoldfastError } from '../model/errors.ts';
 import type { HostId } from '../model/ids.ts';
 import type { Peer } from '../peer/peer.ts';
 import { failing } from '../peer/replies.ts';
 import { type TypedPeer, typedPeer } from '../peer/typed-peer.ts';
-import type { EventLog } from '../telemetry/event-log.ts';
 import { noCaKeyHolder } from './ca-key-sharing.ts';
 import type { MemberList } from './members.ts';
 import type { MemberMessages } from './messages.ts';

@@ -7,6 +7,7 @@ import type { ScheduleBackend } from '../manager/backup/schedules/context.ts';
 import { createDiskExporter } from '../manager/ceph/image-exports.ts';
 import { withChains } from '../manager/disk/chain-export.ts';
 import { createDiskServices } from '../manager/disk/export.ts';
+import { createEventLog, type EventLog } from '../manager/history/event-log.ts';
 import { ClusterHistory } from '../manager/history/history.ts';
 import { PlannedDowntime } from '../manager/maintenance/planned-downtime.ts';
 import { createManager } from '../manager/manager.ts';
@@ -21,8 +22,8 @@ import { type Build, type Levels, thisBuild } from '../model/feature-level.ts';
 import type { HostKind } from '../model/host.ts';
 import type { HostId, VmId } from '../model/ids.ts';
 import type { Timings } from '../model/limits.ts';
-import type { ClusterSettings } from '../model/operations/settings.ts';
-import { timingProfileOf } from '../model/operations/timing-profile.ts';
+import type { ClusterSettings } from '../model/settings/settings.ts';
+import { timingProfileOf } from '../model/settings/timing-profile.ts';
 import type { Log } from '../ports/log.ts';
 import type { HostPorts } from '../ports/ports.ts';
 import type { SmallFile } from '../ports/small-file.ts';
@@ -36,7 +37,6 @@ import { serveImage } from '../storage/export/image-export.ts';
 import { createLocalNbd } from '../storage/export/local-nbd.ts';
 import { createExportCopier } from '../storage/export/nbd/sparse-copy.ts';
 import { createStore, type Store } from '../storage/store.ts';
-import { createEventLog, type EventLog } from '../telemetry/event-log.ts';
 import { type CaKeyShare, CaKeySharing, type CaKeyStore } from './ca-key-sharing.ts';
 import {
   CertificateRotation,
@@ -117,7 +117,8 @@ export async function createHost(
   const loaded = await loadLevels(options.levelFile, build, log);
   const networks = new Networks(self, ports, members, log);
   const settings = new GossipedSettings({
-    ...{ self, members },
+    self,
+    members,
     peers: networks.peers,
     file: options.settingsFile,
     loaded: await loadSettings(options.settingsFile, log),
@@ -127,7 +128,11 @@ export async function createHost(
     requireLevel: (): void => host.requireLevel(2, 'This setting'),
   });
   const storages = new Storages({
-    ...{ self, settings, clock: ports.clock, ceph: ports.ceph, emit: events.emit },
+    self,
+    settings,
+    clock: ports.clock,
+    ceph: ports.ceph,
+    emit: events.emit,
     runsVms: options.kind !== 'witness',
     hasRbdDriver: () => ports.guests.capabilities().hasRbdDriver === true,
     imagesIn: (name): readonly string[] => images.of(name),
@@ -239,7 +244,12 @@ class RunningHost implements Omit<Host, 'addEvent'> {
     this.settings = base.settings;
     this.#store = store;
     this.#upgrade = new ClusterUpgrade({
-      ...{ self, build, loaded, store, clock, emit },
+      self,
+      build,
+      loaded,
+      store,
+      clock,
+      emit,
       peers: networks.peers,
       members: memberNames,
       file: options.levelFile,
@@ -251,7 +261,9 @@ class RunningHost implements Omit<Host, 'addEvent'> {
       },
     });
     this.#history = new ClusterHistory({
-      ...{ self, clock, events },
+      self,
+      clock,
+      events,
       run: random.stream('history').id().slice(0, 16),
       files: ports.history ?? null,
       peers: [networks.ha, networks.storage],
@@ -261,7 +273,12 @@ class RunningHost implements Omit<Host, 'addEvent'> {
       log: log.child('history'),
     });
     this.#runner = createRunner({
-      ...{ self, kind, clock, probe, timings, emit },
+      self,
+      kind,
+      clock,
+      probe,
+      timings,
+      emit,
       storage: store,
       guests: ports.guests,
       storages: base.storages,
@@ -274,7 +291,12 @@ class RunningHost implements Omit<Host, 'addEvent'> {
       log: log.child('runner'),
     });
     this.#ha = (parts.createHa ?? createHa)({
-      ...{ self, kind, clock, random, probe, timings },
+      self,
+      kind,
+      clock,
+      random,
+      probe,
+      timings,
       members: memberNames,
       peer: networks.ha,
       log: log.child('ha'),
@@ -293,20 +315,34 @@ class RunningHost implements Omit<Host, 'addEvent'> {
     });
     const disksLog = log.child('disks');
     const exportFlat = createDiskExporter({
-      ...{ storage: store, runner: this.#runner, socketPath: options.socketPath },
+      storage: store,
+      runner: this.#runner,
+      socketPath: options.socketPath,
       serveImage: (wanted) => serveImage({ ...wanted, streams: ports.streams, log: disksLog }),
     });
     const layerFormat = () => ports.guests.layerFormat;
     const exportDisks = withChains(exportFlat, { storage: store, layerFormat });
     this.#diskServices = createDiskServices({ storage: store, exportDisks, self, log: disksLog });
     this.#downtime = new PlannedDowntime({
-      ...{ self, clock, timings, emit, settings: this.settings, upgrade: this.#upgrade },
-      ...{ peer: networks.ha, storage: store, ha: this.#ha, runner: this.#runner },
+      self,
+      clock,
+      timings,
+      emit,
+      settings: this.settings,
+      upgrade: this.#upgrade,
+      peer: networks.ha,
+      storage: store,
+      ha: this.#ha,
+      runner: this.#runner,
       members: memberNames,
       log: log.child('maintenance'),
     });
     this.#webhooks = new Webhooks({
-      ...{ self, clock, events, settings: this.settings, upgrade: this.#upgrade },
+      self,
+      clock,
+      events,
+      settings: this.settings,
+      upgrade: this.#upgrade,
       cluster: options.cluster,
       webhookSender: ports.webhookSender ?? null,
       log: log.child('webhooks'),
@@ -314,17 +350,19 @@ class RunningHost implements Omit<Host, 'addEvent'> {
     this.manager = createManager({
       webhooks: this.#webhooks,
       scheduleBackend: parts.scheduleBackend,
-      ...{
-        exportDisks,
-        ceph: ports.ceph,
-        repositories: ports.repositories,
-        log: log.child('manager'),
-      },
+
+      exportDisks,
+      ceph: ports.ceph,
+      repositories: ports.repositories,
+      log: log.child('manager'),
       copyExport: createExportCopier(ports.streams),
       hasRbdDriver: () => ports.guests.capabilities().hasRbdDriver === true,
       featureLevel: () => this.#upgrade.level,
-      ...{ maintenance: this.#downtime.maintenance, shutdown: this.#downtime.shutdown },
-      ...{ events, clock, timings },
+      maintenance: this.#downtime.maintenance,
+      shutdown: this.#downtime.shutdown,
+      events,
+      clock,
+      timings,
       history: this.#history,
       random: random.stream('manager'),
       cluster: options.cluster,
@@ -347,7 +385,9 @@ class RunningHost implements Omit<Host, 'addEvent'> {
     });
     this.#gossip = networks.peers.map((peer) =>
       gossipMembers({
-        ...{ peer, members, log },
+        peer,
+        members,
+        log,
         onChange: () => this.#applyMembers(),
         report: () => this.#upgrade.report(),
         onReport: (from, report) => this.#upgrade.receive(from, report),
@@ -363,7 +403,9 @@ class RunningHost implements Omit<Host, 'addEvent'> {
       options.certificates === undefined
         ? null
         : new CertificateRotation({
-            ...{ ...membership, store: options.certificates, emit: base.events.emit },
+            ...membership,
+            store: options.certificates,
+            emit: base.events.emit,
             caKeyHolders: () => options.caKey?.holders() ?? [],
           });
     this.#nameReuse = new NameReuse({

@@ -1,8 +1,8 @@
 // Lists what a scenario asks for that the lab does not support, one sentence per key. Running it without those parts
 // would make it pass falsely.
 
-import { YamlFile } from '../reader/documents.ts';
 import type { Scenario, ScenarioVm, Step } from '../scenario/scenario.ts';
+import { YamlFile } from '../yaml/documents.ts';
 
 /** The built-in guest does not boot with less memory. */
 const leastQemuMiB = 96;

@@ -5,14 +5,14 @@ import type { HostState, Waiting } from '../ha/api.ts';
 import type { DeviceClass } from '../model/device.ts';
 import type { ErrorCode } from '../model/errors.ts';
 import type { ClusterEvent } from '../model/events.ts';
+import type { DrainReason } from '../model/ha/drain.ts';
+import type { Migration } from '../model/ha/migration.ts';
 import type { VmRecovery } from '../model/ha/recovery.ts';
 import type { RestartReason } from '../model/ha/restart.ts';
 import type { HostId, VmId } from '../model/ids.ts';
 import type { JsonValue } from '../model/json.ts';
 import type { Quarantine } from '../model/link-health.ts';
 import type { Control } from '../model/operations/control.ts';
-import type { DrainReason } from '../model/operations/drain.ts';
-import type { Migration } from '../model/operations/migration.ts';
 import type { Task } from '../model/operations/task.ts';
 import type { StoragePolicy } from '../model/policy.ts';
 import type { FreezeSetting } from '../model/snapshots/consistency.ts';
@@ -32,6 +32,7 @@ import type {
   SurvivingDisk,
   VmPlacement,
 } from '../storage/api/storage.ts';
+import type { VmPlanOf } from './apply/vm-plan.ts';
 import type { BackupRequest } from './backup/order.ts';
 import type { RepositoryAdmin } from './backup/repository/requests.ts';
 import type { BackupSchedules } from './backup/schedules/api.ts';
@@ -46,6 +47,7 @@ import type {
 import type { DeviceLayout } from './clone/layout.ts';
 import type { CloneRequest } from './clone/request.ts';
 import type { Consoles } from './console/consoles.ts';
+import type { DiskBalancing } from './disk/disk-balancing.ts';
 import type { DiskService, DiskServiceRequest } from './disk/export.ts';
 import type { FirmwareChange, FirmwareRequest } from './firmware/request.ts';
 import type { History } from './history/history.ts';
@@ -54,9 +56,7 @@ import type { Migrations } from './migration/migrations.ts';
 import type { MonitoringOf, SnapshotOf } from './monitoring/api.ts';
 import type { VmStats } from './monitoring/vm-stats.ts';
 import type { Webhooks } from './monitoring/webhooks.ts';
-import type { DiskBalancing } from './operations/disk-balancing.ts';
-import type { HaControl } from './operations/ha-control.ts';
-import type { VmPlanOf } from './plan/vm-plan.ts';
+import type { HaControl } from './settings/ha-control.ts';
 import type { Upgrade } from './settings/upgrade.ts';
 import type { VmSnapshots } from './snapshots/snapshots.ts';
 import type { Tasks } from './tasks/tasks.ts';

@@ -21,7 +21,9 @@ it('asks HA once for the list of all VMs, and not for each of them', () => {
     name: `vm-${index}`,
     spec: { protected: true },
     lock: { holder: host, epoch: epoch(1) },
-    ...{ lifecycle: 'ready', repairedBy: null, detached: [] },
+    lifecycle: 'ready',
+    repairedBy: null,
+    detached: [],
     accessible: { accessible: true },
   }));
   const ha = {

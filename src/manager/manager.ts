@@ -4,11 +4,12 @@
 import type { Ha } from '../ha/api.ts';
 import { collect, inSlices } from '../ha/capacity/slices.ts';
 import { HoldfastError } from '../model/errors.ts';
+import type { Emit } from '../model/events.ts';
 import { readRestartReason, restartKey } from '../model/ha/restart.ts';
 import type { HostId } from '../model/ids.ts';
 import type { Timings } from '../model/limits.ts';
-import type { ClusterSettings } from '../model/operations/settings.ts';
-import { isDisarmed } from '../model/operations/settings.ts';
+import type { ClusterSettings } from '../model/settings/settings.ts';
+import { isDisarmed } from '../model/settings/settings.ts';
 import { diskHistoryLevel } from '../model/snapshots/disk-history.ts';
 import { rbdDisks, runnerService } from '../model/vm/vm.ts';
 import type { Peer } from '../peer/peer.ts';
@@ -21,8 +22,8 @@ import type { Random } from '../ports/random.ts';
 import type { Runner } from '../runner/api.ts';
 import type { CopyExport } from '../storage/api/export-copy.ts';
 import type { Storage, VmView } from '../storage/api/storage.ts';
-import type { Emit, EventLog } from '../telemetry/event-log.ts';
 import type { Manager, Policies, VmDetail, VmInfo } from './api.ts';
+import { planVms } from './apply/planner.ts';
 import { createBackups } from './backup/create/backups.ts';
 import { RepositoryTasks } from './backup/repository/admin.ts';
 import type { ScheduleBackend } from './backup/schedules/context.ts';
@@ -31,10 +32,10 @@ import { createCapacity } from './capacity/capacity.ts';
 import { createCaptures } from './capture/captures.ts';
 import { createCeph } from './ceph/ceph.ts';
 import type { ExportDisks } from './ceph/image-exports.ts';
-import { createSuspension } from './checkpoints/suspension.ts';
 import { createCloning } from './clone/cloning.ts';
 import { createConsoles } from './console/consoles.ts';
 import { createDiskChanges } from './disk/changes.ts';
+import { createDiskBalancing } from './disk/disk-balancing.ts';
 import type { DiskService, DiskServiceRequest, DiskServices } from './disk/export.ts';
 import { createDiskMoving } from './disk/move.ts';
 import { createObjectViews } from './disk/objects.ts';
@@ -42,15 +43,15 @@ import { createPolicySetting } from './disk/policy.ts';
 import { createDiskResizing } from './disk/resize.ts';
 import { serveSnapshot } from './disk/snapshot-export.ts';
 import { withForwarding } from './forward/forwarding.ts';
+import type { EventLog } from './history/event-log.ts';
 import { createHostRemoval } from './host/removal.ts';
 import { IdentityClaims } from './identity/claims.ts';
 import { createMigrations } from './migration/migrations.ts';
 import { HostMonitoring } from './monitoring/monitoring.ts';
 import { VmSampler } from './monitoring/vm-stats.ts';
 import { sortedByName } from './name-order.ts';
-import { createDiskBalancing } from './operations/disk-balancing.ts';
-import { createHaControl } from './operations/ha-control.ts';
-import { planVms } from './plan/planner.ts';
+import { createSuspension } from './saved-memory/suspension.ts';
+import { createHaControl } from './settings/ha-control.ts';
 import type { Upgrade } from './settings/upgrade.ts';
 import { createSnapshots } from './snapshots/snapshots.ts';
 import { createStatus } from './status.ts';
@@ -139,7 +140,12 @@ export function createManager(options: ManagerOptions): Manager & { stop(): Prom
   const status = createStatus({ ...options, self, views });
   const tasks = new Tasks({ ...options, self, peers, hosts, moves: ha.moves });
   const ceph = createCeph({
-    ...{ ...options, self, emit, creation, hosts: status.hosts, storages: options.runner.storages },
+    ...options,
+    self,
+    emit,
+    creation,
+    hosts: status.hosts,
+    storages: options.runner.storages,
     start: (vm) => power.start(vm, undefined),
   });
   const dispatcher = new TaskDispatcher({ ...options, views, inUse, tasks });
@@ -157,7 +163,12 @@ export function createManager(options: ManagerOptions): Manager & { stop(): Prom
     start: (vm) => power.start(vm, undefined),
   });
   const backupSchedules = new Schedules({
-    ...{ ...options, self, views, tasks, emit, runBackup: backups.run },
+    ...options,
+    self,
+    views,
+    tasks,
+    emit,
+    runBackup: backups.run,
     ...options.scheduleBackend,
   });
   servePowerRequests(options);

@@ -2,8 +2,8 @@
 
 import type { Ha, HaHostView } from '../ha/api.ts';
 import type { HostId } from '../model/ids.ts';
-import type { ClusterSettings } from '../model/operations/settings.ts';
-import { timingProfileOf } from '../model/operations/timing-profile.ts';
+import type { ClusterSettings } from '../model/settings/settings.ts';
+import { timingProfileOf } from '../model/settings/timing-profile.ts';
 import type { Clock } from '../ports/clock.ts';
 import type { Runner } from '../runner/api.ts';
 import type { Storage, StorageHostView } from '../storage/api/storage.ts';

@@ -3,7 +3,7 @@
 
 import type { HostId, VmId } from './ids.ts';
 import type { JsonValue } from './json.ts';
-import type { AuditRecord } from './operations/access.ts';
+import type { AuditRecord } from './settings/access.ts';
 
 /** Every event type, with what it means. */
 export const eventTypes = {
@@ -158,3 +158,10 @@ export interface ClusterEvent {
   /** Facts for programs; the keys depend on the type. */
   readonly details?: EventDetails;
 }
+
+export type Emit = (
+  type: EventType,
+  text: string,
+  vm?: { readonly vm: VmId; readonly name: string },
+  details?: EventDetails,
+) => void;

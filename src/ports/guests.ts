@@ -14,9 +14,9 @@ import type { PathDisk } from '../model/vm/path-disk.ts';
 import type { BootDevice, CdromName } from '../model/vm/vm.ts';
 import type { CopyBeforeWrite } from './capture/copy-before-write.ts';
 import type { GuestFreezer } from './capture/guest-freeze.ts';
+import type { DiskMirror, TargetFiles } from './hypervisor/block-copy.ts';
 import type { DiskHotplug } from './hypervisor/disk-hotplug.ts';
 import type { GuestLayers, LayerFormat } from './hypervisor/disk-layers.ts';
-import type { DiskMirror, TargetFiles } from './hypervisor/disk-mirror.ts';
 import type { GuestDevices } from './hypervisor/guest-devices.ts';
 import type {
   GuestUsage,

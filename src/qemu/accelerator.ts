@@ -40,8 +40,15 @@ const patient = { seconds: 60, timeLimitMs: 120_000 };
 const limited = `ulimit -c 0; ulimit -S -t "$1"; shift; { echo 0 >/proc/self/oom_score_adj; } 2>&-; exec "$@"`;
 
 const probeLaunch: GuestLaunch = {
-  ...{ vm: vmId('probe'), name: 'probe', epoch: epoch(1), cpus: 1, memoryBytes: 128 * 2 ** 20 },
-  ...{ boot: 'disk', disks: [], absentDisks: [], deadlineMs: 0 },
+  vm: vmId('probe'),
+  name: 'probe',
+  epoch: epoch(1),
+  cpus: 1,
+  memoryBytes: 128 * 2 ** 20,
+  boot: 'disk',
+  disks: [],
+  absentDisks: [],
+  deadlineMs: 0,
 };
 /** Relative to the probe's folder, whose path may be too long for sockets. */
 const probeFiles = runFiles('.', probeLaunch.vm);

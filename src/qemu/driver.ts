@@ -18,7 +18,7 @@ import type { Guest, GuestDriver, GuestLaunch, ServedDisk } from '../ports/guest
 import type { LayerFormat } from '../ports/hypervisor/disk-layers.ts';
 import type { IncomingRequest, MachineState } from '../ports/hypervisor/migration.ts';
 import type { Log } from '../ports/log.ts';
-import { CheckpointReader } from './checkpoint/checkpoint-object.ts';
+import { targetFiles } from './block-copy/target-files.ts';
 import type { BootImage } from './command-line.ts';
 import { firmwareGuardOptions } from './devices/firmware.ts';
 import { nicRefusal } from './devices/nic-problems.ts';
@@ -38,7 +38,6 @@ import {
   startedMachine,
 } from './migration/machine-state.ts';
 import type { MigrationStreams } from './migration/streams.ts';
-import { targetFiles } from './mirror/target-files.ts';
 import { pathHead } from './path-head.ts';
 import type { PathKind } from './path-kind.ts';
 import { PathProbes } from './path-probes.ts';
@@ -58,6 +57,7 @@ import {
   tailOf,
   writeLaunch,
 } from './run-files.ts';
+import { CheckpointReader } from './saved-memory/memory-object.ts';
 
 export interface GuestDriverOptions {
   /** This host's name, for messages. */
@@ -144,8 +144,12 @@ class QemuDriver implements GuestDriver {
 
   capabilities(): HostCapabilities {
     const ofMachine = this.#machine.capabilities?.() ?? {
-      ...{ accelerator: this.accelerator, bridges: [], vlanBridges: [] },
-      ...{ machineTypes: [], cpuModels: [], hasRbdDriver: true },
+      accelerator: this.accelerator,
+      bridges: [],
+      vlanBridges: [],
+      machineTypes: [],
+      cpuModels: [],
+      hasRbdDriver: true,
     };
     const current = { ...ofMachine, bootImages: Object.keys(this.#options.bootImages) };
     if (this.#capabilities === null || !isDeepStrictEqual(current, this.#capabilities)) {

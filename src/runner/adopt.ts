@@ -4,7 +4,6 @@
 import { asHoldfastError, isError } from '../model/errors.ts';
 import type { Guest } from '../ports/guests.ts';
 import type { PowerListener } from './api.ts';
-import type { Suspensions } from './checkpoints/suspensions.ts';
 import type { RunnerContext } from './context.ts';
 import { gatherScratchDisks } from './disk-changes/scratch.ts';
 import type { DiskMoves } from './disk-move/disk-moves.ts';
@@ -13,6 +12,7 @@ import type { GuestDisks } from './guest-disks.ts';
 import type { GuestEvents } from './guest-events.ts';
 import type { LocalVm, LocalVms } from './local-vms.ts';
 import { type Sweepable, startSweep } from './operations/sweep.ts';
+import type { Suspensions } from './saved-memory/suspensions.ts';
 import type { Snapshots } from './snapshots/snapshots.ts';
 import { closeRelays, type Teardown } from './teardown.ts';
 

@@ -1,14 +1,14 @@
 // The runner as the layers above see it. The runner starts and stops the VMs of one host. It knows nothing of HA: HA
 // calls it and subscribes to its events.
 
-import type { CaptureSource, SnapshotViewRequest, VmCapture } from '../model/capture/view.ts';
+import type { CaptureSource, SnapshotViewRequest, VmCapture } from '../model/capture/capture.ts';
+import type { DrainReason } from '../model/ha/drain.ts';
+import type { Migration, MigrationOrder } from '../model/ha/migration.ts';
 import type { RestartReason } from '../model/ha/restart.ts';
 import type { Epoch, HostId, VmId } from '../model/ids.ts';
+import type { DiskIo } from '../model/monitoring/disk-io.ts';
 import type { OperationKind } from '../model/operations/conflicts.ts';
 import type { Control } from '../model/operations/control.ts';
-import type { DiskIo } from '../model/operations/disk-io.ts';
-import type { DrainReason } from '../model/operations/drain.ts';
-import type { Migration, MigrationOrder } from '../model/operations/migration.ts';
 import type { SnapshotRequest } from '../model/snapshots/edits.ts';
 import type { MoveDestination } from '../model/storage/disk-move.ts';
 import type { DiskResized, SizeChange } from '../model/storage/disk-resize.ts';

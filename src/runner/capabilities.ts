@@ -1,11 +1,11 @@
 // The capabilities that this host advertises to the others. A fallback from KVM to emulation is reported once.
 
+import type { Emit } from '../model/events.ts';
 import { knownNeeds } from '../model/feature-level.ts';
 import type { HostKind } from '../model/host.ts';
 import type { HostId } from '../model/ids.ts';
 import type { HostCapabilities, Offer } from '../model/vm/capabilities.ts';
 import type { GuestDriver } from '../ports/guests.ts';
-import type { Emit } from '../telemetry/event-log.ts';
 import type { Storages } from './ceph/storages.ts';
 
 export function createOffer(options: {

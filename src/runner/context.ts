@@ -1,6 +1,7 @@
 // What every part of the runner gets from its host.
 
 import type { HoldfastError } from '../model/errors.ts';
+import type { Emit } from '../model/events.ts';
 import type { HostKind } from '../model/host.ts';
 import type { HostId, VmId } from '../model/ids.ts';
 import type { Timings } from '../model/limits.ts';
@@ -12,7 +13,7 @@ import type { GuestDriver } from '../ports/guests.ts';
 import type { Log } from '../ports/log.ts';
 import type { Probe } from '../ports/probe.ts';
 import type { LocalNbd } from '../storage/api/local-nbd.ts';
-import type { StorageMoves } from '../storage/api/moves.ts';
+import type { StorageMoves } from '../storage/api/relocation.ts';
 import type {
   StorageCatalog,
   StorageDisks,
@@ -21,7 +22,6 @@ import type {
   StorageLocks,
   StorageMetadata,
 } from '../storage/api/storage.ts';
-import type { Emit } from '../telemetry/event-log.ts';
 import type { Storages } from './ceph/storages.ts';
 
 export type RunnerStorage = StorageLocks &

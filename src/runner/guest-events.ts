@@ -34,7 +34,8 @@ export class GuestEvents {
       devices === undefined
         ? null
         : new DeviceSync(this.#context, {
-            ...{ vm: entry, devices },
+            vm: entry,
+            devices,
             isOver: () =>
               entry.guest !== guest ||
               guest.state === 'exited' ||

@@ -1,13 +1,13 @@
 // Monitors one guest of this host, and emits events when it responds, falls silent or hangs. It combines the guest's
 // heartbeat (heartbeat.ts) with its disk activity (hang-watch.ts).
 
+import type { Emit } from '../model/events.ts';
 import type { VmId } from '../model/ids.ts';
 import type { Timings } from '../model/limits.ts';
 import { type DiskSpec, imagesOf, isObjectDisk, pathDisks } from '../model/vm/vm.ts';
 import type { Clock } from '../ports/clock.ts';
 import type { DiskActivity, Guest } from '../ports/guests.ts';
 import type { OpenDisks } from '../storage/api/storage.ts';
-import type { Emit } from '../telemetry/event-log.ts';
 import type { RunnerContext } from './context.ts';
 import { HangWatch } from './hang-watch.ts';
 import { GuestHeartbeat } from './heartbeat.ts';
@@ -29,7 +29,9 @@ export function watchGuest(options: {
 }): GuestWatch {
   const { vm, clock, timings, isRunning, activity, emit, changed } = options;
   const hang: HangWatch = new HangWatch({
-    ...{ clock, activity, hungAfterMs: timings.guestHungAfterMs },
+    clock,
+    activity,
+    hungAfterMs: timings.guestHungAfterMs,
     changed(hangs) {
       if (hangs) {
         const why = hang.isWatchdogExpired
@@ -42,7 +44,9 @@ export function watchGuest(options: {
     },
   });
   const heartbeat = new GuestHeartbeat({
-    ...{ clock, isRunning, silentAfterMs: timings.guestSilentAfterMs },
+    clock,
+    isRunning,
+    silentAfterMs: timings.guestSilentAfterMs,
     events: {
       responding(afterSilence) {
         const again = afterSilence ? ' again' : '';

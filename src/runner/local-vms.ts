@@ -2,9 +2,9 @@
 // the lock's epoch, the guest and the disks. Each entry has its own queue of steps, so that no step waits for another
 // VM, and two steps of one VM never overlap.
 
+import { footprintBytes } from '../model/ha/footprint.ts';
 import type { Epoch, HostId, VmId } from '../model/ids.ts';
 import type { OperationRule } from '../model/operations/conflicts.ts';
-import { footprintBytes } from '../model/operations/footprint.ts';
 import { type GuestState, type VmSpec } from '../model/vm/vm.ts';
 import type { Timer } from '../ports/clock.ts';
 import type { DiskActivity, Guest } from '../ports/guests.ts';
@@ -123,12 +123,19 @@ export class LocalVms {
       },
     };
     const watch = watchGuest({
-      ...{ clock, emit, changed, timings, vm: named },
+      clock,
+      emit,
+      changed,
+      timings,
+      vm: named,
       isRunning: () => life.is('running') && !entry.isSavingMemory,
       activity: () => this.#activity(entry),
     });
     const entry: LocalVm = {
-      ...{ vm, epoch, life, ...watch },
+      vm,
+      epoch,
+      life,
+      ...watch,
       get name() {
         return named.name;
       },
@@ -287,8 +294,13 @@ export class LocalVms {
     const { vm, name, epoch, life, heartbeat, hang } = entry;
     const spec = this.spec(entry);
     const row: RunningVm = {
-      ...{ vm, name, epoch, state: life.state, hung: hang.isHung },
-      ...{ ready: heartbeat.isReady, wasHeard: heartbeat.hasResponded },
+      vm,
+      name,
+      epoch,
+      state: life.state,
+      hung: hang.isHung,
+      ready: heartbeat.isReady,
+      wasHeard: heartbeat.hasResponded,
       cpus: spec?.cpus ?? 1,
       memoryBytes: spec?.memoryBytes ?? 0,
       ...(entry.addresses.length === 0 ? {} : { addresses: entry.addresses }),

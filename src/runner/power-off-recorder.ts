@@ -108,8 +108,11 @@ export class PowerOffRecorder {
   #unprotected(entry: LocalVm): ProtectionState {
     const spec = this.#vms.spec(entry);
     return {
-      ...{ protected: false, name: entry.name, epoch: entry.epoch },
-      ...{ memoryBytes: spec?.memoryBytes ?? 0, cpus: spec?.cpus ?? 1 },
+      protected: false,
+      name: entry.name,
+      epoch: entry.epoch,
+      memoryBytes: spec?.memoryBytes ?? 0,
+      cpus: spec?.cpus ?? 1,
       ...rulesOf(spec ?? { priority: 'medium' }),
     };
   }

@@ -2,9 +2,9 @@
 // and returns undefined. Nothing from a file with problems is ever used, so passing undefined on is enough.
 
 import { hostNameRule, labelRule, type NameRule, vmNameRule } from '../model/names.ts';
-import { meantKey, nearest, unknownKey } from '../reader/nearest.ts';
-import type { Place } from '../reader/place.ts';
-import { booleanAt, durationAt, wordAt } from '../reader/scalars.ts';
+import { meantKey, nearest, unknownKey } from '../yaml/nearest.ts';
+import type { Place } from '../yaml/place.ts';
+import { booleanAt, durationAt, wordAt } from '../yaml/scalars.ts';
 
 export type Field<T> = (place: Place) => T | undefined;
 

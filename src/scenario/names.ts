@@ -2,7 +2,7 @@
 // itself bad, every name is accepted, so that one error does not cause a hundred.
 
 import { formatDuration } from '../model/quantities.ts';
-import { hint } from '../reader/nearest.ts';
+import { hint } from '../yaml/nearest.ts';
 import { matching } from './check-text.ts';
 import { distinct, duration, type Field, line, list, vmName } from './fields.ts';
 import type { ScenarioHost } from './scenario.ts';

@@ -1,6 +1,6 @@
 // Parses the checks of a scenario. Each form is one table row, with its keys and how they become a check.
 
-import type { Place } from '../reader/place.ts';
+import type { Place } from '../yaml/place.ts';
 import { checkText, timeText } from './check-text.ts';
 import {
   distinctList,

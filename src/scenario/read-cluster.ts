@@ -2,9 +2,9 @@
 
 import { deviceClasses, mainDeviceName } from '../model/device.ts';
 import { limits, type Timings, timings, timingsProblem } from '../model/limits.ts';
-import { unknownKey } from '../reader/nearest.ts';
-import type { Place } from '../reader/place.ts';
-import { sizeAt } from '../reader/scalars.ts';
+import { unknownKey } from '../yaml/nearest.ts';
+import type { Place } from '../yaml/place.ts';
+import { sizeAt } from '../yaml/scalars.ts';
 import { defaultCluster, defaultHost, gibibyte, mebibyte, numberedHosts } from './defaults.ts';
 import {
   amount,

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { InvalidFile } from '../reader/problems.ts';
+import { InvalidFile } from '../yaml/problems.ts';
 import { readScenario } from './read.ts';
 
 /** The message for a bad file. */

@@ -1,7 +1,7 @@
 // Parses the steps of a scenario. Each kind is one table row, with its keys and how they become a step.
 
 import { limits } from '../model/limits.ts';
-import type { Place } from '../reader/place.ts';
+import type { Place } from '../yaml/place.ts';
 import { cephForms } from './ceph/read.ts';
 import {
   duration,

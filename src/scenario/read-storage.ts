@@ -9,9 +9,9 @@ import {
   hostsNeeded,
   type StoragePolicy,
 } from '../model/policy.ts';
-import { hint } from '../reader/nearest.ts';
-import type { Place } from '../reader/place.ts';
-import { diskSizeAt } from '../reader/scalars.ts';
+import { hint } from '../yaml/nearest.ts';
+import type { Place } from '../yaml/place.ts';
+import { diskSizeAt } from '../yaml/scalars.ts';
 import { needsCeph } from './ceph/read.ts';
 import { defaultVm, gibibyte } from './defaults.ts';
 import {
@@ -72,7 +72,13 @@ const diskShape = {
 type Disk = Read<typeof diskShape>;
 
 const sizedDisk = (size: number): Disk => ({
-  ...{ size, from: null, path: null, format: null, policy: null, required: true, storage: null },
+  size,
+  from: null,
+  path: null,
+  format: null,
+  policy: null,
+  required: true,
+  storage: null,
 });
 
 const disk: Field<Disk> = (place) => {

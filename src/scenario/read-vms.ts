@@ -3,8 +3,8 @@
 
 import { limits } from '../model/limits.ts';
 import type { HostAffinity } from '../model/vm/vm.ts';
-import type { Place } from '../reader/place.ts';
-import { memorySizeAt } from '../reader/scalars.ts';
+import type { Place } from '../yaml/place.ts';
+import { memorySizeAt } from '../yaml/scalars.ts';
 import { defaultVm, mebibyte } from './defaults.ts';
 import {
   amount,
@@ -239,12 +239,22 @@ function expand(
   if (whole === undefined || names === null || after === undefined) return undefined;
   const { on, cpus, memory, priority, readyWhen, affinity, isolationResponse, whenHung } = whole;
   const vm = {
-    ...{ on, cpus, memoryBytes: memory, ...storageOf(whole, hasCeph), protected: whole.protected },
-    ...{ priority, after, separate: whole.antiAffinity, readyWhen, affinity },
+    on,
+    cpus,
+    memoryBytes: memory,
+    ...storageOf(whole, hasCeph),
+    protected: whole.protected,
+    priority,
+    after,
+    separate: whole.antiAffinity,
+    readyWhen,
+    affinity,
     ...(whole.separateRequired ? { separateRequired: true as const } : {}),
     ...(whole.together === null ? {} : { together: whole.together }),
     ...(whole.maxRestarts === null ? {} : { maxRestarts: whole.maxRestarts }),
-    ...{ isolationResponse, whenHung, powered: whole.powered },
+    isolationResponse,
+    whenHung,
+    powered: whole.powered,
   };
   return names.map((name) => ({ name, ...vm }));
 }

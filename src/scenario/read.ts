@@ -1,7 +1,7 @@
 // Parses and validates a scenario file. Everything that can be found wrong without running it is an error here: unknown
 // keys, unknown hosts and VMs, times after the end. Otherwise a misspelt scenario would run, and pass falsely.
 
-import { YamlFile } from '../reader/documents.ts';
+import { YamlFile } from '../yaml/documents.ts';
 import { defaultDurationMs, defaultSeed } from './defaults.ts';
 import {
   duration,

@@ -6,8 +6,8 @@ import { HoldfastError } from '../model/errors.ts';
 import type { EventType } from '../model/events.ts';
 import { incarnation as asIncarnation, type HostId, type VmId } from '../model/ids.ts';
 import type { Timings } from '../model/limits.ts';
-import type { ClusterSettings } from '../model/operations/settings.ts';
-import { followTimingProfile } from '../model/operations/timing-profile.ts';
+import type { ClusterSettings } from '../model/settings/settings.ts';
+import { followTimingProfile } from '../model/settings/timing-profile.ts';
 import type { Peer } from '../peer/peer.ts';
 import { typedPeer } from '../peer/typed-peer.ts';
 import type { Clock } from '../ports/clock.ts';
@@ -60,11 +60,11 @@ import { trackUsage } from './placement/usage.ts';
 import { createRegisters } from './register/registers.ts';
 import { createAbsence } from './repair/absence.ts';
 import { createLayoutChange } from './repair/layout-change.ts';
-import type { MoveMessages } from './repair/moves/messages.ts';
-import { createMoves } from './repair/moves/moves.ts';
-import { Relocations } from './repair/moves/relocations.ts';
 import { createOfflineRepair } from './repair/offline-repair.ts';
 import { createPolicyChange } from './repair/policy-change.ts';
+import type { MoveMessages } from './repair/relocation/messages.ts';
+import { createMoves } from './repair/relocation/moves.ts';
+import { Relocations } from './repair/relocation/relocations.ts';
 import { createRepair, type Repair } from './repair/repair.ts';
 import { createVoterChange } from './repair/voter-change.ts';
 import { createWorkers } from './workers/control/workers.ts';
@@ -154,9 +154,27 @@ async function openLocalState(options: StoreOptions) {
   const longestLease = isDamaged ? null : new LongestLease(journal.superblock, clock, log);
   const { devices, mainDevice } = await openPool(options, opening, journal, usage);
   return {
-    ...{ options, self, peer, clock, random, log, probe, timings, emit, memberHosts, isMember },
-    ...{ rollbacks, onRollback, journal, incarnation, longestLease, devices, mainDevice },
-    ...{ directory, usage, sync },
+    options,
+    self,
+    peer,
+    clock,
+    random,
+    log,
+    probe,
+    timings,
+    emit,
+    memberHosts,
+    isMember,
+    rollbacks,
+    onRollback,
+    journal,
+    incarnation,
+    longestLease,
+    devices,
+    mainDevice,
+    directory,
+    usage,
+    sync,
   };
 }
 
@@ -177,7 +195,9 @@ function addConsensus(parts: Local) {
     regainMs: 4 * timings.heartbeatIntervalMs,
   });
   const holder: LeaseHolder = new LeaseHolder({
-    ...{ clock, log, probe },
+    clock,
+    log,
+    probe,
     leaseDurationMs: timings.leaseDurationMs,
     safetyMarginMs: timings.safetyMarginMs,
     confirm: confirmationClient(peer, timings.registerTimeoutMs),
@@ -194,7 +214,12 @@ function addConsensus(parts: Local) {
     announce: () => heartbeats.beatNow(parts.memberHosts()),
   });
   const heartbeats: Heartbeats = createHeartbeats({
-    ...{ peer, clock, timings, inForce, incarnation, holder },
+    peer,
+    clock,
+    timings,
+    inForce,
+    incarnation,
+    holder,
     members: parts.memberHosts,
     voter: () => voter,
     store: () => ({
@@ -209,7 +234,13 @@ function addConsensus(parts: Local) {
   });
 
   const registers = createRegisters({
-    ...{ peer, clock, random, log, probe, journal, timings },
+    peer,
+    clock,
+    random,
+    log,
+    probe,
+    journal,
+    timings,
     admission: voter,
     commitMs: (host) =>
       heartbeats.isReachable(host) ? (heartbeats.lastFrom(host)?.store.commitMs ?? 0) : null,
@@ -230,7 +261,15 @@ function addConsensus(parts: Local) {
 
   const records = createRecords({ registers, directory, self });
   const locks = new Locks({
-    ...{ peer, clock, log, probe, timings, directory, records, holder, voter },
+    peer,
+    clock,
+    log,
+    probe,
+    timings,
+    directory,
+    records,
+    holder,
+    voter,
     accepted: (object) => registers.accepted(object)?.record ?? null,
     isReachable: heartbeats.isReachable,
     commitLatency: () => commitLatency(journal),
@@ -244,7 +283,10 @@ function wireSlowDevices(parts: Local, heartbeats: () => Heartbeats): SlowDevice
   const reportOf = ({ host, kind }: StoreMember) =>
     kind === 'full' && heartbeats().isReachable(host) ? heartbeats().lastFrom(host)?.store : null;
   return new SlowDevices({
-    ...{ self, clock, slowAfterMs: timings.slowDeviceAfterMs, emit: parts.emit },
+    self,
+    clock,
+    slowAfterMs: timings.slowDeviceAfterMs,
+    emit: parts.emit,
     reports: () => options.members().flatMap((member) => reportOf(member) ?? []),
   });
 }
@@ -299,7 +341,9 @@ function addViews(parts: WithDisks) {
   const { options, peer, clock, timings, directory, usage, heartbeats, isReachable, disks } = parts;
   const accessibleVms = createAccessibleVms(directory, isReachable);
   const resyncReports = createResyncReports({
-    ...{ peer, clock, own: disks.resyncs },
+    peer,
+    clock,
+    own: disks.resyncs,
     ownOf(object) {
       const record = directory.disk(object);
       const resync = record === null ? null : disks.openDisk(record)?.resync();
@@ -321,11 +365,17 @@ function addViews(parts: WithDisks) {
     }),
   );
   const objectViews = new ObjectViews({
-    ...{ directory, heartbeats, isReachable, sites },
+    directory,
+    heartbeats,
+    isReachable,
+    sites,
     resyncOf: (object) => resyncReports.of(object),
   });
   const absence = createAbsence({
-    ...{ clock, timings, usage, heartbeats },
+    clock,
+    timings,
+    usage,
+    heartbeats,
     members: parts.memberHosts,
     isExpectedBack: (host) => maintenanceOf(options, host) === 'on',
   });
@@ -348,7 +398,11 @@ function addVmObjects(parts: WithViews) {
   const { accessibleVms, sites, vmViews, hostViews, absence } = parts;
   const components = wireComponents(parts);
   const remover = new VmRemover({
-    ...{ self, directory, records, locks, holder },
+    self,
+    directory,
+    records,
+    locks,
+    holder,
     images: options.images,
     fetchFromAll: (objects) => sync.fetchFrom(memberHosts(), objects),
     isGone: ({ host, store }) => absence.isGone(host, store),
@@ -356,7 +410,15 @@ function addVmObjects(parts: WithViews) {
     isReplaced: ({ host, store }) => absence.isReplaced(host, store),
   });
   const creator = new VmCreator({
-    ...{ peer, random, log, directory, records, locks, holder, remover, sites },
+    peer,
+    random,
+    log,
+    directory,
+    records,
+    locks,
+    holder,
+    remover,
+    sites,
     images: options.images,
     marksPins: () => floorOf(parts.journal).floor() >= 2,
     caughtUp: sync.caughtUp,
@@ -364,7 +426,14 @@ function addVmObjects(parts: WithViews) {
     members: options.members,
   });
   const janitor = new Janitor({
-    ...{ self, clock, log, directory, records, creator, remover, isReachable },
+    self,
+    clock,
+    log,
+    directory,
+    records,
+    creator,
+    remover,
+    isReachable,
     images: options.images,
     intervalMs: timings.directorySyncMs,
     members: memberHosts,
@@ -432,14 +501,23 @@ function addRepair(parts: WithVmObjects) {
   const view = clusterView(parts, (object): boolean => repair.isStepRunning(object));
   const repair: Repair = wireRepair(parts, view, policyChange);
   const moves = createMoves({
-    ...{ ...view, clock, timings },
+    ...view,
+    clock,
+    timings,
     peer: typedPeer<MoveMessages>(peer),
     log: log.child('balance'),
     members: parts.memberHosts,
     settings: options.settings,
   });
   const offlineRepair = createOfflineRepair({
-    ...{ self, clock, timings, directory, locks, holder, disks, absence },
+    self,
+    clock,
+    timings,
+    directory,
+    locks,
+    holder,
+    disks,
+    absence,
     log: log.child('repair'),
     relocations: view.relocations,
     isMember: parts.isMember,
@@ -460,7 +538,12 @@ function addRepair(parts: WithVmObjects) {
     }
   });
   const tombstones = createTombstones({
-    ...{ peer, clock, log, timings, directory, registers },
+    peer,
+    clock,
+    log,
+    timings,
+    directory,
+    registers,
     members: parts.memberHosts,
     isReachable: heartbeats.isReachable,
     objectsHere: () => components.objects(),
@@ -493,16 +576,29 @@ function wireRepair(
   const { heartbeats, isReachable, disks, deviceBackoff, absence, sites } = parts;
   const { placementHosts, relocations } = view;
   return createRepair({
-    ...{ ...view, self, clock, timings, emit, holder },
+    ...view,
+    self,
+    clock,
+    timings,
+    emit,
+    holder,
     log: log.child('repair'),
     policyChange,
     voterChange: createVoterChange({
-      ...{ self, records, holder, probe, isReachable },
+      self,
+      records,
+      holder,
+      probe,
+      isReachable,
       isFull: (host) => heartbeats.lastFrom(host)?.store.isFull === true,
     }),
     openDisks: disks.openDisks,
     layoutChange: createLayoutChange({
-      ...{ peer, clock, directory, sites, relocations },
+      peer,
+      clock,
+      directory,
+      sites,
+      relocations,
       placementHosts,
       deviceBackoff,
       openDisk: disks.openDisk,

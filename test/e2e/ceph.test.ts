@@ -1,4 +1,4 @@
-// Disks on a real Ceph, with real daemons and process guests. The other faults are in test/ceph/.
+// Disks on a real Ceph, with real daemons and process guests. The other faults are in test/suites/ceph/.
 
 import { describe, expect, it } from 'vitest';
 import { whyVm } from '../../src/api/client/operations/why.ts';

@@ -1,8 +1,8 @@
 // A few rounds of `make crash-test`: real daemons are killed under load, and an outside driver checks that nothing
-// acknowledged is lost. See test/crash/.
+// acknowledged is lost. See test/suites/crash/.
 
 import { expect, it } from 'vitest';
-import { crashLoop } from '../crash/loop.ts';
+import { crashLoop } from '../suites/crash/loop.ts';
 
 it('nothing that was acknowledged is lost by kill -9', async () => {
   const findings = await crashLoop({ rounds: 6, seed: 7, hosts: 3, print: console.log });

@@ -8,9 +8,9 @@ import { afterAll, beforeAll, expect, it } from 'vitest';
 import { type ApiClient, createClient } from '../../src/api/client/client.ts';
 import type { ObjectReply } from '../../src/api/schema/storage.ts';
 import type { GenerationFile } from '../../src/storage/devices/generation.ts';
-import { difference } from '../crash/copies.ts';
-import { DiskLoad } from '../crash/disk-load.ts';
-import { Findings } from '../crash/findings.ts';
+import { difference } from '../suites/crash/copies.ts';
+import { DiskLoad } from '../suites/crash/disk-load.ts';
+import { Findings } from '../suites/crash/findings.ts';
 import { SeededRandom } from '../support/seeded-random.ts';
 import { RealCluster, until } from './support/real-cluster.ts';
 
@@ -67,8 +67,14 @@ beforeAll(async () => {
     hosts,
   });
   load = new DiskLoad({
-    ...{ folder: cluster.folder, vm: 'db', number: 1, sizeBytes, isThick: false, findings },
-    ...{ random: new SeededRandom(1), anyHost: () => ({ host: 'host-1', client }) },
+    folder: cluster.folder,
+    vm: 'db',
+    number: 1,
+    sizeBytes,
+    isThick: false,
+    findings,
+    random: new SeededRandom(1),
+    anyHost: () => ({ host: 'host-1', client }),
   });
   load.start();
   await written(100);

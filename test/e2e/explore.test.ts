@@ -2,8 +2,8 @@
 // many seeds expose. `make explore` runs more seeds, and `make planted-bugs` searches for all planted bugs.
 
 import { expect, test } from 'vitest';
-import { explore, searchFor } from '../simulator/planted-bug-search.ts';
-import { plantedBugs } from '../simulator/planted-bugs.ts';
+import { explore, searchFor } from '../virtual/simulator/planted-bug-search.ts';
+import { plantedBugs } from '../virtual/simulator/planted-bugs.ts';
 
 /** Generous, because `make test` runs this file at the lowest priority. */
 const timeout = 15 * 60_000;

@@ -5,8 +5,16 @@ import { readFileSync } from 'node:fs';
 import { connect, type Socket } from 'node:net';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { createClient } from '../../src/api/client/client.ts';
-import { NbdClient } from '../crash/nbd-client.ts';
-import { CMD, clientFlags, enter, goData, OPT, optionOf, requestOf } from '../nbd/client-wire.ts';
+import {
+  CMD,
+  clientFlags,
+  enter,
+  goData,
+  OPT,
+  optionOf,
+  requestOf,
+} from '../machine/nbd/client-wire.ts';
+import { NbdClient } from '../suites/crash/nbd-client.ts';
 import { DiskServices, type Service, Tools } from './support/disk-service.ts';
 import { RealCluster } from './support/real-cluster.ts';
 
@@ -127,7 +135,7 @@ it.each(Object.keys(attacks))('%s', async (name) => {
   await new Tools(cluster.folder).done('nbdinfo', service.uri);
   isOver = true;
   expect(await served).toBeGreaterThan(0);
-  // More than the bounds say, because garbage is collected late; they are tested in test/nbd.
+  // More than the bounds say, because garbage is collected late; they are tested in test/machine/nbd.
   expect(memoryMiB() - before).toBeLessThan(1024);
   for (const socket of open) socket.destroy();
   expect(service.process.exitCode).toBe(null);

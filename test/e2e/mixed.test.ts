@@ -1,9 +1,9 @@
-// A short fixed sequence of `make test-mixed`. See test/mixed/.
+// A short fixed sequence of `make test-mixed`. See test/suites/mixed/.
 
 import { expect, it } from 'vitest';
-import { Findings } from '../crash/findings.ts';
-import { runSequence } from '../mixed/sequence.ts';
-import type { Step } from '../mixed/steps.ts';
+import { Findings } from '../suites/crash/findings.ts';
+import { runSequence } from '../suites/mixed/sequence.ts';
+import type { Step } from '../suites/mixed/steps.ts';
 
 const steps: readonly Step[] = [
   { operations: ['backup'] },

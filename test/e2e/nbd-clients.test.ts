@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { type ApiClient, createClient } from '../../src/api/client/client.ts';
 import type { ObjectReply } from '../../src/api/schema/storage.ts';
-import { difference } from '../crash/copies.ts';
+import { difference } from '../suites/crash/copies.ts';
 import { DiskServices, type Service, Tools } from './support/disk-service.ts';
 import { RealCluster, until } from './support/real-cluster.ts';
 

@@ -6,7 +6,7 @@ import { once } from 'node:events';
 import { existsSync, readFileSync } from 'node:fs';
 import { createInterface } from 'node:readline';
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { stateOf } from '../qemu/support.ts';
+import { stateOf } from '../machine/qemu/support.ts';
 import { canMount } from '../support/can-mount.ts';
 
 /** Like a guard, one process leaves its session and its parent. Another one loses the marker, and a third is stopped. */

@@ -4,10 +4,10 @@
 
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import type { ObjectReply } from '../../src/api/schema/storage.ts';
-import { difference, unnamedFiles } from '../crash/copies.ts';
-import { Daemons } from '../crash/daemons.ts';
-import { DiskLoad } from '../crash/disk-load.ts';
-import { Findings } from '../crash/findings.ts';
+import { difference, unnamedFiles } from '../suites/crash/copies.ts';
+import { Daemons } from '../suites/crash/daemons.ts';
+import { DiskLoad } from '../suites/crash/disk-load.ts';
+import { Findings } from '../suites/crash/findings.ts';
 import { SeededRandom } from '../support/seeded-random.ts';
 import { until } from './support/real-cluster.ts';
 
@@ -27,8 +27,14 @@ beforeAll(async () => {
     .client('host-1')
     .createVm({ name: 'db', memoryBytes: 96 * MiB, disks: [disk], hosts, policy });
   load = new DiskLoad({
-    ...{ folder: daemons.cluster.folder, vm: 'db', number: 1, ...disk, isThick: false },
-    ...{ random: random.stream('load'), findings, anyHost: daemons.anyHost },
+    folder: daemons.cluster.folder,
+    vm: 'db',
+    number: 1,
+    ...disk,
+    isThick: false,
+    random: random.stream('load'),
+    findings,
+    anyHost: daemons.anyHost,
   });
   load.start();
   await written(200);

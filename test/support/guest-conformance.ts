@@ -26,7 +26,7 @@ import {
   stateOf,
   tempFolder,
   until,
-} from '../qemu/support.ts';
+} from '../machine/qemu/support.ts';
 import {
   clock,
   disk,

@@ -5,8 +5,8 @@ import type { Member } from '../../src/platform/net/members.ts';
 import { TlsMigrationStreams } from '../../src/platform/net/migration-streams.ts';
 import { createTlsTransport } from '../../src/platform/net/tls-transport.ts';
 import { createRandom } from '../../src/platform/random.ts';
-import { cleanUp, credentialsOf } from '../platform/fixture.ts';
-import { tempFolder } from '../qemu/support.ts';
+import { cleanUp, credentialsOf } from '../machine/platform/fixture.ts';
+import { tempFolder } from '../machine/qemu/support.ts';
 import { clock, events, farMs, log } from './guests.ts';
 
 export async function streamHost(text: string, members: Map<HostId, Member>) {
@@ -18,7 +18,12 @@ export async function streamHost(text: string, members: Map<HostId, Member>) {
     memberOf: (one) => members.get(one),
   });
   const transport = createTlsTransport({
-    ...{ self: name, network: 'storage', address: '127.0.0.1:0', credentials, clock, log },
+    self: name,
+    network: 'storage',
+    address: '127.0.0.1:0',
+    credentials,
+    clock,
+    log,
     random: createRandom(),
     installationOf: (host) => members.get(host)?.installation ?? 1,
     onMigrationStream: (host, socket) => streams.accept(host, socket),

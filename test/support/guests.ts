@@ -9,7 +9,7 @@ import { testKernelLine } from '../../src/model/vm/test-kernel-line.ts';
 import { createClock } from '../../src/platform/clock.ts';
 import type { Guest, GuestEvent, GuestLaunch } from '../../src/ports/guests.ts';
 import type { Log } from '../../src/ports/log.ts';
-import { processesWith, run, until } from '../qemu/support.ts';
+import { processesWith, run, until } from '../machine/qemu/support.ts';
 
 const image = (name: string): string =>
   new URL(`../../build/guest/${name}`, import.meta.url).pathname;

@@ -1,6 +1,6 @@
 // Cluster settings for tests without hosts: one map that all users share, with no file and no network.
 
-import type { ClusterSettings } from '../../src/model/operations/settings.ts';
+import type { ClusterSettings } from '../../src/model/settings/settings.ts';
 
 export function memorySettings(): ClusterSettings {
   const kinds = new Map<string, Map<string, never>>();

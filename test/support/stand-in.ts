@@ -5,7 +5,7 @@ import type { Clock } from '../../src/ports/clock.ts';
 import type { GuestDriver } from '../../src/ports/guests.ts';
 import { qmpChardev } from '../../src/qemu/command-line.ts';
 import { createGuestDriver } from '../../src/qemu/driver.ts';
-import { compileGuard, processesWith } from '../qemu/support.ts';
+import { compileGuard, processesWith } from '../machine/qemu/support.ts';
 import { bootImages, clock, log } from './guests.ts';
 
 /** A clock whose timers fire ten times as fast. Start its guests without a boot image, whose probe could time out. */

@@ -25,7 +25,10 @@ export function importVm(
   signal: AbortSignal,
 ): Promise<VmReply> {
   const target = {
-    ...{ path: '/v1/imports', body, unfinished: 'VM', what: `VM ${body.name}` },
+    path: '/v1/imports',
+    body,
+    unfinished: 'VM',
+    what: `VM ${body.name}`,
     check: `Run \`holdfast vm list\` in a minute: if ${body.name} is listed, it is complete.`,
   };
   return runImport(socketPath, target, fill, signal);
@@ -40,7 +43,9 @@ export function importDisk(
 ): Promise<VmReply> {
   const target = {
     path: `/v1/vms/${encodeURIComponent(vm)}/disk-imports`,
-    ...{ body: disk, unfinished: 'disk', what: `the new disk of VM ${vm}` },
+    body: disk,
+    unfinished: 'disk',
+    what: `the new disk of VM ${vm}`,
     check: `Run \`holdfast disk list ${vm}\` in a minute: if the disk is listed, it is complete.`,
   };
   return runImport(socketPath, target, fill, signal);

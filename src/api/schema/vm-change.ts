@@ -50,7 +50,10 @@ const DiskChange = closed({
 export const VmChangeSchema = closed({
   name: optional(name, 'The new name.'),
   memoryBytes: Type.Optional(memoryBytes),
-  ...{ cpus, boot, protected: isProtected, priority: haRules.priority },
+  cpus,
+  boot,
+  protected: isProtected,
+  priority: haRules.priority,
   ...hardwareChoice,
   ...firmwareChange,
   ...machineSettings,

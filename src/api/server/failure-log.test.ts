@@ -1,5 +1,5 @@
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { silentLog } from '../../../test/cli/fake-manager.ts';
+import { silentLog } from '../../../test/machine/cli/fake-manager.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import type { Log } from '../../ports/log.ts';
 import { createApp } from './app.ts';

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { TSchema } from 'typebox';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { FakeManager, silentLog } from '../../../test/cli/fake-manager.ts';
+import { FakeManager, silentLog } from '../../../test/machine/cli/fake-manager.ts';
 import { errorCatalogue, HoldfastError } from '../../model/errors.ts';
 import { limits } from '../../model/limits.ts';
 import { ApiError, createClient } from '../client/client.ts';

@@ -8,7 +8,7 @@ import { ApiError, createClient } from '../../api/client/client.ts';
 import { accessCalls } from '../../api/client/remote/access.ts';
 import { presentedChain } from '../../api/client/remote/certificate.ts';
 import { registerRemote } from '../../api/client/remote/transport.ts';
-import { defaultHttpsPort } from '../../model/operations/access.ts';
+import { defaultHttpsPort } from '../../model/settings/access.ts';
 import type { OpenSession } from '../shell/command.ts';
 import { confirm, isInteractive } from '../shell/confirm.ts';
 import { describeError, Interrupted, UsageError } from '../shell/failure.ts';

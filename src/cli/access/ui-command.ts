@@ -4,7 +4,7 @@ import { Command } from '@commander-js/extra-typings';
 import { createClient } from '../../api/client/client.ts';
 import { accessCalls } from '../../api/client/remote/access.ts';
 import { isRemote } from '../../api/client/remote/transport.ts';
-import { accessLimits, defaultHttpsPort } from '../../model/operations/access.ts';
+import { accessLimits, defaultHttpsPort } from '../../model/settings/access.ts';
 import type { OpenSession } from '../shell/command.ts';
 import { examples, note } from '../shell/help.ts';
 import { defined } from '../shell/settings.ts';

@@ -3,12 +3,12 @@
 
 import { Command } from '@commander-js/extra-typings';
 import { HoldfastError } from '../../model/errors.ts';
-import { readVmFiles } from '../commands/vm-file.ts';
 import type { OpenSession } from '../shell/command.ts';
 import { describeError, Interrupted, printVmFailure, UsageError } from '../shell/failure.ts';
 import { examples, note } from '../shell/help.ts';
 import type { Session } from '../shell/session.ts';
 import { defined } from '../shell/settings.ts';
+import { readVmFiles } from '../vm/vm-file.ts';
 import { carryOut } from './carry-out.ts';
 import { withDirectoriesExpanded } from './files.ts';
 import { planText, summaryText } from './plan-text.ts';
@@ -79,7 +79,11 @@ function printResult(
   isPossible: boolean,
 ): void {
   const vms = steps.map(({ plan: { name, id, action, differences, notes }, result, errors }) => ({
-    ...{ name, id: result?.id ?? id, action, differences, notes },
+    name,
+    id: result?.id ?? id,
+    action,
+    differences,
+    notes,
     applied: result !== null,
     errors: errors.map(describeError),
   }));

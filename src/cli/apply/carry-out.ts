@@ -5,12 +5,12 @@ import { type ApiClient, ApiError } from '../../api/client/client.ts';
 import { resizeDisk } from '../../api/client/operations/disk-resize.ts';
 import type { VmPlanReply } from '../../api/schema/plan.ts';
 import type { VmReply } from '../../api/schema/vm.ts';
-import { warnIfOneHost } from '../commands/failover-warning.ts';
-import { createPlanned } from '../commands/vm-create.ts';
 import type { Session } from '../shell/session.ts';
 import { defined } from '../shell/settings.ts';
+import { pendingLines, warnOfLag } from '../tables/vm-devices.ts';
 import { waitForTask } from '../tasks/wait-for-task.ts';
-import { pendingLines, warnOfLag } from '../views/vm-devices.ts';
+import { warnIfOneHost } from '../vm/failover-warning.ts';
+import { createPlanned } from '../vm/vm-create.ts';
 import type { Step } from './steps.ts';
 
 export async function carryOut(session: Session, client: ApiClient, step: Step): Promise<void> {

@@ -8,9 +8,9 @@ import type { HostAffinity } from '../../model/vm/vm.ts';
 import type { ImportPlan } from '../images/import.ts';
 import type { Io } from '../shell/io.ts';
 import { inline } from '../shell/terminal.ts';
-import { limitsText, topologyText } from '../views/machine.ts';
-import { rankedHosts } from '../views/vm.ts';
-import { nicText } from '../views/vm-devices.ts';
+import { limitsText, topologyText } from '../tables/machine.ts';
+import { rankedHosts } from '../tables/vm.ts';
+import { nicText } from '../tables/vm-devices.ts';
 import type { Step } from './steps.ts';
 
 const actionWords = { create: 'create', update: 'update', none: 'unchanged', refuse: 'refused' };

@@ -5,8 +5,8 @@ import { planVms } from '../../api/client/plan.ts';
 import type { VmPlanReply } from '../../api/schema/plan.ts';
 import type { VmReply } from '../../api/schema/vm.ts';
 import { HoldfastError } from '../../model/errors.ts';
-import { planCreation } from '../commands/vm-create.ts';
 import type { ImportPlan, VmSource } from '../images/import.ts';
+import { planCreation } from '../vm/vm-create.ts';
 
 /** One VM of the files. */
 export interface Step {

@@ -4,14 +4,14 @@ import { type Command, Option } from '@commander-js/extra-typings';
 import { ApiError } from '../../api/client/client.ts';
 import { cloneVm } from '../../api/client/operations/clone.ts';
 import type { CloneResult } from '../../api/schema/operations/clone.ts';
-import { each, ipArgument } from '../commands/device-arguments.ts';
-import { cloudInitOf } from '../commands/vm-create.ts';
 import type { OpenSession } from '../shell/command.ts';
 import { examples, note } from '../shell/help.ts';
 import { vmName } from '../shell/names.ts';
 import { defined } from '../shell/settings.ts';
 import { waitForTask } from '../tasks/wait-for-task.ts';
+import { each, ipArgument } from '../values/device-arguments.ts';
 import { tagsArgument } from '../values/machine-options.ts';
+import { cloudInitOf } from '../vm/vm-create.ts';
 
 export function addClone(vm: Command, open: OpenSession): void {
   vm.command('clone')

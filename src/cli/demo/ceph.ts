@@ -19,7 +19,9 @@ export async function addCeph(
 ): Promise<void> {
   reporter.say('starting Ceph: a monitor, a manager and three OSDs');
   const ceph = new LocalCeph({
-    ...{ folder: join(folder, 'ceph'), prefix: network.onClient, osds: 3 },
+    folder: join(folder, 'ceph'),
+    prefix: network.onClient,
+    osds: 3,
     address: await network.addCephAddress(),
     pool: { name: 'vms', placementGroups: 8, size: 3, minSize: 2 },
   });

@@ -148,7 +148,10 @@ async function setUp({ session, folder, options, reporter, stop, killed }: Demo)
   reporter.say(`working in ${folder}`);
   const network = await makeNetwork(folder, hostNames(options.hosts), reporter, signal);
   const cluster = await startCluster({
-    ...{ folder, network, reporter, signal },
+    folder,
+    network,
+    reporter,
+    signal,
     hosts: options.hosts,
     urls: options.keep ? await network.relayHttps() : [],
     onDaemonExit(host, why) {

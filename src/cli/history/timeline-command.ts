@@ -9,7 +9,7 @@ import type { Io } from '../shell/io.ts';
 import type { Session } from '../shell/session.ts';
 import { inline } from '../shell/terminal.ts';
 import { showView, watchOption } from '../shell/watch.ts';
-import { restartReasons } from '../views/vm.ts';
+import { restartReasons } from '../tables/vm.ts';
 import { gapText } from './event-printer.ts';
 import { timeText } from './time-argument.ts';
 

@@ -5,7 +5,7 @@ import type { VmStatsReply } from '../../api/schema/browser/stats.ts';
 import { roundSize } from '../../model/quantities.ts';
 import type { OpenSession } from '../shell/command.ts';
 import { examples, note } from '../shell/help.ts';
-import { guestMemoryText } from '../views/machine.ts';
+import { guestMemoryText } from '../tables/machine.ts';
 
 const shownSamples = 12;
 const heads = ['TIME (UTC)', 'CPU', 'DISK READ', 'DISK WRITE', 'NET IN', 'NET OUT'];

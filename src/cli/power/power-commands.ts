@@ -4,11 +4,11 @@ import type { Command } from '@commander-js/extra-typings';
 import { ApiError } from '../../api/client/client.ts';
 import type { VmReply } from '../../api/schema/vm.ts';
 import { printable } from '../../model/text/printable.ts';
-import { assertUnused } from '../commands/existing-disks.ts';
 import type { OpenSession } from '../shell/command.ts';
 import { AlreadyReported, printVmFailure } from '../shell/failure.ts';
 import { examples, note } from '../shell/help.ts';
 import type { Session } from '../shell/session.ts';
+import { assertUnused } from '../vm/existing-disks.ts';
 
 /** A guest may take minutes to shut down, so stops overlap. */
 const concurrentStops = 32;

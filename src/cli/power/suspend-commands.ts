@@ -27,7 +27,9 @@ export function addSuspendCommands(vm: Command, open: OpenSession): void {
       const session = open(command);
       const client = await session.client();
       await forEachVm(session, names, {
-        ...{ doing: 'suspending', concurrency: 1, showsProgress: true },
+        doing: 'suspending',
+        concurrency: 1,
+        showsProgress: true,
         async act(name) {
           const result = await resultOf(session, client, await suspendVm(client, name));
           return { ...(await client.vm(name)), ...result };
@@ -45,7 +47,9 @@ export function addSuspendCommands(vm: Command, open: OpenSession): void {
       const session = open(command);
       const client = await session.client();
       await forEachVm(session, names, {
-        ...{ doing: 'resuming', concurrency: 1, showsProgress: true },
+        doing: 'resuming',
+        concurrency: 1,
+        showsProgress: true,
         async act(name) {
           const begun = await resumeVm(client, name, on === undefined ? {} : { on });
           const result = await resultOf(session, client, begun);

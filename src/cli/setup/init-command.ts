@@ -58,7 +58,10 @@ export function addInit(cluster: Command, open: OpenSession): void {
         settings: await guestSettings(session.io, options),
       });
       await finishNewHost(session, {
-        ...{ made, name, addresses, options },
+        made,
+        name,
+        addresses,
+        options,
         headline: `Created cluster ${made.cluster} with host ${name}.`,
         next: 'To add a host, run `holdfast host token`.\nTo open the web UI, run `holdfast ui --enable`.\n',
       });

@@ -100,7 +100,11 @@ function addJoin(host: Command, open: OpenSession): void {
       });
       const { cluster, hasCaKey } = made;
       await finishNewHost(session, {
-        ...{ made, name, addresses, options, fields: { hasCaKey } },
+        made,
+        name,
+        addresses,
+        options,
+        fields: { hasCaKey },
         headline: `Host ${name} joined cluster ${cluster}${hasCaKey ? ', and has a copy of its CA key' : ''}.`,
         next: '',
       });

@@ -119,8 +119,15 @@ export async function finishNewHost(session: Session, report: NewHostReport): Pr
       : `Start the daemon: ${run}\nConnect to it:    export HOLDFAST_CONTEXT=${context}\n`;
   session.print(
     {
-      ...{ cluster, host: name, config, context, ...report.fields },
-      ...{ dir, storageAddress: addresses.storage, haAddress: addresses.ha, started: isService },
+      cluster,
+      host: name,
+      config,
+      context,
+      ...report.fields,
+      dir,
+      storageAddress: addresses.storage,
+      haAddress: addresses.ha,
+      started: isService,
     },
     () => (started === null ? byHand : `${startedText(started)}${report.next}`),
   );

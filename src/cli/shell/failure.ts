@@ -4,7 +4,7 @@
 import { ApiError } from '../../api/client/client.ts';
 import type { ErrorReply } from '../../api/schema/common.ts';
 import { HoldfastError } from '../../model/errors.ts';
-import { InvalidFile } from '../../reader/problems.ts';
+import { InvalidFile } from '../../yaml/problems.ts';
 import { type OutputFormat, recordText } from './formats.ts';
 import type { Io } from './io.ts';
 

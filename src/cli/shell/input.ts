@@ -1,8 +1,8 @@
 // Reads the files that a command line names. A file that cannot be used is wrong usage, like a wrong option.
 
 import { isError } from '../../model/errors.ts';
-import { InvalidFile } from '../../reader/problems.ts';
-import { readText } from '../../reader/text-file.ts';
+import { InvalidFile } from '../../yaml/problems.ts';
+import { readText } from '../../yaml/text-file.ts';
 import { FileError } from './failure.ts';
 
 /** Returns what the reader says about a file, one mistake per line. Throws any other error again. */

@@ -1,8 +1,8 @@
 // Reads scenario files for commands.
 
-import { readYamlText } from '../../reader/text-file.ts';
 import { readScenario } from '../../scenario/read.ts';
 import type { Scenario } from '../../scenario/scenario.ts';
+import { readYamlText } from '../../yaml/text-file.ts';
 import { FileError } from '../shell/failure.ts';
 import { mistakesOf } from '../shell/input.ts';
 import type { Io } from '../shell/io.ts';

@@ -34,13 +34,18 @@ function run({ core, platform }: ThreadPorts): void {
         ? (message, fields) => main.notify('log', level, rooms, message, fields)
         : () => {};
     return {
-      ...{ debug: at('debug'), info: at('info'), warn: at('warn'), error: at('error') },
+      debug: at('debug'),
+      info: at('info'),
+      warn: at('warn'),
+      error: at('error'),
       child: (room) => logOf([...rooms, room]),
     };
   }
 
   const network = new TlsDataNetwork({
-    ...{ clock, idleTimeoutMs, log: logOf(['transport']) },
+    clock,
+    idleTimeoutMs,
+    log: logOf(['transport']),
     credentials: () => main.call('credentials'),
     peer: (host) => main.call('peer', host),
   });
@@ -56,7 +61,10 @@ function run({ core, platform }: ThreadPorts): void {
   });
   shareThreadPool(count);
   runWorker({
-    ...{ clock, network, log: logOf([]), probe: noProbe },
+    clock,
+    network,
+    log: logOf([]),
+    probe: noProbe,
     channel: channelOn(core),
     streams: createStreams(),
     openDevice(shared) {

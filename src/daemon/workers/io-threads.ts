@@ -66,7 +66,8 @@ export class IoThreads implements WorkerThreads {
     const [core, platform] = [new MessageChannel(), new MessageChannel()];
     const calls = new Calls<ThreadProcedures>(channelOn(platform.port1));
     calls.serve<MainProcedures>({
-      ...{ credentials, peer },
+      credentials,
+      peer,
       log: (level, rooms, message, fields) =>
         rooms.reduce((outer, room) => outer.child(room), log)[level](message, fields),
     });

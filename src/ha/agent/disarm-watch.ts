@@ -2,9 +2,9 @@
 // master. Every host does this, because any may become the master.
 
 import type { EventType } from '../../model/events.ts';
+import { disarmedText } from '../../model/ha/disarm.ts';
 import type { HostId } from '../../model/ids.ts';
-import { disarmedText } from '../../model/operations/disarm.ts';
-import { type ClusterSettings, isDisarmed } from '../../model/operations/settings.ts';
+import { type ClusterSettings, isDisarmed } from '../../model/settings/settings.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { Disarm } from '../failover/io.ts';
 import type { Membership } from '../membership/membership.ts';

@@ -5,7 +5,7 @@
 
 import { restartFacts } from '../../model/ha/protection.ts';
 import type { Epoch, HostId, VmId } from '../../model/ids.ts';
-import { isSuspendedByUser } from '../../model/snapshots/checkpoint.ts';
+import { isSuspendedByUser } from '../../model/snapshots/saved-memory.ts';
 import type { RunningVm } from '../../runner/api.ts';
 import type { VmView } from '../../storage/api/storage.ts';
 import { haLimits } from '../limits.ts';

@@ -3,8 +3,8 @@
 // No move gives a reason for its reversal: a move for load must lower the higher of its two hosts, and no move may bring
 // its target near an overload in any other respect.
 
+import type { BalancePlan, BalancingMove, HostLoad } from '../../model/ha/capacity.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
-import type { BalancePlan, BalancingMove, HostLoad } from '../../model/operations/capacity.ts';
 import { affinityScore } from '../../model/vm/vm.ts';
 import { compareByRules, isSuited, type Target } from '../placement/placement.ts';
 import { FailureModel } from './failure-model.ts';
@@ -69,8 +69,11 @@ export function* planBalance(input: BalanceInput): Work<Omit<BalancePlan, 'isAut
   }
   const after = balancer.percentages();
   const hosts = before.map(({ host, cpu, memory }, index) => ({
-    ...{ host, cpuPercent: cpu, memoryPercent: memory },
-    ...{ cpuPercentAfter: after[index]?.cpu ?? 0, memoryPercentAfter: after[index]?.memory ?? 0 },
+    host,
+    cpuPercent: cpu,
+    memoryPercent: memory,
+    cpuPercentAfter: after[index]?.cpu ?? 0,
+    memoryPercentAfter: after[index]?.memory ?? 0,
   }));
   return { hosts, moves, notes: balancer.notes(moves.length === input.maxMoves) };
 }

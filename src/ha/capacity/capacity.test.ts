@@ -2,8 +2,8 @@
 
 import { describe, expect, test } from 'vitest';
 import { SeededRandom } from '../../../test/support/seeded-random.ts';
+import type { HostLoad } from '../../model/ha/capacity.ts';
 import { type HostId, hostId, vmId } from '../../model/ids.ts';
-import type { HostLoad } from '../../model/operations/capacity.ts';
 import { targetOf } from '../placement/placement.ts';
 import { type BalanceInput, planBalance } from './balance.ts';
 import { FailureModel } from './failure-model.ts';
@@ -32,8 +32,17 @@ function vm(
     { disk: null, of: 'voters', hosts: [1, 2, 3, 4, 5, 6, 7].map(h), spare: 3 },
   ] as const;
   return {
-    ...{ vm: vmId(name), name, host: h(on), cpus: 4, memoryBytes, usedMemoryBytes: memoryBytes },
-    ...{ priority: 'medium', isProtected: true, dataHosts: [], quorums, ...more },
+    vm: vmId(name),
+    name,
+    host: h(on),
+    cpus: 4,
+    memoryBytes,
+    usedMemoryBytes: memoryBytes,
+    priority: 'medium',
+    isProtected: true,
+    dataHosts: [],
+    quorums,
+    ...more,
   };
 }
 

@@ -1,8 +1,8 @@
 // Predicts what the simultaneous failure of some hosts would cost. Storage comes first: a VM whose objects lose a quorum
 // is down wherever it runs. The failover planner then places the other protected VMs of these hosts.
 
+import type { LossCause, LostVm } from '../../model/ha/capacity.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
-import type { LossCause, LostVm } from '../../model/operations/capacity.ts';
 import type { Quorum } from '../../model/redundancy.ts';
 import { noAccessText } from '../../model/storage/problem.ts';
 import { separateLabels } from '../../model/vm/vm.ts';

@@ -1,5 +1,6 @@
 // A snapshot of the cluster as one host knows it: the input of what-if, admission control and balancing.
 
+import { footprintBytes, hypervisorOf } from '../../model/ha/footprint.ts';
 import {
   haService,
   protectionKey,
@@ -7,7 +8,6 @@ import {
   restartFacts,
 } from '../../model/ha/protection.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
-import { footprintBytes, hypervisorOf } from '../../model/operations/footprint.ts';
 import type { Quorum } from '../../model/redundancy.ts';
 import type {
   StorageCatalog,

@@ -1,8 +1,8 @@
 // The outcomes of the failures that a user asks about.
 
 import { HoldfastError } from '../../model/errors.ts';
+import type { FailureOutcome, LostVm, WhatIfRequest } from '../../model/ha/capacity.ts';
 import type { HostId } from '../../model/ids.ts';
-import type { FailureOutcome, LostVm, WhatIfRequest } from '../../model/operations/capacity.ts';
 import { FailureModel } from './failure-model.ts';
 import type { Work } from './slices.ts';
 import { type SnapshotSource, takeSnapshot } from './snapshot.ts';

@@ -1,7 +1,7 @@
 // The capacity of the targets as the failover machine counts it: what they report, less the starts that it has ordered
 // there and that they do not list yet, and how many starts each target is working on.
 
-import { footprintBytes } from '../../model/operations/footprint.ts';
+import { footprintBytes } from '../../model/ha/footprint.ts';
 import { haLimits } from '../limits.ts';
 import { fits, type Target } from '../placement/placement.ts';
 import type { Entry } from './entry.ts';

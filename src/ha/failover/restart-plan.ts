@@ -4,8 +4,8 @@
 // A plan is kept while events follow it. It is made again when a VM joins or changes, a host comes or goes, or a host's
 // free memory differs from what the plan expects, or the rules allow a VM other hosts than the plan assumes.
 
+import { footprintBytes, hypervisorOf } from '../../model/ha/footprint.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
-import { footprintBytes, hypervisorOf } from '../../model/operations/footprint.ts';
 import type { Demand } from '../placement/bundles.ts';
 import { suitedTargets } from '../placement/placement.ts';
 import { Plan } from '../placement/plan.ts';

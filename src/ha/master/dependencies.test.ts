@@ -32,7 +32,12 @@ const relations = () => {
 function know(it: Dependencies, name: string, rules: Partial<HaRules> & { isOff?: boolean } = {}) {
   const { isOff = false, ...rest } = rules;
   const state: ProtectionState = {
-    ...{ protected: !isOff, name, epoch: epoch(1), memoryBytes: 1, cpus: 1, priority: 'medium' },
+    protected: !isOff,
+    name,
+    epoch: epoch(1),
+    memoryBytes: 1,
+    cpus: 1,
+    priority: 'medium',
     ...rest,
   };
   it.update(vmId(name), state);
@@ -101,7 +106,12 @@ test('what it takes to find out whether a VM must wait does not grow with what t
             return before[(index * 7 + step * 13) % before.length]?.name as string;
           });
     const state: ProtectionState = {
-      ...{ protected: true, name, epoch: epoch(1), memoryBytes: 1, cpus: 1, priority: 'medium' },
+      protected: true,
+      name,
+      epoch: epoch(1),
+      memoryBytes: 1,
+      cpus: 1,
+      priority: 'medium',
       get after() {
         reads += 1;
         return after;

@@ -2,7 +2,7 @@
 
 import type { EventDetails, EventType } from '../../model/events.ts';
 import type { VmId } from '../../model/ids.ts';
-import type { FailureDetails } from '../../model/operations/history.ts';
+import type { FailureDetails } from '../../model/monitoring/history.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { Note } from '../failover/io.ts';
 
@@ -59,7 +59,10 @@ export class FailoverEvents {
     const { from, epoch, failedAtMs } = candidate;
     const election = { beganAt: wall(this.#electionSinceMs), endedAt: wall(this.#electedAtMs) };
     return {
-      ...{ from, epoch, failedAt: wall(failedAtMs), detectedAt: wall(atMs) },
+      from,
+      epoch,
+      failedAt: wall(failedAtMs),
+      detectedAt: wall(atMs),
       election: this.#electedAtMs > failedAtMs ? election : null,
     } satisfies FailureDetails;
   }

@@ -11,19 +11,22 @@ const hour = 3_600_000;
 class Bench {
   nowMs = 0;
   row: RunningVm = {
-    ...{
-      vm: v,
-      name: 'v',
-      epoch: epoch(1),
-      state: 'running',
-      ready: false,
-      wasHeard: true,
-      hung: true,
-    },
-    ...{ cpus: 1, memoryBytes: 1 },
+    vm: v,
+    name: 'v',
+    epoch: epoch(1),
+    state: 'running',
+    ready: false,
+    wasHeard: true,
+    hung: true,
+    cpus: 1,
+    memoryBytes: 1,
   };
   state: ProtectionState | null = {
-    ...{ protected: true, name: 'v', epoch: epoch(1), memoryBytes: 1, cpus: 1 },
+    protected: true,
+    name: 'v',
+    epoch: epoch(1),
+    memoryBytes: 1,
+    cpus: 1,
     priority: 'medium',
   };
   isAccessible = true;

@@ -4,7 +4,7 @@
 
 import { asHoldfastError, isError } from '../../model/errors.ts';
 import type { HostId, Term, VmId } from '../../model/ids.ts';
-import type { FailoverTimings } from '../../model/operations/timing-profile.ts';
+import type { FailoverTimings } from '../../model/settings/timing-profile.ts';
 import { noPayload } from '../../peer/frame.ts';
 import type { Peer } from '../../peer/peer.ts';
 import { type TypedPeer, typedPeer } from '../../peer/typed-peer.ts';
@@ -22,7 +22,7 @@ import { type HostEvidence, proofOfDeath } from '../failover/restart-reason.ts';
 import { haLimits } from '../limits.ts';
 import type { Membership } from '../membership/membership.ts';
 import type { HaMessages } from '../messages.ts';
-import type { FailoverState } from '../moves/context.ts';
+import type { FailoverState } from '../migration/context.ts';
 import type { Targets } from '../placement/targets.ts';
 import type { VmAccess } from '../view/vm-access.ts';
 import { type EmitForVm, FailoverEvents } from './failover-events.ts';
@@ -90,13 +90,20 @@ export class Master {
     this.#electedAtMs = clock.now();
     this.#events = new FailoverEvents(options);
     this.vmAccess = new PartitionVmAccess({
-      ...{ self, own: options.own, storage, membership, clock, log },
+      self,
+      own: options.own,
+      storage,
+      membership,
+      clock,
+      log,
       peer: this.#peer,
       onChange: (vms) => this.#proxyReported(vms),
     });
     const { vmAccess } = this;
     this.#monitor = new Monitor({
-      ...{ self, vmAccess, membership },
+      self,
+      vmAccess,
+      membership,
       isDraining: (host) => targets.isDraining(host),
       onAttempts: (vm, attempts, state) =>
         this.#failover.attemptsRead(vm, attempts, clock.now(), state),

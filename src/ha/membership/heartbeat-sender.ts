@@ -107,7 +107,10 @@ export class HeartbeatSender {
     const cpuVersion =
       offer?.cpu === this.#sent.offer?.cpu ? (this.#sent.cpuVersion ?? version) : version;
     this.#sent = {
-      ...{ instance: this.#instance, version, vms, reaches: this.#reaches },
+      instance: this.#instance,
+      version,
+      vms,
+      reaches: this.#reaches,
       ...(offer === undefined ? {} : { offer }),
       ...(offer?.cpu === undefined ? {} : { cpuVersion }),
       ...(incoming.length === 0 ? {} : { incoming }),

@@ -7,7 +7,7 @@
 
 import type { HostId } from '../../model/ids.ts';
 import type { Timings } from '../../model/limits.ts';
-import type { FailoverTimings } from '../../model/operations/timing-profile.ts';
+import type { FailoverTimings } from '../../model/settings/timing-profile.ts';
 import type { Heartbeat, VmList } from '../messages.ts';
 import { VmLocations } from './vm-locations.ts';
 

@@ -2,7 +2,7 @@
 // the HA module. After a stall, the silence of other hosts is no evidence against them, and the messages that waited in
 // the sockets are stale.
 
-import type { FailoverTimings } from '../../model/operations/timing-profile.ts';
+import type { FailoverTimings } from '../../model/settings/timing-profile.ts';
 
 export class StallDetector {
   readonly #inForce: () => FailoverTimings;

@@ -1,7 +1,7 @@
 // Says why no target has what a VM needs by itself: memory, CPUs, capabilities and a host of its required affinity.
 
+import { footprintText, hypervisorOf } from '../../model/ha/footprint.ts';
 import type { HostId } from '../../model/ids.ts';
-import { footprintText, hypervisorOf } from '../../model/operations/footprint.ts';
 import { unmetRequirement, unmetText } from '../../model/vm/capabilities.ts';
 import type { Need, Target } from './placement.ts';
 

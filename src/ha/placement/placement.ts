@@ -8,8 +8,8 @@
 // and CPUs, and last the host's name. `plan.ts` applies this order to many VMs together, and `rule-check.ts` has the
 // hard rules between VMs.
 
+import { footprintBytes } from '../../model/ha/footprint.ts';
 import type { HostId } from '../../model/ids.ts';
-import { footprintBytes } from '../../model/operations/footprint.ts';
 import { type Offer, type Requirements, unmetRequirement } from '../../model/vm/capabilities.ts';
 import { affinityScore, type HostAffinity } from '../../model/vm/vm.ts';
 import type { RunningVm } from '../../runner/api.ts';

@@ -8,8 +8,8 @@
 //
 // So a preference never costs another VM its restart, and a VM never loses its memory to one that comes after it.
 
+import { footprintBytes, hypervisorOf } from '../../model/ha/footprint.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
-import { footprintBytes, hypervisorOf } from '../../model/operations/footprint.ts';
 import { formatSize } from '../../model/quantities.ts';
 import { type Bundle, bundlesOf, type Demand } from './bundles.ts';
 import { areRivals, LabelCounts, noLabels } from './label-counts.ts';

@@ -1,11 +1,11 @@
 // The hosts on which a VM could be started now, with the capacity that they report. A user's VM that this host has just
 // placed counts on its target, with its memory, CPUs and rules, until that VM is reported.
 
+import { footprintBytes, hypervisorOf } from '../../model/ha/footprint.ts';
 import { restartFacts } from '../../model/ha/protection.ts';
 import type { HostKind } from '../../model/host.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
-import { footprintBytes, hypervisorOf } from '../../model/operations/footprint.ts';
-import { checkpointOf } from '../../model/snapshots/checkpoint.ts';
+import { checkpointOf } from '../../model/snapshots/saved-memory.ts';
 import type { VmRunner } from '../../runner/api.ts';
 import type {
   StorageAccess,

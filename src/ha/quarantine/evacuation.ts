@@ -4,10 +4,10 @@
 // whole or not at all.
 
 import type { EventType } from '../../model/events.ts';
+import { footprintBytes, hypervisorOf } from '../../model/ha/footprint.ts';
 import { restartFacts } from '../../model/ha/protection.ts';
 import type { Epoch, HostId, VmId } from '../../model/ids.ts';
 import type { Quarantine } from '../../model/link-health.ts';
-import { footprintBytes, hypervisorOf } from '../../model/operations/footprint.ts';
 import { majority } from '../../model/record.ts';
 import type { RunningVm, VmRunner } from '../../runner/api.ts';
 import type { ObjectView } from '../../storage/api/storage.ts';

@@ -5,7 +5,10 @@ import { digestOf, type Entry, merged } from './entries.ts';
 import { LocalCopy } from './local-copy.ts';
 
 const entry = (counter: number, more: Partial<Entry> = {}): Entry => ({
-  ...{ kind: 'token', key: 'h1', version: [counter, 'h1'], value: counter },
+  kind: 'token',
+  key: 'h1',
+  version: [counter, 'h1'],
+  value: counter,
   ...more,
 });
 

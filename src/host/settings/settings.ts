@@ -11,7 +11,7 @@ import {
   type SettingValues,
   type SettingWrite,
   settingRules,
-} from '../../model/operations/settings.ts';
+} from '../../model/settings/settings.ts';
 import type { Peer } from '../../peer/peer.ts';
 import { failing } from '../../peer/replies.ts';
 import { type TypedPeer, typedPeer } from '../../peer/typed-peer.ts';
@@ -128,7 +128,9 @@ export class GossipedSettings implements ClusterSettings {
     const installation = isByHost ? this.#copy.installationOf(key) : undefined;
     if (installation === null) throw new HoldfastError('unknown-host', `There is no host ${key}`);
     const entry: Entry = {
-      ...{ kind, key, value },
+      kind,
+      key,
+      value,
       version: [nextCounter(this.#copy.entries), this.#options.self],
       ...(installation === undefined ? {} : { installation }),
       ...(isFinal ? { final: true } : {}),

@@ -6,7 +6,7 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { type AddressInfo, createServer } from 'node:net';
 import { fileURLToPath } from 'node:url';
-import { defaultHttpsPort } from '../../model/operations/access.ts';
+import { defaultHttpsPort } from '../../model/settings/access.ts';
 import type { Network } from '../../scenario/scenario.ts';
 import { run } from '../program.ts';
 import { addressOf, besideHosts } from './namespaces.ts';

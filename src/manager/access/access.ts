@@ -1,7 +1,7 @@
 // Access control for the API over HTTPS: users, tokens, logins, the audit log, and whether the port is open.
 
-import { defaultHttpsPort } from '../../model/operations/access.ts';
-import type { SettingWrite } from '../../model/operations/settings.ts';
+import { defaultHttpsPort } from '../../model/settings/access.ts';
+import type { SettingWrite } from '../../model/settings/settings.ts';
 import { type Audit, createAudit } from './audit.ts';
 import { type AccessContext, assertWritable } from './context.ts';
 import { LoginLinks } from './login-links.ts';
@@ -28,7 +28,9 @@ export function createAccess(context: AccessContext): Access {
   const tokens = new Tokens(context, users);
   const port = (): number | null => settings.get('remoteAccess')?.port ?? null;
   return {
-    ...{ users, tokens, port },
+    users,
+    tokens,
+    port,
     logins: new Logins(context, users, tokens),
     links: new LoginLinks(context, users, tokens),
     audit: createAudit(context),

@@ -2,7 +2,7 @@
 // the bounded history.
 
 import type { ClusterEvent, EventType } from '../../model/events.ts';
-import type { AuditRecord } from '../../model/operations/access.ts';
+import type { AuditRecord } from '../../model/settings/access.ts';
 import { printable } from '../../model/text/printable.ts';
 import type { AccessContext } from './context.ts';
 import { RateLimit } from './rate-limit.ts';

@@ -3,7 +3,7 @@
 import { HoldfastError } from '../../model/errors.ts';
 import type { ClusterEvent } from '../../model/events.ts';
 import type { HostId } from '../../model/ids.ts';
-import type { ClusterSettings } from '../../model/operations/settings.ts';
+import type { ClusterSettings } from '../../model/settings/settings.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { Random } from '../../ports/random.ts';
 import type { Secrets } from '../../ports/secrets.ts';

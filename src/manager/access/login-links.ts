@@ -2,7 +2,7 @@
 // that is the only way to ensure that each is used once.
 
 import { HoldfastError } from '../../model/errors.ts';
-import { accessLimits } from '../../model/operations/access.ts';
+import { accessLimits } from '../../model/settings/access.ts';
 import { type AccessContext, assertWritable } from './context.ts';
 import type { Caller, IssuedToken, Tokens } from './tokens.ts';
 import type { User, Users } from './users.ts';

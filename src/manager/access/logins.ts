@@ -3,7 +3,7 @@
 
 import { HoldfastError } from '../../model/errors.ts';
 import { foldName } from '../../model/names.ts';
-import { accessLimits, roles } from '../../model/operations/access.ts';
+import { accessLimits, roles } from '../../model/settings/access.ts';
 import { type AccessContext, assertWritable } from './context.ts';
 import { RateLimit } from './rate-limit.ts';
 import type { IssuedToken, TokenInfo, Tokens } from './tokens.ts';

@@ -7,8 +7,8 @@ import {
   includesRole,
   type Role,
   type StoredToken,
-} from '../../model/operations/access.ts';
-import type { SettingWrite } from '../../model/operations/settings.ts';
+} from '../../model/settings/access.ts';
+import type { SettingWrite } from '../../model/settings/settings.ts';
 import { type AccessContext, assertIntact, assertWritable, newId } from './context.ts';
 import { RateLimit } from './rate-limit.ts';
 import type { User, Users } from './users.ts';
@@ -107,8 +107,11 @@ export class Tokens {
     const createdAt = Math.round(clock.wallTime());
     const stored: StoredToken = {
       ...fields,
-      ...{ user: user.id, digest: secrets.digest(secret), revoked: false },
-      ...{ createdAt, expiresAt: createdAt + lifetimeMs },
+      user: user.id,
+      digest: secrets.digest(secret),
+      revoked: false,
+      createdAt,
+      expiresAt: createdAt + lifetimeMs,
     };
     this.#issuing.set(id, user.id);
     const written = await settings

@@ -4,8 +4,8 @@
 
 import { HoldfastError } from '../../model/errors.ts';
 import { foldName } from '../../model/names.ts';
-import { accessLimits, type Role, roles } from '../../model/operations/access.ts';
-import type { SettingWrite } from '../../model/operations/settings.ts';
+import { accessLimits, type Role, roles } from '../../model/settings/access.ts';
+import type { SettingWrite } from '../../model/settings/settings.ts';
 import { type AccessContext, assertWritable, newId } from './context.ts';
 
 export interface User {

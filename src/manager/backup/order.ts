@@ -1,6 +1,6 @@
 // One backup of one VM, as `backup create` and schedules order it.
 
-import type { ConsistencyReport } from '../../model/capture/view.ts';
+import type { ConsistencyReport } from '../../model/capture/capture.ts';
 import type { VmId } from '../../model/ids.ts';
 import type { StartedTask } from '../tasks/registry.ts';
 

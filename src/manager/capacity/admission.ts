@@ -6,12 +6,8 @@ import { inSlices, type Work } from '../../ha/capacity/slices.ts';
 import { takeSnapshot } from '../../ha/capacity/snapshot.ts';
 import { reserveProblem } from '../../ha/capacity/tolerance.ts';
 import { HoldfastError } from '../../model/errors.ts';
+import { type AdmissionStatus, type Reserve, reserveText } from '../../model/ha/capacity.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
-import {
-  type AdmissionStatus,
-  type Reserve,
-  reserveText,
-} from '../../model/operations/capacity.ts';
 import type { VmView } from '../../storage/api/storage.ts';
 import { type CapacityContext, snapshotSource } from './context.ts';
 

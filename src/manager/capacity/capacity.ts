@@ -2,9 +2,9 @@
 
 import { inSlices } from '../../ha/capacity/slices.ts';
 import { whatIf } from '../../ha/capacity/what-if.ts';
+import type { HostLoad, WhatIf, WhatIfRequest } from '../../model/ha/capacity.ts';
 import type { HostId } from '../../model/ids.ts';
-import type { HostLoad, WhatIf, WhatIfRequest } from '../../model/operations/capacity.ts';
-import { isDisarmed } from '../../model/operations/settings.ts';
+import { isDisarmed } from '../../model/settings/settings.ts';
 import { isOnline } from '../vm/views.ts';
 import { AdmissionControl } from './admission.ts';
 import { Balancing } from './balancing.ts';

@@ -2,13 +2,13 @@
 
 import type { Ha } from '../../ha/api.ts';
 import type { SnapshotSource } from '../../ha/capacity/snapshot.ts';
+import type { Emit } from '../../model/events.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
-import type { ClusterSettings } from '../../model/operations/settings.ts';
+import type { ClusterSettings } from '../../model/settings/settings.ts';
 import type { Peer } from '../../peer/peer.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { Runner } from '../../runner/api.ts';
 import type { Storage } from '../../storage/api/storage.ts';
-import type { Emit } from '../../telemetry/event-log.ts';
 import type { Upgrade } from '../settings/upgrade.ts';
 import type { VmViews } from '../vm/views.ts';
 

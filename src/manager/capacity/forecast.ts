@@ -5,8 +5,8 @@ import { FailureModel } from '../../ha/capacity/failure-model.ts';
 import { inSlices, type Work } from '../../ha/capacity/slices.ts';
 import { fingerprint, takeSnapshot } from '../../ha/capacity/snapshot.ts';
 import { reserveProblem, toleranceOf } from '../../ha/capacity/tolerance.ts';
-import { reserveText, type Tolerance } from '../../model/operations/capacity.ts';
-import { isDisarmed } from '../../model/operations/settings.ts';
+import { reserveText, type Tolerance } from '../../model/ha/capacity.ts';
+import { isDisarmed } from '../../model/settings/settings.ts';
 import type { Warning } from '../../model/warnings.ts';
 import { type CapacityContext, snapshotSource } from './context.ts';
 

@@ -1,7 +1,7 @@
 // Collects the measured load of all hosts, and answers the same question of the others.
 
+import type { HostLoad } from '../../model/ha/capacity.ts';
 import type { HostId } from '../../model/ids.ts';
-import type { HostLoad } from '../../model/operations/capacity.ts';
 import { type TypedPeer, typedPeer } from '../../peer/typed-peer.ts';
 import type { CapacityContext } from './context.ts';
 import { LoadMeter } from './load-meter.ts';

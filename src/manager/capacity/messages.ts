@@ -1,7 +1,7 @@
 // The load protocol, on the HA network. Load is sent only on request, so it costs nothing while nobody looks.
 
+import type { HostLoad } from '../../model/ha/capacity.ts';
 import type { VmId } from '../../model/ids.ts';
-import type { HostLoad } from '../../model/operations/capacity.ts';
 import type { Message } from '../../peer/typed-peer.ts';
 
 export interface LoadMessages {

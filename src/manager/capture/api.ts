@@ -1,6 +1,6 @@
 // Point-in-time views of VMs, for the rest of the manager.
 
-import type { CaptureRequest, VmCapture } from '../../model/capture/view.ts';
+import type { CaptureRequest, VmCapture } from '../../model/capture/capture.ts';
 import type { VmView } from '../../storage/api/storage.ts';
 
 export interface Captures {

@@ -1,6 +1,6 @@
 // Opens views for backups and clones, once the VM is known to run on this host or to be off.
 
-import type { VmCapture } from '../../model/capture/view.ts';
+import type { VmCapture } from '../../model/capture/capture.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import { VmMoved } from '../../model/operations/control.ts';
 import type { Runner } from '../../runner/api.ts';

@@ -1,7 +1,7 @@
 // Named storages and the recovery of VMs from them, as the API sees them.
 
 import type { HostId, VmId } from '../../model/ids.ts';
-import type { SettingWrite } from '../../model/operations/settings.ts';
+import type { SettingWrite } from '../../model/settings/settings.ts';
 
 export interface HostAccess {
   readonly host: HostId;

@@ -5,7 +5,7 @@
 import { asHoldfastError } from '../../model/errors.ts';
 import { haService, protectionKey, readProtection } from '../../model/ha/protection.ts';
 import type { HostId } from '../../model/ids.ts';
-import type { ClusterSettings } from '../../model/operations/settings.ts';
+import type { ClusterSettings } from '../../model/settings/settings.ts';
 import { cephClientsKey, readClients } from '../../model/storage/clients.ts';
 import {
   claimEntry,

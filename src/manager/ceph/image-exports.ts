@@ -3,7 +3,7 @@
 
 import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
 import type { VmId } from '../../model/ids.ts';
-import type { IoCounters } from '../../model/operations/disk-io.ts';
+import type { IoCounters } from '../../model/monitoring/disk-io.ts';
 import type { RbdDisk } from '../../model/vm/rbd-disk.ts';
 import { rbdDisks } from '../../model/vm/vm.ts';
 import type { OpenImage } from '../../ports/disk-provider.ts';

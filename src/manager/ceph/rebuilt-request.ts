@@ -82,14 +82,21 @@ function literalRequest(
     return config === undefined ? [] : [[`nic${index}`, config] as const];
   });
   return {
-    ...{ name, cpus, memoryBytes, boot, protected: spec.protected, ...rulesOf(spec) },
+    name,
+    cpus,
+    memoryBytes,
+    boot,
+    protected: spec.protected,
+    ...rulesOf(spec),
     ...firmware,
     disks: kept.map(({ name: former, storage, image }) => ({
       storage,
       image,
       ...diskSettingsOf(spec.disks.find((disk) => disk.name === former) ?? {}),
     })),
-    ...{ ...machineSettingsOf(spec), ...labelsOf(spec), ...templateMarkOf(spec) },
+    ...machineSettingsOf(spec),
+    ...labelsOf(spec),
+    ...templateMarkOf(spec),
     ...freezeSettingOf(spec),
     nics: nics.map(({ name: _name, ...nic }) => nic),
     ...(bootOrder.length === 0 ? {} : { bootOrder }),

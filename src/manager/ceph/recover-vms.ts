@@ -1,16 +1,16 @@
 // `vm recover --from`: rebuilds VMs from the metadata of their RBD images. Each becomes a new VM that adopts the images.
 
 import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
+import type { Emit } from '../../model/events.ts';
 import type { VmId } from '../../model/ids.ts';
 import { foldName } from '../../model/names.ts';
-import type { ClusterSettings } from '../../model/operations/settings.ts';
+import type { ClusterSettings } from '../../model/settings/settings.ts';
 import { ownerLabel } from '../../model/storage/image-metadata.ts';
 import { builtInStorage } from '../../model/storage/storage.ts';
 import { efivarsName } from '../../model/vm/firmware.ts';
 import { cdromName, isRbdDisk, restartPriorities } from '../../model/vm/vm.ts';
 import type { Storages } from '../../runner/ceph/storages.ts';
 import type { StorageCatalog } from '../../storage/api/storage.ts';
-import type { Emit } from '../../telemetry/event-log.ts';
 import type { HostInfo, VmRequest } from '../api.ts';
 import type { VmCreation } from '../vm/create.ts';
 import { refused } from '../vm/refused.ts';
@@ -92,8 +92,16 @@ class Recovery {
   async recover(scanned: ScannedVm): Promise<Draft> {
     const { formerId, copy } = scanned;
     const vm: Draft = {
-      ...{ name: copy.spec.name, formerId, cluster: copy.cluster, id: null, outcome: 'refused' },
-      ...{ refusal: null, wasProtected: copy.protected, started: false, disks: [], notes: [] },
+      name: copy.spec.name,
+      formerId,
+      cluster: copy.cluster,
+      id: null,
+      outcome: 'refused',
+      refusal: null,
+      wasProtected: copy.protected,
+      started: false,
+      disks: [],
+      notes: [],
     };
     if (this.#options.storage.vm(formerId as VmId) !== null) {
       return { ...vm, id: formerId as VmId, outcome: 'present' };

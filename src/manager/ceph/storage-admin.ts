@@ -1,9 +1,10 @@
 // Adds, changes, lists and removes named storages. A definition is a cluster setting.
 
 import { HoldfastError } from '../../model/errors.ts';
+import type { Emit } from '../../model/events.ts';
 import type { HostId } from '../../model/ids.ts';
 import { labelRule } from '../../model/names.ts';
-import type { ClusterSettings, SettingWrite } from '../../model/operations/settings.ts';
+import type { ClusterSettings, SettingWrite } from '../../model/settings/settings.ts';
 import {
   cephNamePattern,
   clientConf,
@@ -15,7 +16,6 @@ import type { Clock } from '../../ports/clock.ts';
 import type { PoolUsage } from '../../ports/disk-provider.ts';
 import type { Storages } from '../../runner/ceph/storages.ts';
 import type { StorageCatalog } from '../../storage/api/storage.ts';
-import type { Emit } from '../../telemetry/event-log.ts';
 import type { HostInfo } from '../api.ts';
 import type { Upgrade } from '../settings/upgrade.ts';
 import { refused } from '../vm/refused.ts';

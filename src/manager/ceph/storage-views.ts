@@ -22,7 +22,12 @@ export function builtInInfo(facts: StorageFacts): StorageInfo {
   });
   const reachable = facts.hosts.filter(({ storage }) => storage === 'reachable');
   return {
-    ...{ name: builtInStorage, type: 'builtin', pool: null, user: null, fsid: null, conf: null },
+    name: builtInStorage,
+    type: 'builtin',
+    pool: null,
+    user: null,
+    fsid: null,
+    conf: null,
     storedBytes: sum(reachable.map((host) => host.diskTotalBytes - host.diskFreeBytes)),
     availableBytes: sum(reachable.map((host) => host.diskFreeBytes)),
     ...common(builtInStorage, hosts, facts),
@@ -36,7 +41,12 @@ export function cephInfo(
   facts: StorageFacts,
 ): StorageInfo {
   return {
-    ...{ name, type: 'ceph', pool, user, fsid: fsid ?? null, conf },
+    name,
+    type: 'ceph',
+    pool,
+    user,
+    fsid: fsid ?? null,
+    conf,
     storedBytes: usage?.storedBytes ?? null,
     availableBytes: usage?.availableBytes ?? null,
     ...common(name, hostAccess(name, facts.hosts), facts),

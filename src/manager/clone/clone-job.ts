@@ -1,13 +1,13 @@
 // One clone, on the host that can read its source: open a point-in-time view, import it into a new VM, and start that.
 // The source is only read, and the import leaves nothing if this host dies.
 
-import type { VmCapture } from '../../model/capture/view.ts';
+import type { VmCapture } from '../../model/capture/capture.ts';
 import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
+import type { Emit } from '../../model/events.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
 import { roundSize } from '../../model/quantities.ts';
 import type { CopyExport } from '../../storage/api/export-copy.ts';
 import type { VmView } from '../../storage/api/storage.ts';
-import type { Emit } from '../../telemetry/event-log.ts';
 import type { Captures } from '../capture/api.ts';
 import { cancellableFill } from '../tasks/cancellable-fill.ts';
 import type { TaskControl } from '../tasks/registry.ts';

@@ -14,8 +14,16 @@ const forward = {
   guestPort: 22,
 } as const;
 const spec: VmSpec = {
-  ...{ name: 'db', cpus: 1, memoryBytes: 2 ** 30, boot: 'disk', protected: true, priority: 'high' },
-  ...{ uuid: '3f2504e0-4f89-41d3-9a0c-0305e82c3301', separate: 'db', together: 'shop', tpm: true },
+  name: 'db',
+  cpus: 1,
+  memoryBytes: 2 ** 30,
+  boot: 'disk',
+  protected: true,
+  priority: 'high',
+  uuid: '3f2504e0-4f89-41d3-9a0c-0305e82c3301',
+  separate: 'db',
+  together: 'shop',
+  tpm: true,
   disks: [
     { name: 'disk0', sizeBytes, storage: 'fast', image: 'legacy', adopted: true },
     { name: 'disk1', sizeBytes, policy, required: false },
@@ -36,7 +44,9 @@ it('gives a clone nothing that identifies its source, and says so', () => {
     /3f2504e0|52:54|192\.0|2222|legacy|instance|shop|"db"/,
   );
   expect(request).toMatchObject({
-    ...{ priority: 'high', tpm: true, bootOrder: ['disk3'] },
+    priority: 'high',
+    tpm: true,
+    bootOrder: ['disk3'],
     disks: [{ storage: 'fast' }, { storage: 'builtin', policy, serial: 'data' }],
     cloudInit: { userData: '#cloud-config', ip: { nic2: 'dhcp' } },
   });
@@ -54,7 +64,8 @@ it("keeps a template's groups, and takes the address that is asked for", () => {
 it('keeps the identity of a restored VM', () => {
   const { request } = planCopy(source, { name: 'db', identity: 'keep' });
   expect(request).toMatchObject({
-    ...{ uuid: spec.uuid, nics: [{ mac: '52:54:00:00:00:01', forwards: [forward] }] },
+    uuid: spec.uuid,
+    nics: [{ mac: '52:54:00:00:00:01', forwards: [forward] }],
     cloudInit: { ...spec.cloudInit, instanceId: 'holdfast-id' },
   });
 });

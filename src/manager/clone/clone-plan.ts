@@ -25,7 +25,8 @@ export function planClone(source: CopySource, wanted: CloneRequest): VmCopy {
     own.push("It has no cloud-init, so its guest keeps its source's host name and addresses");
   }
   const request = {
-    ...{ ...copy.request, template },
+    ...copy.request,
+    template,
     ...(cloudInit && { cloudInit: { ...cloudInit, ...ip } }),
     ...(tags && { tags }),
     ...(description === undefined ? {} : { description }),

@@ -104,10 +104,17 @@ function copyOf(source: CopySource, options: CopyOptions): VmCopy {
   const { uuid = uuidOf(source.vm), ...machine } = machineSettingsOf(spec);
   const cloudInit = spec.cloudInit && cloudInitOf(source, options, notes);
   const request: VmRequest = {
-    ...{ name: options.name, cpus, memoryBytes, protected: spec.protected, ...rulesOf(spec) },
+    name: options.name,
+    cpus,
+    memoryBytes,
+    protected: spec.protected,
+    ...rulesOf(spec),
     // The built-in guest would overwrite the disk that is the first now.
     boot: boot === 'counter' && disks[0] !== hardDisks(spec.disks)[0] ? 'disk' : boot,
-    ...{ ...machine, ...labelsOf(spec), ...templateMarkOf(spec), ...firmwareSettingsOf(spec) },
+    ...machine,
+    ...labelsOf(spec),
+    ...templateMarkOf(spec),
+    ...firmwareSettingsOf(spec),
     ...freezeSettingOf(spec),
     ...(options.identity === 'keep' && uuid !== null ? { uuid } : {}),
     disks: disks.map((disk, index) => {
@@ -148,7 +155,8 @@ function diskRequest(
   if (storage !== builtInStorage) return { ...common, ...(storage && { storage }) };
   const diskPolicy = policy ?? own?.policy;
   return {
-    ...{ ...common, storage },
+    ...common,
+    storage,
     ...(diskPolicy === undefined ? {} : { policy: diskPolicy }),
     ...(own?.required === false && !isBoot ? { required: false } : {}),
   };

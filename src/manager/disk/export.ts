@@ -177,8 +177,15 @@ export function createDiskServices(options: {
       signalEnded = resolve;
     });
     const one: Export = {
-      ...{ view, request, epoch, disks: null, isServed: false },
-      ...{ closing: null, reason: null, ended, signalEnded },
+      view,
+      request,
+      epoch,
+      disks: null,
+      isServed: false,
+      closing: null,
+      reason: null,
+      ended,
+      signalEnded,
     };
     exports.set(vm, one);
     try {

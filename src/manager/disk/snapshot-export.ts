@@ -58,7 +58,10 @@ export async function serveSnapshot(
     request.onEnded(reason);
   });
   return {
-    ...{ vm: name, disk, socket, readOnly: true },
+    vm: name,
+    disk,
+    socket,
+    readOnly: true,
     sizeBytes: capture.disks[0]?.sizeBytes ?? 0,
     close: () => capture.close(),
     async finish() {

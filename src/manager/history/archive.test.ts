@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { hostId } from '../../model/ids.ts';
-import type { HistoryEvent } from '../../model/operations/history.ts';
+import type { HistoryEvent } from '../../model/monitoring/history.ts';
 import type { Log } from '../../ports/log.ts';
 import { Archive } from './archive.ts';
 import { historyLimits } from './limits.ts';

@@ -3,7 +3,7 @@
 // dropped, oldest first.
 
 import type { HostId } from '../../model/ids.ts';
-import type { HistoryEvent } from '../../model/operations/history.ts';
+import type { HistoryEvent } from '../../model/monitoring/history.ts';
 import type { Clock, Timer } from '../../ports/clock.ts';
 import type { HistoryFiles } from '../../ports/history-files.ts';
 import type { Log } from '../../ports/log.ts';

@@ -3,7 +3,7 @@
 
 import { HoldfastError } from '../../model/errors.ts';
 import type { HostId } from '../../model/ids.ts';
-import type { HistoryGap, HistoryPage } from '../../model/operations/history.ts';
+import type { HistoryGap, HistoryPage } from '../../model/monitoring/history.ts';
 import type { Found } from './messages.ts';
 import { gapAfter, type HistoryRpc } from './rpc.ts';
 import { comparator, formatCursor, merged, type Search } from './selection.ts';

@@ -2,7 +2,7 @@
 // serves all listeners on this host, and there is none without a listener. A host that was away is caught up with.
 
 import type { HostId } from '../../model/ids.ts';
-import type { HistoryEvent, HistoryGap } from '../../model/operations/history.ts';
+import type { HistoryEvent, HistoryGap } from '../../model/monitoring/history.ts';
 import type { Clock, Timer } from '../../ports/clock.ts';
 import { historyLimits } from './limits.ts';
 import type { RunPosition } from './messages.ts';

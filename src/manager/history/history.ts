@@ -11,7 +11,7 @@ import {
   isOfType,
   maxPageEvents,
   type VmTimeline,
-} from '../../model/operations/history.ts';
+} from '../../model/monitoring/history.ts';
 import type { Peer } from '../../peer/peer.ts';
 import type { VmInfo } from '../vm/info.ts';
 import { searchCluster } from './cluster-search.ts';

@@ -1,6 +1,6 @@
 // The history protocol. Its requests travel on the HA network, or else on the storage network. All may be repeated.
 
-import type { HistoryEvent } from '../../model/operations/history.ts';
+import type { HistoryEvent } from '../../model/monitoring/history.ts';
 import type { Message } from '../../peer/typed-peer.ts';
 import type { Position, Search } from './selection.ts';
 

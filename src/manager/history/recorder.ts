@@ -4,11 +4,11 @@
 import { HoldfastError } from '../../model/errors.ts';
 import type { ClusterEvent } from '../../model/events.ts';
 import type { HostId } from '../../model/ids.ts';
-import type { HistoryEvent } from '../../model/operations/history.ts';
+import type { HistoryEvent } from '../../model/monitoring/history.ts';
 import type { HistoryFiles } from '../../ports/history-files.ts';
-import type { EventLog } from '../../telemetry/event-log.ts';
 import { Archive, type ArchiveOptions } from './archive.ts';
 import { Copier } from './copier.ts';
+import type { EventLog } from './event-log.ts';
 import type { HistoryMessages, Tail } from './messages.ts';
 import type { HistoryRpc } from './rpc.ts';
 import { eventsAfter, searchArchive } from './search.ts';

@@ -2,7 +2,7 @@
 
 import { asHoldfastError, HoldfastError, isError } from '../../model/errors.ts';
 import type { HostId } from '../../model/ids.ts';
-import type { HistoryGap } from '../../model/operations/history.ts';
+import type { HistoryGap } from '../../model/monitoring/history.ts';
 import type { Peer } from '../../peer/peer.ts';
 import { type TypedPeer, typedPeer } from '../../peer/typed-peer.ts';
 import { historyLimits } from './limits.ts';

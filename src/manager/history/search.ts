@@ -1,7 +1,7 @@
 // Searches the archive of one host. Segments are read one at a time, so other work runs in between.
 
 import type { HostId } from '../../model/ids.ts';
-import type { HistoryEvent } from '../../model/operations/history.ts';
+import type { HistoryEvent } from '../../model/monitoring/history.ts';
 import type { Archive, ArchiveOptions } from './archive.ts';
 import type { Found, RunPosition } from './messages.ts';
 import type { Segment } from './segment.ts';

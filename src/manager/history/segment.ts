@@ -2,7 +2,7 @@
 // and that JSON, so a torn or damaged line costs only itself. A summary stays in memory, and spares a search most reads.
 
 import type { HostId } from '../../model/ids.ts';
-import { type EventFilter, type HistoryEvent, isOfType } from '../../model/operations/history.ts';
+import { type EventFilter, type HistoryEvent, isOfType } from '../../model/monitoring/history.ts';
 import { crc32 } from '../../model/primitives/crc32.ts';
 
 const encoder = new TextEncoder();

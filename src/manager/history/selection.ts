@@ -7,7 +7,7 @@ import {
   eventKey,
   type HistoryEvent,
   isOfType,
-} from '../../model/operations/history.ts';
+} from '../../model/monitoring/history.ts';
 
 export interface Position {
   readonly at: number;

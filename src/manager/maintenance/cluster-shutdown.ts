@@ -4,8 +4,8 @@
 
 import type { HaHostView } from '../../ha/api.ts';
 import { HoldfastError } from '../../model/errors.ts';
-import type { DrainReason } from '../../model/operations/drain.ts';
-import type { SettingValues } from '../../model/operations/settings.ts';
+import type { DrainReason } from '../../model/ha/drain.ts';
+import type { SettingValues } from '../../model/settings/settings.ts';
 import { pause } from '../../ports/clock.ts';
 import { isOnHaNetwork } from '../vm/views.ts';
 import type { ClusterShutdownStatus, ShutdownRequest } from './api.ts';

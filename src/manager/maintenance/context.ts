@@ -1,15 +1,15 @@
 // What the parts of planned downtime get from their host.
 
 import type { Ha } from '../../ha/api.ts';
+import type { Emit } from '../../model/events.ts';
 import type { HostId } from '../../model/ids.ts';
 import type { Timings } from '../../model/limits.ts';
-import type { ClusterSettings } from '../../model/operations/settings.ts';
+import type { ClusterSettings } from '../../model/settings/settings.ts';
 import type { Peer } from '../../peer/peer.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { Log } from '../../ports/log.ts';
 import type { Runner } from '../../runner/api.ts';
 import type { Storage } from '../../storage/api/storage.ts';
-import type { Emit } from '../../telemetry/event-log.ts';
 import type { Upgrade } from '../settings/upgrade.ts';
 
 export interface DowntimeContext {

@@ -69,7 +69,9 @@ export class HostShutdown {
       phase: { name: 'migrating', untilMs: clock.now() + timeoutMs, blockedSinceMs: null },
       hastenAtMs: clock.now() + timeoutMs / 2,
       guests: new Map(runner.running().map(({ vm, name }) => [vm, name])),
-      ...{ problems: new Map(), migrated: new Set(), callers: [] },
+      problems: new Map(),
+      migrated: new Set(),
+      callers: [],
     };
     const { callers } = this.#run;
     return new Promise((resolve, reject) => void callers.push({ resolve, reject }));
@@ -93,7 +95,9 @@ export class HostShutdown {
     const vms = this.#drainer.remaining();
     const gone = [...run.guests].filter(([vm]) => !vms.some((it) => it.vm === vm));
     return {
-      ...{ host, phase: run.phase.name, vms },
+      host,
+      phase: run.phase.name,
+      vms,
       migrated: gone.filter(([vm]) => run.migrated.has(vm)).map(([, name]) => name),
       stopped: gone
         .filter(([vm]) => !run.migrated.has(vm))

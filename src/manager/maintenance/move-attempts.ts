@@ -1,10 +1,10 @@
 // Asks the master to move VMs, and decides when to ask again. A refusal costs nothing, and is retried for as long as
 // the caller wants. A migration that has failed costs bandwidth and slows the guest, so the pauses grow.
 
-import { retryPauseMs } from '../../ha/moves/limits.ts';
+import { retryPauseMs } from '../../ha/migration/limits.ts';
 import { asHoldfastError } from '../../model/errors.ts';
+import type { Migration } from '../../model/ha/migration.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
-import type { Migration } from '../../model/operations/migration.ts';
 import type { DowntimeContext, LeaveReason } from './context.ts';
 
 const retryMs = 2000;

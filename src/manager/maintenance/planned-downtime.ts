@@ -1,8 +1,8 @@
 // Assembles maintenance and shutdown on one host. It derives from the settings why the host takes no VMs, has the
 // runner enforce that, and steps the parts that have work. See docs/internals/protocols/maintenance.md.
 
+import type { DrainReason } from '../../model/ha/drain.ts';
 import { haService } from '../../model/ha/protection.ts';
-import type { DrainReason } from '../../model/operations/drain.ts';
 import { typedPeer } from '../../peer/typed-peer.ts';
 import type { Maintenance, Shutdown } from './api.ts';
 import { ClusterShutdown } from './cluster-shutdown.ts';

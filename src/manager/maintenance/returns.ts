@@ -2,7 +2,7 @@
 // it is: a migration days later would surprise its owner.
 
 import type { HostId, VmId } from '../../model/ids.ts';
-import { isDisarmed } from '../../model/operations/settings.ts';
+import { isDisarmed } from '../../model/settings/settings.ts';
 import type { RunningVm } from '../../runner/api.ts';
 import type { DowntimeContext } from './context.ts';
 import type { Drainer } from './drainer.ts';

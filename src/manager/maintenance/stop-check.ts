@@ -1,8 +1,8 @@
 // Answers whether hosts may stop, from what this host knows of all hosts and objects.
 
 import { HoldfastError } from '../../model/errors.ts';
+import { drainText } from '../../model/ha/drain.ts';
 import type { HostId } from '../../model/ids.ts';
-import { drainText } from '../../model/operations/drain.ts';
 import type { ObjectView } from '../../storage/api/storage.ts';
 import type { StopBlocker } from './api.ts';
 import type { DowntimeContext } from './context.ts';

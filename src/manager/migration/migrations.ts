@@ -1,7 +1,7 @@
 // `vm migrate` on the host that the user has asked: resolves the VM's name, and passes the request to HA's master.
 
-import type { Moves } from '../../ha/moves/api.ts';
-import type { Migration, MigrationRequest } from '../../model/operations/migration.ts';
+import type { Moves } from '../../ha/migration/api.ts';
+import type { Migration, MigrationRequest } from '../../model/ha/migration.ts';
 import type { Upgrade } from '../settings/upgrade.ts';
 import type { VmViews } from '../vm/views.ts';
 

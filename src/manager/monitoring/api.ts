@@ -1,9 +1,9 @@
 // What a monitoring system can learn from one host: its view of the cluster as numbers, and whether it is ready.
 
 import type { EventType } from '../../model/events.ts';
+import type { Migration } from '../../model/ha/migration.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
-import type { DiskIo } from '../../model/operations/disk-io.ts';
-import type { Migration } from '../../model/operations/migration.ts';
+import type { DiskIo } from '../../model/monitoring/disk-io.ts';
 import type { GuestUsage } from '../../ports/hypervisor/migration.ts';
 
 export interface GuestMeasurement {

@@ -4,7 +4,7 @@
 import { forEachOf, inSlices, type Work } from '../../ha/capacity/slices.ts';
 import type { VmId } from '../../model/ids.ts';
 import type { Timings } from '../../model/limits.ts';
-import { type ClusterSettings, isDisarmed } from '../../model/operations/settings.ts';
+import { type ClusterSettings, isDisarmed } from '../../model/settings/settings.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { Storage } from '../../storage/api/storage.ts';
 import type { ClusterStatus, Monitoring, Snapshot, VmInfo } from '../api.ts';

@@ -2,11 +2,11 @@
 
 import type { Ha } from '../../ha/api.ts';
 import type { ClusterEvent, EventType } from '../../model/events.ts';
+import { hasEnded, type Migration } from '../../model/ha/migration.ts';
 import type { VmId } from '../../model/ids.ts';
-import { hasEnded, type Migration } from '../../model/operations/migration.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { Runner } from '../../runner/api.ts';
-import type { EventLog } from '../../telemetry/event-log.ts';
+import type { EventLog } from '../history/event-log.ts';
 import type { Observation } from './api.ts';
 
 export interface ObservationSources {

@@ -3,9 +3,9 @@ import { memorySettings } from '../../../test/support/memory-settings.ts';
 import { SilentLog } from '../../../test/support/silent-log.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import { hostId } from '../../model/ids.ts';
-import { maxWebhooks } from '../../model/operations/webhook.ts';
+import { maxWebhooks } from '../../model/monitoring/webhook.ts';
 import type { Clock } from '../../ports/clock.ts';
-import { createEventLog } from '../../telemetry/event-log.ts';
+import { createEventLog } from '../history/event-log.ts';
 import { maxQueuedEvents, retryDelaysMs } from './delivery-queue.ts';
 import { Webhooks } from './webhooks.ts';
 
@@ -15,7 +15,9 @@ function fixture(require: () => void = () => {}) {
   const timers = new Set<() => void>();
   const delays: number[] = [];
   const clock: Clock = {
-    ...{ now: () => 0, wallTime: () => 1000, defer: (callback) => callback() },
+    now: () => 0,
+    wallTime: () => 1000,
+    defer: (callback) => callback(),
     after(delayMs, callback) {
       delays.push(delayMs);
       timers.add(callback);
@@ -26,7 +28,12 @@ function fixture(require: () => void = () => {}) {
   const events = createEventLog(hostId('h1'), clock, log);
   const receiver = { status: 200, posts: [] as { id: string; text: string }[] };
   const webhooks = new Webhooks({
-    ...{ self: hostId('h1'), cluster: 'test', clock, log, events, upgrade: { require } },
+    self: hostId('h1'),
+    cluster: 'test',
+    clock,
+    log,
+    events,
+    upgrade: { require },
     // The real settings notify in a later turn, and a webhook must work before that.
     settings: { ...memorySettings(), onChange: () => () => {} },
     webhookSender: {

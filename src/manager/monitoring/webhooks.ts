@@ -4,16 +4,16 @@
 import { HoldfastError } from '../../model/errors.ts';
 import type { ClusterEvent } from '../../model/events.ts';
 import type { HostId } from '../../model/ids.ts';
+import { assertSelectors, maxWebhooks, selects } from '../../model/monitoring/webhook.ts';
 import type {
   ClusterSettings,
   SettingValues,
   SettingWrite,
-} from '../../model/operations/settings.ts';
-import { assertSelectors, maxWebhooks, selects } from '../../model/operations/webhook.ts';
+} from '../../model/settings/settings.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { Log } from '../../ports/log.ts';
 import type { WebhookSender } from '../../ports/webhooks.ts';
-import type { EventLog } from '../../telemetry/event-log.ts';
+import type { EventLog } from '../history/event-log.ts';
 import type { Upgrade } from '../settings/upgrade.ts';
 import { type Attempt, DeliveryQueue, type DeliveryStatus } from './delivery-queue.ts';
 

@@ -3,13 +3,13 @@
 // There is no coordinator whose failure could leave the upgrade half done. See docs/internals/protocols/feature-levels.md.
 
 import { HoldfastError, isError } from '../../model/errors.ts';
+import type { Emit } from '../../model/events.ts';
 import type { Build, Levels } from '../../model/feature-level.ts';
 import type { HostId } from '../../model/ids.ts';
 import type { JsonValue } from '../../model/json.ts';
 import type { Peer } from '../../peer/peer.ts';
 import { type TypedPeer, typedPeer } from '../../peer/typed-peer.ts';
 import { pause } from '../../ports/clock.ts';
-import type { Emit } from '../../telemetry/event-log.ts';
 import { firstReleaseReport, type LevelReport, readReport } from './level-report.ts';
 import { LevelSetting, type LevelSettingOptions } from './level-setting.ts';
 import type { UpgradeMessages } from './messages.ts';

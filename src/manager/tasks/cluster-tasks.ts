@@ -2,13 +2,13 @@
 
 import { HoldfastError } from '../../model/errors.ts';
 import type { Manager } from '../api.ts';
+import type { DiskBalanceStatus } from '../disk/disk-balancing.ts';
 import type {
   ClusterShutdownStatus,
   HostShutdownStatus,
   MaintenanceStatus,
   ShutdownRequest,
 } from '../maintenance/api.ts';
-import type { DiskBalanceStatus } from '../operations/disk-balancing.ts';
 import type { StartedTask, TaskControl } from './registry.ts';
 
 type User = string | null;

@@ -1,6 +1,6 @@
 // A live migration as a task. HA's master keeps the migrations, so their tasks outlive the host that was asked.
 
-import { hasEnded, type Migration, type MigrationPhase } from '../../model/operations/migration.ts';
+import { hasEnded, type Migration, type MigrationPhase } from '../../model/ha/migration.ts';
 import type { Task, TaskProgress, TaskState } from '../../model/operations/task.ts';
 
 const phases: Readonly<Record<MigrationPhase, readonly [TaskState, string]>> = {

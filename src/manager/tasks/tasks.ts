@@ -1,6 +1,6 @@
 // The tasks of the whole cluster, through any host: those in each host's registry, and the migrations.
 
-import type { Moves } from '../../ha/moves/api.ts';
+import type { Moves } from '../../ha/migration/api.ts';
 import { asHoldfastError, type ErrorCode, HoldfastError, isError } from '../../model/errors.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
 import {

@@ -3,6 +3,7 @@
 
 import type { Ha } from '../../ha/api.ts';
 import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
+import type { Emit } from '../../model/events.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
 import { limits } from '../../model/limits.ts';
 import { withNextGeneration } from '../../model/snapshots/consistency.ts';
@@ -15,7 +16,6 @@ import type {
   StorageLocks,
   VmView,
 } from '../../storage/api/storage.ts';
-import type { Emit } from '../../telemetry/event-log.ts';
 import type { Policies, VmChange } from '../api.ts';
 import { assertMayBeTemplate, endStaleLock } from '../clone/template-mark.ts';
 import {

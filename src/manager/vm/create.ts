@@ -1,13 +1,13 @@
 // Turns a request into the complete definition of a new VM, and creates the VM.
 
 import type { Ha } from '../../ha/api.ts';
+import type { Emit } from '../../model/events.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
 import { consistencyLevel, withNextGeneration } from '../../model/snapshots/consistency.ts';
 import { isFirmwareState } from '../../model/vm/firmware.ts';
 import { pathDisks, rbdDisks, type VmSpec } from '../../model/vm/vm.ts';
 import type { Runner } from '../../runner/api.ts';
 import type { Creation, StorageCatalog } from '../../storage/api/storage.ts';
-import type { Emit } from '../../telemetry/event-log.ts';
 import type { Policies, VmRequest } from '../api.ts';
 import { withDiskLayout, withDiskPlaces } from '../clone/layout.ts';
 import type { IdentityClaims } from '../identity/claims.ts';

@@ -2,7 +2,7 @@
 
 import type { HaHostView } from '../../ha/api.ts';
 import { cpuChoiceOf, offeredModels, unmetCpu } from '../../model/cpu/cpu.ts';
-import { footprintBytes, footprintText, hypervisorOf } from '../../model/operations/footprint.ts';
+import { footprintBytes, footprintText, hypervisorOf } from '../../model/ha/footprint.ts';
 import {
   type HostCapabilities,
   type Offer,

@@ -14,8 +14,8 @@ import type {
   StorageInventory,
   StorageLocks,
 } from '../../storage/api/storage.ts';
-import type { EventLog } from '../../telemetry/event-log.ts';
 import type { ExportDisks } from '../ceph/image-exports.ts';
+import type { EventLog } from '../history/event-log.ts';
 
 const notCreated = 'the VM was not created';
 
@@ -140,7 +140,9 @@ export function createVmImports(options: {
     fillings.set(vm, filling);
     try {
       const opened = await options.exportDisks(vm, {
-        ...{ epoch, guestRuns: false, onWritesLost },
+        epoch,
+        guestRuns: false,
+        onWritesLost,
         onImageError: ({ code, message, todo }) =>
           filling.abort(new HoldfastError(code, `${message}; ${notCreated}`, { todo })),
       });

@@ -1,8 +1,8 @@
 // The state of one VM as users see it.
 
+import type { Migration } from '../../model/ha/migration.ts';
 import type { ProtectionStatus } from '../../model/ha/protection.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
-import type { Migration } from '../../model/operations/migration.ts';
 import type { Redundancy } from '../../model/redundancy.ts';
 import type { PowerState, VmSpec } from '../../model/vm/vm.ts';
 

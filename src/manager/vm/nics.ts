@@ -87,11 +87,15 @@ function toNic(name: string, mac: string, request: NicRequest): Nic {
   if (vlan !== undefined) throw refused(name, 'only a card on a bridge has a VLAN');
   const complete = forwards.map(
     ({ protocol = 'tcp', hostAddress = '127.0.0.1', hostPort, guestPort }): PortForward => ({
-      ...{ protocol, hostAddress, hostPort, guestPort },
+      protocol,
+      hostAddress,
+      hostPort,
+      guestPort,
     }),
   );
   return {
-    ...{ ...common, user: true },
+    ...common,
+    user: true,
     ...(complete.length === 0 ? {} : { forwards: complete }),
     ...(restrict === true ? { restrict } : {}),
   };

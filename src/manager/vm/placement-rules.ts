@@ -7,8 +7,8 @@ import { Contradictions, type DefinedVm } from '../../ha/placement/contradiction
 import { placeable } from '../../ha/placement/placement.ts';
 import { hasLabels } from '../../ha/placement/rule-index.ts';
 import { HoldfastError } from '../../model/errors.ts';
+import { footprintBytes, hypervisorOf } from '../../model/ha/footprint.ts';
 import type { VmId } from '../../model/ids.ts';
-import { footprintBytes, hypervisorOf } from '../../model/operations/footprint.ts';
 import { type HaRules, type HostAffinity, separateLabels } from '../../model/vm/vm.ts';
 import type { StorageCatalog } from '../../storage/api/storage.ts';
 import type { Upgrade } from '../settings/upgrade.ts';

@@ -125,9 +125,16 @@ function requestLike(spec: VmSpec, survey: VmSurvey, { name, policy }: RecoveryR
   const efivars = objectDisks(spec.disks).find((disk) => disk.name === efivarsName);
   const bootOrder = renumberedBootOrder(spec, disks);
   return {
-    ...{ name, cpus, memoryBytes, boot, protected: spec.protected, allowDegraded: true },
+    name,
+    cpus,
+    memoryBytes,
+    boot,
+    protected: spec.protected,
+    allowDegraded: true,
     ...rulesOf(spec),
-    ...{ ...machine, ...labelsOf(spec), ...templateMarkOf(spec) },
+    ...machine,
+    ...labelsOf(spec),
+    ...templateMarkOf(spec),
     ...freezeSettingOf(spec),
     ...(cdrom2 === null
       ? {}

@@ -3,12 +3,12 @@
 
 import type { Ha, HaHostView, RunningVm } from '../../ha/api.ts';
 import { HoldfastError } from '../../model/errors.ts';
+import type { Migration } from '../../model/ha/migration.ts';
 import type { ProtectionStatus } from '../../model/ha/protection.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
 import { type JsonValue, sameJson } from '../../model/json.ts';
 import type { Timings } from '../../model/limits.ts';
-import type { Migration } from '../../model/operations/migration.ts';
-import { checkpointOf } from '../../model/snapshots/checkpoint.ts';
+import { checkpointOf } from '../../model/snapshots/saved-memory.ts';
 import { type PowerState, startFields } from '../../model/vm/vm.ts';
 import type {
   Accessibility,

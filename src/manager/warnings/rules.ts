@@ -1,6 +1,6 @@
 // Warnings about running VMs that break a hard placement rule, and that HA cannot migrate.
 
-import type { RuleViolation } from '../../ha/moves/api.ts';
+import type { RuleViolation } from '../../ha/migration/api.ts';
 import type { Warning } from '../../model/warnings.ts';
 import { firstFew } from './vms.ts';
 

@@ -1,8 +1,8 @@
 // Warnings that follow from the cluster settings.
 
+import { disarmedText } from '../../model/ha/disarm.ts';
 import type { HostId } from '../../model/ids.ts';
-import { disarmedText } from '../../model/operations/disarm.ts';
-import { type ClusterSettings, isDisarmed } from '../../model/operations/settings.ts';
+import { type ClusterSettings, isDisarmed } from '../../model/settings/settings.ts';
 import type { Warning } from '../../model/warnings.ts';
 
 export function settingWarnings(

@@ -1,7 +1,7 @@
 // Collects the warnings of the cluster status. Each source is a pure function of what the answering host knows, so a
 // warning ends when its cause does, and nothing is stored.
 
-import type { RuleViolation } from '../../ha/moves/api.ts';
+import type { RuleViolation } from '../../ha/migration/api.ts';
 import type { HostId } from '../../model/ids.ts';
 import type { Warning } from '../../model/warnings.ts';
 import type { ClusterStatus, VmInfo } from '../api.ts';

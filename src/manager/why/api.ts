@@ -1,13 +1,13 @@
 // `vm why` and `host why` as the API sees them.
 
 import type { HostState } from '../../ha/api.ts';
+import type { NetworkPartitions } from '../../model/ha/partitions.ts';
 import type { HostId } from '../../model/ids.ts';
 import type {
   HostExplanationOf,
   Viewpoint,
   VmExplanation,
-} from '../../model/operations/explanation.ts';
-import type { NetworkPartitions } from '../../model/operations/partitions.ts';
+} from '../../model/monitoring/explanation.ts';
 
 export type HostExplanation = HostExplanationOf<HostState>;
 

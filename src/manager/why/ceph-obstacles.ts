@@ -1,6 +1,6 @@
 // What the hosts' probes of Ceph mean for a VM or a host.
 
-import type { Advice } from '../../model/operations/explanation.ts';
+import type { Advice } from '../../model/monitoring/explanation.ts';
 import {
   imageProblem,
   isNotProbed,
@@ -48,7 +48,9 @@ export function cephStall(facts: VmFacts, host: string): (Obstacle & { next: str
   }
   const isMoved = info.protection.status === 'protected' && disarmed === null;
   return {
-    ...{ ...common, cause: `${host} cannot use ${text}`, hosts: [own.host] },
+    ...common,
+    cause: `${host} cannot use ${text}`,
+    hosts: [own.host],
     details: [sentence(`${able.map((it) => it.host).join(', ')} can use it`)],
     next: isMoved
       ? 'If this lasts, HA restarts it on a host that can, provided that one has the capacity.'

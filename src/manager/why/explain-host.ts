@@ -1,6 +1,6 @@
 // `host why`: a pure function from the facts about a host to the words that the CLI, the API and every other client show.
 
-import { type Intake, intakes } from '../../model/operations/explanation.ts';
+import { type Intake, intakes } from '../../model/monitoring/explanation.ts';
 import type { HostExplanation } from './api.ts';
 import { storages } from './ceph-obstacles.ts';
 import { finding } from './finding.ts';
@@ -29,7 +29,11 @@ export function explainHost(facts: HostFacts): HostExplanation {
     reason: main.reason,
     haNetwork: contactsOf(facts, 'ha'),
     storageNetwork: contactsOf(facts, 'storage'),
-    ...{ takesVms, takesData, findings, view: viewpointOf(survey), at },
+    takesVms,
+    takesData,
+    findings,
+    view: viewpointOf(survey),
+    at,
   };
 }
 

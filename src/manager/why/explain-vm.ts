@@ -1,7 +1,7 @@
 // `vm why`: a pure function from the facts about a VM to the words that the CLI, the API and every other client show.
 
 import type { HostId } from '../../model/ids.ts';
-import type { VmExplanation } from '../../model/operations/explanation.ts';
+import type { VmExplanation } from '../../model/monitoring/explanation.ts';
 import { finding, run } from './finding.ts';
 import { viewpointOf } from './survey.ts';
 import type { VmFacts } from './vm-facts.ts';
@@ -17,10 +17,16 @@ export function explainVm(facts: VmFacts): VmExplanation {
   const but = `, but ${clauses.join(' and ')}.`;
   return {
     summary: clauses.length === 0 ? main.text : main.text.slice(0, -1) + but,
-    ...{ id: view.vm, name: view.name, state, reason: main.reason },
-    ...{ host: place?.host ?? null, protection: info.protection, wouldStartOn },
+    id: view.vm,
+    name: view.name,
+    state,
+    reason: main.reason,
+    host: place?.host ?? null,
+    protection: info.protection,
+    wouldStartOn,
     findings: [main, ...risks.map((risk) => risk.finding)],
-    ...{ view: viewpointOf(survey), at },
+    view: viewpointOf(survey),
+    at,
   };
 }
 

@@ -4,7 +4,7 @@
 
 import { HoldfastError, isError } from '../../model/errors.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
-import type { VmExplanation } from '../../model/operations/explanation.ts';
+import type { VmExplanation } from '../../model/monitoring/explanation.ts';
 import { failing } from '../../peer/replies.ts';
 import type { ClusterNetworks, Explainer, HostExplanation } from './api.ts';
 import { explainHost } from './explain-host.ts';
@@ -82,7 +82,10 @@ export function createExplainer(options: ExplainerOptions): Explainer {
     const report = survey.all.find(({ by }) => by === name) ?? null;
     const locked = report === null ? storage.vms().filter(({ lock }) => lock.holder === name) : [];
     return explainHost({
-      ...{ at: clock.wallTime(), survey, timings, report },
+      at: clock.wallTime(),
+      survey,
+      timings,
+      report,
       host: report?.self ?? member(name),
       hosts: options.hosts(),
       isWitness: options.isWitness(name),

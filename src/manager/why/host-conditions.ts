@@ -1,8 +1,8 @@
 // What keeps a host that is up from taking VMs or data, beside its networks.
 
 import type { EventType } from '../../model/events.ts';
+import { drainText } from '../../model/ha/drain.ts';
 import { blackHoleText } from '../../model/link-health.ts';
-import { drainText } from '../../model/operations/drain.ts';
 import { roundSize } from '../../model/quantities.ts';
 import { roughDuration } from '../../model/text/rough-duration.ts';
 import { byHand, finding, run } from './finding.ts';

@@ -3,7 +3,7 @@
 import type { FailoverProgress } from '../../ha/api.ts';
 import type { EventType } from '../../model/events.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
-import type { VmExplanation } from '../../model/operations/explanation.ts';
+import type { VmExplanation } from '../../model/monitoring/explanation.ts';
 import type { Message } from '../../peer/typed-peer.ts';
 import type { HostInfo } from '../api.ts';
 

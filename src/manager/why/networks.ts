@@ -1,7 +1,7 @@
 // The partitions of both networks, as a survey shows them.
 
+import { partitionsOf } from '../../model/ha/partitions.ts';
 import type { HostId } from '../../model/ids.ts';
-import { partitionsOf } from '../../model/operations/partitions.ts';
 import { byName } from '../name-order.ts';
 import type { ClusterNetworks } from './api.ts';
 import { type Survey, viewpointOf } from './survey.ts';

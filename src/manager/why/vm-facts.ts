@@ -1,7 +1,7 @@
 // All that the explanation of a VM rests on, and its collection from the modules of this host.
 
 import type { FailoverProgress, Ha, HaHostView, RunningVm } from '../../ha/api.ts';
-import type { RuleViolation } from '../../ha/moves/api.ts';
+import type { RuleViolation } from '../../ha/migration/api.ts';
 import { type Need, placeable, type Target } from '../../ha/placement/placement.ts';
 import { type GuestCpu } from '../../model/cpu/cpu.ts';
 import { restartFacts } from '../../model/ha/protection.ts';
@@ -11,7 +11,7 @@ import {
   type ClusterSettings,
   isDisarmed,
   type SettingValues,
-} from '../../model/operations/settings.ts';
+} from '../../model/settings/settings.ts';
 import type { VmSpec } from '../../model/vm/vm.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { ObjectView, Storage, VmView } from '../../storage/api/storage.ts';
@@ -90,7 +90,15 @@ export async function vmFacts(
   const namesakes = storage.vmsNamed(view.name).filter(({ name }) => name === view.name);
   const at = clock.wallTime();
   return {
-    ...{ at, survey, timings, view, place, leaseLeftMs, start, hosts, targets },
+    at,
+    survey,
+    timings,
+    view,
+    place,
+    leaseLeftMs,
+    start,
+    hosts,
+    targets,
     info: views.info(view),
     ref: namesakes.length > 1 ? view.vm : view.name,
     objects: storage.objects(view.vm),

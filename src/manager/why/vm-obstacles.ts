@@ -1,12 +1,12 @@
 // What keeps a VM from starting: its storage, or the lack of a host. The same obstacles stop HA and a user's start.
 
 import { fits, isSuited, type Target } from '../../ha/placement/placement.ts';
+import { drainText } from '../../model/ha/drain.ts';
+import { footprintBytes, footprintText, overheadBytes } from '../../model/ha/footprint.ts';
 import type { HostId } from '../../model/ids.ts';
-import { drainText } from '../../model/operations/drain.ts';
-import type { Advice } from '../../model/operations/explanation.ts';
-import { footprintBytes, footprintText, overheadBytes } from '../../model/operations/footprint.ts';
+import type { Advice } from '../../model/monitoring/explanation.ts';
 import { formatSize, roundSize } from '../../model/quantities.ts';
-import { checkpointOf } from '../../model/snapshots/checkpoint.ts';
+import { checkpointOf } from '../../model/snapshots/saved-memory.ts';
 import { unmetRequirement, unmetText } from '../../model/vm/capabilities.ts';
 import { hardDisks, objectDisks, restartPriorities } from '../../model/vm/vm.ts';
 import { isOnline } from '../vm/views.ts';
@@ -56,7 +56,11 @@ export function storageObstacle(facts: VmFacts): Obstacle | null {
       : []),
   ];
   return {
-    ...{ reason: 'storage', awaited: 'storage', cause: text, hosts, actions },
+    reason: 'storage',
+    awaited: 'storage',
+    cause: text,
+    hosts,
+    actions,
     object: object === undefined ? null : `${view.name}/${label}`,
     details: stale.map(({ host }) => `The replica on ${host} has missed writes, and is not used.`),
   };
@@ -137,7 +141,10 @@ export function hostObstacle(facts: VmFacts, masterText: string | null): Obstacl
     ? `it has ${need.cpus} CPUs, and the largest host has ${cpus}`
     : memoryShortage(facts, suited);
   return {
-    ...{ ...common, reason: 'capacity', awaited: 'capacity', vms },
+    ...common,
+    reason: 'capacity',
+    awaited: 'capacity',
+    vms,
     cause: shortage,
     actions: [...bringBack, ...actions, ...shrink],
   };
@@ -169,7 +176,9 @@ function drainObstacle({ hosts: all }: VmFacts, drained: readonly Target[]): Obs
   const drainOf = (host: HostId) => all.find((it) => it.host === host)?.drain ?? 'maintenance';
   const states = hosts.map((host) => `${host} ${drainText(drainOf(host))}`);
   return {
-    ...{ reason: 'maintenance', awaited: 'a host', hosts },
+    reason: 'maintenance',
+    awaited: 'a host',
+    hosts,
     cause: `only ${named(hosts)} could run it, and ${named(states)}`,
     actions: hosts.map((host) =>
       drainOf(host) === 'maintenance'

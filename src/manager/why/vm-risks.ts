@@ -1,8 +1,8 @@
 // What makes a VM less safe than it should be, beside its state: missing protection, lost redundancy, a broken rule.
 
-import { disarmedText } from '../../model/operations/disarm.ts';
-import { drainText } from '../../model/operations/drain.ts';
-import type { Finding, VmReason } from '../../model/operations/explanation.ts';
+import { disarmedText } from '../../model/ha/disarm.ts';
+import { drainText } from '../../model/ha/drain.ts';
+import type { Finding, VmReason } from '../../model/monitoring/explanation.ts';
 import { roughDuration } from '../../model/text/rough-duration.ts';
 import { finding, inspectHosts, run, sentence } from './finding.ts';
 import type { VmFacts } from './vm-facts.ts';
@@ -95,7 +95,9 @@ function redundancy({ view, info, objects, ref, hosts: all, timings, at }: VmFac
   const label = (it: (typeof objects)[number]) => (it.kind === 'disk' ? it.name : 'namespace');
   const worst = affected.find(({ kind }) => kind === 'disk') ?? affected[0];
   return risk('its redundancy is reduced', 'degraded', `Its redundancy is reduced: ${text}`, {
-    ...{ hosts, next, since: silences.length === 0 ? null : at - Math.max(...silences) },
+    hosts,
+    next,
+    since: silences.length === 0 ? null : at - Math.max(...silences),
     details: affected.flatMap((it) => it.problems.map((one) => sentence(`${label(it)}: ${one}`))),
     object: worst === undefined ? null : `${view.name}/${label(worst)}`,
     actions: [...inspectHosts(hosts), run('Follow the repair', 'object list --problems')],

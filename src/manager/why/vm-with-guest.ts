@@ -2,9 +2,9 @@
 
 import { haLimits } from '../../ha/limits.ts';
 import type { EventType } from '../../model/events.ts';
-import { drainText } from '../../model/operations/drain.ts';
-import type { Advice, Finding, VmReason, VmState } from '../../model/operations/explanation.ts';
-import type { Migration } from '../../model/operations/migration.ts';
+import { drainText } from '../../model/ha/drain.ts';
+import type { Migration } from '../../model/ha/migration.ts';
+import type { Advice, Finding, VmReason, VmState } from '../../model/monitoring/explanation.ts';
 import { roundSize } from '../../model/quantities.ts';
 import { roughDuration } from '../../model/text/rough-duration.ts';
 import { cephStall } from './ceph-obstacles.ts';
@@ -29,7 +29,9 @@ export function guestVerdict(facts: VmFacts, place: Place): Verdict {
     const text = `${subject} was ${guest.state} on ${host}, which has stopped answering`;
     const then = isProtected(facts) ? ', and HA restarts the VM once its lease has expired' : '';
     const main = finding('host-silent', text, {
-      ...{ since: facts.at - silentForMs, hosts: [host], actions: inspectHosts([host]) },
+      since: facts.at - silentForMs,
+      hosts: [host],
+      actions: inspectHosts([host]),
       next: `After ${roughDuration(facts.timings.failAfterMs)} of silence ${host} counts as failed${then}.`,
     });
     return { state: 'unknown', main };

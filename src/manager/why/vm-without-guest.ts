@@ -1,8 +1,8 @@
 // Explains a VM that no host of this partition lists: HA is to restart it, or it is off, or its state is unknown.
 
 import type { HostId } from '../../model/ids.ts';
-import type { Advice, Finding, VmReason } from '../../model/operations/explanation.ts';
-import { checkpointOf } from '../../model/snapshots/checkpoint.ts';
+import type { Advice, Finding, VmReason } from '../../model/monitoring/explanation.ts';
+import { checkpointOf } from '../../model/snapshots/saved-memory.ts';
 import { roughDuration } from '../../model/text/rough-duration.ts';
 import { cephObstacle } from './ceph-obstacles.ts';
 import { byHand, finding, inspectHosts, named, type Obstacle, run, sentence } from './finding.ts';
@@ -61,8 +61,10 @@ function blocked(
 function withoutRecord(facts: VmFacts): Verdict {
   const { view, failover, survey, at } = facts;
   const obstacle = storageObstacle(facts) ?? {
-    ...{ reason: 'storage', awaited: 'storage' },
-    ...{ cause: 'its record cannot be read', actions: [] },
+    reason: 'storage',
+    awaited: 'storage',
+    cause: 'its record cannot be read',
+    actions: [],
   };
   const unseen = survey.members.filter((host) => !survey.own.ha.includes(host));
   const { holder } = view.lock;
@@ -271,7 +273,9 @@ function off(facts: VmFacts, holder: HostId | null): Verdict & { readonly wouldS
 function reserveObstacle({ start }: VmFacts): Obstacle | null {
   if (start?.isRefused !== true) return null;
   return {
-    ...{ reason: 'reserve', awaited: 'capacity', cause: `it would break ${start.breach}` },
+    reason: 'reserve',
+    awaited: 'capacity',
+    cause: `it would break ${start.breach}`,
     actions: [
       byHand('Stop other VMs, or add a host'),
       run('Let starts use the reserve, with a warning', 'cluster admission --action warn'),

@@ -1,7 +1,7 @@
 // A backup: a VM's definition and disks at one instant, in a repository. Each backup is complete by itself, and shares
 // unchanged data with others. docs/internals/backup-format.md describes the files.
 
-import type { Consistency } from '../capture/view.ts';
+import type { Consistency } from '../capture/capture.ts';
 import type { JsonValue } from '../json.ts';
 
 /** The unit of deduplication, and the best granularity for a dirty bitmap. */

@@ -46,8 +46,13 @@ export function zoneNamed(name: string): Zone | null {
   const numeric = 'numeric';
   try {
     const format = new Intl.DateTimeFormat('en-US', {
-      ...{ timeZone: name, hourCycle: 'h23' },
-      ...{ year: numeric, month: numeric, day: numeric, hour: numeric, minute: numeric },
+      timeZone: name,
+      hourCycle: 'h23',
+      year: numeric,
+      month: numeric,
+      day: numeric,
+      hour: numeric,
+      minute: numeric,
     });
     return (minutes) => {
       const parts = format.formatToParts(minutes * minuteMs);

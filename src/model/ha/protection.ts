@@ -32,7 +32,10 @@ export function restartFacts(spec: VmSpec, needs?: readonly string[]): RestartFa
   const { name, memoryBytes, cpus, version } = spec;
   const requires = requirementsOf(spec, needs);
   return {
-    ...{ name, memoryBytes, cpus, ...rulesOf(spec) },
+    name,
+    memoryBytes,
+    cpus,
+    ...rulesOf(spec),
     ...(requires === undefined ? {} : { requires }),
     ...(version === undefined ? {} : { specVersion: version }),
   };

@@ -2,7 +2,7 @@
 
 import type { StoragePolicy } from '../policy.ts';
 import { isRemovedDisk, type ObjectDisk, objectDisks, type VmSpec } from '../vm/vm.ts';
-import { memoryPolicy } from './checkpoint.ts';
+import { memoryPolicy } from './saved-memory.ts';
 
 type Definition = Partial<Pick<VmSpec, 'disks' | 'snapshots'>>;
 

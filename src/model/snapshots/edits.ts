@@ -12,8 +12,8 @@ import {
   type VmSpec,
 } from '../vm/vm.ts';
 import { assertNotReverting, coveredDisks, readySnapshot, withHardwareOf } from './chain.ts';
-import { assertNotSuspended, withoutCheckpoint } from './checkpoint.ts';
 import { withNextGeneration } from './consistency.ts';
+import { assertNotSuspended, withoutCheckpoint } from './saved-memory.ts';
 import { maxSnapshots, type SnapshotState } from './snapshot.ts';
 
 export type SnapshotRequest = {

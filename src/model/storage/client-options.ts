@@ -5,9 +5,13 @@ import { HoldfastError } from '../errors.ts';
 import type { CephAccess } from './storage.ts';
 
 const fixed = {
-  ...{ keyring: '/dev/null', admin_socket: '', log_file: '', log_to_stderr: 'false' },
+  keyring: '/dev/null',
+  admin_socket: '',
+  log_file: '',
+  log_to_stderr: 'false',
   // Find a monitor soon after an outage. By default the pauses grow to half a minute.
-  ...{ mon_client_hunt_interval: '1', mon_client_hunt_interval_max_multiple: '3' },
+  mon_client_hunt_interval: '1',
+  mon_client_hunt_interval_max_multiple: '3',
   rbd_cache: 'false',
 };
 

@@ -1,6 +1,6 @@
 // The features that a host must know to run a VM, as its record lists them in `needs`.
 
-import { checkpointsNeed } from '../snapshots/checkpoint.ts';
+import { checkpointsNeed } from '../snapshots/saved-memory.ts';
 import { snapshotsNeed } from '../snapshots/snapshot.ts';
 import { rbdNeed } from '../storage/storage.ts';
 import { firmwareNeed, isFirmwareState } from './firmware.ts';

@@ -195,7 +195,11 @@ class RbdProvider implements ImageProvider {
     const access = this.#access;
     const { name: storage, pool, user, fsid } = access;
     const setup = () => ({
-      ...{ pool, user, fsid, key: access.key(), options: clientOptions(access) },
+      pool,
+      user,
+      fsid,
+      key: access.key(),
+      options: clientOptions(access),
       requestTimeoutMs: 0.75 * timeoutMs,
     });
     return new WorkerClient({ storage, setup, restarts, log: this.#log, prefix: this.#prefix });

@@ -93,7 +93,8 @@ export class WorkerClient {
     const [execPath, ...execArgv] = [...this.#options.prefix, process.execPath];
     const ending = import.meta.url.endsWith('.ts') ? '.ts' : '.js';
     const child = fork(fileURLToPath(new URL(`./worker/rbd-worker${ending}`, import.meta.url)), {
-      ...{ execPath, execArgv },
+      execPath,
+      execArgv,
       env: { ...process.env, UV_THREADPOOL_SIZE: String(threads) },
       serialization: 'advanced',
       stdio: ['ignore', 'ignore', 'ignore', 'ipc'],

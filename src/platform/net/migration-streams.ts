@@ -132,7 +132,10 @@ export class TlsMigrationStreams {
     if (member === null || address === null) throw new Error('it is not a member of the cluster');
     const { ca, certificate: cert, key } = this.#credentials;
     return connect({
-      ...{ ...address, ca, cert, key },
+      ...address,
+      ca,
+      cert,
+      key,
       minVersion: 'TLSv1.3',
       ALPNProtocols: [migrationProtocol],
       checkServerIdentity: (_, certificate) => {

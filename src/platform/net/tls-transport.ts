@@ -104,7 +104,9 @@ export function createTlsTransport(options: TlsTransportOptions): TlsTransport {
 
 export function contextOptions({ ca, certificate, key }: TlsCredentials): SecureContextOptions {
   return {
-    ...{ ca, cert: certificate, key },
+    ca,
+    cert: certificate,
+    key,
     minVersion: 'TLSv1.3',
     // No session resumption: every connection proves its certificate.
     secureOptions: constants.SSL_OP_NO_TICKET,

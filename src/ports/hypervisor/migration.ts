@@ -1,9 +1,9 @@
 // The hypervisor's part of a live migration. The stream of guest memory has its own mutually authenticated connection,
 // which the driver provides. See docs/internals/protocols/migration.md.
 
+import type { MigrationLimits, TransferProgress } from '../../model/ha/migration.ts';
 import type { Epoch, HostId } from '../../model/ids.ts';
 import type { JsonValue } from '../../model/json.ts';
-import type { MigrationLimits, TransferProgress } from '../../model/operations/migration.ts';
 
 /** What a driver needs, besides the launch, to build the machine that a running guest has now: its resolved machine
  * type, the addresses of its devices, the state of its CD-ROM drive. Only drivers read it. */

@@ -70,8 +70,12 @@ export class LiveFilters implements CopyBeforeWrite {
   async insert(): Promise<void> {
     for (const [disk, root] of Object.entries(this.#roots)) {
       await this.#execute('blockdev-add', {
-        ...{ driver: 'copy-before-write', 'node-name': filterNode(disk), discard: 'unmap' },
-        ...{ file: root, target: targetNode(disk), 'on-cbw-error': 'break-snapshot' },
+        driver: 'copy-before-write',
+        'node-name': filterNode(disk),
+        discard: 'unmap',
+        file: root,
+        target: targetNode(disk),
+        'on-cbw-error': 'break-snapshot',
       });
       await this.#execute('block-dirty-bitmap-add', newBitmap(root, bitmapOf(null)));
       await this.#attach(disk, filterNode(disk));
@@ -90,8 +94,13 @@ export class LiveFilters implements CopyBeforeWrite {
     const source = { node: this.#roots[disk], name: bitmapOf(consumer) };
     const empty = { driver: 'null-co', size: to.sizeBytes, 'read-zeroes': true };
     const backup = {
-      ...{ 'job-id': jobId, device: nullNode, target: changesNode, 'auto-dismiss': false },
-      ...{ sync: 'bitmap', bitmap: 'copy', 'bitmap-mode': 'never' },
+      'job-id': jobId,
+      device: nullNode,
+      target: changesNode,
+      'auto-dismiss': false,
+      sync: 'bitmap',
+      bitmap: 'copy',
+      'bitmap-mode': 'never',
     };
     try {
       await this.#execute('blockdev-add', { ...empty, 'node-name': nullNode });
@@ -182,7 +191,9 @@ export class LiveFilters implements CopyBeforeWrite {
     const jail = this.#options.record()?.jail;
     const { socket } = jail === undefined ? served : await importDisk(jail, served);
     await this.#execute('blockdev-add', {
-      ...{ driver: 'nbd', 'node-name': node, server: { type: 'unix', path: socket } },
+      driver: 'nbd',
+      'node-name': node,
+      server: { type: 'unix', path: socket },
       cache: { 'no-flush': true },
     });
   }

@@ -68,7 +68,9 @@ export function imageNode(layer: ImageLayer, isReadOnly = false): object {
     return { driver, filename: path, locking: 'off', aio: 'threads', ...both };
   };
   return {
-    ...{ driver: format, ...both, file: fileNode(layer) },
+    driver: format,
+    ...both,
+    file: fileNode(layer),
     ...(backing === undefined ? {} : { backing: backing && imageNode(backing, true) }),
     ...(dataFile === undefined ? {} : { 'data-file': fileNode(dataFile) }),
   };

@@ -49,9 +49,15 @@ export function rbdArguments(disk: RbdGuestDisk, folder: string): string[] {
       optionValue('secret', { id: secret, file: join(folder, key), format: 'base64' }),
     ],
     ...blockdev({
-      ...{ driver: 'rbd', 'node-name': name, pool: ceph.pool, image },
-      ...{ conf: join(folder, conf), user: ceph.user, 'key-secret': secret },
-      ...{ cache: { direct: true }, discard: 'unmap' },
+      driver: 'rbd',
+      'node-name': name,
+      pool: ceph.pool,
+      image,
+      conf: join(folder, conf),
+      user: ceph.user,
+      'key-secret': secret,
+      cache: { direct: true },
+      discard: 'unmap',
     }),
   ];
 }

@@ -25,8 +25,8 @@ import type { Log } from '../../ports/log.ts';
 import { Freezer } from '../agent/freezer.ts';
 import { GuestAgent } from '../agent/guest-agent.ts';
 import { HeartbeatReader } from '../agent/heartbeat.ts';
+import { BlockMirror } from '../block-copy/block-copy.ts';
 import { LiveFilters } from '../capture/live-filters.ts';
-import type { CheckpointReader } from '../checkpoint/checkpoint-object.ts';
 import { LiveDisks } from '../devices/live/live-disks.ts';
 import { LiveDevices } from '../devices/live-devices.ts';
 import type { GuestMachine } from '../guest-machine.ts';
@@ -34,7 +34,6 @@ import { LiveLayers } from '../layers/live-layers.ts';
 import { GuestMigration } from '../migration/guest-migration.ts';
 import type { RunningMachine } from '../migration/machine-state.ts';
 import type { MigrationStreams } from '../migration/streams.ts';
-import { BlockMirror } from '../mirror/block-mirror.ts';
 import { guestMemory } from '../qmp/balloon.ts';
 import { blockActivity } from '../qmp/block-activity.ts';
 import { createDiskSizes } from '../qmp/disk-sizes.ts';
@@ -50,6 +49,7 @@ import {
   removeRunFiles,
   settlesWithin,
 } from '../run-files.ts';
+import type { CheckpointReader } from '../saved-memory/memory-object.ts';
 import { runUntilDumped } from './crash-dump.ts';
 import { GuestEventQueue } from './event-queue.ts';
 import { type Exited, exitEvent } from './exit.ts';
@@ -136,11 +136,16 @@ export class QemuGuest implements Guest {
     this.#events = new GuestEventQueue(clock);
     this.#process = this.#createProcess(context);
     this.#watchdog = new QemuWatchdog({
-      ...{ name: this.name, clock, log, process: this.#process },
+      name: this.name,
+      clock,
+      log,
+      process: this.#process,
       isReleased: () => this.#isReleased,
     });
     this.#heartbeat = new HeartbeatReader({
-      ...{ path: files.heartbeatSocket, clock, log },
+      path: files.heartbeatSocket,
+      clock,
+      log,
       onLine: (line) => this.#onHeartbeat(line),
     });
     this.#monitor = this.#createMonitor(context);
@@ -149,7 +154,9 @@ export class QemuGuest implements Guest {
     this.#devices = this.#createDevices(context);
     this.#migration = this.#createMigration(context);
     this.mirror = new BlockMirror({
-      ...{ files, clock, guardPath: context.guardPath },
+      files,
+      clock,
+      guardPath: context.guardPath,
       qmp: () => this.#requireQmp(),
       record: () => this.#launch.record,
       save: (change) => (this.#isReleased ? Promise.resolve() : this.#saveOrThrow(change)),
@@ -545,7 +552,10 @@ export class QemuGuest implements Guest {
 
   #createProcess({ files, clock, log }: GuestContext): GuestProcess {
     return new GuestProcess({
-      ...{ name: this.name, files, clock, log },
+      name: this.name,
+      files,
+      clock,
+      log,
       isReleased: () => this.#isReleased,
       isObserved: () => this.#events.hasHandler,
       on: {
@@ -566,7 +576,11 @@ export class QemuGuest implements Guest {
   #createMonitor({ files, clock, log, machine }: GuestContext): Monitor {
     const { hasAgentPort } = machine;
     return new Monitor({
-      ...{ path: files.qmpSocket, vm: this.name, clock, log, hasAgentPort },
+      path: files.qmpSocket,
+      vm: this.name,
+      clock,
+      log,
+      hasAgentPort,
       isHeld: (client) => isHeld(client, () => this.#launch.record),
       isWanted: () => !this.#isReleased && this.state === 'running',
       on: {
@@ -614,7 +628,8 @@ export class QemuGuest implements Guest {
 
   #createAgent({ files, clock }: GuestContext): GuestAgent {
     return new GuestAgent({
-      ...{ path: files.agentSocket, clock },
+      path: files.agentSocket,
+      clock,
       isRunning: () => this.state === 'running',
       onAnswer: () => this.#onHeartbeat('the guest agent answers'),
       onAddresses: (addresses) => this.#events.emit({ type: 'addresses', addresses }),
@@ -623,7 +638,11 @@ export class QemuGuest implements Guest {
 
   #createFreezer({ files, clock, log }: GuestContext, polling: GuestAgent): Freezer {
     return new Freezer({
-      ...{ vm: this.name, path: files.agentSocket, clock, log, polling },
+      vm: this.name,
+      path: files.agentSocket,
+      clock,
+      log,
+      polling,
       isPortOpen: () => isAgentPortOpen(this.#requireQmp()),
       isGone: () => this.#isReleased || this.state === 'exited',
       onAnswer: () => this.#onHeartbeat('the guest agent answers'),
@@ -640,7 +659,13 @@ export class QemuGuest implements Guest {
 
   #createMigration({ host, files, clock, log, machine, streams }: GuestContext): GuestMigration {
     return new GuestMigration({
-      ...{ vm: this.name, host, files, clock, log, machine, streams },
+      vm: this.name,
+      host,
+      files,
+      clock,
+      log,
+      machine,
+      streams,
       isRunning: () => !this.#isReleased && this.state === 'running',
       qmp: () => this.#requireQmp(),
       record: () => this.#launch.record,
@@ -654,7 +679,11 @@ export class QemuGuest implements Guest {
 
   #createHotplug({ files, guardPath, clock, machine }: GuestContext): LiveDisks {
     return new LiveDisks({
-      ...{ vm: this.name, files, guardPath, clock, isQemu: machine.hasAgentPort },
+      vm: this.name,
+      files,
+      guardPath,
+      clock,
+      isQemu: machine.hasAgentPort,
       qmp: () => this.#requireQmp(),
       isMigrating: () => this.#migration.isActive,
       record: () => this.#launch.record,
@@ -666,7 +695,8 @@ export class QemuGuest implements Guest {
 
   #blockAccess() {
     return {
-      ...{ vm: this.name, clock: this.#context.clock },
+      vm: this.name,
+      clock: this.#context.clock,
       qmp: () => this.#requireQmp(),
       isMigrating: () => this.#migration.isActive && !this.#migration.isSaving,
       record: () => this.#launch.record,
@@ -677,7 +707,13 @@ export class QemuGuest implements Guest {
 
   #createDevices({ host, files, guardPath, clock, log, machine }: GuestContext): LiveDevices {
     return new LiveDevices({
-      ...{ vm: this.name, host, files, guardPath, clock, log, canThrottle: machine.hasAgentPort },
+      vm: this.name,
+      host,
+      files,
+      guardPath,
+      clock,
+      log,
+      canThrottle: machine.hasAgentPort,
       qmp: () => this.#requireQmp(),
       isRunning: () => !this.#isReleased && this.state === 'running',
       isMigrating: () => this.#migration.isActive,

@@ -3,7 +3,7 @@
 // exited only once all its processes are gone.
 
 import { HoldfastError } from '../../model/errors.ts';
-import { fastTimings } from '../../model/operations/timing-profile.ts';
+import { fastTimings } from '../../model/settings/timing-profile.ts';
 import { type Clock, pause as sleep } from '../../ports/clock.ts';
 import type { Guest } from '../../ports/guests.ts';
 import type { Log } from '../../ports/log.ts';

@@ -5,8 +5,8 @@
 import type { Duplex } from 'node:stream';
 import { isDeepStrictEqual } from 'node:util';
 import { asHoldfastError, HoldfastError, isError } from '../../model/errors.ts';
+import type { MigrationLimits } from '../../model/ha/migration.ts';
 import type { Epoch, HostId } from '../../model/ids.ts';
-import type { MigrationLimits } from '../../model/operations/migration.ts';
 import { type Clock, pause } from '../../ports/clock.ts';
 import type { ServedDisk } from '../../ports/guests.ts';
 import type {
@@ -16,8 +16,6 @@ import type {
   OutgoingRequest,
 } from '../../ports/hypervisor/migration.ts';
 import type { Log } from '../../ports/log.ts';
-import { type CheckpointReader, CheckpointWriter } from '../checkpoint/checkpoint-object.ts';
-import { NbdClient } from '../checkpoint/nbd-client.ts';
 import { drivesOf } from '../devices/cdrom.ts';
 import { unsentNetworks } from '../devices/nics.ts';
 import { restoreBackend, type UserNetwork, unplugBackend } from '../devices/user-networks.ts';
@@ -26,6 +24,8 @@ import type { GuestMachine } from '../guest-machine.ts';
 import { layerNames } from '../layers/nodes.ts';
 import type { QmpClient } from '../qmp/qmp.ts';
 import { guestFailed, type LaunchRecord, type RunFiles } from '../run-files.ts';
+import { type CheckpointReader, CheckpointWriter } from '../saved-memory/memory-object.ts';
+import { NbdClient } from '../saved-memory/nbd-client.ts';
 import { type DiskRoot, diskRoots, prepareBitmaps, receivedViews } from './bitmaps.ts';
 import { cpuMismatch } from './guest-cpu.ts';
 import { IncomingTransfer } from './incoming.ts';
@@ -369,7 +369,10 @@ export class GuestMigration {
       throw new HoldfastError('conflict', `VM ${vm} is shutting down for a reboot`);
     }
     return {
-      ...{ format: 1, started, cdrom: record.cdrom, cdrom2: record.cdrom2 },
+      format: 1,
+      started,
+      cdrom: record.cdrom,
+      cdrom2: record.cdrom2,
       disks: await attachedDisks(qmp(), record),
       layers: await this.#layers(),
       facts: await machine.facts?.(qmp(), started),

@@ -46,7 +46,11 @@ export function startedMachine(launch: MachineLaunch, accelerator: string): Star
   const diskLayout = diskLayoutOf(launch);
   return {
     ...(diskLayout && { diskLayout }),
-    ...{ cpus, memoryBytes, boot, absentDisks, accelerator },
+    cpus,
+    memoryBytes,
+    boot,
+    absentDisks,
+    accelerator,
     ...(hardware && { hardware }),
     ...(nics && { nics }),
     ...(cloudInit && { cloudInit }),
@@ -148,7 +152,13 @@ export function incomingLaunch(
     throw cannotReceive(name, host, 'its snapshots have just changed');
   }
   const same: GuestLaunch = {
-    ...{ ...started, vm, name, epoch, deadlineMs, disks, layers },
+    ...started,
+    vm,
+    name,
+    epoch,
+    deadlineMs,
+    disks,
+    layers,
     ...(machine.cdrom && { cdrom: machine.cdrom }),
     ...(machine.cdrom2 && { cdrom2: machine.cdrom2 }),
     ...(launch.diskLimits && { diskLimits: launch.diskLimits }),

@@ -5,7 +5,7 @@ import { once } from 'node:events';
 import { rm } from 'node:fs/promises';
 import { createServer, type Server, type Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
-import type { MigrationLimits } from '../../model/operations/migration.ts';
+import type { MigrationLimits } from '../../model/ha/migration.ts';
 import { importSocket } from '../jail/sockets.ts';
 import type { QmpClient } from '../qmp/qmp.ts';
 import { type MigrationStatus, setCapabilities } from './status.ts';

@@ -2,7 +2,7 @@
 // those that were lost with a monitor connection.
 
 import type { HoldfastError } from '../../model/errors.ts';
-import type { TransferProgress } from '../../model/operations/migration.ts';
+import type { TransferProgress } from '../../model/ha/migration.ts';
 import type { Clock } from '../../ports/clock.ts';
 import { type QmpClient, type QmpObject, textOf } from '../qmp/qmp.ts';
 import { guestFailed } from '../run-files.ts';
@@ -29,8 +29,11 @@ export class MigrationStatus {
   #failure: HoldfastError | null = null;
   #isPolling = false;
   #progress: TransferProgress = {
-    ...{ totalBytes: 0, sentBytes: 0, remainingBytes: 0 },
-    ...{ bytesPerSecond: 0, throttlePercent: 0 },
+    totalBytes: 0,
+    sentBytes: 0,
+    remainingBytes: 0,
+    bytesPerSecond: 0,
+    throttlePercent: 0,
   };
 
   constructor(options: StatusOptions) {

@@ -1,6 +1,6 @@
 // Runs a short step while the guest's file systems are frozen, if it has a guest agent.
 
-import type { ConsistencyReport } from '../../model/capture/view.ts';
+import type { ConsistencyReport } from '../../model/capture/capture.ts';
 import type { FreezeSetting } from '../../model/snapshots/consistency.ts';
 import type { Guest } from '../../ports/guests.ts';
 

@@ -1,6 +1,6 @@
 // Keeps the disks of a running guest as they were at one instant, and finds out what has changed on them.
 
-import type { ConsistencyReport } from '../../model/capture/view.ts';
+import type { ConsistencyReport } from '../../model/capture/capture.ts';
 import { HoldfastError, isError } from '../../model/errors.ts';
 import type { CopyBeforeWrite } from '../../ports/capture/copy-before-write.ts';
 import type { Guest } from '../../ports/guests.ts';

@@ -97,7 +97,8 @@ export class PreservedDisk {
 /** A device that is only written. */
 export function sink(sizeBytes: number, write: NonNullable<PlainDevice['write']>): PlainDevice {
   return {
-    ...{ sizeBytes, write },
+    sizeBytes,
+    write,
     read: async (_offset, length) => new Uint8Array(length),
     zeroBytes: async () => 0,
   };

@@ -3,8 +3,9 @@
 // admission read its last result. Without a storage, this does nothing and loads nothing.
 
 import { HoldfastError } from '../../model/errors.ts';
+import type { Emit } from '../../model/events.ts';
 import type { HostId } from '../../model/ids.ts';
-import type { ClusterSettings } from '../../model/operations/settings.ts';
+import type { ClusterSettings } from '../../model/settings/settings.ts';
 import {
   type ImageProblem,
   type ImagesByStorage,
@@ -18,7 +19,6 @@ import {
 import { accessOf, type CephAccess, type StorageDefinition } from '../../model/storage/storage.ts';
 import type { Clock, Timer } from '../../ports/clock.ts';
 import type { CephPort, ImageProvider, ProbeResult } from '../../ports/disk-provider.ts';
-import type { Emit } from '../../telemetry/event-log.ts';
 
 const probeIntervalMs = 2000;
 /** While there is a problem, VMs may be waiting for its end. */

@@ -23,7 +23,9 @@ function running() {
     disks: [{ name: 'disk0' }],
   };
   let record = {
-    ...{ lifecycle: 'ready', lock: { holder: 'h1', epoch: 1 }, metadata: {} },
+    lifecycle: 'ready',
+    lock: { holder: 'h1', epoch: 1 },
+    metadata: {},
     disks: [],
     files: { 'vm.json': JSON.stringify(first) },
   };
@@ -56,12 +58,18 @@ function running() {
   const sync = new DeviceSync(
     { storage, clock, log: { debug: events.push.bind(events) }, emit: (type) => events.push(type) },
     {
-      ...{ vm: { vm: 'web', epoch: 1, name: 'web' }, devices, track: (change) => change },
-      ...{ isOver: () => false, mustWait: () => guest.isMigrating },
+      vm: { vm: 'web', epoch: 1, name: 'web' },
+      devices,
+      track: (change) => change,
+      isOver: () => false,
+      mustWait: () => guest.isMigrating,
     },
   );
   return {
-    ...{ guest, sync, events, view },
+    guest,
+    sync,
+    events,
+    view,
     change(nics, disks = first.disks) {
       record = changedSpec(record, (spec) => ({
         ...spec,

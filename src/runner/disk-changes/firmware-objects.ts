@@ -28,7 +28,8 @@ export async function changeFirmware(
     for (const create of wanted) {
       const isLast = create === wanted.at(-1);
       await diskSets.change(held, {
-        ...{ create, placement: { preferred } },
+        create,
+        placement: { preferred },
         edit: (spec) => withObject(isLast ? edit(spec) : spec, create),
       });
     }

@@ -10,7 +10,7 @@ import {
 } from '../../model/storage/disk-move.ts';
 import { isFirmwareState } from '../../model/vm/firmware.ts';
 import { type DiskSpec, isObjectDisk } from '../../model/vm/vm.ts';
-import type { DiskMirror } from '../../ports/hypervisor/disk-mirror.ts';
+import type { DiskMirror } from '../../ports/hypervisor/block-copy.ts';
 import type { DiskMoveOrder, DiskMover } from '../api.ts';
 import type { RunnerContext } from '../context.ts';
 import { explained } from '../operations/explained.ts';

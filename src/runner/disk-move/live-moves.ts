@@ -6,7 +6,7 @@ import { limits } from '../../model/limits.ts';
 import { movedAt, type SpareDisk } from '../../model/storage/disk-move.ts';
 import { isObjectDisk, isRbdDisk, rbdDisks } from '../../model/vm/vm.ts';
 import { pause } from '../../ports/clock.ts';
-import type { DiskMirror, MirrorTarget } from '../../ports/hypervisor/disk-mirror.ts';
+import type { DiskMirror, MirrorTarget } from '../../ports/hypervisor/block-copy.ts';
 import type { OpenDisks } from '../../storage/api/storage.ts';
 import type { ImageWriters } from '../ceph/image-writers.ts';
 import type { RunnerContext } from '../context.ts';

@@ -33,7 +33,10 @@ export async function openRelay(
   try {
     await writers.list(entry, [{ ...disk, address: image.client }], former);
     const server = await serveImage({
-      ...{ image, path: served.socket, exportName: served.name, readOnly: false },
+      image,
+      path: served.socket,
+      exportName: served.name,
+      readOnly: false,
       onError: (error) => entry.relays.has(id) && onError(error),
     });
     if (entry.guest === null || entry.life.is('stopping')) {

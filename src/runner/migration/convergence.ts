@@ -1,7 +1,7 @@
 // Decides when the copying of a guest's memory is hopeless. The bound is on the volume sent, not on time, so it holds for
 // any memory size and bandwidth.
 
-import type { TransferProgress } from '../../model/operations/migration.ts';
+import type { TransferProgress } from '../../model/ha/migration.ts';
 import { roundSize } from '../../model/quantities.ts';
 
 /** How many times the guest's memory may be sent. Auto-converge needs many passes to reach its strongest throttle. */

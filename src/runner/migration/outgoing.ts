@@ -2,14 +2,10 @@
 // outcomes.
 
 import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
+import type { Migration, MigrationOrder, MigrationReason } from '../../model/ha/migration.ts';
 import type { VmId } from '../../model/ids.ts';
 import type { Rank } from '../../model/operations/conflicts.ts';
 import { Control } from '../../model/operations/control.ts';
-import type {
-  Migration,
-  MigrationOrder,
-  MigrationReason,
-} from '../../model/operations/migration.ts';
 import type { Guest } from '../../ports/guests.ts';
 import type { Migrations } from '../api.ts';
 import type { RunnerContext } from '../context.ts';

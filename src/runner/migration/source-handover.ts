@@ -89,8 +89,11 @@ export class SourceHandover {
     abort.assertNone();
     onOffered();
     const commit = {
-      ...{ ...attempt, isReady: entry.heartbeat.isReady, wasHeard: entry.heartbeat.hasResponded },
-      ...{ hasAgentStopped: guest.hasAgentStopped, addresses: entry.addresses },
+      ...attempt,
+      isReady: entry.heartbeat.isReady,
+      wasHeard: entry.heartbeat.hasResponded,
+      hasAgentStopped: guest.hasAgentStopped,
+      addresses: entry.addresses,
     };
     this.#answer = this.#peer.ask(to, 'migration.commit', commit, 4 * timings.changeTimeoutMs).then(
       (arrived) => {

@@ -2,8 +2,8 @@
 // any failure just ends the stream. source-handover.ts has the part in which the lock is at stake.
 
 import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
-import type { MigrationDetails } from '../../model/operations/history.ts';
-import type { Migration, MigrationOrder } from '../../model/operations/migration.ts';
+import type { Migration, MigrationOrder } from '../../model/ha/migration.ts';
+import type { MigrationDetails } from '../../model/monitoring/history.ts';
 import { chainOf, deviceDisks } from '../../model/snapshots/chain.ts';
 import { efivarsName } from '../../model/vm/firmware.ts';
 import { type DiskSpec, isObjectDisk, objectDisks, type VmSpec } from '../../model/vm/vm.ts';
@@ -139,7 +139,10 @@ export class MigrationSource {
     this.#reached('migration.sent');
     this.#abort.assertNone();
     return new SourceHandover(this.#context, {
-      ...{ ...this.#parts, ...this.#departure, ticket, to: this.#state.to },
+      ...this.#parts,
+      ...this.#departure,
+      ticket,
+      to: this.#state.to,
       attempt: this.#attempt,
       abort: this.#abort,
       onOffered: () => this.#ticker?.cancel(),
@@ -168,7 +171,11 @@ export class MigrationSource {
     const closed = attached.find((name) => !open.includes(name));
     if (closed !== undefined) throw new HoldfastError('inaccessible', `${closed} is inaccessible`);
     const request = {
-      ...{ ...this.#attempt, epoch: entry.epoch, spec, disks: attached, machine },
+      ...this.#attempt,
+      epoch: entry.epoch,
+      spec,
+      disks: attached,
+      machine,
       accelerator: guests.accelerator,
       knowledge: storage.exportEntries(entry.vm),
     };

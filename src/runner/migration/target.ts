@@ -3,8 +3,8 @@
 // guest is lost, and HA restarts the VM.
 
 import { asHoldfastError, HoldfastError, isError } from '../../model/errors.ts';
+import { drainText } from '../../model/ha/drain.ts';
 import type { Epoch, HostId } from '../../model/ids.ts';
-import { drainText } from '../../model/operations/drain.ts';
 import { objectDisks, rbdDisks } from '../../model/vm/vm.ts';
 import { pause, type Timer } from '../../ports/clock.ts';
 import type { Guest } from '../../ports/guests.ts';

@@ -235,7 +235,9 @@ export class VmObjects {
     if (this.#ofGuest !== null) return this.#ofGuest;
     const { vm, epoch } = this.#held;
     this.#own ??= this.#context.storage.openDisks(vm, {
-      ...{ epoch, guestRuns: false, onWritesLost: this.#onWritesLost },
+      epoch,
+      guestRuns: false,
+      onWritesLost: this.#onWritesLost,
       without: this.spec.disks.map(({ name }) => name),
     });
     return this.#own;

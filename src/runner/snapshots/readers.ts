@@ -1,14 +1,14 @@
 // The open views of snapshots. Those of one VM share a hold, which keeps merges, reverts and migrations away until the
 // last view is closed. When the hold is lost, all of them break.
 
-import type { SnapshotViewRequest, VmCapture } from '../../model/capture/view.ts';
+import type { SnapshotViewRequest, VmCapture } from '../../model/capture/capture.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import type { VmId } from '../../model/ids.ts';
 import { Control } from '../../model/operations/control.ts';
 import type { RunnerContext } from '../context.ts';
+import { SnapshotView } from './capture.ts';
 import type { HoldVm, SnapshotVm } from './participant.ts';
 import type { SnapshotSteps } from './steps.ts';
-import { SnapshotView } from './view.ts';
 
 const pollMs = 200;
 

@@ -2,11 +2,11 @@
 // for it.
 
 import { HoldfastError } from '../../model/errors.ts';
+import { type DrainReason, drainText } from '../../model/ha/drain.ts';
+import { footprintBytes, footprintText } from '../../model/ha/footprint.ts';
 import type { VmId } from '../../model/ids.ts';
-import { type DrainReason, drainText } from '../../model/operations/drain.ts';
-import { footprintBytes, footprintText } from '../../model/operations/footprint.ts';
 import { roundSize } from '../../model/quantities.ts';
-import { checkpointOf } from '../../model/snapshots/checkpoint.ts';
+import { checkpointOf } from '../../model/snapshots/saved-memory.ts';
 import { problemText } from '../../model/storage/problem.ts';
 import { type Offer, unmetRequirement } from '../../model/vm/capabilities.ts';
 import { unusableText } from '../../model/vm/path-disk.ts';

@@ -32,7 +32,10 @@ export function launchOf(
   const cdrom = cdromOf(spec);
   const uefi = uefiBuildOf(spec);
   return {
-    ...{ name, cpus, memoryBytes, boot },
+    name,
+    cpus,
+    memoryBytes,
+    boot,
     disks: deviceDisks(spec.disks).flatMap((disk): readonly GuestDisk[] => {
       if (absentDisks.includes(disk.name)) return [];
       if (isRbdDisk(disk)) {

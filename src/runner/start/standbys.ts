@@ -2,8 +2,8 @@
 // Its processors are stopped and its exports are parked, so it is no instance of the VM, and may be discarded at any
 // time. Only a start that has the lock uses it. See "Standby guests" in docs/internals/protocols/ha.md.
 
+import { footprintBytes } from '../../model/ha/footprint.ts';
 import type { Epoch, VmId } from '../../model/ids.ts';
-import { footprintBytes } from '../../model/operations/footprint.ts';
 import { guestDevicesNeed } from '../../model/vm/machine-settings.ts';
 import { objectDisks, type VmSpec } from '../../model/vm/vm.ts';
 import type { Timer } from '../../ports/clock.ts';
@@ -96,7 +96,10 @@ export class Standby {
     if (this.#isDiscarded()) return this.#parked.close();
     this.#guest = await guests.start({
       ...launchOf(spec, { disks: this.#parked.disks, missing: [] }, storages),
-      ...{ vm, epoch: this.#epoch, deadlineMs: clock.now() + guardedForMs, isStandby: true },
+      vm,
+      epoch: this.#epoch,
+      deadlineMs: clock.now() + guardedForMs,
+      isStandby: true,
     });
     log.debug(`${name}: its standby guest is ready`, { vm });
   }

@@ -5,7 +5,7 @@
 import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
 import { restartKey } from '../../model/ha/restart.ts';
 import type { Epoch, VmId } from '../../model/ids.ts';
-import { checkpointOf } from '../../model/snapshots/checkpoint.ts';
+import { checkpointOf } from '../../model/snapshots/saved-memory.ts';
 import { assertNoTemplate } from '../../model/vm/template.ts';
 import { isScratch, rbdDisks, runnerService, type VmSpec } from '../../model/vm/vm.ts';
 import type { Guest } from '../../ports/guests.ts';
@@ -13,8 +13,6 @@ import type { LockOptions, OpenDisks, VmView } from '../../storage/api/storage.t
 import { recordAbsentDisks } from '../absent-disks.ts';
 import type { PowerListener, StartOptions } from '../api.ts';
 import type { ImageWriters } from '../ceph/image-writers.ts';
-import { discardLostCheckpoint } from '../checkpoints/record.ts';
-import { Resume } from '../checkpoints/resume.ts';
 import type { RunnerContext } from '../context.ts';
 import type { DiskSets } from '../disk-changes/disk-set.ts';
 import { renewScratchDisks } from '../disk-changes/scratch.ts';
@@ -22,6 +20,8 @@ import type { Fencing } from '../fencing.ts';
 import type { GuestDisks } from '../guest-disks.ts';
 import type { GuestEvents } from '../guest-events.ts';
 import type { LocalVm, LocalVms } from '../local-vms.ts';
+import { discardLostCheckpoint } from '../saved-memory/record.ts';
+import { Resume } from '../saved-memory/resume.ts';
 import type { Snapshots } from '../snapshots/snapshots.ts';
 import { closeDisks, type Teardown } from '../teardown.ts';
 import type { Admission } from './admission.ts';

@@ -28,7 +28,9 @@ export function cephForms(
     [
       'cutFromCeph',
       form(host, { at, only: orNull(oneOf('monitors', 'osds')) }, (host, { at: atMs, only }) => ({
-        ...{ atMs, kind: 'cutFromCeph', host },
+        atMs,
+        kind: 'cutFromCeph',
+        host,
         ...(only === null ? {} : { only }),
       })),
     ],

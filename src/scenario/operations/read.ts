@@ -1,7 +1,7 @@
 // Parses the steps of planned operations.
 
-import { timingProfiles } from '../../model/operations/timing-profile.ts';
-import { memorySizeAt, sizeAt } from '../../reader/scalars.ts';
+import { timingProfiles } from '../../model/settings/timing-profile.ts';
+import { memorySizeAt, sizeAt } from '../../yaml/scalars.ts';
 import {
   boolean,
   distinctList,

@@ -1,9 +1,9 @@
 // The steps of planned operations: migration, maintenance, shutdown and HA's settings, and the guest behaviour that
 // scenarios about them need.
 
+import type { MigrationRequest } from '../../model/ha/migration.ts';
 import { hostId } from '../../model/ids.ts';
-import type { MigrationRequest } from '../../model/operations/migration.ts';
-import type { TimingProfile } from '../../model/operations/timing-profile.ts';
+import type { TimingProfile } from '../../model/settings/timing-profile.ts';
 import { builtInStorage } from '../../model/storage/storage.ts';
 import { scenarioCeph } from '../ceph/step-kinds.ts';
 

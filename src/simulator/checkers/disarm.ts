@@ -3,7 +3,7 @@
 
 import type { Host } from '../../host/create-host.ts';
 import type { VmId } from '../../model/ids.ts';
-import { isDisarmed } from '../../model/operations/settings.ts';
+import { isDisarmed } from '../../model/settings/settings.ts';
 import type { Machine } from '../world/machine.ts';
 import type { Report } from './violation.ts';
 

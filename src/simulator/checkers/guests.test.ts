@@ -19,7 +19,11 @@ class Stage {
 
   guest(at: Epoch) {
     const guest = {
-      ...{ vm, name: 'web', epoch: at, hasRead: false, doesNothing: false },
+      vm,
+      name: 'web',
+      epoch: at,
+      hasRead: false,
+      doesNothing: false,
       missedDisks: () => [],
     };
     return { ...guest, state: 'running' as SeenGuest['state'] };

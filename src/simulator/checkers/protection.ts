@@ -5,7 +5,7 @@
 import { haService, protectionKey, readProtection } from '../../model/ha/protection.ts';
 import type { Epoch, HostId, VmId } from '../../model/ids.ts';
 import type { NamespaceRecord } from '../../model/record.ts';
-import { isSuspendedByUser } from '../../model/snapshots/checkpoint.ts';
+import { isSuspendedByUser } from '../../model/snapshots/saved-memory.ts';
 import { specOf } from '../../model/vm/vm.ts';
 import type { Report } from './violation.ts';
 

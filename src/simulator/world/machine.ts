@@ -562,7 +562,10 @@ export class Machine {
     const world = this.#world;
     const { time, storageNetwork } = world;
     return new VirtualThreads({
-      ...{ time, daemon, count: this.workerCount, random: this.#random.stream('threads') },
+      time,
+      daemon,
+      count: this.workerCount,
+      random: this.#random.stream('threads'),
       ports: (thread) => ({
         log: this.#log(thread, ''),
         probe: { reached: (point) => this.#reached(thread, point) },

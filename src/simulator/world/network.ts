@@ -26,8 +26,11 @@ export interface NetworkProfile {
 }
 
 const manners: NetworkProfile = {
-  ...{ minDelayMs: 0.2, maxDelayMs: 0.5, loss: 0 },
-  ...{ giveUpMs: 2000, redialMs: 0 },
+  minDelayMs: 0.2,
+  maxDelayMs: 0.5,
+  loss: 0,
+  giveUpMs: 2000,
+  redialMs: 0,
 };
 
 /** TCP's first retransmission time-out; each further one is twice as long. */
@@ -59,8 +62,14 @@ interface Endpoint {
 
 function newEndpoint(host: HostId, receiver: Listener, level: number): Endpoint {
   return {
-    ...{ host, receiver, level, isAdmitted: () => true, events: null },
-    ...{ peers: new Set(), former: new Set(), sessions: new Map() },
+    host,
+    receiver,
+    level,
+    isAdmitted: () => true,
+    events: null,
+    peers: new Set(),
+    former: new Set(),
+    sessions: new Map(),
   };
 }
 

@@ -1,7 +1,7 @@
 // A VM's disks: exporting them to its guest over NBD, and changing their storage policy.
 
 import type { Epoch, VmId } from '../../model/ids.ts';
-import type { DiskIo } from '../../model/operations/disk-io.ts';
+import type { DiskIo } from '../../model/monitoring/disk-io.ts';
 import type { StoragePolicy } from '../../model/policy.ts';
 import type { SpareDisk } from '../../model/storage/disk-move.ts';
 import type { DiskActivity } from '../../ports/guests.ts';

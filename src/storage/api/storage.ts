@@ -8,8 +8,8 @@ import type { StorageHandover } from './handover.ts';
 import type { StorageInventory } from './inventory.ts';
 import type { StorageLocks } from './locks.ts';
 import type { StorageMetadata } from './metadata.ts';
-import type { StorageMoves } from './moves.ts';
 import type { StorageRedundancy } from './redundancy.ts';
+import type { StorageMoves } from './relocation.ts';
 import type { StorageSalvage } from './salvage.ts';
 
 export type * from './access.ts';
@@ -19,8 +19,8 @@ export type * from './handover.ts';
 export type * from './inventory.ts';
 export type * from './locks.ts';
 export type * from './metadata.ts';
-export type * from './moves.ts';
 export type * from './redundancy.ts';
+export type * from './relocation.ts';
 export type * from './salvage.ts';
 
 export interface Storage

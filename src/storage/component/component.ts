@@ -146,7 +146,12 @@ class Component implements OpenComponent {
     const sums = new BlockChecksums(data, header.meta.sizeBytes, disk, reads, intent, cache);
     sums.unsettle(intent.regions());
     const syncs = new ComponentSyncs({
-      ...{ disk, header, data, intent, sums, inFlight: this.inFlight },
+      disk,
+      header,
+      data,
+      intent,
+      sums,
+      inFlight: this.inFlight,
       failed: () => {
         this.token = null;
       },

@@ -72,7 +72,8 @@ class Watch {
     const syncMs = this.syncs.valueMs;
     const oldest = this.syncing.first;
     return {
-      ...{ calls, writtenBytes },
+      calls,
+      writtenBytes,
       latencyMs: syncMs === null ? null : syncMs + (this.writes.valueMs ?? 0),
       syncingMs: oldest === null ? 0 : this.clock.now() - oldest.sinceMs,
     };

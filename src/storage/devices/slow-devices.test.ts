@@ -5,7 +5,10 @@ import type { StoreReport } from './report.ts';
 import { SlowDevices } from './slow-devices.ts';
 
 const device = (id: string, more: Partial<StoreReport>): StoreReport => ({
-  ...{ id: storeId(id), problem: null, totalBytes: 1, freeBytes: 1 },
+  id: storeId(id),
+  problem: null,
+  totalBytes: 1,
+  freeBytes: 1,
   ...more,
 });
 
@@ -14,7 +17,9 @@ async function judged(probeMsAt: (second: number) => number, peers: Partial<Stor
   const clock = new VirtualClock();
   const events: string[] = [];
   const slowDevices = new SlowDevices({
-    ...{ self: hostId('h1'), clock, slowAfterMs: 60_000 },
+    self: hostId('h1'),
+    clock,
+    slowAfterMs: 60_000,
     reports: () => peers.map((peer, index) => device(`peer-${index}`, peer)),
     emit: (type) => events.push(type),
   });

@@ -12,7 +12,7 @@ import type { Clock, Timer } from '../../ports/clock.ts';
 import { DiskError, type DiskFile } from '../../ports/disk.ts';
 import { syncFile } from '../../ports/disk-calls.ts';
 import { encodeBatch } from './batch.ts';
-import { writeCheckpoint } from './checkpoint.ts';
+import { writeCheckpoint } from './compaction.ts';
 import { damaged, fromDisk } from './disk-errors.ts';
 import { type Recovered, recover } from './recovery.ts';
 import { SpareSpace } from './spare-space.ts';

@@ -3,8 +3,8 @@
 // whole network was down, no host did.
 
 import type { HostId } from '../../model/ids.ts';
-import type { FailoverTimings } from '../../model/operations/timing-profile.ts';
 import { majority } from '../../model/record.ts';
+import type { FailoverTimings } from '../../model/settings/timing-profile.ts';
 import { noPayload } from '../../peer/frame.ts';
 import type { Peer } from '../../peer/peer.ts';
 import { type TypedPeer, typedPeer } from '../../peer/typed-peer.ts';

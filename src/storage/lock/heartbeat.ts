@@ -4,7 +4,7 @@
 import { HoldfastError } from '../../model/errors.ts';
 import type { HostId, Incarnation } from '../../model/ids.ts';
 import type { Timings } from '../../model/limits.ts';
-import type { FailoverTimings } from '../../model/operations/timing-profile.ts';
+import type { FailoverTimings } from '../../model/settings/timing-profile.ts';
 import type { Peer } from '../../peer/peer.ts';
 import { typedPeer } from '../../peer/typed-peer.ts';
 import type { Clock, Timer } from '../../ports/clock.ts';

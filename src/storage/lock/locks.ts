@@ -7,7 +7,7 @@ import type { Epoch, HostId, ObjectId, VmId } from '../../model/ids.ts';
 import type { JsonValue } from '../../model/json.ts';
 import type { Timings } from '../../model/limits.ts';
 import { type NamespaceRecord, type ObjectRecord, votersOf } from '../../model/record.ts';
-import { assertNotSuspended } from '../../model/snapshots/checkpoint.ts';
+import { assertNotSuspended } from '../../model/snapshots/saved-memory.ts';
 import { specOf } from '../../model/vm/vm.ts';
 import type { Peer } from '../../peer/peer.ts';
 import { type TypedPeer, typedPeer } from '../../peer/typed-peer.ts';

@@ -69,7 +69,10 @@ it('makes copies equal though the source fails while it is read block by block',
   const replica = (host: string, state: Replica['state'], value: number) => {
     const content = new Uint8Array(sizeBytes).fill(value);
     return {
-      ...{ state, isReady: true, component: { host, sizeBytes }, content },
+      state,
+      isReady: true,
+      component: { host, sizeBytes },
+      content,
       flush: (landed: () => void) => landed(),
       write(at: number, written: Uint8Array, _fua: boolean, landed: () => void) {
         content.set(written, at);

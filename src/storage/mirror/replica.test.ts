@@ -24,8 +24,14 @@ it('completes a resent write only when its latest attempt has landed', () => {
     take('component.take')(null, { token, incarnation: '', mayHaveLost: false }, noPayload);
   const place = { id: componentId('c'), host: hostId('host-2'), store: storeId('') };
   const replica = new Replica({ ...place, sizeBytes: 8192 }, 'inSync', {
-    ...{ peer, clock: new VirtualClock(), timings, fence: { epoch: epoch(1), open: 1 } },
-    ...{ onFault() {}, onLoss: () => 'out', onRefused: () => false, onReady() {} },
+    peer,
+    clock: new VirtualClock(),
+    timings,
+    fence: { epoch: epoch(1), open: 1 },
+    onFault() {},
+    onLoss: () => 'out',
+    onRefused: () => false,
+    onReady() {},
   });
   replica.openAndFence(() => {});
   opened('1');

@@ -81,10 +81,19 @@ export class ObjectViews {
     const hosts = voters.map(({ host }) => host);
     const text = `no reachable host has its record; it was on ${hosts.join(', ')}`;
     return {
-      ...{ object, vm: of.vm, kind: 'disk', name, sizeBytes, policy },
+      object,
+      vm: of.vm,
+      kind: 'disk',
+      name,
+      sizeBytes,
+      policy,
       accessible: { accessible: false, object, hosts, text },
-      ...{ components: [], next: [], inSync: [], resync: null },
-      ...{ voters: hosts, nextVoters: [] },
+      components: [],
+      next: [],
+      inSync: [],
+      resync: null,
+      voters: hosts,
+      nextVoters: [],
       votes: voters.map(({ host, store }) => ({
         host,
         role: 'data',

@@ -11,7 +11,7 @@ import {
   assertNotSuspended,
   checkpointOf,
   isSuspendedByUser,
-} from '../../model/snapshots/checkpoint.ts';
+} from '../../model/snapshots/saved-memory.ts';
 import { hasWork, snapshotWorkKey } from '../../model/snapshots/snapshot.ts';
 import {
   attachmentOf,

@@ -204,7 +204,8 @@ export function placedOn(data: readonly Offer[], witnesses: readonly PlacementHo
   return {
     dataHosts: data,
     voters: [...data, ...witnesses].map(({ host, store }) => ({
-      ...{ host, store },
+      host,
+      store,
       joined: joinedAtCreation,
     })),
   };

@@ -96,7 +96,12 @@ it.each([[[h4]], [[h4, h5]]])(
     const bury = (current: ObjectRecord | null) => {
       const { id, vm, policy, voters, votersChanged } = current as NamespaceRecord;
       const tombstone: Tombstone = {
-        ...{ kind: 'tombstone', id, vm, policy, voters, endsVm: true },
+        kind: 'tombstone',
+        id,
+        vm,
+        policy,
+        voters,
+        endsVm: true,
         revision: revision(99),
         ...(votersChanged === true ? { votersChanged } : {}),
       };

@@ -24,7 +24,7 @@ import {
 import { sitesFor } from '../placement/sites.ts';
 import { type Evacuation, type EvacuationView, isEvacuated, planEvacuation } from './evacuation.ts';
 import { canEvacuate, hostsOfOthers, type LayoutStep, layoutStep } from './layout-step.ts';
-import type { Relocations } from './moves/relocations.ts';
+import type { Relocations } from './relocation/relocations.ts';
 import { RemoteComponents, type RemoteComponentsOptions } from './remote-components.ts';
 import type { Target } from './targets.ts';
 

@@ -14,7 +14,7 @@ import type { DisksInRepair, ServedDisks } from '../export/served-disks.ts';
 import type { Locks } from '../lock/locks.ts';
 import type { Absence } from './absence.ts';
 import { hasPolicyLayout } from './layout-step.ts';
-import type { Relocations } from './moves/relocations.ts';
+import type { Relocations } from './relocation/relocations.ts';
 
 /** The longest time for which a resync may show no progress: a drive may need a second to fail a block, and a region
  * has hundreds. */

@@ -10,8 +10,8 @@ import { timings } from '../../model/limits.ts';
 import type { ObjectRecord } from '../../model/record.ts';
 import { createDirectory } from '../directory/directory.ts';
 import { FailingReplicas } from '../disk/failing-replicas.ts';
-import { Relocations } from './moves/relocations.ts';
 import { createPolicyChange } from './policy-change.ts';
+import { Relocations } from './relocation/relocations.ts';
 import { createRepair } from './repair.ts';
 
 const before = { failuresToTolerate: 1, stripes: 1 };

@@ -18,7 +18,7 @@ import { devicesAt, type PlacementDevice, type ReplicaShape } from '../placement
 import { hasSpace, type PlacementHost, placeAnother } from '../placement/placement.ts';
 import { type Sites, sitesFor } from '../placement/sites.ts';
 import type { Absence } from './absence.ts';
-import type { Relocations } from './moves/relocations.ts';
+import type { Relocations } from './relocation/relocations.ts';
 import { wantedVoters } from './wanted-voters.ts';
 
 export type RepairableRecord = NamespaceRecord | DiskRecord;

@@ -6,8 +6,11 @@ import { wantedVoters } from './wanted-voters.ts';
 
 const GiB = 2 ** 30;
 const host = (name: string, freeBytes = 50 * GiB): PlacementHost => ({
-  ...{ host: hostId(name), store: storeId(`s-${name}`), kind: 'full' },
-  ...{ totalBytes: 100 * GiB, freeBytes },
+  host: hostId(name),
+  store: storeId(`s-${name}`),
+  kind: 'full',
+  totalBytes: 100 * GiB,
+  freeBytes,
 });
 
 it('has no new vote on a full device where another host has room', () => {

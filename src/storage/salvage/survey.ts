@@ -109,7 +109,11 @@ export function describe(
     state: worst !== 'unavailable' ? worst : isAnyLeft ? 'partial' : 'lost',
     components: stripes.flatMap((all, stripe) =>
       all.map(({ component, state, facts, problem }, rank) => ({
-        ...{ component: component.id, host: component.host, stripe, state, problem },
+        component: component.id,
+        host: component.host,
+        stripe,
+        state,
+        problem,
         lastWriteAt: facts?.lastWriteAt ?? null,
         isSource: rank === 0 && facts !== null,
       })),

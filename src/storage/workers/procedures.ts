@@ -5,7 +5,7 @@ import type { DiskError } from '../../model/errors.ts';
 import type { ComponentId, Epoch, HostId, ObjectId, StoreId } from '../../model/ids.ts';
 import type { JsonValue } from '../../model/json.ts';
 import type { Timings } from '../../model/limits.ts';
-import type { IoCounters } from '../../model/operations/disk-io.ts';
+import type { IoCounters } from '../../model/monitoring/disk-io.ts';
 import type { Blueprint, DiskRecord, Fence } from '../../model/record.ts';
 import type { SharedDevice } from '../../ports/disk.ts';
 import type { ZeroOptions } from '../block/block-device.ts';

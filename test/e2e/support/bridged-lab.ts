@@ -24,7 +24,12 @@ export async function bridgedLab(signal: AbortSignal, { ui = false, hosts: count
   });
   const daemonExits: string[] = [];
   const cluster = await LabCluster.start({
-    ...{ lab, scenario, signal, guestIntervalMs: null, guestNetwork: true, ui },
+    lab,
+    scenario,
+    signal,
+    guestIntervalMs: null,
+    guestNetwork: true,
+    ui,
     // Emulation works everywhere, and spares the first host its probe.
     accelerator: 'tcg',
     say: () => undefined,

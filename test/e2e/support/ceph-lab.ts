@@ -78,8 +78,13 @@ export function cephLab(guest: 'process' | 'qemu'): () => ReturnType<typeof help
     const reaper = startReaper(holdfast, ['lab', 'down', lab.id]);
     takeDown = () => remove(lab, 60_000).then(() => reaper.dismiss());
     const cluster = await LabCluster.start({
-      ...{ lab, scenario, signal: stop.signal, guestIntervalMs: 200, accelerator: 'tcg' },
-      ...{ say: () => undefined, onDaemonExit: () => undefined },
+      lab,
+      scenario,
+      signal: stop.signal,
+      guestIntervalMs: 200,
+      accelerator: 'tcg',
+      say: () => undefined,
+      onDaemonExit: () => undefined,
     });
     helpers = helpersOf(cluster);
   }, 300_000);

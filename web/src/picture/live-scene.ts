@@ -3,7 +3,7 @@
 import type { ClusterReply, HostReply } from '../../../src/api/schema/cluster.ts';
 import type { ClusterNetworksReply } from '../../../src/api/schema/operations/why.ts';
 import type { VmReply } from '../../../src/api/schema/vm.ts';
-import { footprintBytes } from '../../../src/model/operations/footprint.ts';
+import { footprintBytes } from '../../../src/model/ha/footprint.ts';
 import type { Scene, SceneHost, SceneVm } from './scene.ts';
 
 /** The memory of the VMs on each host, with QEMU's own. */

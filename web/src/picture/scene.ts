@@ -1,6 +1,6 @@
 // What the cluster picture shows. The overview builds a scene from the API, and the simulator one for each frame.
 
-import type { NetworkPartitions } from '../../../src/model/operations/partitions.ts';
+import type { NetworkPartitions } from '../../../src/model/ha/partitions.ts';
 
 export type NetworkName = 'ha' | 'storage';
 

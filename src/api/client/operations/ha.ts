@@ -1,6 +1,6 @@
 // Client calls that disarm and arm HA, and set its timing profile.
 
-import type { TimingProfile } from '../../../model/operations/timing-profile.ts';
+import type { TimingProfile } from '../../../model/settings/timing-profile.ts';
 import type { HaChangeReply, HaStatusReply } from '../../schema/operations/ha.ts';
 import type { ApiClient } from '../client.ts';
 

@@ -1,6 +1,6 @@
 // Client calls for the history of the whole cluster.
 
-import type { EventFilter } from '../../../model/operations/history.ts';
+import type { EventFilter } from '../../../model/monitoring/history.ts';
 import type {
   HistoryEventReply,
   HistoryGapReply,

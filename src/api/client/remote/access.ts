@@ -1,6 +1,6 @@
 // Client calls for users, tokens, logins and the HTTPS port.
 
-import type { Role } from '../../../model/operations/access.ts';
+import type { Role } from '../../../model/settings/access.ts';
 import type { LoginLinkReply, LoginLinkRequest } from '../../schema/browser/session.ts';
 import type {
   ApiTokenReply,

@@ -2,7 +2,7 @@
 
 import { type Static, Type } from 'typebox';
 import { backupIdPattern } from '../../../model/backup/backup.ts';
-import { consistencies } from '../../../model/capture/view.ts';
+import { consistencies } from '../../../model/capture/capture.ts';
 import { limits } from '../../../model/limits.ts';
 import {
   between,

@@ -10,13 +10,16 @@ const { id, vm, vmName, consistency, incremental, readBytes, storedBytes } =
   BackupSchema.properties;
 
 export const CreatedBackupSchema = closed({
-  ...{ id, vm, vmName },
+  id,
+  vm,
+  vmName,
   directory: text('The directory of the repository.'),
   consistency,
   consistencyNote: textOrNull('Why it is only crash-consistent.'),
   incremental,
   sizeBytes: integer('The size of all disks.'),
-  ...{ readBytes, storedBytes },
+  readBytes,
+  storedBytes,
   missingDisks: Type.Array(
     text('An optional disk that was left out, because it was not accessible.'),
   ),

@@ -1,7 +1,7 @@
 // Schemas of users, tokens, logins and the HTTPS port.
 
 import { type Static, Type } from 'typebox';
-import { accessLimits, defaultHttpsPort, roles } from '../../../model/operations/access.ts';
+import { accessLimits, defaultHttpsPort, roles } from '../../../model/settings/access.ts';
 import {
   between,
   boolean,

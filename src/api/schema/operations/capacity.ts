@@ -1,7 +1,7 @@
 // Schemas of what-if, admission control and balancing.
 
 import { type Static, Type } from 'typebox';
-import { lossCauses } from '../../../model/operations/capacity.ts';
+import { lossCauses } from '../../../model/ha/capacity.ts';
 import {
   between,
   boolean,

@@ -1,8 +1,8 @@
 // Schemas of disarming and arming HA, and of its timing profile.
 
 import { type Static, Type } from 'typebox';
-import { maxDisarmMs } from '../../../model/operations/disarm.ts';
-import { timingProfiles } from '../../../model/operations/timing-profile.ts';
+import { maxDisarmMs } from '../../../model/ha/disarm.ts';
+import { timingProfiles } from '../../../model/settings/timing-profile.ts';
 import { ClusterStatusSchema } from '../cluster.ts';
 import {
   between,

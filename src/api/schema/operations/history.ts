@@ -7,7 +7,7 @@ import {
   maxPageEvents,
   timelineOutcomes,
   timelinePartNames,
-} from '../../../model/operations/history.ts';
+} from '../../../model/monitoring/history.ts';
 import { ClusterEventSchema } from '../cluster.ts';
 import {
   boolean,

@@ -6,7 +6,7 @@ import {
   migrationPhases,
   migrationReasons,
   minBandwidthBytesPerSecond,
-} from '../../../model/operations/migration.ts';
+} from '../../../model/ha/migration.ts';
 import {
   between,
   closed,

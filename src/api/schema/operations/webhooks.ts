@@ -1,7 +1,7 @@
 // Schemas of webhooks.
 
 import { type Static, Type } from 'typebox';
-import { maxWebhookUrlLength } from '../../../model/operations/webhook.ts';
+import { maxWebhookUrlLength } from '../../../model/monitoring/webhook.ts';
 import {
   boolean,
   closed,

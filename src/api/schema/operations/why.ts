@@ -6,7 +6,7 @@ import {
   intakes,
   vmReasons,
   vmStates,
-} from '../../../model/operations/explanation.ts';
+} from '../../../model/monitoring/explanation.ts';
 import { HostInfoSchema } from '../cluster.ts';
 import {
   boolean,

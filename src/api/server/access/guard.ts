@@ -5,7 +5,7 @@ import type { FastifyReply, FastifyRequest } from 'fastify';
 import type { Access } from '../../../manager/access/access.ts';
 import type { TokenInfo } from '../../../manager/access/tokens.ts';
 import { HoldfastError } from '../../../model/errors.ts';
-import { includesRole, type Role } from '../../../model/operations/access.ts';
+import { includesRole, type Role } from '../../../model/settings/access.ts';
 import type { App } from '../app.ts';
 import { assertIntended, assertSameOrigin, sessionCookie } from '../browser/cookie.ts';
 import { isLocal, setToken } from './callers.ts';

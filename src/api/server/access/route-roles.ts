@@ -1,6 +1,6 @@
 // The role that each route needs over HTTPS. A route that is not listed needs `admin`.
 
-import type { Role } from '../../../model/operations/access.ts';
+import type { Role } from '../../../model/settings/access.ts';
 
 /** `anyone`: no token is needed. */
 export type Requirement = Role | 'anyone';

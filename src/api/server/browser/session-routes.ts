@@ -36,7 +36,15 @@ export function addBrowserSessionRoutes(app: App, options: SessionOptions): void
     const { id, name, kind, user, userId, role, createdAt, expiresAt } = info;
     const port = access.port();
     return {
-      ...{ id, name, kind, user, userId, role, createdAt, expiresAt, host },
+      id,
+      name,
+      kind,
+      user,
+      userId,
+      role,
+      createdAt,
+      expiresAt,
+      host,
       csrfToken: csrfTokenOf(token),
       hosts: port === null ? [] : options.hostUrls(port),
     };
@@ -108,7 +116,10 @@ export function addLoginLinkRoute(
       reply.code(201);
       return {
         url: `${url}/${loginFragment}${link.secret}`,
-        ...{ user: user.name, role: user.role, userCreated, expiresAt },
+        user: user.name,
+        role: user.role,
+        userCreated,
+        expiresAt,
       };
     },
   );

@@ -2,7 +2,7 @@
 
 import { Counter, Gauge, Histogram, Registry } from 'prom-client';
 import type { Observation } from '../../../manager/monitoring/api.ts';
-import { migrationReasons } from '../../../model/operations/migration.ts';
+import { migrationReasons } from '../../../model/ha/migration.ts';
 import { type State, stateMetrics } from './state-metrics.ts';
 
 export class Metrics {

@@ -7,7 +7,7 @@ import type { StorageInfo } from '../../../manager/ceph/api.ts';
 import type { Counts, GuestMeasurement } from '../../../manager/monitoring/api.ts';
 import type { WebhookInfo } from '../../../manager/monitoring/webhooks.ts';
 import { eventTypes } from '../../../model/events.ts';
-import type { DiskIo } from '../../../model/operations/disk-io.ts';
+import type { DiskIo } from '../../../model/monitoring/disk-io.ts';
 import { redundancyStates } from '../../../model/redundancy.ts';
 import { warningCodes } from '../../../model/warnings.ts';
 import type { DeviceView } from '../../../storage/api/storage.ts';
@@ -38,7 +38,9 @@ function per<Item>(
   items: (state: State) => readonly (readonly [readonly string[], Item])[],
 ): (name: string, help: string, value: (item: Item) => Value) => StateMetric {
   return (name, help, value) => ({
-    ...{ name: `holdfast_${name}`, help, labelNames },
+    name: `holdfast_${name}`,
+    help,
+    labelNames,
     read: (state) => items(state).map(([labels, item]) => [labels, value(item)]),
   });
 }

@@ -2,7 +2,7 @@
 
 import type { Manager } from '../../../manager/api.ts';
 import { HoldfastError } from '../../../model/errors.ts';
-import { maxWebhookUrlLength } from '../../../model/operations/webhook.ts';
+import { maxWebhookUrlLength } from '../../../model/monitoring/webhook.ts';
 import { NothingSchema } from '../../schema/common.ts';
 import {
   type WebhookCreationReply,

@@ -1,6 +1,6 @@
 // The route that converts a VM's definition from another product.
 
-import { convertDefinition, maxDefinitionBytes } from '../../../conversion/convert.ts';
+import { convertDefinition, maxDefinitionBytes } from '../../../import/convert.ts';
 import { type Manager } from '../../../manager/api.ts';
 import {
   type ConversionReply,

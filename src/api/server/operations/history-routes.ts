@@ -1,7 +1,7 @@
 // Routes for the history of the whole cluster.
 
 import type { Manager } from '../../../manager/api.ts';
-import type { EventFilter } from '../../../model/operations/history.ts';
+import type { EventFilter } from '../../../model/monitoring/history.ts';
 import { closed, VmNameOrId } from '../../schema/common.ts';
 import {
   HistoryEventSchema,

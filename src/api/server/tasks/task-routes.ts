@@ -2,8 +2,8 @@
 
 import type { Manager } from '../../../manager/api.ts';
 import { HoldfastError } from '../../../model/errors.ts';
-import { includesRole } from '../../../model/operations/access.ts';
 import { hasTaskEnded, type Task } from '../../../model/operations/task.ts';
+import { includesRole } from '../../../model/settings/access.ts';
 import { NothingSchema } from '../../schema/common.ts';
 import {
   type TaskPageReply,

@@ -1,7 +1,7 @@
 // One backup, on the host that can read its VM: open a point-in-time view, and have the repository's worker read it.
 
 import { type Backup, newBackupId } from '../../../model/backup/backup.ts';
-import type { CapturedDisk, VmCapture } from '../../../model/capture/view.ts';
+import type { CapturedDisk, VmCapture } from '../../../model/capture/capture.ts';
 import { asHoldfastError, HoldfastError } from '../../../model/errors.ts';
 import type { HostId } from '../../../model/ids.ts';
 import { hardDisks, isScratch } from '../../../model/vm/vm.ts';
@@ -72,8 +72,17 @@ export class BackupJob {
     const { id, vmName, incremental, readBytes, storedBytes, consistency } = backup;
     const sizeBytes = backup.disks.reduce((sum, disk) => sum + disk.sizeBytes, 0);
     return {
-      ...{ id, vm, vmName, directory, consistency, consistencyNote: capture.consistencyNote },
-      ...{ incremental, sizeBytes, readBytes, storedBytes, missingDisks: missingDisksOf(capture) },
+      id,
+      vm,
+      vmName,
+      directory,
+      consistency,
+      consistencyNote: capture.consistencyNote,
+      incremental,
+      sizeBytes,
+      readBytes,
+      storedBytes,
+      missingDisks: missingDisksOf(capture),
     };
   }
 
@@ -100,8 +109,13 @@ export class BackupJob {
     const { vm, spec: definition, takenAt: createdAt, consistency } = capture;
     if (this.#reason !== null) throw this.#reason;
     const header = {
-      ...{ id: newBackupId(createdAt, random.id()), vm, vmName: definition.name, cluster },
-      ...{ createdAt, consistency, schedule: this.#order.schedule },
+      id: newBackupId(createdAt, random.id()),
+      vm,
+      vmName: definition.name,
+      cluster,
+      createdAt,
+      consistency,
+      schedule: this.#order.schedule,
     };
     const source = { header, definition, disks: capture.disks.map(sourceOf) };
     const onProgress: OnProgress = (done) =>

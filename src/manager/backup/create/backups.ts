@@ -1,8 +1,8 @@
 // The task of a backup, for `backup create` and for schedules.
 
+import type { Emit } from '../../../model/events.ts';
 import type { Task } from '../../../model/operations/task.ts';
 import { roundSize } from '../../../model/quantities.ts';
-import type { Emit } from '../../../telemetry/event-log.ts';
 import type { TaskDefinition } from '../../tasks/definition.ts';
 import type { TaskDispatcher } from '../../tasks/dispatcher.ts';
 import { assertAccessible } from '../../vm/in-use.ts';

@@ -3,12 +3,12 @@
 import type { Ha } from '../../../ha/api.ts';
 import type { BackupList, RepositoryAddress, VerifyResult } from '../../../model/backup/backup.ts';
 import { asHoldfastError, HoldfastError } from '../../../model/errors.ts';
+import type { Emit } from '../../../model/events.ts';
 import type { HostId } from '../../../model/ids.ts';
 import type { Task } from '../../../model/operations/task.ts';
 import type { BackupRepositories, RepositoryJob } from '../../../ports/backup-repositories.ts';
 import type { Runner } from '../../../runner/api.ts';
 import type { StorageCatalog } from '../../../storage/api/storage.ts';
-import type { Emit } from '../../../telemetry/event-log.ts';
 import type { VmCopy } from '../../clone/vm-copy.ts';
 import type { Upgrade } from '../../settings/upgrade.ts';
 import { type ObjectLister, warnIfDegraded } from '../../tasks/degraded-warning.ts';
@@ -186,7 +186,9 @@ export class RepositoryTasks implements RepositoryAdmin {
       this.#options.emit('backup.damaged', text, undefined, { damaged: damaged.length });
     }
     return {
-      ...{ backups: result.backups, readBytes: result.readBytes, damagedCount: damaged.length },
+      backups: result.backups,
+      readBytes: result.readBytes,
+      damagedCount: damaged.length,
       damaged: damaged.slice(0, maxListedIds),
       problems: problems.map(({ file, chunk, text }) => ({ file, chunk, text })),
     };

@@ -1,12 +1,12 @@
 // What backup schedules get from their host.
 
 import type { Ha } from '../../../ha/api.ts';
+import type { Emit } from '../../../model/events.ts';
 import type { HostId } from '../../../model/ids.ts';
 import type { BackupRepositories } from '../../../ports/backup-repositories.ts';
 import type { Log } from '../../../ports/log.ts';
 import type { Runner } from '../../../runner/api.ts';
 import type { Storage } from '../../../storage/api/storage.ts';
-import type { Emit } from '../../../telemetry/event-log.ts';
 import type { Upgrade } from '../../settings/upgrade.ts';
 import type { Tasks } from '../../tasks/tasks.ts';
 import type { VmViews } from '../../vm/views.ts';

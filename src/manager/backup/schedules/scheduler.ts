@@ -163,7 +163,9 @@ export class Scheduler {
     this.#unconfirmed.delete(keyOf(view, schedule));
     if (this.#isStopped) return;
     await carryOut(this.#context, {
-      ...{ view, schedule, claim },
+      view,
+      schedule,
+      claim,
       isStopped: () => this.#isStopped,
       onBackupEnded: () => this.#backingUp.delete(view.vm),
     });

@@ -8,7 +8,7 @@ import type {
   HistoryEvent,
   TimelineEntry,
   TimelinePartName,
-} from '../../../model/operations/history.ts';
+} from '../../../model/monitoring/history.ts';
 import {
   cancellationOf,
   endsOutage,

@@ -1,7 +1,7 @@
 // Groups the failover events of one VM by failure. Several masters may report one failure: one after the other, or at
 // the same time in two partitions. A master that is cut off also reports failures that are none.
 
-import type { FailureDetails, HistoryEvent } from '../../../model/operations/history.ts';
+import type { FailureDetails, HistoryEvent } from '../../../model/monitoring/history.ts';
 
 /** Masters that saw the same failure agree on its time at least this well. */
 const sameFailureMs = 10_000;

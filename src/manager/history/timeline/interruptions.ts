@@ -6,7 +6,7 @@ import type {
   HistoryEvent,
   MigrationDetails,
   TimelineEntry,
-} from '../../../model/operations/history.ts';
+} from '../../../model/monitoring/history.ts';
 import { endsOutage } from './failures.ts';
 import { type Present, partsOf } from './parts.ts';
 

@@ -4,7 +4,7 @@ import type {
   HistoryEvent,
   MigrationDetails,
   TimelineEntry,
-} from '../../../model/operations/history.ts';
+} from '../../../model/monitoring/history.ts';
 import { type Mark, type Present, partsOf } from './parts.ts';
 
 const outcomes = ['completed', 'failed', 'cancelled', 'lost'] as const;

@@ -1,6 +1,6 @@
 // Turns the moments at which parts begin into the parts of a timeline entry.
 
-import type { TimelineEntry, TimelinePartName } from '../../../model/operations/history.ts';
+import type { TimelineEntry, TimelinePartName } from '../../../model/monitoring/history.ts';
 
 /** What is known about a VM at the time of the query. */
 export interface Present {

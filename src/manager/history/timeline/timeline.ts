@@ -1,7 +1,7 @@
 // Derives the timeline of a VM from its events. Nothing else is stored, so a timeline survives whatever they survive.
 
 import type { EventType } from '../../../model/events.ts';
-import type { HistoryEvent, TimelineEntry } from '../../../model/operations/history.ts';
+import type { HistoryEvent, TimelineEntry } from '../../../model/monitoring/history.ts';
 import { failoverEntries } from './failovers.ts';
 import { interruptionEntries } from './interruptions.ts';
 import { migrationEntries } from './migrations.ts';

@@ -96,7 +96,8 @@ export function withChangedDisks(spec: VmSpec, changes: DiskSettingsChanges): Vm
 
 function changedDisk(disk: DiskSpec, { limits, ...plain }: DiskSettingsChange): DiskSpec {
   const settings = withoutNulls({
-    ...{ ...disk, ...plain },
+    ...disk,
+    ...plain,
     limits: limits === null ? null : withoutNulls({ ...disk.limits, ...limits }),
   }) as DiskSettings;
   assertDiskSettings(disk.name, settings);

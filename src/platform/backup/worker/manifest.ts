@@ -1,7 +1,7 @@
 // Reads and writes the two small files of a backup: its manifest, and the list of the packs that it uses.
 
 import { type Backup, type BackupList, backupIdPattern } from '../../../model/backup/backup.ts';
-import { consistencies } from '../../../model/capture/view.ts';
+import { consistencies } from '../../../model/capture/capture.ts';
 import { HoldfastError, isError } from '../../../model/errors.ts';
 import type { JsonValue } from '../../../model/json.ts';
 import { limits } from '../../../model/limits.ts';
@@ -141,8 +141,18 @@ export function summaryOf(manifest: Manifest, damaged: boolean): Backup {
   const { readBytes, storedBytes, incremental } = manifest;
   const disks = manifest.disks.map(({ name, sizeBytes }) => ({ name, sizeBytes }));
   return {
-    ...{ id, vm, vmName, cluster, createdAt, consistency, schedule },
-    ...{ disks, readBytes, storedBytes, incremental, damaged },
+    id,
+    vm,
+    vmName,
+    cluster,
+    createdAt,
+    consistency,
+    schedule,
+    disks,
+    readBytes,
+    storedBytes,
+    incremental,
+    damaged,
   };
 }
 

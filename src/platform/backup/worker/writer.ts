@@ -130,8 +130,12 @@ async function writeFiles(
   }
   const listBytes = writeJson(repository, header.id, 'packs', await packs.finish(job));
   const manifest: Manifest = {
-    ...{ ...header, createdAt: Math.floor(header.createdAt), disks: stored, incremental },
-    ...{ readBytes: totals.readBytes, changedBytes: totals.changedBytes },
+    ...header,
+    createdAt: Math.floor(header.createdAt),
+    disks: stored,
+    incremental,
+    readBytes: totals.readBytes,
+    changedBytes: totals.changedBytes,
     storedBytes: packs.storedBytes + totals.mapBytes + listBytes,
     definition: definition as unknown as JsonValue,
   };

@@ -130,8 +130,10 @@ export class Connection {
     const seconds = String(Math.ceil(setup.requestTimeoutMs / 1000));
     const options = {
       ...setup.options,
-      ...{ rados_osd_op_timeout: seconds, rados_mon_op_timeout: seconds },
-      ...{ client_mount_timeout: String(connectAttemptSeconds), ms_async_op_threads: '1' },
+      rados_osd_op_timeout: seconds,
+      rados_mon_op_timeout: seconds,
+      client_mount_timeout: String(connectAttemptSeconds),
+      ms_async_op_threads: '1',
       // Only a fence may blocklist: librbd would do so for an hour, and Ceph never extends an entry.
       rbd_blocklist_on_break_lock: 'false',
       key: setup.key,

@@ -96,7 +96,10 @@ export class PoolMap {
         ? this.#state.groups
         : own.flatMap(({ pool, pg_num, min_size: minSize, io }) =>
             probeObjects(pg_num).map((object, number) => ({
-              ...{ id: `${pool}.${number.toString(16)}`, io, object, minSize },
+              id: `${pool}.${number.toString(16)}`,
+              io,
+              object,
+              minSize,
             })),
           );
     this.#shape = shape;
@@ -106,7 +109,9 @@ export class PoolMap {
     const down = osds.filter(({ up }) => up === 0);
     const downAndIn = down.filter((osd) => osd.in === 1);
     return {
-      ...{ epoch, groups, full: full === undefined ? null : `pool ${full.pool_name} ${how}` },
+      epoch,
+      groups,
+      full: full === undefined ? null : `pool ${full.pool_name} ${how}`,
       downOsds: (downAndIn.length > 0 ? downAndIn : down).map(({ osd }) => osd),
     };
   }

@@ -91,7 +91,9 @@ export class TlsDataNetwork implements DataNetwork {
   async #handshake(plain: Socket, worker: number): Promise<void> {
     const server = createServer({
       ...contextOptions(await this.#options.credentials()),
-      ...{ requestCert: true, rejectUnauthorized: true, handshakeTimeout: handshakeTimeoutMs },
+      requestCert: true,
+      rejectUnauthorized: true,
+      handshakeTimeout: handshakeTimeoutMs,
     });
     await new Promise((resolve) => plain.write(workerByte(worker), resolve));
     const socket = await new Promise<TLSSocket>((resolve, reject) => {
@@ -161,7 +163,8 @@ class Connection implements DataConnection {
     this.host = host;
     this.#options = options;
     this.#session = new TlsSession(host, socket, {
-      ...{ clock, idleTimeoutMs },
+      clock,
+      idleTimeoutMs,
       onFrame: (session, frame) => {
         if (session.isUp) {
           if (frame.length > keepalive.length) this.#events?.frame(frame);

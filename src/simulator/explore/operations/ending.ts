@@ -2,7 +2,7 @@
 
 import { createHa } from '../../../ha/ha.ts';
 import type { HostParts } from '../../../host/create-host.ts';
-import { hasEnded } from '../../../model/operations/migration.ts';
+import { hasEnded } from '../../../model/ha/migration.ts';
 import type { VmRunner } from '../../../runner/api.ts';
 import { ask } from '../../run/requests.ts';
 import type { Machine } from '../../world/machine.ts';

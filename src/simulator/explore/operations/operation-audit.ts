@@ -3,7 +3,7 @@
 
 import type { VmId } from '../../../model/ids.ts';
 import { hasTaskEnded } from '../../../model/operations/task.ts';
-import { isSuspendedByUser } from '../../../model/snapshots/checkpoint.ts';
+import { isSuspendedByUser } from '../../../model/snapshots/saved-memory.ts';
 import { specOf } from '../../../model/vm/vm.ts';
 import type { Point } from '../../../ports/probe.ts';
 import type { Ledger } from '../../checkers/ledger.ts';

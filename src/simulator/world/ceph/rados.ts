@@ -62,7 +62,10 @@ export class Rados {
     this.#random = random;
     this.#shape = shape;
     this.#osds = Array.from({ length: shape.osds }, (_, id) => ({
-      ...{ id, state: 'running', isUpInMap: true, epoch: this.#epoch },
+      id,
+      state: 'running',
+      isUpInMap: true,
+      epoch: this.#epoch,
     }));
   }
 

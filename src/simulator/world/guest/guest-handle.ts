@@ -10,9 +10,9 @@ import type {
   GuestEvent,
   ServedDisk,
 } from '../../../ports/guests.ts';
+import type { DiskMirror } from '../../../ports/hypervisor/block-copy.ts';
 import type { DiskHotplug } from '../../../ports/hypervisor/disk-hotplug.ts';
 import type { GuestLayers } from '../../../ports/hypervisor/disk-layers.ts';
-import type { DiskMirror } from '../../../ports/hypervisor/disk-mirror.ts';
 import type {
   GuestUsage,
   IncomingMigration,

@@ -18,10 +18,10 @@ import { VirtualFilters } from '../copies/copy-before-write.ts';
 import { VirtualLayers } from '../layers/guest-layers.ts';
 import { type MachineClock, Process } from '../process.ts';
 import type { Receiver } from '../time.ts';
+import { VirtualMirror } from './block-copy.ts';
 import { VirtualDiskSizes } from './disk-sizes.ts';
 import { VirtualHotplug } from './hotplug.ts';
 import type { GuestLoad } from './load.ts';
-import { VirtualMirror } from './mirror.ts';
 import {
   type AttachedDisk,
   type DiskWriter,

@@ -10,10 +10,10 @@ import { virtualLayerFormat } from '../layers/format.ts';
 import type { Process } from '../process.ts';
 import type { LocalStreams } from '../streams.ts';
 import type { VirtualTime } from '../time.ts';
-import { CheckpointSaver, loadMs, readCheckpoint } from './checkpoint.ts';
 import { type GuestSurroundings, VirtualGuest } from './guest.ts';
 import { GuestHandle } from './guest-handle.ts';
 import { StreamReceiver, StreamSender } from './migration.ts';
+import { CheckpointSaver, loadMs, readCheckpoint } from './saved-memory.ts';
 
 /** The part of `Machine` that the driver reads. Tests change it at any time. */
 interface GuestHost {

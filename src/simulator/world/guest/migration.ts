@@ -2,8 +2,8 @@
 // It stalls with the storage network and with either daemon, and breaks when one of its ends does.
 
 import { HoldfastError } from '../../../model/errors.ts';
+import type { MigrationLimits, TransferProgress } from '../../../model/ha/migration.ts';
 import type { Epoch } from '../../../model/ids.ts';
-import type { MigrationLimits, TransferProgress } from '../../../model/operations/migration.ts';
 import type {
   IncomingMigration,
   OutgoingMigration,

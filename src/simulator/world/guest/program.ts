@@ -160,7 +160,9 @@ export class Program {
 
   get memory(): GuestMemory {
     return {
-      ...{ boot: this.#boot, round: this.#round, known: this.#numbers.slice(0, this.#known) },
+      boot: this.#boot,
+      round: this.#round,
+      known: this.#numbers.slice(0, this.#known),
       unflushed: this.#unflushed.map((tokens) => [...tokens]),
       isHung: this.#events.isHung(),
     };

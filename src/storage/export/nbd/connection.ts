@@ -7,7 +7,7 @@
 // to disconnect at any time.
 
 import { HoldfastError } from '../../../model/errors.ts';
-import type { IoCounters } from '../../../model/operations/disk-io.ts';
+import type { IoCounters } from '../../../model/monitoring/disk-io.ts';
 import { releaseBuffer } from '../../../ports/buffers.ts';
 import type { Log } from '../../../ports/log.ts';
 import type { Stream } from '../../../ports/streams.ts';

@@ -3,7 +3,7 @@
 // simple and structured replies, flush, FUA, trim, write zeroes, block status by `base:allocation`, multi-conn; no TLS,
 // because the socket's file mode is the access control.)
 
-import type { IoCounters } from '../../../model/operations/disk-io.ts';
+import type { IoCounters } from '../../../model/monitoring/disk-io.ts';
 import type { Log } from '../../../ports/log.ts';
 import type { Stream, Streams } from '../../../ports/streams.ts';
 import type { BlockDevice } from '../../block/block-device.ts';

@@ -60,7 +60,9 @@ type Procedures = Pick<
 >;
 
 const unused: ExportStatus = {
-  ...{ connections: 0, requests: 0, inFlight: 0 },
+  connections: 0,
+  requests: 0,
+  inFlight: 0,
   io: { reads: 0, readBytes: 0, writes: 0, writtenBytes: 0 },
 };
 
@@ -77,7 +79,9 @@ export class RemoteDisks implements DataPlane {
       for (const entry of this.#byVm.get(vm) ?? []) this.#publish(entry);
     });
     options.holder.onLease({
-      ...{ extended() {}, regained() {}, lapsed() {} },
+      extended() {},
+      regained() {},
+      lapsed() {},
       lost: (vm) => {
         for (const { worker, handle } of this.#byVm.get(vm) ?? []) {
           worker.calls.notify('leaseLost', handle);
@@ -98,7 +102,11 @@ export class RemoteDisks implements DataPlane {
     entry.cell.set(this.#deadlineOf(entry));
     try {
       await worker.calls.call('openDisk', handle, {
-        ...{ object, name, epoch, guestRuns, lease },
+        object,
+        name,
+        epoch,
+        guestRuns,
+        lease,
         timings: { ...timings },
         record: directory.disk(object),
         hosts: hosts(),
@@ -108,7 +116,9 @@ export class RemoteDisks implements DataPlane {
       throw error;
     }
     return new RemoteDisk({
-      ...{ object, worker, handle },
+      object,
+      worker,
+      handle,
       // The worker sends the first status before it answers `openDisk`.
       status: () => entry.status as DiskStatus,
       lend: (make, use) => {

@@ -83,13 +83,11 @@ export function createWorkers(options: WorkersOptions): Workers {
   const disks = new RemoteDisks({ pool, threads, holder, directory, hosts });
   const components = new ComponentsInWorkers({ self, pool, devices, grants, admits });
   const relay = startRelay({
-    ...{
-      peer,
-      clock: options.clock,
-      pool,
-      count: threads.count,
-      timeoutMs: timings.componentTimeoutMs,
-    },
+    peer,
+    clock: options.clock,
+    pool,
+    count: threads.count,
+    timeoutMs: timings.componentTimeoutMs,
     isStopping: () => components.isStopped,
   });
 

@@ -129,7 +129,15 @@ export class WorkerDisks {
     this.#gates.set(handle, gate);
     try {
       const disk = await openDisk({
-        ...{ object, name, epoch, guestRuns, timings, gate, clock, log, probe },
+        object,
+        name,
+        epoch,
+        guestRuns,
+        timings,
+        gate,
+        clock,
+        log,
+        probe,
         peer: this.#peerFor(request),
         change: recordClient(request.record, (expected, proposal) =>
           control.call('changeRecord', handle, expected, proposal),
@@ -210,7 +218,10 @@ export class WorkerDisks {
 function diskStatus(disk: OpenDisk): DiskStatus {
   const { fence, sizeBytes, canUnmap, isDirty } = disk;
   return {
-    ...{ fence, sizeBytes, canUnmap, isDirty },
+    fence,
+    sizeBytes,
+    canUnmap,
+    isDirty,
     resync: disk.resync(),
     fill: disk.fillProgress(),
     refused: disk.refusedReplicas(),

@@ -28,7 +28,10 @@ function assemble(
   const { clock, log, network } = ports;
   const components = new WorkerComponents(ports, control, setup);
   const lanes = new Lanes({
-    ...{ self: setup.self, clock, log, network },
+    self: setup.self,
+    clock,
+    log,
+    network,
     workersOf: (host, object) => control.call('workersOf', host, object),
     serve: (peer) => components.serve(peer),
   });

@@ -4,7 +4,7 @@ import type {
   HistoryEventReply,
   HistoryPageReply,
 } from '../../../../src/api/schema/operations/history.ts';
-import { eventKey, isOfType } from '../../../../src/model/operations/history.ts';
+import { eventKey, isOfType } from '../../../../src/model/monitoring/history.ts';
 
 /** As in `GET /v1/history`, with one value each. An empty value matches all. */
 export type FeedFilter = Readonly<Record<'type' | 'host' | 'vm' | 'until', string>>;

@@ -1,7 +1,7 @@
 // Runs a scenario in the real simulator, and records a scene whenever the cluster changes. The scenes show the true
 // state, which no single host sees.
 
-import { partitionsOf } from '../../../../src/model/operations/partitions.ts';
+import { partitionsOf } from '../../../../src/model/ha/partitions.ts';
 import { readScenario } from '../../../../src/scenario/read.ts';
 import type { Scenario } from '../../../../src/scenario/scenario.ts';
 import { stepText } from '../../../../src/scenario/step-text.ts';

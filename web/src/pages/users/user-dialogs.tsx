@@ -2,7 +2,7 @@
 
 import { useState } from 'preact/hooks';
 import type { UserChangeReply, UserReply } from '../../../../src/api/schema/operations/access.ts';
-import { accessLimits } from '../../../../src/model/operations/access.ts';
+import { accessLimits } from '../../../../src/model/settings/access.ts';
 import { api, path } from '../../api/client.ts';
 import type { Role } from '../../api/session.ts';
 import { Dialog } from '../../components/dialog.tsx';

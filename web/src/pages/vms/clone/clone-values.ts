@@ -15,8 +15,12 @@ export interface CloneForm {
 }
 
 export const emptyCloneForm: CloneForm = {
-  ...{ name: '', snapshot: '', placement: { storage: '', policy: '' } },
-  ...{ cloudInit: noCloudInit, keepTpm: false, outcome: 'off' },
+  name: '',
+  snapshot: '',
+  placement: { storage: '', policy: '' },
+  cloudInit: noCloudInit,
+  keepTpm: false,
+  outcome: 'off',
 };
 
 /** `firstCard` gets the address; it is not `nic0` if that card was removed. */

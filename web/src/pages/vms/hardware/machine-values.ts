@@ -28,7 +28,13 @@ export function machineOf(spec: Spec): Machine {
   const { os = 'linux', firmware = 'bios', topology, tags = [], description = '' } = spec;
   const { secureBoot = false, tpm = false, balloon = false, watchdog = false } = spec;
   return {
-    ...{ os, firmware, secureBoot, tpm, balloon, watchdog, description },
+    os,
+    firmware,
+    secureBoot,
+    tpm,
+    balloon,
+    watchdog,
+    description,
     freeze: spec.freeze ?? true,
     // An existing VM without recorded hardware has the host's processor.
     cpuModel: spec.hardware?.cpuModel ?? (spec.name === undefined ? 'auto' : 'host'),
@@ -58,7 +64,12 @@ export function cpusOf(form: Machine): number | null {
 function valuesOf(form: Machine) {
   const { os, firmware, tpm, balloon, watchdog, description } = form;
   return {
-    ...{ os, firmware, tpm, balloon, watchdog, description },
+    os,
+    firmware,
+    tpm,
+    balloon,
+    watchdog,
+    description,
     freeze: form.freeze,
     secureBoot: form.secureBoot && firmware === 'uefi',
     topology: topologyOf(form),

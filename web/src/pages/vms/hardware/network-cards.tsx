@@ -20,7 +20,9 @@ type Nic = NonNullable<VmReply['spec']['nics']>[number];
 function AddCardDialog({ vm, onClose }: { vm: VmReply; onClose: () => void }) {
   const bridges = knownBridges();
   const [form, setForm] = useState({
-    ...{ network: bridges[0] ?? userNetwork, vlan: '', mac: '' },
+    network: bridges[0] ?? userNetwork,
+    vlan: '',
+    mac: '',
     model: 'virtio' as Nic['model'],
   });
   const bind = binder(form, setForm);

@@ -1,0 +1,61 @@
+// `holdfast cluster admission`.
+
+import { type Command, InvalidArgumentError, Option } from '@commander-js/extra-typings';
+import { admissionStatus, setAdmission } from '../../api/client/operations/capacity.ts';
+import type { AdmissionReply } from '../../api/schema/operations/capacity.ts';
+import { reserveText } from '../../model/ha/capacity.ts';
+import type { OpenSession } from '../shell/command.ts';
+import { examples, note } from '../shell/help.ts';
+import type { Io } from '../shell/io.ts';
+import { pairs } from '../shell/tables.ts';
+
+export function addAdmission(cluster: Command, open: OpenSession): void {
+  cluster
+    .command('admission')
+    .description('Show or set how much memory is kept free for failovers')
+    .option('--host-failures <count>', 'number of host failures to keep memory for', hostCount)
+    .addOption(
+      new Option('--action <action>', 'what becomes of a start that would use the reserve').choices(
+        ['warn', 'refuse'] as const,
+      ),
+    )
+    .addOption(new Option('--off', 'keep no reserve').conflicts(['hostFailures', 'action']))
+    .addHelpText('after', note('Restarts by HA are never refused.'))
+    .addHelpText(
+      'after',
+      examples(
+        'holdfast cluster admission',
+        'holdfast cluster admission --host-failures 1 --action refuse',
+        'holdfast cluster admission --off',
+      ),
+    )
+    .action(async ({ hostFailures, action, off }, command) => {
+      const session = open(command);
+      const client = await session.client();
+      const change = {
+        ...(off === true ? { hostFailures: 0 } : {}),
+        ...(hostFailures === undefined ? {} : { hostFailures }),
+        ...(action === undefined ? {} : { action }),
+      };
+      const isQuestion = Object.keys(change).length === 0;
+      const status = await (isQuestion ? admissionStatus(client) : setAdmission(client, change));
+      session.print(status, () => admissionText(session.io, status));
+    });
+}
+
+function hostCount(text: string): number {
+  if (/^\d{1,2}$/.test(text) && Number(text) <= 63) return Number(text);
+  throw new InvalidArgumentError('Expected a whole number from 0 to 63.');
+}
+
+function admissionText(io: Io, { reserve, problem }: AdmissionReply): string {
+  if (reserve === null) return 'Admission control is off.\n';
+  return pairs(io, [
+    ['Reserve', `memory for ${reserveText(reserve.hostFailures)}`],
+    ['Action', reserve.action],
+    [
+      'State',
+      problem === null ? io.style('green', 'holds') : `${io.style('red', 'broken')}: ${problem}`,
+    ],
+  ]);
+}

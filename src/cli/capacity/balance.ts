@@ -1,0 +1,125 @@
+// `holdfast cluster balance`.
+
+import { type Command, Option } from '@commander-js/extra-typings';
+import {
+  balancePlan,
+  balancingMove,
+  setAutoBalancing,
+} from '../../api/client/operations/capacity.ts';
+import { diskBalance, setAutoDiskBalancing } from '../../api/client/operations/disk-balance.ts';
+import type { BalancePlanReply } from '../../api/schema/operations/capacity.ts';
+import { applyDiskPlan, diskPlanText } from '../disk/balance-disks.ts';
+import type { OpenSession } from '../shell/command.ts';
+import { examples, note } from '../shell/help.ts';
+import type { Io } from '../shell/io.ts';
+import type { Session } from '../shell/session.ts';
+import { columns } from '../shell/tables.ts';
+import { inline } from '../shell/terminal.ts';
+
+export function addBalance(cluster: Command, open: OpenSession): void {
+  cluster
+    .command('balance')
+    .description('Even out the load of the hosts, and the replicas on their devices')
+    .option('--apply', 'carry out the proposed moves, one at a time')
+    .addOption(
+      new Option('--only <what>', 'balance only VMs, or only disks')
+        .choices(['vms', 'disks'] as const)
+        .conflicts(['auto', 'autoDisks']),
+    )
+    .addOption(
+      new Option('--auto <state>', 'let the master balance VMs by itself')
+        .choices(['on', 'off'] as const)
+        .conflicts('apply'),
+    )
+    .addOption(
+      new Option('--auto-disks <state>', 'let the cluster balance disks by itself')
+        .choices(['on', 'off'] as const)
+        .conflicts('apply'),
+    )
+    .addHelpText('after', note('Without options, this only shows the load and what it would move.'))
+    .addHelpText(
+      'after',
+      examples(
+        'holdfast cluster balance',
+        'holdfast cluster balance --apply',
+        'holdfast cluster balance --only disks --apply',
+        'holdfast cluster balance --auto on',
+      ),
+    )
+    .action(async ({ apply, only, auto, autoDisks }, command) => {
+      const session = open(command);
+      if (auto !== undefined || autoDisks !== undefined) return setModes(session, auto, autoDisks);
+      await (apply === true ? applyPlans(session, only) : showPlans(session, only));
+    });
+}
+
+type Part = 'vms' | 'disks';
+type State = 'on' | 'off';
+
+async function setModes(session: Session, vms?: State, disks?: State): Promise<void> {
+  const client = await session.client();
+  const set = {
+    ...(vms === undefined ? {} : await setAutoBalancing(client, vms === 'on')),
+    ...(disks === undefined ? {} : await setAutoDiskBalancing(client, disks === 'on')),
+  };
+  const line = (what: string, state?: State): string =>
+    state === undefined ? '' : `Automatic balancing of ${what} is ${state}.\n`;
+  session.print(set, () => line('VMs', vms) + line('disks', disks));
+}
+
+async function showPlans(session: Session, only?: Part): Promise<void> {
+  const { io } = session;
+  const client = await session.client();
+  const vms = only === 'disks' ? undefined : await balancePlan(client);
+  const disks = only === 'vms' ? undefined : await diskBalance(client);
+  const hasMoves =
+    (vms?.moves.length ?? 0) > 0 || (disks?.isRunning === false && disks.moves.length > 0);
+  const command = `holdfast cluster balance${only === undefined ? '' : ` --only ${only}`} --apply`;
+  const sections = [
+    ...(vms === undefined ? [] : [planText(io, vms)]),
+    ...(disks === undefined ? [] : [diskPlanText(io, disks)]),
+    ...(hasMoves ? [`To move them: \`${command}\`\n`] : []),
+  ];
+  session.print({ ...vms, ...(disks === undefined ? {} : { disks }) }, () => sections.join('\n'));
+}
+
+/** The disks come second, because their plan depends on where the VMs run. */
+async function applyPlans(session: Session, only?: Part): Promise<void> {
+  const vms = only === 'disks' ? undefined : await balancePlan(await session.client());
+  if (vms !== undefined) await applyPlan(session, vms);
+  if (only === undefined && !session.json) session.io.out('\n');
+  const disks = only === 'vms' ? {} : { disks: await applyDiskPlan(session) };
+  session.print({ ...vms, ...disks }, () => '');
+}
+
+/** Stops at the first failure, because the later moves count on the earlier ones. */
+async function applyPlan(session: Session, plan: BalancePlanReply): Promise<void> {
+  const { io, json } = session;
+  const client = await session.client();
+  if (!json) io.out(planText(io, plan) + (plan.moves.length === 0 ? '' : '\n'));
+  for (const { vm, name, to } of plan.moves) {
+    await session.during(inline(`migrating ${name} to ${to}`), balancingMove(client, vm, to));
+    if (!json) io.out(`${inline(`VM ${name} is running on ${to}.`)}\n`);
+  }
+}
+
+function planText(io: Io, { hosts, moves, notes, isAutomatic }: BalancePlanReply): string {
+  const change = (now: number, after: number): string =>
+    now === after ? `${now}%` : `${now}% -> ${after}%`;
+  const load = columns(
+    io,
+    ['HOST', 'CPU', 'MEMORY'],
+    hosts.map((it) => [
+      it.host,
+      change(it.cpuPercent, it.cpuPercentAfter),
+      change(it.memoryPercent, it.memoryPercentAfter),
+    ]),
+  );
+  const rows = moves.map((it) => [[it.name, ...it.companions].join(', '), it.from, it.to, it.text]);
+  const proposal =
+    moves.length === 0
+      ? 'No VM is to be moved.\n'
+      : columns(io, ['VM', 'FROM', 'TO', 'REASON'], rows);
+  const lines = [...notes, `Automatic balancing of VMs is ${isAutomatic ? 'on' : 'off'}`];
+  return `${load}\n${proposal}\n${lines.map((line) => `${inline(line)}.\n`).join('')}`;
+}

@@ -1,0 +1,77 @@
+// `holdfast cluster ...`: the group, and its status.
+
+import { Command, InvalidArgumentError } from '@commander-js/extra-typings';
+import type { ClusterReply } from '../../api/schema/cluster.ts';
+import { HoldfastError } from '../../model/errors.ts';
+import { warningCodes } from '../../model/warnings.ts';
+import { addRemoteAccess } from '../access/remote-access-commands.ts';
+import { addAdmission } from '../capacity/admission.ts';
+import { addBalance } from '../capacity/balance.ts';
+import { addWhatIf } from '../capacity/what-if.ts';
+import { addClusterShutdown } from '../maintenance/shutdown-commands.ts';
+import { addInit } from '../setup/init-command.ts';
+import type { OpenSession } from '../shell/command.ts';
+import { AlreadyReported, UsageError } from '../shell/failure.ts';
+import { examples } from '../shell/help.ts';
+import { showView, watchOption } from '../shell/watch.ts';
+import { clusterText } from '../tables/host.ts';
+import { accumulated } from '../values/option-rules.ts';
+import { upgradeCommands } from './upgrade.ts';
+
+export function clusterCommands(open: OpenSession): Command {
+  const cluster = new Command('cluster')
+    .description('Create, inspect and upgrade the cluster')
+    .addHelpText('after', examples('holdfast cluster status'));
+
+  addInit(cluster, open);
+
+  cluster
+    .command('status')
+    .description('Show the master, the hosts, and what needs attention')
+    .option('--check', 'exit with status 1 if there is a warning')
+    .option(
+      '--ignore <codes>',
+      'warnings that --check accepts, separated by commas',
+      accumulated(knownCodes),
+    )
+    .addHelpText(
+      'after',
+      examples(
+        'holdfast cluster status',
+        'holdfast cluster status --check --ignore vm-not-redundant',
+      ),
+    )
+    .addOption(watchOption().conflicts('check'))
+    .action(async ({ check, ignore, watch }, command) => {
+      if (ignore !== undefined && check !== true) throw new UsageError('--ignore needs --check.');
+      const session = open(command);
+      const status = await showView(session, {
+        watch,
+        load: (client) => client.cluster(),
+        text: (found) => clusterText(session.io, found),
+      });
+      if (check === true) assertHealthy(status, ignore ?? []);
+    });
+  addClusterShutdown(cluster, open);
+  addWhatIf(cluster, open);
+  addRemoteAccess(cluster, open);
+  addAdmission(cluster, open);
+  addBalance(cluster, open);
+  cluster.addCommand(upgradeCommands(open));
+  return cluster;
+}
+
+function knownCodes(text: string): string[] {
+  const codes = text.split(',');
+  const unknown = codes.find((code) => !warningCodes.some((known) => known === code));
+  if (unknown === undefined) return codes;
+  throw new InvalidArgumentError(`"${unknown}" is not one of ${warningCodes.join(', ')}.`);
+}
+
+function assertHealthy({ warnings, answeredBy }: ClusterReply, ignored: readonly string[]): void {
+  if (warnings === undefined) {
+    const text = `The daemon of ${answeredBy} runs a release that reports no warnings`;
+    throw new HoldfastError('upgrade-required', text, { todo: `Upgrade ${answeredBy}.` });
+  }
+  if (warnings.some(({ code }) => !ignored.includes(code))) throw new AlreadyReported();
+}

@@ -1,0 +1,105 @@
+// `holdfast ha status|disarm|arm|timing`.
+
+import { Argument, Command, InvalidArgumentError } from '@commander-js/extra-typings';
+import { armHa, disarmHa, haStatus, setTimingProfile } from '../../api/client/operations/ha.ts';
+import type { HaChangeReply, HaStatusReply } from '../../api/schema/operations/ha.ts';
+import { maxDisarmMs } from '../../model/ha/disarm.ts';
+import { timingProfiles } from '../../model/settings/timing-profile.ts';
+import type { OpenSession } from '../shell/command.ts';
+import { examples, note } from '../shell/help.ts';
+import type { Io } from '../shell/io.ts';
+import { columns, pairs } from '../shell/tables.ts';
+import { showView, watchOption } from '../shell/watch.ts';
+import { durationUpTo } from '../values/quantity-arguments.ts';
+
+const fastText = 'VMs restart about 2 s after their host fails, and a stall of 1 s can pause them.';
+
+export function haCommands(open: OpenSession): Command {
+  const ha = new Command('ha')
+    .description('Suspend, resume and tune automatic restarts and moves')
+    .addHelpText('after', examples('holdfast ha status', 'holdfast ha disarm --for 30min'));
+
+  ha.command('status')
+    .description('Show whether HA is armed, and which VMs wait for a restart')
+    .addHelpText('after', examples('holdfast ha status'))
+    .addOption(watchOption())
+    .action(async ({ watch }, command) => {
+      const session = open(command);
+      const text = (status: HaStatusReply) => statusText(session.io, status);
+      await showView(session, { watch, load: haStatus, text });
+    });
+
+  ha.command('disarm')
+    .description('Stop HA from restarting and moving VMs by itself')
+    .option('--for <duration>', 'arm HA again after this time', expiry)
+    .addHelpText(
+      'after',
+      note('Failovers under way are finished. A guest whose host loses its lease is still paused.'),
+    )
+    .addHelpText('after', examples('holdfast ha disarm', 'holdfast ha disarm --for 2h'))
+    .action(async (options, command) => {
+      const session = open(command);
+      const change = await disarmHa(await session.client(), options.for);
+      const until = change.disarmedUntil === null ? '' : ` until ${utcText(change.disarmedUntil)}`;
+      const text = `HA is disarmed${until}. It does not restart VMs that fail.\n`;
+      session.print(change, () => text + pendingText(session.io, change));
+    });
+
+  ha.command('arm')
+    .description('Arm HA, and restart the protected VMs that have failed meanwhile')
+    .addHelpText('after', examples('holdfast ha arm'))
+    .action(async (_options, command) => {
+      const session = open(command);
+      const change = await armHa(await session.client());
+      session.print(change, () => `HA is armed.\n${pendingText(session.io, change)}`);
+    });
+
+  ha.command('timing')
+    .description("Set the cluster's timing profile")
+    .addArgument(new Argument('<profile>', 'the timing profile').choices(timingProfiles))
+    .addHelpText(
+      'after',
+      note(`With fast, ${fastText} With default, each host uses its configured timings.`),
+    )
+    .addHelpText('after', examples('holdfast ha timing fast', 'holdfast ha timing default'))
+    .action(async (profile, _options, command) => {
+      const session = open(command);
+      const change = await setTimingProfile(await session.client(), profile);
+      const text = `The timing profile is ${profile}${profile === 'fast' ? `: ${fastText}` : '.'}\n`;
+      session.print(change, () => text + pendingText(session.io, change));
+    });
+  return ha;
+}
+
+function expiry(text: string): number {
+  const durationMs = Math.round(durationUpTo(maxDisarmMs)(text));
+  if (durationMs > 0) return durationMs;
+  throw new InvalidArgumentError('Expected more than zero. Without --for, there is no expiry.');
+}
+
+function utcText(wallTimeMs: number): string {
+  return `${new Date(wallTimeMs).toISOString().slice(0, 19).replace('T', ' ')} UTC`;
+}
+
+function pendingText(io: Io, { pendingOn }: HaChangeReply): string {
+  if (pendingOn.length === 0) return '';
+  return `${io.style('yellow', `Not yet saved on ${pendingOn.join(', ')}.`)} A host gets the change when it is reached again.\n`;
+}
+
+function statusText(io: Io, status: HaStatusReply): string {
+  const { armed, disarmedSince, disarmedUntil, master, waiting } = status;
+  const summary = pairs(io, [
+    ['HA', armed ? io.style('green', 'armed') : io.style('red', 'disarmed')],
+    ...(disarmedSince === null
+      ? []
+      : ([
+          ['Since', utcText(disarmedSince)],
+          ['Until', disarmedUntil === null ? '`holdfast ha arm`' : utcText(disarmedUntil)],
+        ] as const)),
+    ['Timing', status.timingProfile],
+    ['Master', master ?? io.style('red', 'none')],
+  ]);
+  if (waiting.length === 0) return summary;
+  const rows = waiting.map(({ name, reason, text }) => [name, reason, text]);
+  return `${summary}\n${columns(io, ['WAITING', 'FOR', 'REASON'], rows)}`;
+}

@@ -1,0 +1,66 @@
+// `holdfast disk set`: a disk's I/O limits, bus and serial number.
+
+import { type Command, Option } from '@commander-js/extra-typings';
+import { diskBuses, type LimitKey } from '../../model/vm/disk-settings.ts';
+import type { OpenSession } from '../shell/command.ts';
+import { UsageError } from '../shell/failure.ts';
+import { examples, note } from '../shell/help.ts';
+import { defined } from '../shell/settings.ts';
+import { limitsText } from '../tables/machine.ts';
+import { changedText, warnOfLag } from '../tables/vm-devices.ts';
+import { parseDiskName } from '../values/disk-name.ts';
+import { limitArgument, serialArgument } from '../values/machine-options.ts';
+
+const orNone =
+  <Value>(parse: (text: string) => Value) =>
+  (text: string): Value | 'none' =>
+    text === 'none' ? text : parse(text);
+
+const limit = (key: LimitKey) => orNone((text) => limitArgument(key, text));
+const nullIfNone = <Value>(value: Value | 'none'): Value | null =>
+  value === 'none' ? null : value;
+
+export function addDiskSet(disks: Command, open: OpenSession): void {
+  disks
+    .command('set')
+    .description("Change a disk's I/O limits, bus or serial number")
+    .argument('<disk>', 'VM/DISK, such as web/disk0')
+    .option('--iops <number>', 'requests per second', limit('iops'))
+    .option('--read-iops <number>', 'reads per second', limit('readIops'))
+    .option('--write-iops <number>', 'writes per second', limit('writeIops'))
+    .option('--bandwidth <size>', 'data per second, such as 100MiB', limit('bandwidth'))
+    .option('--read-bandwidth <size>', 'data read per second', limit('readBandwidth'))
+    .option('--write-bandwidth <size>', 'data written per second', limit('writeBandwidth'))
+    .addOption(new Option('--bus <bus>', 'how the guest sees the disk').choices(diskBuses))
+    .option('--serial <serial>', 'serial number that the guest sees', orNone(serialArgument))
+    .addHelpText(
+      'after',
+      note(
+        'The value `none` removes a limit or the serial number. Limits take effect at once; the rest at the next start or `vm reboot`.',
+      ),
+    )
+    .addHelpText(
+      'after',
+      examples(
+        'holdfast disk set web/disk0 --iops 500 --bandwidth 100MiB',
+        'holdfast disk set web/disk0 --iops none --write-iops 200',
+        'holdfast disk set win/disk0 --bus scsi',
+      ),
+    )
+    .action(async (name, { bus, serial, ...rates }, command) => {
+      const { vm, disk } = parseDiskName(name);
+      const given = Object.entries(rates).map(([key, value]) => [key, nullIfNone(value)]);
+      const limits = given.length === 0 ? undefined : Object.fromEntries(given);
+      const change = defined({ bus, serial: nullIfNone(serial), limits });
+      if (Object.keys(change).length === 0) throw new UsageError('No change was given.');
+      const session = open(command);
+      const info = await (await session.client()).changeVm(vm, { disks: { [disk]: change } });
+      const now = limitsText(info.spec.disks.find((one) => one.name === disk)?.limits) || 'none';
+      session.print(info, () =>
+        (bus ?? serial) === undefined
+          ? `Limits of ${info.name}/${disk}: ${now}.\n`
+          : changedText(info),
+      );
+      warnOfLag(session, info);
+    });
+}

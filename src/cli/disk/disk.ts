@@ -1,0 +1,212 @@
+// `holdfast disk ...`: list, add and remove disks, change a disk's policy, move it, export it to a file, or serve it to NBD clients.
+
+import { resolve } from 'node:path';
+import { Command, Option } from '@commander-js/extra-typings';
+import { ApiError } from '../../api/client/client.ts';
+import { moveDisk } from '../../api/client/operations/disk-move.ts';
+import { listStorages } from '../../api/client/operations/storages.ts';
+import { policyText } from '../../model/policy.ts';
+import { exportDisk } from '../images/export.ts';
+import { formatOfName, imageFormats } from '../images/qemu-img.ts';
+import type { OpenSession } from '../shell/command.ts';
+import { UsageError } from '../shell/failure.ts';
+import { recordText } from '../shell/formats.ts';
+import { examples, note } from '../shell/help.ts';
+import { interruption } from '../shell/process/signals.ts';
+import { showView, watchOption } from '../shell/watch.ts';
+import { diskEntries, diskTable } from '../tables/disk.ts';
+import { waitForTask } from '../tasks/wait-for-task.ts';
+import { parseDiskName } from '../values/disk-name.ts';
+import { addDiskChanges } from './disk-changes.ts';
+import { addDiskSet } from './disk-set.ts';
+import { addResize } from './resize-command.ts';
+
+export function diskCommands(open: OpenSession): Command {
+  const disk = new Command('disk')
+    .description(
+      'List, add, remove, resize, move, export and serve VM disks, and change their settings',
+    )
+    .addHelpText('after', examples('holdfast disk export web/disk0 web.qcow2'));
+  addList(disk, open);
+  addDiskChanges(disk, open);
+  addMove(disk, open);
+  addDiskSet(disk, open);
+  addResize(disk, open);
+  disk
+    .command('set-policy')
+    .description("Change a disk's storage policy, also while its VM runs")
+    .argument('<disk>', 'VM/DISK, such as web/disk0')
+    .argument('<policy>', 'name of a policy, see `holdfast policy list`')
+    .addHelpText(
+      'after',
+      note('The data moves in the background. `holdfast object show` shows the progress.'),
+    )
+    .addHelpText('after', examples('holdfast disk set-policy web/disk0 mirror-3'))
+    .action(async (name, policy, _options, command) => {
+      const session = open(command);
+      const { vm, disk: one } = parseDiskName(name);
+      const client = await session.client();
+      const object = await client.setDiskPolicy(vm, one, policy);
+      session.print(object, () => {
+        const state =
+          object.problems.length === 0
+            ? 'It is compliant.'
+            : `Not compliant yet: ${object.problems.join('; ')}. \`holdfast object show ${name}\` shows the progress.`;
+        return `Set the policy of ${name} to ${policy} (${policyText(object.policy)}). ${state}\n`;
+      });
+    });
+  disk
+    .command('export')
+    .description('Copy a disk of a powered-off VM, or of a snapshot, into an image file')
+    .argument('<disk>', 'VM/DISK, such as web/disk0')
+    .argument('<file>', 'the image to write')
+    .addOption(
+      new Option('--format <format>', 'image format (default: by extension, else raw)').choices(
+        imageFormats,
+      ),
+    )
+    .option('--force', 'replace the file if it exists')
+    .option('--snapshot <snapshot>', 'copy the disk as this snapshot has it; the VM may run')
+    .addHelpText(
+      'after',
+      examples(
+        'holdfast disk export web/disk0 web.qcow2',
+        'holdfast disk export web/disk0 web.qcow2 --snapshot before-upgrade',
+      ),
+    )
+    .action(async (name, target, options, command) => {
+      const session = open(command);
+      const place = parseDiskName(name);
+      const file = resolve(target);
+      const format = options.format ?? formatOfName(file) ?? 'raw';
+      const { snapshot } = options;
+      const request = { ...place, snapshot, file, format, overwrite: options.force === true };
+      const client = await session.hostClient('disk export');
+      const stop = interruption('The export', `${file} was not written.`);
+      const sizeBytes = await exportDisk(session, client, request, stop.signal).finally(
+        stop.release,
+      );
+      const result = { ...place, file, format, sizeBytes };
+      session.print(result, () => `Exported ${name} to ${file} (${format}).\n`);
+    });
+  disk
+    .command('serve')
+    .description('Serve a disk of a powered-off VM, or of a snapshot, over NBD, until Ctrl-C')
+    .argument('<disk>', 'VM/DISK, such as web/disk0')
+    .requiredOption(
+      '--socket <path>',
+      'Unix socket to create; clients use nbd+unix:///?socket=PATH',
+    )
+    .option('--read-only', 'refuse writes')
+    .option(
+      '--snapshot <snapshot>',
+      'serve the disk as this snapshot has it, read-only; the VM may run',
+    )
+    .addHelpText(
+      'after',
+      note(
+        'The VM cannot start or migrate meanwhile. If it runs, use the command on its host. --context and the global --socket must come before `disk`, because this command has its own --socket.',
+      ),
+    )
+    .addHelpText(
+      'after',
+      examples(
+        'holdfast disk serve web/disk0 --socket /tmp/web.sock --read-only',
+        'holdfast disk serve web/disk0 --socket /tmp/web.sock --snapshot nightly',
+      ),
+    )
+    .action(async (name, { socket, readOnly = false, snapshot }, command) => {
+      const place = parseDiskName(name);
+      // The parent command's options, because this one has a `--socket` of its own.
+      const session = open(command.parent as Command);
+      const stop = new AbortController();
+      // A second signal ends the process at once; what was written may not be durable then.
+      const interrupted = (): void => stop.abort();
+      process.once('SIGINT', interrupted).once('SIGTERM', interrupted);
+      session.io.closed.addEventListener('abort', interrupted, { once: true });
+      try {
+        const client = await session.hostClient('disk serve');
+        const body = {
+          socket: resolve(socket),
+          readOnly,
+          ...(snapshot === undefined ? {} : { snapshot }),
+        };
+        const ended = await client.serveDisk(place, body, {
+          signal: stop.signal,
+          onServing: (reply) => {
+            const url = `nbd+unix:///${reply.disk}?socket=${reply.socket}`;
+            const mode = reply.readOnly ? ', read-only' : '';
+            const of = snapshot === undefined ? '' : ` of snapshot ${snapshot}`;
+            if (session.json) session.io.out(recordText(session.format, reply));
+            else
+              session.io.out(
+                `Serving ${reply.vm}/${reply.disk}${of} at ${url}${mode}. Press Ctrl-C to stop.\n`,
+              );
+          },
+        });
+        if (ended !== null) throw new ApiError(ended);
+      } finally {
+        process.off('SIGINT', interrupted).off('SIGTERM', interrupted);
+      }
+    });
+  return disk;
+}
+
+function addMove(disk: Command, open: OpenSession): void {
+  disk
+    .command('move')
+    .description('Move a disk of a VM to other storage')
+    .argument('<disk>', 'VM/DISK, such as web/disk0')
+    .requiredOption(
+      '--to <storage>',
+      'builtin, a storage, or the absolute path of a file to create',
+    )
+    .option('--policy <name>', 'storage policy in the built-in store (default: the default policy)')
+    .option('--no-wait', 'return when the move has begun')
+    .addHelpText(
+      'after',
+      note(
+        'The former disk is deleted, unless it is a file or an adopted image. A path must be on storage that all hosts share. Ctrl-C ends only the wait; `holdfast task cancel` ends the move.',
+      ),
+    )
+    .addHelpText(
+      'after',
+      examples('holdfast disk move db/disk0 --to fast', 'holdfast disk move db/disk0 --to builtin'),
+    )
+    .action(async (name, { to, policy, wait }, command) => {
+      const session = open(command);
+      const place = parseDiskName(name);
+      const client = await session.client();
+      const begun = await moveDisk(client, place, policy === undefined ? { to } : { to, policy });
+      if (!wait) return session.print(begun, () => `Moving ${name} to ${to}: task ${begun.id}.\n`);
+      const task = await waitForTask(session, client, begun);
+      session.print(task, () => (task.error === null ? `Moved ${name} to ${to}.\n` : ''));
+      if (task.error !== null) throw new ApiError(task.error);
+    });
+}
+
+function addList(disk: Command, open: OpenSession): void {
+  disk
+    .command('list')
+    .description('List the disks of VMs, with their replicas and state')
+    .argument('[vm]', 'only the disks of this VM')
+    .addOption(new Option('--vm <name>').hideHelp()) // as `object list` has it
+    .addOption(watchOption())
+    .addHelpText('after', examples('holdfast disk list', 'holdfast disk list web'))
+    .action(async (name, options, command) => {
+      if (name !== undefined && options.vm !== undefined) throw new UsageError('Name only one VM.');
+      const vm = name ?? options.vm;
+      const session = open(command);
+      await showView(session, {
+        watch: options.watch,
+        async load(client) {
+          // Objects first: that request waits until the host knows all VMs.
+          const objects = await client.objects(vm === undefined ? {} : { vm });
+          const vms = vm === undefined ? await client.vms() : [await client.vm(vm)];
+          const usesCeph = vms.some(({ spec }) => spec.disks.some((one) => 'image' in one));
+          return diskEntries(vms, objects, usesCeph ? await listStorages(client) : []);
+        },
+        text: (disks) => diskTable(session.io, disks),
+      });
+    });
+}

@@ -1,0 +1,51 @@
+// `holdfast object list|show`.
+
+import { Command } from '@commander-js/extra-typings';
+import type { OpenSession } from '../shell/command.ts';
+import { examples } from '../shell/help.ts';
+import { showView, watchOption } from '../shell/watch.ts';
+import { objectTable, objectText } from '../tables/object.ts';
+
+export function objectCommands(open: OpenSession): Command {
+  const object = new Command('object')
+    .description('Inspect storage objects: the replicated disks and definitions of VMs')
+    .addHelpText('after', examples('holdfast object list --problems'));
+
+  object
+    .command('list')
+    .description('List storage objects and their health')
+    .option('--vm <name>', 'only the objects of this VM')
+    .option('--problems', 'only objects that do not comply with their storage policy')
+    .addHelpText(
+      'after',
+      examples('holdfast object list --vm web', 'holdfast object list --problems'),
+    )
+    .addOption(watchOption())
+    .action(async ({ vm, problems = false, watch }, command) => {
+      const session = open(command);
+      await showView(session, {
+        watch,
+        load: (client) => client.objects({ ...(vm === undefined ? {} : { vm }), problems }),
+        text: (objects) => objectTable(session.io, objects, problems),
+      });
+    });
+
+  object
+    .command('show')
+    .description("Show where an object's replicas and quorum votes are, and their state")
+    .argument(
+      '<object>',
+      'VM/DISK, VM/namespace (the definition and lock of the VM), or an object id',
+    )
+    .addHelpText('after', examples('holdfast object show web/disk0'))
+    .addOption(watchOption())
+    .action(async (name, { watch }, command) => {
+      const session = open(command);
+      await showView(session, {
+        watch,
+        load: (client) => client.object(name),
+        text: (found) => objectText(session.io, found),
+      });
+    });
+  return object;
+}

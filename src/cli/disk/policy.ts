@@ -1,0 +1,103 @@
+// `holdfast policy ...`: the named storage policies of the cluster.
+
+import { Command, Option } from '@commander-js/extra-typings';
+import { deviceClasses } from '../../model/device.ts';
+import { limits } from '../../model/limits.ts';
+import { plainName, wholeNumber } from '../shell/arguments.ts';
+import type { OpenSession } from '../shell/command.ts';
+import { examples } from '../shell/help.ts';
+import { showView, watchOption } from '../shell/watch.ts';
+import { policyTable, policyText } from '../tables/policy.ts';
+
+export function policyCommands(open: OpenSession): Command {
+  const policy = new Command('policy')
+    .description('Manage storage policies: replicas, striping, provisioning')
+    .addHelpText('after', examples('holdfast policy list'));
+
+  policy
+    .command('create')
+    .description('Create a storage policy')
+    .argument('<name>', 'name of the policy: lower-case letters, digits, hyphens', plainName)
+    .requiredOption(
+      '--failures-to-tolerate <number>',
+      `host failures to survive, 0 to ${limits.maxFailuresToTolerate}; f failures take f+1 replicas and 2f+1 hosts`,
+      wholeNumber(0, limits.maxFailuresToTolerate),
+    )
+    .option(
+      '--stripes <number>',
+      'number of stripes of each replica',
+      wholeNumber(1, limits.maxStripes),
+      1,
+    )
+    .option('--thick', 'allocate all space at creation (default: thin)')
+    .addOption(
+      new Option(
+        '--class <class>',
+        'use only this device class; without it, large devices are used first',
+      ).choices(deviceClasses),
+    )
+    .addHelpText(
+      'after',
+      examples('holdfast policy create gold --failures-to-tolerate 2 --stripes 2 --thick'),
+    )
+    .action(async (name, { failuresToTolerate, stripes, thick, class: deviceClass }, command) => {
+      const session = open(command);
+      const body = {
+        name,
+        failuresToTolerate,
+        stripes,
+        thick: thick === true,
+        ...(deviceClass === undefined ? {} : { deviceClass }),
+      };
+      const made = await (await session.client()).createPolicy(body);
+      session.print(made, () => `Created policy ${policyText(made)}.\n`);
+    });
+
+  policy
+    .command('list')
+    .description('List the storage policies')
+    .addHelpText('after', examples('holdfast policy list'))
+    .addOption(watchOption())
+    .action(async ({ watch }, command) => {
+      const session = open(command);
+      await showView(session, {
+        watch,
+        load: (client) => client.policies(),
+        text: (policies) => policyTable(session.io, policies),
+      });
+    });
+
+  policy
+    .command('show')
+    .description('Show a storage policy')
+    .argument('<name>', 'name of the policy, or `default`')
+    .addHelpText('after', examples('holdfast policy show default'))
+    .action(async (name, _options, command) => {
+      const session = open(command);
+      const found = await (await session.client()).policy(name);
+      session.print(found, () => `Policy ${policyText(found)}.\n`);
+    });
+
+  policy
+    .command('default')
+    .description('Set the default storage policy')
+    .argument('<name>', 'name of the policy')
+    .addHelpText('after', examples('holdfast policy default mirror-3'))
+    .action(async (name, _options, command) => {
+      const session = open(command);
+      const found = await (await session.client()).setDefaultPolicy(name);
+      session.print(found, () => `Policy ${policyText(found)}.\n`);
+    });
+
+  policy
+    .command('remove')
+    .description('Remove a storage policy; existing disks keep its settings')
+    .argument('<name>', 'name of the policy')
+    .addHelpText('after', examples('holdfast policy remove gold'))
+    .action(async (name, _options, command) => {
+      const session = open(command);
+      await (await session.client()).removePolicy(name);
+      session.print({ removed: name }, () => `Removed policy ${name}.\n`);
+    });
+  return policy;
+}

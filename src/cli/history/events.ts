@@ -1,0 +1,117 @@
+// `holdfast events`: prints the events of the whole cluster, and follows new ones until it is interrupted or its output
+// is closed.
+
+import { Command, InvalidArgumentError } from '@commander-js/extra-typings';
+import { ApiError, createClient } from '../../api/client/client.ts';
+import type { FollowOptions } from '../../api/client/event-reader.ts';
+import { followHistory } from '../../api/client/operations/history.ts';
+import { defaultPageEvents, type EventFilter } from '../../model/monitoring/history.ts';
+import { EventPrinter, eventText } from '../history/event-printer.ts';
+import { pointInTime } from '../history/time-argument.ts';
+import type { OpenSession } from '../shell/command.ts';
+import { findContext } from '../shell/context.ts';
+import { UsageError } from '../shell/failure.ts';
+import { examples, note } from '../shell/help.ts';
+import type { Session } from '../shell/session.ts';
+
+const maxLimit = 1_000_000;
+
+export function eventCommand(open: OpenSession): Command {
+  return new Command('events')
+    .description('Print the events of all hosts, and follow new ones')
+    .option('--since <time>', 'from a duration ago, or from a UTC time on', pointInTime)
+    .option('--until <time>', 'before a duration ago, or before a UTC time', pointInTime)
+    .option('--vm <vms>', 'only events of these VMs, separated by commas', list)
+    .option('--host <hosts>', 'only events that these hosts observed', list)
+    .option('--type <types>', 'only these types, or groups such as failover', list)
+    .option(
+      '-n, --limit <count>',
+      `only the newest events (default: ${defaultPageEvents}, or all with --since)`,
+      count,
+    )
+    .option('-f, --follow', 'go on printing new events, until Ctrl-C')
+    .option('--no-follow', 'exit after the recorded events')
+    .addHelpText('after', note('Without any of these options, it follows.'))
+    .addHelpText(
+      'after',
+      examples(
+        'holdfast events',
+        'holdfast events --since 2h --vm web',
+        'holdfast events --since 2026-01-31 --until "2026-01-31 14:30" --type failover,host.failed',
+        '# One JSON object per line',
+        'holdfast events --follow --output json',
+      ),
+    )
+    .action(async ({ since, until, vm, host, type, limit, follow }, command) => {
+      if (until !== undefined && follow === true) {
+        throw new UsageError('--until and --follow exclude each other.');
+      }
+      if (since !== undefined && until !== undefined && since >= until) {
+        throw new UsageError('--since must be earlier than --until.');
+      }
+      const session = open(command);
+      const filter = { since, until, vms: vm, hosts: host, types: type };
+      const isPlain = [limit, ...Object.values(filter)].every((value) => value === undefined);
+      const follows = follow ?? isPlain;
+      const printer = new EventPrinter(session, await session.client(), filter);
+      try {
+        if (since !== undefined && limit === undefined) await printer.printRest();
+        else await printer.printLast(limit ?? defaultPageEvents);
+      } catch (error) {
+        if (isPlain && follows && lacksRoute(error)) return followOneHost(session);
+        throw error;
+      }
+      if (follows) await followCluster(session, printer, filter);
+    });
+}
+
+function list(text: string, previous: string[] | undefined): string[] {
+  const items = text.split(',').map((item) => item.trim());
+  if (items.includes('')) throw new InvalidArgumentError('Expected names, separated by commas.');
+  return [...(previous ?? []), ...items];
+}
+
+function count(text: string): number {
+  if (/^[1-9]\d*$/.test(text) && Number(text) <= maxLimit) return Number(text);
+  throw new InvalidArgumentError(`Expected a whole number from 1 to ${maxLimit}.`);
+}
+
+/** The daemon is of a release without history. */
+function lacksRoute(error: unknown): boolean {
+  return error instanceof ApiError && error.message.startsWith('There is no GET /v1/history');
+}
+
+function followOptions({ io }: Session): FollowOptions {
+  return {
+    signal: io.closed,
+    onLost: (reason) => io.err(`Lost the event stream (${reason}); reconnecting.\n`),
+  };
+}
+
+async function followCluster(
+  session: Session,
+  printer: EventPrinter,
+  filter: EventFilter,
+): Promise<void> {
+  const { sockets } = await findContext(session.options, session.io.env);
+  for await (const update of followHistory(sockets, filter, followOptions(session))) {
+    if (update.kind === 'event') printer.print(update.event);
+    else if (update.kind === 'gaps') printer.reportGaps(update.gaps);
+    else {
+      // If no host answers, this stream breaks too, and the next one begins with another attempt.
+      await printer.printRest().catch((error: unknown) => {
+        if (!(error instanceof ApiError)) throw error;
+        session.io.err(`Events may be missing: ${error.message}\n`);
+      });
+    }
+  }
+}
+
+async function followOneHost(session: Session): Promise<void> {
+  const { io } = session;
+  const { sockets } = await findContext(session.options, io.env);
+  if (!session.json) io.err('The daemon is of an older release, and shows only its own events.\n');
+  for await (const event of createClient(sockets).events(followOptions(session))) {
+    io.out(eventText(session, event));
+  }
+}

@@ -1,0 +1,177 @@
+// `holdfast host ...`: run this machine's daemon; join, list and remove hosts; add devices.
+
+import { Command, Option } from '@commander-js/extra-typings';
+import { shareCaKey } from '../../api/client/ca-key.ts';
+import { hostsWithLoad } from '../../api/client/operations/capacity.ts';
+import { addDevice } from '../../daemon/add-device.ts';
+import { readConfig } from '../../daemon/config.ts';
+import { deviceClasses } from '../../model/device.ts';
+import { HoldfastError } from '../../model/errors.ts';
+import { addPrepareRestart } from '../host/prepare-restart.ts';
+import { addRotateCertificate } from '../host/rotate-certificate.ts';
+import { addMaintenance } from '../maintenance/maintenance-commands.ts';
+import { addHostShutdown } from '../maintenance/shutdown-commands.ts';
+import { addHostWhy } from '../monitoring/why.ts';
+import { addJoining } from '../setup/join-commands.ts';
+import type { OpenSession } from '../shell/command.ts';
+import { examples, note } from '../shell/help.ts';
+import { showView, watchOption } from '../shell/watch.ts';
+import { hostTable, hostText } from '../tables/host.ts';
+import { deviceCapacity } from '../values/quantity-arguments.ts';
+
+export function hostCommands(open: OpenSession): Command {
+  const host = new Command('host')
+    .description('Run, join, inspect, maintain and remove hosts')
+    .addHelpText('after', examples('holdfast host list'));
+  addRun(host);
+  addPrepareRestart(host, open);
+  addJoining(host, open);
+  addShareCaKey(host, open);
+  addRotateCertificate(host, open);
+  addInspection(host, open);
+  addHostWhy(host, open);
+  addMaintenance(host, open);
+  addHostShutdown(host, open);
+  addDeviceCommand(host, open);
+  addRemove(host, open);
+  return host;
+}
+
+function addRun(host: Command): void {
+  host
+    .command('run')
+    .description('Run the host daemon in the foreground')
+    .requiredOption('--config <file>', "the host's configuration file")
+    .option('--check', 'only check the file, and start nothing')
+    .addHelpText(
+      'after',
+      note(
+        'SIGTERM or Ctrl-C stops the daemon. Its guests survive a quick restart; with the default timings they are paused after 3 s without a daemon, unless you run `holdfast host prepare-restart` first.',
+      ),
+    )
+    .addHelpText('after', examples('holdfast host run --config /var/lib/holdfast/config.yaml'))
+    .action(async ({ config, check }) => {
+      if (check) return void (await readConfig(config));
+      // Imported here, because no other command needs the daemon's code, and loading it takes time.
+      const { runDaemon } = await import('../../daemon/main.ts');
+      await runDaemon(config);
+    });
+}
+
+function addShareCaKey(host: Command, open: OpenSession): void {
+  host
+    .command('share-ca-key')
+    .description(
+      'Copy the key of the cluster CA to more hosts, so that they can create join tokens',
+    )
+    .argument(
+      '[hosts...]',
+      'hosts that get the key (default: as many as it takes for three to have it)',
+    )
+    .addHelpText('after', examples('holdfast host share-ca-key', 'holdfast host share-ca-key h4'))
+    .action(async (hosts, _options, command) => {
+      const session = open(command);
+      const shared = await shareCaKey(await session.client(), hosts);
+      const copied =
+        shared.added.length === 0 ? '' : `Copied the CA key to ${shared.added.join(', ')}.\n`;
+      session.print(shared, () => `${copied}Hosts with the CA key: ${shared.holders.join(', ')}\n`);
+    });
+}
+
+function addInspection(host: Command, open: OpenSession): void {
+  host
+    .command('list')
+    .description('List the hosts with their state and capacity')
+    .addHelpText('after', examples('holdfast host list'))
+    .addOption(watchOption())
+    .action(async ({ watch }, command) => {
+      const session = open(command);
+      await showView(session, {
+        watch,
+        load: hostsWithLoad,
+        text: (hosts) => hostTable(session.io, hosts),
+      });
+    });
+
+  host
+    .command('show')
+    .description('Show a host with its capabilities and storage devices')
+    .argument('<host>', 'name of the host')
+    .addHelpText('after', examples('holdfast host show h1'))
+    .addOption(watchOption())
+    .action(async (name, { watch }, command) => {
+      const session = open(command);
+      await showView(session, {
+        watch,
+        async load(client) {
+          const found = (await hostsWithLoad(client)).find((one) => one.name === name);
+          if (found !== undefined) return found;
+          throw new HoldfastError('unknown-host', `The cluster has no host ${name}`);
+        },
+        text: (found) => hostText(session.io, found),
+      });
+    });
+}
+
+function addDeviceCommand(host: Command, open: OpenSession): void {
+  host
+    .command('add-device')
+    .description("Add a mounted, empty file system to this host's storage")
+    .argument('<path>', 'mount point')
+    .requiredOption(
+      '--config <file>',
+      "the host's configuration file, to which the device is added",
+    )
+    .addOption(
+      new Option('--class <class>', 'device class').choices(deviceClasses).makeOptionMandatory(),
+    )
+    .option(
+      '--capacity <size>',
+      'use at most this much, such as 400GiB (default: all)',
+      deviceCapacity,
+    )
+    .option('--skip-mount-check', 'accept a directory that is not a mount point')
+    .addOption(new Option('--shared').hideHelp().implies({ skipMountCheck: true }))
+    .addHelpText(
+      'after',
+      examples(
+        'holdfast host add-device /mnt/nvme1 --class fast \\',
+        '    --config /var/lib/holdfast/config.yaml',
+      ),
+    )
+    .action(async (path, options, command) => {
+      const session = open(command);
+      const { config: configFile, class: deviceClass, capacity, skipMountCheck } = options;
+      const added = await addDevice({
+        configFile,
+        path,
+        class: deviceClass,
+        ...(capacity === undefined ? {} : { capacity }),
+        sharesFileSystem: skipMountCheck === true,
+      });
+      const next = added.wasConfigured
+        ? 'It was already configured. A daemon started since then picks it up within seconds.'
+        : `Added it to ${configFile}. Restart the daemon to use it; guests keep running.`;
+      session.print(added, () => `${added.path} is device ${added.device}.\n${next}\n`);
+    });
+}
+
+function addRemove(host: Command, open: OpenSession): void {
+  host
+    .command('remove')
+    .description('Permanently remove a host that is down')
+    .argument('<host>', 'name of the host')
+    .option('--force', 'remove it even if it may hold the last replica of some data')
+    .addHelpText(
+      'after',
+      note(
+        'Its replicas and quorum votes move to other hosts. This installation is never accepted again, but a reinstalled machine can join under the same name.',
+      ),
+    )
+    .addHelpText('after', examples('holdfast host remove h3'))
+    .action(async (name, { force = false }, command) => {
+      const session = open(command);
+      await (await session.client()).removeHost(name, { force });
+      session.print({ removed: name }, () => `Removed host ${name} from the cluster.\n`);
+    });
+}

@@ -1,0 +1,206 @@
+// The files beside an OVF descriptor. Each one that is used is checked against the descriptor and the manifest (DMTF
+// DSP0243, section 5.1), and decompressed.
+
+import { createHash } from 'node:crypto';
+import { createReadStream, createWriteStream, existsSync } from 'node:fs';
+import { mkdir, realpath, stat } from 'node:fs/promises';
+import { basename, dirname, join, resolve } from 'node:path';
+import { pipeline } from 'node:stream/promises';
+import { createGunzip } from 'node:zlib';
+import { memberName, type PackageFile, packageFiles } from '../../import/ovf/references.ts';
+import { parseXml } from '../../import/xml.ts';
+import { roundSize } from '../../model/quantities.ts';
+import { readText } from '../../yaml/text-file.ts';
+import { namedFiles } from '../images/named-files.ts';
+import { progressBar } from '../images/progress.ts';
+import { UsageError } from '../shell/failure.ts';
+import type { Session } from '../shell/session.ts';
+import type { ScratchFolder } from './scratch-folder.ts';
+
+const manifestKind = { what: 'a manifest', maxBytes: 2 ** 20 };
+const copyAgain = 'Download or copy it again.';
+
+interface Digest {
+  readonly algorithm: string;
+  readonly hex: string;
+}
+
+export interface PackageContext {
+  readonly session: Session;
+  readonly scratch: ScratchFolder;
+  readonly signal: AbortSignal;
+}
+
+export class OvfPackage {
+  readonly #folder: string;
+  readonly #files: readonly PackageFile[];
+  readonly #digests: ReadonlyMap<string, Digest> | null;
+  readonly #context: PackageContext;
+  /** Nothing verifies the signature. */
+  readonly isSigned: boolean;
+
+  private constructor(
+    descriptor: string,
+    text: string,
+    digests: Map<string, Digest> | null,
+    context: PackageContext,
+  ) {
+    this.#folder = dirname(descriptor);
+    this.#files = packageFiles(parseXml(text));
+    this.#digests = digests;
+    this.#context = context;
+    this.isSigned = existsSync(sibling(descriptor, 'cert'));
+  }
+
+  /** `text` is that of the descriptor. */
+  static async open(
+    descriptor: string,
+    text: string,
+    context: PackageContext,
+  ): Promise<OvfPackage> {
+    const manifest = sibling(descriptor, 'mf');
+    const digests = existsSync(manifest) ? await readManifest(manifest) : null;
+    const opened = new OvfPackage(resolve(descriptor), text, digests, context);
+    await opened.#assertDigest(
+      basename(descriptor),
+      'If you have edited it, remove the manifest (the .mf file).',
+    );
+    return opened;
+  }
+
+  /** Returns the path of a file's plain content. `diskBytes` is the stated size of the disk in it. */
+  async take(name: string, diskBytes: number | null): Promise<string> {
+    const stored = await this.#checked(name);
+    const isCompressed = this.#files.some((file) => file.name === name && file.gzip);
+    const path = isCompressed ? await this.#decompressed(name, diskBytes) : stored;
+    for (const extent of (await namedFiles(path)).extents) {
+      const other = join(dirname(name), extent);
+      if (
+        !isCompressed &&
+        !extent.includes('/') &&
+        this.#files.some((file) => file.name === other)
+      ) {
+        await this.#checked(other);
+      } else {
+        throw new UsageError(
+          `${name} takes data from ${JSON.stringify(extent)}, which is not a file of the package.`,
+          '',
+        );
+      }
+    }
+    return path;
+  }
+
+  async #checked(name: string): Promise<string> {
+    const path = join(this.#folder, name);
+    const real = await realpath(path).catch(() => null);
+    if (real === null) throw new UsageError(`The package lacks its file ${name}.`, copyAgain);
+    const status = await stat(real);
+    if (!real.startsWith(join(await realpath(this.#folder), '/')) || !status.isFile()) {
+      throw new UsageError(`${name} is not a plain file within the package's folder.`, '');
+    }
+    const stated = this.#files.find((file) => file.name === name)?.sizeBytes ?? status.size;
+    if (stated !== status.size) {
+      throw new UsageError(
+        `${name} has ${status.size} bytes, and the descriptor states ${stated}.`,
+        copyAgain,
+      );
+    }
+    await this.#assertDigest(name, copyAgain);
+    return path;
+  }
+
+  async #assertDigest(name: string, todo: string): Promise<void> {
+    if (this.#digests === null) return;
+    const digest = this.#digests.get(name);
+    if (digest === undefined) {
+      throw new UsageError(
+        `The manifest has no checksum of ${name}.`,
+        'If you have renamed the file, remove the manifest (the .mf file).',
+      );
+    }
+    const hash = createHash(digest.algorithm);
+    await this.#reading('checking', name, async (input) => {
+      for await (const chunk of input) hash.update(chunk);
+    });
+    if (hash.digest('hex') === digest.hex) return;
+    throw new UsageError(`${name} does not have the checksum that the manifest states.`, todo);
+  }
+
+  async #decompressed(name: string, diskBytes: number | null): Promise<string> {
+    const { scratch } = this.#context;
+    const target = join(await scratch.path(), 'plain', plainName(name));
+    if (existsSync(target)) return target;
+    await mkdir(dirname(target), { recursive: true });
+    const freeBytes = await scratch.freeBytes();
+    // An image has tables besides its data.
+    const mostBytes =
+      diskBytes === null ? Number.POSITIVE_INFINITY : diskBytes * 1.05 + 16 * 2 ** 20;
+    async function* bounded(chunks: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
+      let bytes = 0;
+      for await (const chunk of chunks) {
+        bytes += chunk.length;
+        if (bytes > freeBytes) throw scratch.tooSmall(name, freeBytes);
+        if (bytes > mostBytes) {
+          throw new UsageError(
+            `${name} unpacks to more than the ${roundSize(diskBytes ?? 0)} that the descriptor states.`,
+            '',
+          );
+        }
+        yield chunk;
+      }
+    }
+    await this.#reading('decompressing', name, (input) =>
+      pipeline(input, createGunzip({ chunkSize: 2 ** 20 }), bounded, createWriteStream(target)),
+    ).catch((error: NodeJS.ErrnoException) => {
+      if (String(error.code).startsWith('Z_'))
+        throw new UsageError(`${name} is damaged: ${error.message}.`, copyAgain);
+      throw error;
+    });
+    return target;
+  }
+
+  /** Shows progress for a large file. */
+  async #reading(
+    verb: string,
+    name: string,
+    use: (input: AsyncIterable<Buffer>) => Promise<void>,
+  ): Promise<void> {
+    const { session, signal } = this.#context;
+    const path = join(this.#folder, name);
+    const { size } = await stat(path);
+    const bar = size > 2 ** 26 ? progressBar(session, `${verb} ${name}`) : null;
+    const input = createReadStream(path, { signal, highWaterMark: 2 ** 20 });
+    async function* counted(): AsyncGenerator<Buffer> {
+      for await (const chunk of input) {
+        bar?.update(input.bytesRead / size);
+        yield chunk as Buffer;
+      }
+    }
+    await use(counted()).finally(() => bar?.end());
+  }
+}
+
+/** The name that `gunzip` gives the file. */
+export const plainName = (name: string): string => name.replace(/\.gz$/i, '');
+
+const sibling = (descriptor: string, extension: string): string =>
+  `${descriptor.replace(/\.ovf$/i, '')}.${extension}`;
+
+async function readManifest(path: string): Promise<Map<string, Digest>> {
+  const digests = new Map<string, Digest>();
+  for (const [index, line] of (await readText(path, manifestKind)).split('\n').entries()) {
+    if (line.trim() === '') continue;
+    // OpenSSL 3 writes `SHA2-256`.
+    const [, bits, name = '', hex = ''] =
+      /^SHA(?:2?-)?(1|256|512) ?\((.+)\) ?= ?([0-9a-f]+)$/i.exec(line.trim()) ?? [];
+    if (bits === undefined) {
+      throw new UsageError(
+        `${basename(path)}:${index + 1}: expected a checksum such as SHA256(FILE)= HEX.`,
+        copyAgain,
+      );
+    }
+    digests.set(memberName(name) ?? name, { algorithm: `sha${bits}`, hex: hex.toLowerCase() });
+  }
+  return digests;
+}

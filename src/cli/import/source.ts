@@ -1,0 +1,244 @@
+// Turns the file that `vm import` is given into a VM whose images are files on this machine, and examines them all.
+
+import { stat } from 'node:fs/promises';
+import { dirname, relative, resolve } from 'node:path';
+import {
+  type Conversion,
+  type ConversionOptions,
+  convertDefinition,
+  maxDefinitionBytes,
+} from '../../import/convert.ts';
+import type { NeededFile } from '../../import/drives.ts';
+import { Mapper } from '../../import/mappings.ts';
+import { HoldfastError } from '../../model/errors.ts';
+import { roundSize } from '../../model/quantities.ts';
+import { tpmName } from '../../model/vm/firmware.ts';
+import { fileLabel } from '../../yaml/problems.ts';
+import { readText } from '../../yaml/text-file.ts';
+import type { DiskSource, ImportPlan, VmSource } from '../images/import.ts';
+import { assertNotInUse } from '../images/inspect.ts';
+import { progressBar } from '../images/progress.ts';
+import { imageFormats } from '../images/qemu-img.ts';
+import { FileError, UsageError } from '../shell/failure.ts';
+import { defined } from '../shell/settings.ts';
+import { backingChain } from './backing-chain.ts';
+import { archiveKind, unpackOva } from './ova.ts';
+import { OvfPackage, type PackageContext, plainName } from './ovf-package.ts';
+
+const definitionKind = { what: 'the definition of a VM', maxBytes: maxDefinitionBytes };
+
+export interface SourceOptions extends ConversionOptions {
+  readonly backingFolders: readonly string[];
+  /** For the disks that are copied. */
+  readonly storage: string | undefined;
+  /** The disks to adopt are not on this machine. */
+  readonly isRemote: boolean;
+}
+
+export interface ForeignSource
+  extends Pick<Conversion, 'format' | 'files' | 'omissions' | 'unusedMappings'> {
+  readonly vm: VmSource;
+  /** For each temporary file, its name once the user has unpacked the package. */
+  readonly unpacked: ReadonlyMap<string, string>;
+}
+
+export async function readSource(
+  file: string,
+  options: SourceOptions,
+  context: PackageContext,
+): Promise<ForeignSource> {
+  const descriptor = await descriptorOf(file, options, context);
+  const text = await readText(descriptor, definitionKind);
+  const folder = descriptor === '-' ? '.' : dirname(descriptor);
+  const conversion = await withoutAbsent(file, text, options, folder);
+  const ovf = conversion.format === 'ovf' ? await OvfPackage.open(descriptor, text, context) : null;
+  const mapper = new Mapper(options.disks);
+  const paths = new Map<string, string>();
+  const unpacked = new Map<string, string>();
+  for (const needed of conversion.files) {
+    const name = needed.path ?? '';
+    const path =
+      needed.inPackage && ovf !== null
+        ? await ovf.take(name, needed.sizeBytes)
+        : resolve(folder, name);
+    if (needed.inPackage && (needed.gzip || descriptor !== file)) {
+      const inArchive =
+        descriptor === file
+          ? resolve(folder)
+          : relative(`${await context.scratch.path()}/package`, folder);
+      unpacked.set(
+        path,
+        [inArchive, needed.gzip ? plainName(name) : name].filter(Boolean).join('/'),
+      );
+    }
+    if (!needed.inPackage) await assertReadable(needed, path);
+    paths.set(needed.disk, path);
+  }
+  const disks: DiskSource[] = [];
+  for (const [index, disk] of conversion.vm.disks.entries()) {
+    const needed = conversion.files.find((one) => one.disk === `disk${index}`);
+    const path = paths.get(`disk${index}`);
+    if (disk.path !== undefined && !options.isRemote) await assertNotInUse(disk.path);
+    const isNew = (disk.path ?? disk.image) === undefined;
+    const from =
+      needed && path !== undefined ? await imageOf(needed, path, options, mapper) : undefined;
+    disks.push({ ...disk, ...defined({ from, storage: isNew ? options.storage : undefined }) });
+  }
+  const [cdrom, cdrom2, efivars, tpmState] = ['cdrom', 'cdrom2', 'efivars', tpmName].map((name) =>
+    paths.get(name),
+  );
+  const notes = [
+    ...(ovf?.isSigned
+      ? [{ item: 'signature of the package', reason: 'it is not verified', essential: false }]
+      : []),
+    ...(options.isRemote && disks.some(({ path }) => path)
+      ? [
+          {
+            item: 'check that the adopted files are unused',
+            reason: 'it runs only on a host; make sure that the old VM is off',
+            essential: true,
+          },
+        ]
+      : []),
+  ];
+  const usedByChains = Object.keys(options.disks ?? {}).filter(
+    (key) => !mapper.unused.includes(key),
+  );
+  return {
+    format: conversion.format,
+    files: conversion.files,
+    unpacked,
+    vm: { ...conversion.vm, disks, ...defined({ cdrom, cdrom2, efivars, tpmState }) },
+    omissions: [...conversion.omissions, ...notes],
+    unusedMappings: conversion.unusedMappings.filter((key) => !usedByChains.includes(key)),
+  };
+}
+
+async function descriptorOf(
+  file: string,
+  options: SourceOptions,
+  context: PackageContext,
+): Promise<string> {
+  const kind = await archiveKind(file);
+  if (kind === null) return file;
+  const bar = progressBar(context.session, `unpacking ${file}`);
+  const onDescriptor = async (path: string): Promise<void> => {
+    const conversion = converted(file, await readText(path, definitionKind), options);
+    // Any other definition could name files of this machine.
+    if (conversion.format !== 'ovf')
+      throw new UsageError(`The descriptor in ${file} is not OVF.`, '');
+    assertMapped(conversion);
+  };
+  return unpackOva(file, kind, { ...context, onProgress: bar.update, onDescriptor }).finally(
+    bar.end,
+  );
+}
+
+function converted(file: string, text: string, options: ConversionOptions): Conversion {
+  try {
+    const conversion = convertDefinition(text, options);
+    if (conversion.format === 'ovf' || !/\.ov[af]$/i.test(file)) return conversion;
+    throw new UsageError(
+      `${file} is named like an OVF package, but is a ${conversion.format} definition.`,
+      '',
+    );
+  } catch (error) {
+    if (!(error instanceof HoldfastError)) throw error;
+    throw new UsageError(`${fileLabel(file)}: ${error.message}`, error.todo);
+  }
+}
+
+/** Converts again, without the optional files that do not exist. */
+async function withoutAbsent(
+  file: string,
+  text: string,
+  options: ConversionOptions,
+  folder: string,
+): Promise<Conversion> {
+  const absent: string[] = [];
+  for (;;) {
+    const conversion = converted(file, text, { ...options, absent });
+    const known = absent.length;
+    for (const { optional, label, path } of conversion.files) {
+      if (optional && (path === null || (await isAbsent(resolve(folder, path)))))
+        absent.push(label);
+    }
+    if (absent.length > known) continue;
+    assertMapped(conversion);
+    return conversion;
+  }
+}
+
+/** A file that this user may not see is not absent. */
+function isAbsent(path: string): Promise<boolean> {
+  return stat(path).then(
+    () => false,
+    ({ code }: NodeJS.ErrnoException) => code === 'ENOENT',
+  );
+}
+
+function assertMapped({ files, networks }: Conversion): void {
+  const quoted = (text: string): string => (/^[\w./=:-]+$/.test(text) ? text : `'${text}'`);
+  const lines = [
+    ...networks
+      .filter(({ attached }) => !attached)
+      .map(
+        ({ label, network }) =>
+          `${label} is on the network ${JSON.stringify(network)}. Name its bridge: --map-network ${quoted(`${network}=BRIDGE`)}`,
+      ),
+    ...files
+      .filter(({ path, optional }) => path === null && !optional)
+      .map(({ disk, label, source }) => {
+        const [, storage] = disk.startsWith('disk') ? (/^([\w.-]+):/.exec(source) ?? []) : [];
+        const others =
+          storage === undefined ? `${label}=none` : `${storage}=FOLDER or ${storage}=ceph:STORAGE`;
+        return `${label} is at ${source}. Say where that is: --map-disk ${label}=FILE, or ${others}`;
+      }),
+  ];
+  if (lines.length > 0) throw new FileError(lines, '');
+}
+
+async function assertReadable({ label, disk }: NeededFile, path: string): Promise<void> {
+  if (await isAbsent(path)) {
+    const todo = `Say where it is with \`--map-disk ${label}=FILE\`, or leave it out with \`--map-disk ${label}=none\`.`;
+    throw new UsageError(`${label} is missing: there is no file ${path}.`, todo);
+  }
+  // Other VMs may have the same ISO image in their drives.
+  if (!disk.startsWith('cdrom') && !(await stat(path).catch(() => null))?.isDirectory())
+    await assertNotInUse(path);
+}
+
+/** An image of a package may name no other file, and neither may one whose format nobody has stated. */
+async function imageOf(
+  needed: NeededFile,
+  file: string,
+  options: SourceOptions,
+  mapper: Mapper,
+): Promise<DiskSource['from']> {
+  if (needed.format === null) return { file };
+  const format = imageFormats.find((one) => one === needed.format);
+  if (format === undefined) {
+    const todo = `Convert it with \`qemu-img convert -O qcow2\`, and add \`--map-disk ${needed.label}=NEW.qcow2\`.`;
+    throw new UsageError(
+      `${needed.label} has the format ${needed.format}, which cannot be imported.`,
+      todo,
+    );
+  }
+  const rules = { stated: needed.backingFiles, folders: options.backingFolders, mapper };
+  const backingFiles = await backingChain(file, format, rules);
+  return { file, format, ...(backingFiles.length === 0 ? {} : { backingFiles }) };
+}
+
+/** A package's disk must not exceed its stated capacity. A volume may be rounded up, but one that is smaller was cut. */
+export function assertStatedSizes({ files }: ForeignSource, { images }: ImportPlan): void {
+  for (const { disk, label, sizeBytes: stated, inPackage } of files) {
+    const image = images.get(disk);
+    if (image === undefined || stated === null || !disk.startsWith('disk')) continue;
+    const excess = inPackage ? image.sizeBytes - stated : stated - image.sizeBytes;
+    if (excess < 2 ** 20) continue;
+    throw new UsageError(
+      `${label} holds a disk of ${roundSize(image.sizeBytes)}, and the definition states ${roundSize(stated)}.`,
+      'Check that the file is complete and belongs to this VM. If so, correct the size in the definition.',
+    );
+  }
+}

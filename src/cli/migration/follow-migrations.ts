@@ -1,0 +1,91 @@
+// Follows migrations to their end, with progress on standard error: a bar on a terminal, otherwise a line for each phase
+// and every 10%.
+
+import { setTimeout as sleep } from 'node:timers/promises';
+import { type ApiClient, ApiError } from '../../api/client/client.ts';
+import { getMigration } from '../../api/client/operations/migration.ts';
+import type { MigrationReply } from '../../api/schema/operations/migration.ts';
+import { HoldfastError } from '../../model/errors.ts';
+import { hasEnded } from '../../model/ha/migration.ts';
+import type { Session } from '../shell/session.ts';
+import { eraseToEnd, lineStart } from '../shell/terminal.ts';
+import { partDone, phaseText } from '../tables/migration.ts';
+
+const pollMs = 100;
+/** How long the hosts may fail to answer: enough for the restart of a daemon and an election. */
+const outageMs = 20_000;
+const barWidth = 16;
+
+/** Resolves with the migrations when all have ended. */
+export async function followMigrations(
+  session: Session,
+  client: ApiClient,
+  begun: readonly MigrationReply[],
+): Promise<readonly MigrationReply[]> {
+  const progress = new Progress(session);
+  let migrations = begun;
+  let answeredAtMs = performance.now();
+  try {
+    while (!migrations.every(hasEnded)) {
+      progress.show(migrations);
+      await sleep(pollMs);
+      try {
+        migrations = await Promise.all(
+          migrations.map(async (one) => (hasEnded(one) ? one : getMigration(client, one.id))),
+        );
+        answeredAtMs = performance.now();
+      } catch (error) {
+        if (!(error instanceof ApiError)) throw error;
+        if (performance.now() - answeredAtMs >= outageMs) throw lostTrack(begun, error);
+      }
+    }
+    return migrations;
+  } finally {
+    progress.end();
+  }
+}
+
+function lostTrack(migrations: readonly MigrationReply[], cause: ApiError): HoldfastError {
+  const names = migrations.map(({ name }) => name).join(', ');
+  const text = `The outcome of the migration of ${names} is unknown: ${cause.message}`;
+  const todo = 'Run `holdfast vm migrations` or `holdfast vm list` on a host that answers.';
+  return new HoldfastError('outcome-unknown', text, { cause, todo });
+}
+
+class Progress {
+  readonly #session: Session;
+  readonly #begunMs = performance.now();
+  readonly #steps = new Map<string, string>();
+
+  constructor(session: Session) {
+    this.#session = session;
+  }
+
+  show(migrations: readonly MigrationReply[]): void {
+    const { io, json } = this.#session;
+    if (json) return;
+    const active = migrations.filter((one) => !hasEnded(one));
+    if (!io.errIsTerminal) {
+      for (const one of active) {
+        const step = `${one.waitReason ?? one.phase} ${Math.floor(partDone(one) * 10)}`;
+        if (this.#steps.get(one.id) === step) continue;
+        this.#steps.set(one.id, step);
+        io.err(`migrating ${one.name} to ${one.to} ... ${phaseText(one)}\n`);
+      }
+      return;
+    }
+    const shown = active.find(({ phase }) => phase !== 'queued') ?? active[0];
+    if (shown === undefined) return;
+    const part = migrations.reduce((sum, one) => sum + partDone(one), 0) / migrations.length;
+    const bar = '#'.repeat(Math.round(part * barWidth)).padEnd(barWidth, '.');
+    const seconds = Math.floor((performance.now() - this.#begunMs) / 1000);
+    const line = `${shown.name} to ${shown.to} [${bar}] ${seconds} s  ${phaseText(shown)}`;
+    // A line that wraps cannot be redrawn.
+    io.err(`${lineStart}${line.slice(0, (process.stderr.columns || 80) - 1)}${eraseToEnd}`);
+  }
+
+  end(): void {
+    const { io, json } = this.#session;
+    if (!json && io.errIsTerminal) io.err(lineStart + eraseToEnd);
+  }
+}

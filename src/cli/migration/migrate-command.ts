@@ -1,0 +1,160 @@
+// `holdfast vm migrate` and `holdfast vm migrations`.
+
+import { type Command, InvalidArgumentError, Option } from '@commander-js/extra-typings';
+import type { ApiClient } from '../../api/client/client.ts';
+import {
+  cancelMigration,
+  listMigrations,
+  migrateVm,
+} from '../../api/client/operations/migration.ts';
+import type {
+  MigrationReply,
+  MigrationRequestBody,
+} from '../../api/schema/operations/migration.ts';
+import { HoldfastError } from '../../model/errors.ts';
+import {
+  maxBandwidthBytesPerSecond,
+  minBandwidthBytesPerSecond,
+} from '../../model/ha/migration.ts';
+import { readSize } from '../../model/quantities.ts';
+import type { OpenSession } from '../shell/command.ts';
+import { Interrupted } from '../shell/failure.ts';
+import { examples, note } from '../shell/help.ts';
+import { interruption } from '../shell/process/signals.ts';
+import type { Session } from '../shell/session.ts';
+import { defined } from '../shell/settings.ts';
+import { showView, watchOption } from '../shell/watch.ts';
+import { migrationTable, timesText } from '../tables/migration.ts';
+import { followMigrations } from './follow-migrations.ts';
+
+export function addMigrate(vm: Command, open: OpenSession): void {
+  vm.command('migrate')
+    .description('Move a running VM to another host without stopping it')
+    .argument('<name>', 'name or id of the VM')
+    .option('--to <host>', 'the target (default: the best other host)')
+    .option('--bandwidth <size>', 'send at most this much memory per second', bandwidth)
+    .option('--no-auto-converge', 'never slow down a guest that changes its memory quickly')
+    .option('--move-replicas', 'afterwards, move a replica of each disk to the target')
+    .option('--no-wait', 'return when the migration is queued')
+    .addOption(
+      new Option('--cancel', "cancel the VM's migration").conflicts([
+        'to',
+        'bandwidth',
+        'autoConverge',
+        'moveReplicas',
+        'wait',
+      ]),
+    )
+    .addHelpText(
+      'after',
+      note(
+        'The VMs of its `together` group move with it. Ctrl-C cancels the migration, and the guest keeps running where it is.',
+      ),
+    )
+    .addHelpText(
+      'after',
+      examples(
+        'holdfast vm migrate web',
+        'holdfast vm migrate web --to h2 --bandwidth 100MiB',
+        'holdfast vm migrate web --cancel',
+      ),
+    )
+    .action(async (name, options, command) => {
+      const session = open(command);
+      const client = await session.client();
+      if (options.cancel === true) {
+        await cancelMigration(client, name);
+        return session.print({ cancelled: name }, () => `Cancelled the migration of VM ${name}.\n`);
+      }
+      const request = defined({
+        to: options.to,
+        bandwidthBytesPerSecond: options.bandwidth,
+        autoConverge: options.autoConverge ? undefined : false,
+        moveReplicas: options.moveReplicas,
+      });
+      if (options.wait) return migrateAndWait(session, client, name, request);
+      session.print(await migrateVm(client, name, request), (queued) =>
+        queued
+          .map((one) => `Queued the migration of VM ${one.name} from ${one.from} to ${one.to}.\n`)
+          .join(''),
+      );
+    });
+
+  vm.command('migrations')
+    .description('List the queued, running and recent migrations')
+    .addOption(watchOption())
+    .addHelpText('after', examples('holdfast vm migrations', 'holdfast vm migrations --watch'))
+    .action(async ({ watch }, command) => {
+      const session = open(command);
+      await showView(session, {
+        watch,
+        load: listMigrations,
+        text: (all) =>
+          all.length === 0 ? 'There are no recent migrations.\n' : migrationTable(session.io, all),
+      });
+    });
+}
+
+function bandwidth(text: string): number {
+  const range = { minBytes: minBandwidthBytesPerSecond, maxBytes: maxBandwidthBytesPerSecond };
+  const { value, problem } = readSize(text.replace(/\/s$/, ''), range);
+  if (problem === null) return value;
+  throw new InvalidArgumentError(`${problem.replace(/^e/, 'E')}.`);
+}
+
+/** A signal cancels the migration. The command still waits for the outcome, because it may be too late to cancel. A
+ * second signal ends the command. */
+async function migrateAndWait(
+  session: Session,
+  client: ApiClient,
+  name: string,
+  request: MigrationRequestBody,
+): Promise<void> {
+  const interrupt = interruption('The migration');
+  try {
+    const begun = migrateVm(client, name, request);
+    interrupt.promise
+      .catch(async () => {
+        interrupt.release();
+        const [own] = await begun;
+        await cancelMigration(client, own?.vm ?? name);
+      })
+      .catch(() => undefined); // the outcome shows whether it was cancelled
+    const ended = await followMigrations(session, client, await begun);
+    const moved = ended.filter(({ phase }) => phase === 'completed');
+    const failure =
+      ended.find(({ phase }) => phase === 'lost' || phase === 'failed') ??
+      ended.find(({ phase }) => phase === 'cancelled');
+    session.print(ended, () => moved.map((one) => movedText(one, request)).join(''));
+    if (failure !== undefined) throw failureOf(failure, interrupt.signal.aborted);
+  } finally {
+    interrupt.release();
+  }
+}
+
+function movedText(migration: MigrationReply, { moveReplicas }: MigrationRequestBody): string {
+  const { name, from, to } = migration;
+  const replicas = moveReplicas === true ? ' Its replicas follow in the background.' : '';
+  return `Migrated VM ${name} from ${from} to ${to} ${timesText(migration)}.${replicas}\n`;
+}
+
+function failureOf(
+  { name, from, to, phase, error }: MigrationReply,
+  isInterrupted: boolean,
+): Error {
+  const stays = `\`holdfast vm show ${name}\` shows its state on ${from}.`;
+  if (phase === 'cancelled') {
+    const text = `The migration of VM ${name} to ${to} was cancelled`;
+    return isInterrupted
+      ? new Interrupted(`${text}.`, `It stays on ${from}.`)
+      : new HoldfastError('migration-failed', `${text}: ${error}`, { todo: stays });
+  }
+  if (phase === 'lost') {
+    const todo = `HA restarts the VM if it is protected. \`holdfast vm show ${name}\` shows its state.`;
+    const text = `The guest of VM ${name} was lost during its migration to ${to}: ${error}`;
+    return new HoldfastError('migration-failed', text, { todo });
+  }
+  return new HoldfastError('migration-failed', `VM ${name} was not migrated to ${to}: ${error}`, {
+    todo: stays,
+  });
+}

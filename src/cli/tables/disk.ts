@@ -1,0 +1,129 @@
+// The disks of VMs, for `disk list`: each VM's definition joined with the state of its objects and storages.
+
+import type { StorageReply } from '../../api/schema/operations/storages.ts';
+import type { ObjectReply } from '../../api/schema/storage.ts';
+import type { VmReply } from '../../api/schema/vm.ts';
+import { roundSize } from '../../model/quantities.ts';
+import { optionalObjects } from '../../model/snapshots/dependence.ts';
+import { type VmSpec } from '../../model/vm/vm.ts';
+import type { Io } from '../shell/io.ts';
+import { columns } from '../shell/tables.ts';
+import { failures } from './policy.ts';
+
+/** What does not apply to a kind of disk is null. */
+export interface DiskEntry {
+  readonly vm: string;
+  readonly disk: string;
+  readonly kind:
+    | 'disk'
+    | 'cdrom'
+    | 'efivars'
+    | 'tpm'
+    | 'layer'
+    | 'saved'
+    | 'memory'
+    | 'removed'
+    | 'path'
+    | 'rbd';
+  readonly sizeBytes: number | null;
+  readonly policy: ObjectReply['policy'] | null;
+  readonly required: boolean;
+  /** The hosts with a replica. */
+  readonly hosts: readonly string[];
+  /** `unknown`: the answering host has no record of the disk. */
+  readonly state: 'ok' | 'degraded' | 'inaccessible' | 'unknown' | null;
+  readonly problems: readonly string[];
+  readonly path: string | null;
+  readonly format: string | null;
+  /** Only for a part of a snapshot: the snapshot's name. */
+  readonly snapshot?: string;
+  /** Only for an RBD image. */
+  readonly storage?: string;
+  readonly image?: string;
+}
+
+export function diskEntries(
+  vms: readonly VmReply[],
+  objects: readonly ObjectReply[],
+  storages: readonly StorageReply[],
+): DiskEntry[] {
+  const byDisk = new Map(objects.map((object) => [`${object.vm}/${object.label}`, object]));
+  return vms.flatMap(({ id, name: vm, spec }) => {
+    const optional = optionalObjects(spec as VmSpec);
+    return spec.disks.map((disk): DiskEntry => {
+      const object = byDisk.get(`${id}/${disk.name}`);
+      const isPath = 'path' in disk;
+      const isObject = 'policy' in disk;
+      const owner = spec.snapshots?.find((one) => 'snapshot' in disk && one.id === disk.snapshot);
+      return {
+        vm,
+        disk: disk.name,
+        kind: isPath ? 'path' : ((isObject ? disk.media : undefined) ?? 'disk'),
+        sizeBytes: isPath ? null : disk.sizeBytes,
+        policy: isObject ? (object ?? disk).policy : null,
+        required: !optional.includes(disk.name),
+        hosts: [...new Set(object?.components.map(({ host }) => host))],
+        state: isObject ? stateOf(object) : null,
+        problems: object?.problems ?? [],
+        path: isPath ? disk.path : null,
+        format: isPath ? disk.format : null,
+        ...(owner && { snapshot: owner.name }),
+        ...('image' in disk ? imageFields(disk, storages) : {}),
+        ...('media' in disk && disk.media === 'removed' && { kind: 'removed', required: false }),
+      };
+    });
+  });
+}
+
+function imageFields(
+  { storage, image }: { readonly storage: string; readonly image: string },
+  storages: readonly StorageReply[],
+): Partial<DiskEntry> {
+  const found = storages.find(({ name }) => name === storage);
+  const states = { ok: 'ok', degraded: 'degraded', unavailable: 'inaccessible' } as const;
+  return {
+    kind: 'rbd',
+    storage,
+    image,
+    state: found === undefined ? 'unknown' : states[found.state],
+    problems: [...new Set(found?.hosts.flatMap(({ problem }) => problem ?? []))],
+  };
+}
+
+function stateOf(object: ObjectReply | undefined): DiskEntry['state'] {
+  if (object === undefined) return 'unknown';
+  if (!object.accessible.accessible) return 'inaccessible';
+  return object.problems.length === 0 ? 'ok' : 'degraded';
+}
+
+export function diskTable(io: Io, disks: readonly DiskEntry[]): string {
+  if (disks.length === 0) return 'There are no disks.\n';
+  return columns(
+    io,
+    ['DISK', 'SIZE', 'TOLERATES', 'HOSTS', 'REQUIRED', 'STATE', 'NOTE'],
+    disks.map((disk) => [
+      `${disk.vm}/${disk.disk}`,
+      disk.sizeBytes === null ? '-' : roundSize(disk.sizeBytes),
+      disk.policy === null ? '-' : failures(disk.policy),
+      disk.hosts.join(',') || '-',
+      disk.required ? 'yes' : 'no',
+      stateText(io, disk),
+      noteText(disk),
+    ]),
+  );
+}
+
+function noteText(disk: DiskEntry): string {
+  const { kind, path, format, storage, image, snapshot, problems } = disk;
+  if (path !== null) return `${path} (${format})`;
+  const place = image === undefined ? [] : [`storage ${storage}, image ${image}`];
+  const part = kind === 'layer' ? 'writes after snapshot' : 'part of snapshot';
+  const origin = snapshot === undefined ? [] : [`${part} ${snapshot}`];
+  const removal = kind === 'removed' ? ['removed, kept for snapshots'] : [];
+  return [...removal, ...place, ...origin, ...problems].join('; ');
+}
+
+function stateText(io: Io, { state }: DiskEntry): string {
+  if (state === null || state === 'ok') return state ?? '-';
+  return io.style(state === 'inaccessible' ? 'red' : 'yellow', state);
+}

@@ -1,0 +1,213 @@
+// Hosts and the cluster's status as text.
+
+import type { ClusterReply, HostReply } from '../../api/schema/cluster.ts';
+import { offeredModels } from '../../model/cpu/cpu.ts';
+import { blackHoleText } from '../../model/link-health.ts';
+import { roundSize } from '../../model/quantities.ts';
+import { storageRows } from '../ceph/storage-views.ts';
+import type { Io } from '../shell/io.ts';
+import { columns, pairs } from '../shell/tables.ts';
+import { loadCells, loadRows, toleranceRows } from './capacity.ts';
+import { migrationTable } from './migration.ts';
+import { warningsText } from './warnings.ts';
+
+export function hostTable(io: Io, hosts: readonly HostReply[]): string {
+  if (hosts.length === 0) return 'No host is known.\n';
+  const hasLoad = hosts.some((host) => host.load != null);
+  const hasSites = hosts.some((host) => host.site !== null);
+  return columns(
+    io,
+    [
+      'NAME',
+      ...(hasSites ? ['SITE'] : []),
+      'STATE',
+      'STORAGE',
+      'VMS',
+      'CPUS',
+      'MEMORY',
+      ...(hasLoad ? ['CPU%', 'MEM%'] : []),
+      'DISK FREE',
+      'DISK TOTAL',
+      'VERSION',
+      'ACCEL',
+      'PROBLEM',
+    ],
+    hosts.map((host) => [
+      host.name,
+      ...(hasSites ? [host.site ?? '-'] : []),
+      stateText(io, host),
+      host.storage === 'reachable' ? host.storage : io.style('red', host.storage),
+      host.vms,
+      host.cpus,
+      roundSize(host.memoryBytes),
+      ...(hasLoad ? loadCells(host) : []),
+      roundSize(host.diskFreeBytes),
+      roundSize(host.diskTotalBytes),
+      host.version ?? '-',
+      host.capabilities?.accelerator ?? '-',
+      problemText(io, host),
+    ]),
+  );
+}
+
+export function hostText(io: Io, host: HostReply): string {
+  const overview = pairs(io, [
+    ['Name', host.name],
+    ...(host.site === null ? [] : [['Site', host.site] as const]),
+    ['State', stateText(io, host)],
+    ['Storage', host.storage === 'reachable' ? host.storage : io.style('red', host.storage)],
+    ...linkRows(io, host),
+    ['VMs', host.vms],
+    ['CPUs', host.cpus],
+    ['Memory', roundSize(host.memoryBytes)],
+    ...loadRows(host),
+    ['Version', host.version ?? '-'],
+    ...capabilityRows(host),
+  ]);
+  if (host.devices.length === 0) return `${overview}\nIts devices have not been reported yet.\n`;
+  const devices = columns(
+    io,
+    ['DEVICE', 'CLASS', 'HEALTH', 'FREE', 'TOTAL', 'COMPONENTS', 'LATENCY', 'PROBLEM'],
+    host.devices.map((device) => [
+      device.name,
+      device.class,
+      healthText(io, device),
+      device.problem === null ? roundSize(device.freeBytes) : '-',
+      device.problem === null ? roundSize(device.totalBytes) : '-',
+      device.components,
+      device.latencyMs === null ? '-' : `${device.latencyMs.toFixed(1)} ms`,
+      device.problem ?? deviceWarnings(io, device),
+    ]),
+  );
+  return `${overview}\n${devices}${provisionedText(io, host)}`;
+}
+
+function linkRows(io: Io, host: HostReply): [string, string][] {
+  const problem = linkProblem(host);
+  if (problem === null) return [];
+  const rows: [string, string][] = [['Storage link', io.style('red', problem)]];
+  if (host.quarantine == null) return rows;
+  const minutes = Math.ceil(host.quarantine.remainingMs / 60_000);
+  return [...rows, ['Quarantine ends', `in ${minutes} min, unless the fault recurs`]];
+}
+
+/** An older daemon sends neither field. */
+function linkProblem({ quarantine = null, blackHoles = [] }: HostReply): string | null {
+  if (quarantine !== null) return `quarantined: ${quarantine.reason}`;
+  return blackHoles.length === 0 ? null : blackHoleText(blackHoles);
+}
+
+type Device = HostReply['devices'][number];
+
+function healthText(io: Io, { problem, slow }: Device): string {
+  if (problem !== null) return io.style('red', 'failed');
+  return slow ? io.style('yellow', 'slow') : io.style('green', 'ok');
+}
+
+function deviceWarnings(io: Io, { slow, probeMs, fill }: Device): string {
+  const text = `slower than its peers: a test write takes ${Math.round(probeMs ?? 0)} ms`;
+  return [slow ? io.style('yellow', text) : '', fullnessText(io, fill)]
+    .filter((one) => one !== '')
+    .join('; ');
+}
+
+/** A line for each device, such as `main: 150 GiB provisioned, 1.50x its capacity`. A daemon of an older
+ * release reports none. */
+function provisionedText(io: Io, { devices }: HostReply): string {
+  const lines = devices
+    .filter(({ provisionedBytes, totalBytes }) => provisionedBytes > 0 && totalBytes > 0)
+    .map(({ name, provisionedBytes, totalBytes, overcommitRatio }) => {
+      const ratio = (provisionedBytes / totalBytes).toFixed(2);
+      const limit = overcommitRatio === null ? '' : ` (overcommit ratio ${overcommitRatio})`;
+      const text = `${name}: ${roundSize(provisionedBytes)} provisioned, ${ratio}x its capacity${limit}`;
+      return `${provisionedBytes > totalBytes ? io.style('yellow', text) : text}\n`;
+    });
+  return lines.length === 0 ? '' : `\n${lines.join('')}`;
+}
+
+function capabilityRows({ capabilities }: HostReply): [string, string][] {
+  if (capabilities == null) return [];
+  const { accelerator, fallbackReason, bridges, vlanBridges, machineTypes, cpu } = capabilities;
+  const named = bridges.map((name) => (vlanBridges.includes(name) ? `${name} (VLANs)` : name));
+  return [
+    [
+      'Accelerator',
+      fallbackReason === undefined ? accelerator : `${accelerator}: ${fallbackReason}`,
+    ],
+    ['Bridges', named.join(', ') || 'none'],
+    ['CPU vendor', accelerator === 'tcg' ? 'emulated' : (cpu?.vendor ?? 'unknown')],
+    ['CPU models', offeredModels(capabilities).join(', ') || 'none'],
+    ['CPU flags', cpu?.flags.join(' ') ?? 'unknown'],
+    ['Machine types', machineTypes.join(', ') || 'none'],
+    ['Firmware', ['bios', ...(capabilities.firmwares ?? [])].join(', ')],
+    ['TPM', capabilities.hasTpm === true ? 'yes' : 'no'],
+    ['Boot images', (capabilities.bootImages ?? ['unknown']).join(', ') || 'none'],
+  ];
+}
+
+export function clusterText(io: Io, cluster: ClusterReply): string {
+  const { vms } = cluster;
+  const { warnings = [], migrations = [] } = cluster as Partial<ClusterReply>; // an older daemon sends neither
+  const degraded = vms.degraded > 0 ? `, ${io.style('yellow', `${vms.degraded} degraded`)}` : '';
+  const overview = pairs(io, [
+    ['Cluster', cluster.cluster],
+    ['Answered by', cluster.answeredBy],
+    ['Master', cluster.master ?? io.style('red', 'none')],
+    ...(warnings.some(({ code }) => code === 'ha-disarmed')
+      ? [['HA', io.style('red', 'disarmed')] as const]
+      : []),
+    ...(cluster.timingProfile === undefined ? [] : [['Timing', cluster.timingProfile] as const]),
+    ['Accelerator', cluster.accelerator],
+    ['VMs', `${vms.total}: ${vms.running} running, ${vms.protected} protected${degraded}`],
+    ...storageRows(io, cluster),
+    ...toleranceRows(io, cluster),
+  ]);
+  const waiting =
+    cluster.waiting.length === 0
+      ? ''
+      : `\n${columns(
+          io,
+          ['WAITING', 'FOR', 'REASON'],
+          cluster.waiting.map((vm) => [vm.name, vm.reason, vm.text]),
+        )}`;
+  const moving = migrations.length === 0 ? '' : `\n${migrationTable(io, migrations, 'MIGRATING')}`;
+  const attention = warnings.length === 0 ? '' : `\n${warningsText(io, warnings)}`;
+  return `${overview}\n${hostTable(io, cluster.hosts)}${waiting}${moving}${attention}`;
+}
+
+function problemText(io: Io, host: HostReply): string {
+  if (host.problem !== null) return host.problem;
+  const link = linkProblem(host);
+  if (link !== null) return io.style('red', link);
+  const failed = host.devices.find(({ problem }) => problem !== null);
+  if (failed !== undefined) return io.style('red', `device ${failed.name}: ${failed.problem}`);
+  const slowDevices = host.devices.flatMap(({ name, slow }) =>
+    slow ? io.style('yellow', `device ${name} is slow`) : [],
+  );
+  const emulates = host.capabilities?.fallbackReason !== undefined;
+  const slow = emulates ? io.style('yellow', 'no KVM: guests are emulated') : '';
+  return [...slowDevices, fullnessText(io, host.diskFill, 'storage '), slow]
+    .filter((text) => text !== '')
+    .join('; ');
+}
+
+function fullnessText(io: Io, fill: HostReply['diskFill'], prefix = ''): string {
+  if (fill === 'full') return io.style('red', `${prefix}full: takes no new objects`);
+  return fill === 'nearFull' ? io.style('yellow', `${prefix}nearly full`) : '';
+}
+
+function stateText(io: Io, host: HostReply): string {
+  const downtime = downtimeText(host);
+  const suffix = downtime === null ? '' : `, ${io.style('yellow', downtime)}`;
+  if (host.state === 'master') return io.style('green', host.state) + suffix;
+  return (
+    (host.state === 'connectedToMaster' ? host.state : io.style('yellow', host.state)) + suffix
+  );
+}
+
+/** An older daemon sends neither field. */
+function downtimeText({ maintenance = false, drain = null }: HostReply): string | null {
+  if (drain === 'shutdown') return 'shutting down';
+  if (drain === 'clusterShutdown' || drain === 'clusterStart') return 'cluster shutdown';
+  return maintenance || drain === 'maintenance' ? 'maintenance' : null;
+}

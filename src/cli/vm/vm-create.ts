@@ -1,0 +1,335 @@
+// `holdfast vm create`: a VM from options or from a file.
+
+import { type Command, Option } from '@commander-js/extra-typings';
+import type { ApiClient } from '../../api/client/client.ts';
+import type { CloudInitBody, NicRequestBody } from '../../api/schema/devices.ts';
+import type { VmReply } from '../../api/schema/vm.ts';
+import { limits } from '../../model/limits.ts';
+import type { IpConfig } from '../../model/vm/cloud-init.ts';
+import type { MachineRequest } from '../../model/vm/machine-settings.ts';
+import { type BootDevice, type RestartPriority, restartPriorities } from '../../model/vm/vm.ts';
+import {
+  createWithImages,
+  type DiskSource,
+  type ImportPlan,
+  planImport,
+  type VmSource,
+} from '../images/import.ts';
+import { hostNames, wholeNumber } from '../shell/arguments.ts';
+import { builtInGuest } from '../shell/built-in-guest.ts';
+import type { OpenSession } from '../shell/command.ts';
+import { UsageError } from '../shell/failure.ts';
+import { examples } from '../shell/help.ts';
+import { vmName } from '../shell/names.ts';
+import { interruption } from '../shell/process/signals.ts';
+import type { Session } from '../shell/session.ts';
+import { defined, withHome } from '../shell/settings.ts';
+import {
+  bootArgument,
+  bootOrderArgument,
+  each,
+  ipArgument,
+  nicArgument,
+} from '../values/device-arguments.ts';
+import { diskArguments } from '../values/disk-argument.ts';
+import {
+  type FirmwareValues,
+  firmwareFields,
+  firmwareOptions,
+} from '../values/firmware-options.ts';
+import { machineOptions, tagsArgument } from '../values/machine-options.ts';
+import { accumulated } from '../values/option-rules.ts';
+import { memorySize, yesOrNo } from '../values/quantity-arguments.ts';
+import { readSshKeys, readUserData } from './cloud-init-files.ts';
+import { assertFormats } from './existing-disks.ts';
+import { warnIfOneHost } from './failover-warning.ts';
+import { type RuleValues, ruleFields, ruleOptions } from './restart-rules.ts';
+import { createEach, planEach } from './several-vms.ts';
+import { readVmFiles } from './vm-file.ts';
+
+const syntax = `
+Disks:
+  SIZE[,policy=NAME][,required=no]        an empty disk
+  from=FILE[,size=SIZE][,format=FORMAT]   import a raw, qcow2, vmdk, vhdx or vdi
+                                          image; also takes policy= and required=
+  path=PATH[,format=raw|qcow2]            a file or device on shared storage
+  image=NAME,storage=NAME                 adopt an existing RBD image in place
+  With storage=NAME, a new disk is created on that Ceph storage, or \`builtin\`.
+  With scratch=yes, it is unreplicated, and empty again at each start.
+  With required=no, the VM starts even if the disk is inaccessible.
+  All take [,bus=virtio|scsi|sata][,serial=TEXT] and limits per second:
+  [,iops=N][,bandwidth=SIZE], or read-iops=, write-bandwidth= and so on.
+  Write a comma in a file name as two commas.
+
+Network cards:
+  bridge=NAME[,vlan=N][,queues=N]         attach to a Linux bridge
+  user[,forward=[udp:][ADDRESS:]HOSTPORT:GUESTPORT][,restrict=yes]
+                                          QEMU user-mode networking
+  Both take [,mac=MAC][,model=virtio|e1000e][,mtu=N].`;
+
+export function addCreate(vm: Command, open: OpenSession): void {
+  vm.command('create')
+    .description('Create a VM, powered off')
+    .argument(
+      '[name]',
+      'name of the VM: letters, digits, hyphens, dots, underscores (required without --file)',
+      vmName,
+    )
+    .option(
+      '-f, --file <file>',
+      'create the VMs in this YAML file, or - for standard input (repeatable); excludes the other options but --allow-degraded',
+      each(String),
+    )
+    .option('--memory <size>', 'memory size, such as 1GiB (required without --file)', memorySize)
+    .option(
+      '--disk <disk>',
+      'a disk; see below (repeatable; required without --file)',
+      diskArguments,
+    )
+    .option('--cpus <number>', 'number of vCPUs (default: 1)', wholeNumber(1, limits.maxCpus))
+    .option('--nic <card>', 'a network card; see below (repeatable)', each(nicArgument))
+    .option('--cdrom <file>', 'import this ISO image into the CD-ROM drive', withHome)
+    .option(
+      '--cdrom2 <file>',
+      'import this ISO image into a second drive, such as one with drivers',
+      withHome,
+    )
+    .option(
+      '--ssh-key <file>',
+      'public SSH keys for the default user, set by cloud-init (repeatable)',
+      each(String),
+    )
+    .option(
+      '--ip <address>',
+      'address set by cloud-init: ADDRESS/PREFIX[,gateway=..][,dns=..] or dhcp; once per network card, in order',
+      each(ipArgument),
+    )
+    .option('--user-data <file>', 'user data for cloud-init: a #cloud-config file or a script')
+    .option(
+      '--policy <name>',
+      "storage policy of its disks (default: the cluster's default policy)",
+    )
+    .option(
+      '--boot <image>',
+      `\`disk\` to boot through the firmware, or the name of a kernel in the host configuration (default: \`disk\`; with only empty disks, the built-in test guest \`${builtInGuest}\`)`,
+      bootArgument,
+    )
+    .option(
+      '--boot-order <devices>',
+      'boot order of disk, cdrom, cdrom2, net, or single devices such as disk1 and nic0 (default: disk,cdrom)',
+      accumulated(bootOrderArgument),
+    )
+    .addOption(machineOptions.cpuModel)
+    .addOption(machineOptions.cpuFlags)
+    .option(
+      '--machine-type <type>',
+      'QEMU machine type, such as pc-q35-7.2 (default: the newest that every host has)',
+    )
+    .addOption(machineOptions.os)
+    .addOption(machineOptions.topology)
+    .addOption(machineOptions.uuid)
+    .option('--balloon', 'add a balloon device, through which the guest reports its use of memory')
+    .option('--watchdog', 'add a watchdog device; a guest that lets it expire counts as hung')
+    .option(
+      '--freeze <yes|no>',
+      'whether backups, snapshots and clones freeze its file systems (default: yes)',
+      yesOrNo,
+    )
+    .option('--tags <tags>', 'tags, such as prod,team=web', tagsArgument)
+    .addOption(machineOptions.description)
+    .option('--template', 'mark it as a template, which is only cloned and cannot be started')
+    .addOption(firmwareOptions.firmware)
+    .addOption(firmwareOptions.secureBoot)
+    .addOption(firmwareOptions.tpm)
+    .addOption(firmwareOptions.efivars)
+    .addOption(firmwareOptions.tpmState)
+    .option(
+      '--storage-hosts <hosts>',
+      'hosts that store its disks, replicas first and then witnesses, such as h1,h2,h3 (default: by site and free space)',
+      accumulated(hostNames),
+    )
+    .addOption(
+      new Option('--hosts <hosts>')
+        .argParser(accumulated(hostNames))
+        .hideHelp()
+        .conflicts('storageHosts'),
+    )
+    // No `choices` here: the host refuses a wrong value, and scripts rely on that exit status.
+    .option('--priority <priority>', `HA restart priority: ${restartPriorities.join(', ')}`)
+    .addOption(ruleOptions.after)
+    .addOption(ruleOptions.antiAffinity)
+    .addOption(ruleOptions.formerAntiAffinity)
+    .addOption(ruleOptions.separateRequired)
+    .addOption(ruleOptions.together)
+    .addOption(ruleOptions.affinity)
+    .addOption(ruleOptions.maxRestarts)
+    .option('--unprotected', 'disable HA: do not restart it after a failure')
+    .option(
+      '--allow-degraded',
+      'if hosts are down, create it with fewer replicas and voters; it is repaired when they return',
+    )
+    .addHelpText('after', syntax)
+    .addHelpText(
+      'after',
+      examples(
+        '# From a cloud image',
+        'holdfast vm create web --memory 1GiB --cpus 2 --disk from=debian.qcow2,size=20GiB \\',
+        '    --nic bridge=br0 --ssh-key ~/.ssh/id_ed25519.pub --ip 192.0.2.50/24,gateway=192.0.2.1',
+        '# To install from an ISO image',
+        'holdfast vm create new --memory 2GiB --disk 20GiB --cdrom installer.iso --nic bridge=br0',
+        '# With UEFI, secure boot and a TPM',
+        'holdfast vm create safe --memory 4GiB --disk from=debian.qcow2 --secure-boot --tpm',
+        '# Windows, with the virtio drivers in a second drive',
+        'holdfast vm create win --os windows --memory 4GiB --cpus 2 --disk 64GiB,bus=scsi \\',
+        '    --cdrom windows.iso --cdrom2 virtio-win.iso --nic bridge=br0 --secure-boot --tpm',
+        '# On Ceph',
+        'holdfast vm create db --memory 4GiB --disk from=debian.qcow2,size=100GiB,storage=fast',
+        '# From a VM file',
+        'holdfast vm create -f web.yaml',
+      ),
+    )
+    .action(async (name, { allowDegraded, ...options }, command) => {
+      const session = open(command);
+      const sources = await sourcesOf(session, name, options);
+      const plans = await planEach(
+        sources.map((source) => ({ ...source, ...defined({ allowDegraded }) })),
+        planCreation,
+      );
+      const client = await session.client();
+      const created = await createEach(client, plans, async (plan) => {
+        const info = await createPlanned(session, client, plan);
+        const state = info.spec.template === true ? 'a template' : 'powered off';
+        if (!session.json)
+          session.io.out(`Created VM ${info.name} (id ${info.id}). It is ${state}.\n`);
+        await warnIfOneHost(session, client, info);
+        return info;
+      });
+      session.print(created.length === 1 ? created[0] : created, () => '');
+    });
+}
+
+/** Examines the VM's disks and images on this machine. */
+export async function planCreation(source: VmSource): Promise<ImportPlan> {
+  await assertFormats(source.disks);
+  return planImport({ ...source, boot: source.boot ?? defaultBoot(source) });
+}
+
+export async function createPlanned(
+  session: Session,
+  client: ApiClient,
+  plan: ImportPlan,
+): Promise<VmReply> {
+  const { body, images } = plan;
+  if (images.size === 0) {
+    const vm = await session.during(`creating ${body.name}`, client.createVm(body));
+    if (body.allowDegraded === true) await warnIfDegraded(session, client, vm);
+    return vm;
+  }
+  const stop = interruption('The import', `VM ${body.name} was not created.`);
+  const vm = await createWithImages(session, client, plan, stop.signal).finally(stop.release);
+  await warnIfDegraded(session, client, vm); // a host with a replica may have failed during the import
+  return vm;
+}
+
+async function warnIfDegraded(session: Session, client: ApiClient, vm: VmReply): Promise<void> {
+  const degraded = session.json
+    ? []
+    : await client.objects({ vm: vm.id, problems: true }).catch(() => []);
+  for (const { label, problems } of degraded) {
+    session.io.err(`warning: ${vm.name}/${label}: ${problems.join('; ')}\n`);
+  }
+}
+
+/** An empty disk boots nothing, so a VM with only empty disks gets the guest that comes with Holdfast. That guest writes
+ * to its first disk, so it is never the default for a VM that brings a system. */
+function defaultBoot({ disks, cdrom, cdrom2, bootOrder, secureBoot }: VmSource): string {
+  if (secureBoot === true) return 'disk';
+  const [first] = disks;
+  if ((first?.path ?? first?.image ?? first?.from ?? cdrom ?? cdrom2 ?? bootOrder) !== undefined)
+    return 'disk';
+  if (disks.every(({ from, image }) => (from ?? image) === undefined)) return builtInGuest;
+  const todo = 'Put the disk with the system first, or choose what boots with --cdrom or --boot.';
+  throw new UsageError('A VM boots from its first disk, and that one is empty.', todo);
+}
+
+interface CreateOptions extends RuleValues, FirmwareValues {
+  readonly file?: readonly string[] | undefined;
+  readonly memory?: number | undefined;
+  readonly disk?: readonly DiskSource[] | undefined;
+  readonly cpus?: number | undefined;
+  readonly nic?: readonly NicRequestBody[] | undefined;
+  readonly cdrom?: string | undefined;
+  readonly cdrom2?: string | undefined;
+  readonly os?: MachineRequest['os'] | undefined;
+  readonly topology?: MachineRequest['topology'] | undefined;
+  readonly uuid?: string | undefined;
+  readonly balloon?: true | undefined;
+  readonly watchdog?: true | undefined;
+  readonly freeze?: boolean | undefined;
+  readonly tags?: readonly string[] | undefined;
+  readonly description?: string | undefined;
+  readonly template?: true | undefined;
+  readonly sshKey?: readonly string[] | undefined;
+  readonly ip?: readonly IpConfig[] | undefined;
+  readonly userData?: string | undefined;
+  readonly policy?: string | undefined;
+  readonly boot?: string | undefined;
+  readonly bootOrder?: readonly BootDevice[] | undefined;
+  readonly cpuModel?: string | undefined;
+  readonly cpuFlags?: string[] | undefined;
+  readonly machineType?: string | undefined;
+  readonly hosts?: readonly string[] | undefined;
+  readonly storageHosts?: readonly string[] | undefined;
+  readonly priority?: string | undefined;
+  readonly after?: readonly string[] | undefined;
+  readonly unprotected?: true | undefined;
+}
+
+async function sourcesOf(
+  session: Session,
+  name: string | undefined,
+  { file, ...others }: CreateOptions,
+): Promise<VmSource[]> {
+  if (file === undefined) return [await sourceOf(name, others)];
+  const extra = Object.keys(others)[0]?.replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`);
+  if (extra !== undefined) throw new UsageError(`--file and --${extra} exclude each other.`);
+  const note = (text: string): void => void (session.json || session.io.err(`note: ${text}.\n`));
+  return readVmFiles(file, { name, needsImages: true, note });
+}
+
+async function sourceOf(name: string | undefined, options: CreateOptions): Promise<VmSource> {
+  const { memory, disk, cpus, nic, cdrom, policy, boot, bootOrder, cpuModel, machineType } =
+    options;
+  const { after, unprotected, cdrom2, os, topology, uuid, balloon, watchdog, tags, description } =
+    options;
+  const priority = options.priority as RestartPriority | undefined;
+  const hosts = options.storageHosts ?? options.hosts;
+  if (name === undefined) throw new UsageError('The name of the VM is missing.');
+  if (memory === undefined) throw new UsageError('--memory is missing.');
+  if (disk === undefined) throw new UsageError('--disk is missing.');
+  return {
+    name,
+    memoryBytes: memory,
+    disks: disk,
+    ...defined({ cpus, nics: nic, cdrom, policy, boot, bootOrder, cpuModel, machineType }),
+    ...defined({ hosts, priority, after, cloudInit: await cloudInitOf(options) }),
+    ...defined({ cdrom2, os, topology, uuid, balloon, watchdog, tags, description }),
+    ...defined({ template: options.template, cpuFlags: options.cpuFlags, freeze: options.freeze }),
+    ...ruleFields(options),
+    ...firmwareFields(options),
+    ...(unprotected ? { protected: false } : {}),
+  };
+}
+
+export async function cloudInitOf({
+  sshKey,
+  ip,
+  userData,
+}: Pick<CreateOptions, 'sshKey' | 'ip' | 'userData'>): Promise<CloudInitBody | undefined> {
+  if ((sshKey ?? ip ?? userData) === undefined) return undefined;
+  return defined({
+    sshKeys: sshKey && [...new Set((await Promise.all(sshKey.map(readSshKeys))).flat())],
+    ip: ip && Object.fromEntries(ip.map((config, index) => [`nic${index}`, config])),
+    userData: userData === undefined ? undefined : await readUserData(userData),
+  });
+}

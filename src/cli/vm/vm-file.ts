@@ -1,0 +1,249 @@
+// Reads the VMs of YAML files (`vm create -f vm.yaml`). A file holds one VM, a list of VMs, or several documents of
+// either kind. All mistakes of a file are reported together.
+
+import { existsSync } from 'node:fs';
+import { dirname } from 'node:path';
+import type { CloudInitBody } from '../../api/schema/devices.ts';
+import type { VmRequestBody } from '../../api/schema/vm-request.ts';
+import { OfflineCheck } from '../../manager/vm/offline-check.ts';
+import { limits } from '../../model/limits.ts';
+import { foldName } from '../../model/names.ts';
+import { defaultPolicy } from '../../model/policy.ts';
+import { bandwidthKeys, bandwidthRange, type DiskLimits } from '../../model/vm/disk-settings.ts';
+import { diskFormats } from '../../model/vm/path-disk.ts';
+import { YamlFile } from '../../yaml/documents.ts';
+import { resolvePath, withHome } from '../../yaml/paths.ts';
+import type { Place } from '../../yaml/place.ts';
+import { fileLabel, InvalidFile } from '../../yaml/problems.ts';
+import { diskSizeAt, memorySizeAt, sizeAt } from '../../yaml/scalars.ts';
+import { readBySchema } from '../../yaml/schema.ts';
+import { readYamlText } from '../../yaml/text-file.ts';
+import type { DiskSource, VmSource } from '../images/import.ts';
+import { FileError, UsageError } from '../shell/failure.ts';
+import { mistakesOf } from '../shell/input.ts';
+import { defined } from '../shell/settings.ts';
+import { readSshKeys, readUserData } from './cloud-init-files.ts';
+import { readyWhenValue, whenHungValue } from './restart-rules.ts';
+import { RenamedVmFileSchema, type VmFile, VmFileSchema } from './vm-file-schema.ts';
+
+const vmFileKind = { what: 'a VM file', maxBytes: 2 ** 20 };
+
+export interface VmFileOptions {
+  /** Overrides the name in the file, which must then have only one VM. */
+  readonly name?: string | undefined;
+  /** Whether an image or ISO file that does not exist is a mistake. A VM that exists does not need them any more. */
+  readonly needsImages?: boolean;
+  /** Gets remarks on valid values, such as which size `2GB` was taken for. */
+  readonly note?: (text: string) => void;
+}
+
+/** What the VMs of one command share. */
+interface Batch extends VmFileOptions {
+  readonly check: OfflineCheck;
+  /** Where each name was first seen. */
+  readonly names: Map<string, string>;
+  /** Number of mistakes that a host would have refused. */
+  refusals: number;
+}
+
+/** Returns all VMs of the files in their order; `-` is standard input. Relative paths start at a file's folder. Throws
+ * UsageError. */
+export async function readVmFiles(
+  files: readonly string[],
+  options: VmFileOptions = {},
+): Promise<VmSource[]> {
+  const batch: Batch = { ...options, check: new OfflineCheck(), names: new Map(), refusals: 0 };
+  const vms: VmSource[] = [];
+  const mistakes: string[] = [];
+  for (const file of new Set(files)) {
+    try {
+      vms.push(...(await vmsOf(file, batch)));
+    } catch (error) {
+      // Scripts know the status of a host's refusal for a file that is only wrong in that way.
+      const isRefusal = error instanceof InvalidFile && error.problems.length === batch.refusals;
+      if (isRefusal && files.length === 1) throw error;
+      mistakes.push(...mistakesOf(error));
+    }
+  }
+  if (mistakes.length > 0) throw new FileError(mistakes, '');
+  if (options.name === undefined || vms.length === 1) return vms;
+  throw new UsageError(
+    `The name ${options.name} can stand for only one VM, and there are ${vms.length}.`,
+    'Leave the name out.',
+  );
+}
+
+async function vmsOf(file: string, batch: Batch): Promise<VmSource[]> {
+  const yaml = new YamlFile(await readYamlText(file, vmFileKind), file);
+  const vms: VmSource[] = [];
+  for (const place of yaml.documents.flatMap(vmPlaces)) vms.push(await readVm(place, file, batch));
+  yaml.assertValid();
+  for (const note of yaml.notes()) batch.note?.(note);
+  return vms;
+}
+
+/** A list of VMs may stand under `vms`, as in a scenario. */
+function vmPlaces(root: Place): Place[] {
+  const list = root.keys().join() === 'vms' ? root.child('vms') : root;
+  const items = list.items() ?? [list];
+  if (items.length === 0) list.report('the list has no VM');
+  return items;
+}
+
+/** The result is usable only if no problem was reported. */
+async function readVm(place: Place, file: string, batch: Batch): Promise<VmSource> {
+  const schema = batch.name === undefined ? VmFileSchema : RenamedVmFileSchema;
+  const spec: VmFile = readBySchema(place, schema);
+  const near = (path: string): string => resolvePath(dirname(file), path);
+  const image = (at: Place, path: string): string => {
+    if (batch.needsImages && !existsSync(near(path))) at.report(`there is no file ${near(path)}`);
+    return near(path);
+  };
+  const { memory: _, disks, cdrom, cdrom2, cloudInit, policy, ...rest } = withApiNames(spec);
+  const vm: VmSource = {
+    ...rest,
+    name: batch.name ?? spec.name,
+    memoryBytes: memorySizeAt(place.child('memory')) ?? limits.minMemoryBytes,
+    disks: disks.map((disk, index) => readDisk(place.at(['disks', index]), disk, image)),
+    ...defined({
+      policy: wholePolicy(policy),
+      cdrom: cdrom && image(place.child('cdrom'), cdrom),
+      cdrom2: cdrom2 && image(place.child('cdrom2'), cdrom2),
+      efivars: spec.efivars && image(place.child('efivars'), spec.efivars),
+      tpmState: spec.tpmState && image(place.child('tpmState'), spec.tpmState),
+      cloudInit: cloudInit && (await withFiles(place.child('cloudInit'), cloudInit, near)),
+    }),
+  };
+  for (const index of policy === undefined ? [] : disks.keys()) {
+    const own = place.at(['disks', index, 'policy']);
+    if (own.keys().length > 0 && !own.has('failuresToTolerate')) {
+      own.report("expected `failuresToTolerate`: a disk's policy takes nothing from its VM's");
+    }
+  }
+  const first = batch.names.get(foldName(vm.name));
+  if (first === undefined) batch.names.set(foldName(vm.name), `${fileLabel(file)}:${place.line}`);
+  else if (batch.name === undefined) {
+    place.child('name').report(`duplicate VM name ${vm.name}; the first is at ${first}`);
+  }
+  for (const { path, message } of await batch.check.problemsOf(withoutFiles(vm))) {
+    // A value that was left out as invalid may cause a refusal of the values around it.
+    const at = place.at(path);
+    const around = place.at(path[0] === 'policy' ? ['disks'] : path.slice(0, 2));
+    const follows = at.isFaulty || around.isFaulty;
+    if (follows) continue;
+    at.report(message);
+    batch.refusals += 1;
+  }
+  return vm;
+}
+
+/** The API, like the stored definition, keeps the names and values of the first release. */
+function withApiNames({ antiAffinity, storageHosts, readyWhen, whenHung, ...rest }: VmFile) {
+  return {
+    ...rest,
+    ...defined({
+      separate: antiAffinity,
+      hosts: storageHosts,
+      readyWhen: readyWhen && readyWhenValue(readyWhen),
+      whenHung: whenHung && whenHungValue(whenHung),
+    }),
+  };
+}
+
+function wholePolicy(policy: VmFile['policy']): VmRequestBody['policy'] {
+  return typeof policy === 'object' ? { ...defaultPolicy, ...policy } : policy;
+}
+
+function readDisk(
+  place: Place,
+  disk: VmFile['disks'][number],
+  image: (at: Place, path: string) => string,
+): DiskSource {
+  const sized = (at: Place) => ({ sizeBytes: diskSizeAt(at) ?? limits.minDiskBytes });
+  if (typeof disk !== 'object') return sized(place);
+  const { size, from, path, format, policy, required, storage } = disk;
+  const isNew = place.has('size') || place.has('from');
+  if (place.has('image')) {
+    if (isNew && !place.isFaulty) {
+      place.report('`image` adopts an existing RBD image, and excludes `size` and `from`');
+      place.reject();
+    }
+  } else if (isNew === place.has('path') && !place.isFaulty) {
+    place.report(
+      'expected `size` (a new disk), `from` (an image to import) or `path` (a disk on shared storage)',
+    );
+    place.reject();
+  }
+  const common = {
+    ...(size === undefined ? {} : sized(place.child('size'))),
+    ...defined({ path: path && withHome(path), policy: wholePolicy(policy), required }),
+    ...defined({ storage, image: disk.image, scratch: disk.scratch }),
+    ...defined({ bus: disk.bus, serial: disk.serial }),
+    ...(disk.limits && { limits: readLimits(place.child('limits'), disk.limits) }),
+  };
+  const backingFiles = disk.backingFiles?.map((file, index) =>
+    image(place.at(['backingFiles', index]), file),
+  );
+  if (from !== undefined) {
+    return {
+      ...common,
+      from: { file: image(place.child('from'), from), ...defined({ format, backingFiles }) },
+    };
+  }
+  if (backingFiles !== undefined) place.child('backingFiles').report('needs `from`');
+  const stored = diskFormats.find((one) => one === format);
+  if (stored !== format) {
+    place.child('format').expected(diskFormats.join(' or '), 'import such an image with `from`');
+  }
+  return { ...common, ...defined({ format: stored }) };
+}
+
+function readLimits(place: Place, given: object): DiskLimits {
+  const sizes = bandwidthKeys
+    .filter((key) => key in given)
+    .map((key) => [key, sizeAt(place.child(key), bandwidthRange) ?? bandwidthRange.minBytes]);
+  return { ...given, ...Object.fromEntries(sizes) };
+}
+
+/** The sizes of images are not known yet. */
+function withoutFiles({
+  disks,
+  efivars,
+  tpmState,
+  cdrom,
+  cdrom2,
+  ...rest
+}: VmSource): VmRequestBody {
+  const least = { sizeBytes: limits.minDiskBytes };
+  return {
+    ...(efivars === undefined ? {} : { firmware: 'uefi' }),
+    ...(tpmState === undefined ? {} : { tpm: true }),
+    ...rest,
+    disks: disks.map(({ from, ...disk }) => (from === undefined ? disk : { ...least, ...disk })),
+    ...(cdrom === undefined ? {} : { cdrom: least }),
+    ...(cdrom2 === undefined ? {} : { cdrom2: least }),
+  };
+}
+
+async function withFiles(
+  place: Place,
+  seed: NonNullable<VmFile['cloudInit']>,
+  near: (path: string) => string,
+): Promise<CloudInitBody> {
+  const { sshKeyFiles = [], userDataFile, ...plain } = seed;
+  const reportAt = (at: Place) => (error: unknown) => {
+    if (!(error instanceof UsageError)) throw error;
+    return at.report(`${error.message} ${error.todo}`.trim());
+  };
+  const sshKeys = (plain.sshKeys ?? []).map((key) => key.trim());
+  for (const [index, path] of sshKeyFiles.entries()) {
+    const keys = await readSshKeys(near(path)).catch(reportAt(place.at(['sshKeyFiles', index])));
+    sshKeys.push(...(keys ?? []));
+  }
+  const at = place.child('userDataFile');
+  if (plain.userData !== undefined && userDataFile !== undefined) {
+    at.report('excludes userData; give only one');
+  }
+  const userData = userDataFile && (await readUserData(near(userDataFile)).catch(reportAt(at)));
+  return { ...plain, ...(sshKeys.length === 0 ? {} : { sshKeys }), ...defined({ userData }) };
+}

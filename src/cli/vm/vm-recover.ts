@@ -1,0 +1,96 @@
+// `holdfast vm recover`: shows what survives of an inaccessible VM and, with consent, makes a new VM from it. With `--from`,
+// it rebuilds VMs from Ceph instead.
+
+import { type Command, Option } from '@commander-js/extra-typings';
+import { recoverVm, survivorsOf } from '../../api/client/recover.ts';
+import { HoldfastError } from '../../model/errors.ts';
+import { recoverFrom } from '../ceph/recover-from.ts';
+import type { OpenSession } from '../shell/command.ts';
+import { confirm, isInteractive } from '../shell/confirm.ts';
+import { Interrupted, UsageError } from '../shell/failure.ts';
+import { examples, note } from '../shell/help.ts';
+import { vmName } from '../shell/names.ts';
+import { defined } from '../shell/settings.ts';
+import { recoveredText, survivorsText } from '../tables/survivors.ts';
+
+export function addRecover(vm: Command, open: OpenSession): void {
+  vm.command('recover')
+    .description('Create a VM from what survives of an inaccessible one, or rebuild VMs from Ceph')
+    .argument('[name]', 'name or id of the VM (with --from, default: all)')
+    .option('--as <name>', 'create a VM with this name (default: only show what survives)', vmName)
+    .option(
+      '--accept-data-loss',
+      'agree that the new VM may lack writes; required with --as, except at a terminal. With --from: leave out disks that were not on Ceph',
+    )
+    .option('--policy <name>', 'storage policy of the new disks (default: those of the original)')
+    .addOption(
+      new Option(
+        '--from <storage>',
+        'rebuild VMs from the metadata of the RBD images in this storage',
+      ).conflicts(['as', 'policy']),
+    )
+    .option('--dry-run', 'with --from: only show what would be recovered')
+    .option('--start', 'with --from: start the VMs that were protected')
+    .addHelpText(
+      'after',
+      note(
+        'Use this when more hosts are lost than the policy tolerates. The original VM and its replicas are only read. Make sure that the lost hosts are off: the original may still run there.',
+      ),
+    )
+    .addHelpText(
+      'after',
+      note(
+        'With --from, the images get a new owner: their former cluster can no longer start the VMs.',
+      ),
+    )
+    .addHelpText(
+      'after',
+      examples(
+        'holdfast vm recover web',
+        'holdfast vm recover web --as web2 --accept-data-loss',
+        'holdfast vm recover --from fast --dry-run',
+      ),
+    )
+    .action(async (name, { as, acceptDataLoss, policy, from, dryRun, start }, command) => {
+      const session = open(command);
+      const { io } = session;
+      if (from !== undefined) {
+        const vms = name === undefined ? undefined : [name];
+        return recoverFrom(session, from, defined({ vms, dryRun, acceptDataLoss, start }));
+      }
+      if (name === undefined) throw new UsageError('Name a VM, or give --from STORAGE.');
+      if ((dryRun ?? start) !== undefined)
+        throw new UsageError('--dry-run and --start need --from.');
+      if (as === undefined && (acceptDataLoss ?? policy) !== undefined) {
+        throw new UsageError('--as is missing: the new VM needs a name.');
+      }
+      const client = await session.client();
+      const found = await survivorsOf(client, name);
+      const text = survivorsText(io, found, Date.now());
+      if (as === undefined) {
+        const next = `To create a new VM from this: holdfast vm recover ${name} --as NEW-NAME --accept-data-loss`;
+        return session.print(
+          found,
+          () => `${text}${found.refusal === null ? next : `${found.refusal}.`}\n`,
+        );
+      }
+      if (found.refusal !== null) throw new HoldfastError('conflict', found.refusal, { todo: '' });
+      if (acceptDataLoss !== true) {
+        if (!isInteractive(io)) {
+          const todo = `See what survives with \`holdfast vm recover ${name}\`, and add --accept-data-loss.`;
+          throw new UsageError(`${as} may lack writes that ${found.name} had flushed.`, todo);
+        }
+        io.err(text);
+        if (!(await confirm(io, `Create ${as} from this, and accept that data may be lost?`))) {
+          throw new Interrupted('The recovery was not confirmed.', 'No VM was created.');
+        }
+      }
+      const work = recoverVm(client, found.vm, {
+        name: as,
+        acceptDataLoss: true,
+        ...defined({ policy }),
+      });
+      const recovered = await session.during(`copying the disks of ${found.name}`, work);
+      session.print(recovered, () => recoveredText(found.name, recovered));
+    });
+}

@@ -1,0 +1,247 @@
+// `holdfast vm set`: changes to an existing VM.
+
+import { type Command, Option } from '@commander-js/extra-typings';
+import type { NicRequestBody } from '../../api/schema/devices.ts';
+import type { VmChangeBody } from '../../api/schema/vm-change.ts';
+import { limits } from '../../model/limits.ts';
+import { firmwareKinds } from '../../model/vm/firmware.ts';
+import { wholeNumber } from '../shell/arguments.ts';
+import type { OpenSession } from '../shell/command.ts';
+import { UsageError } from '../shell/failure.ts';
+import { examples, note } from '../shell/help.ts';
+import { vmName } from '../shell/names.ts';
+import type { Session } from '../shell/session.ts';
+import { defined, oneOf } from '../shell/settings.ts';
+import { changedText, warnOfLag } from '../tables/vm-devices.ts';
+import { bootArgument, bootOrderArgument, each, nicArgument } from '../values/device-arguments.ts';
+import { machineOptions, tagsArgument } from '../values/machine-options.ts';
+import { accumulated } from '../values/option-rules.ts';
+import { memorySize, yesOrNo } from '../values/quantity-arguments.ts';
+import { warnIfOneHost } from './failover-warning.ts';
+import { readyWhenValue, ruleFields, ruleOptions, whenHungValue } from './restart-rules.ts';
+
+/** Options that `--unset` takes, and their fields in the request. */
+const removable = {
+  after: 'after',
+  'anti-affinity': 'separate',
+  together: 'together',
+  affinity: 'affinity',
+  'max-restarts': 'maxRestarts',
+  'boot-order': 'bootOrder',
+  'cpu-flags': 'cpuFlags',
+  topology: 'topology',
+  uuid: 'uuid',
+  tags: 'tags',
+  description: 'description',
+} as const;
+
+/** The value that removes a setting; null for the others. */
+const emptyValues: Readonly<Record<string, unknown>> = {
+  'cpu-flags': [],
+  tags: [],
+  description: '',
+};
+
+function removableOption(text: string): keyof typeof removable {
+  if (text === 'separate') return 'anti-affinity'; // its former name
+  return oneOf(Object.keys(removable) as (keyof typeof removable)[])(text);
+}
+
+export function addSet(vm: Command, open: OpenSession): void {
+  vm.command('set')
+    .description("Change a VM's name, size, hardware, tags or HA settings")
+    .argument('<name>', 'name or id of the VM')
+    .option('--name <name>', 'new name', vmName)
+    .option('--memory <size>', 'memory size, such as 2GiB', memorySize)
+    .option('--cpus <number>', 'number of vCPUs', wholeNumber(1, limits.maxCpus))
+    .option(
+      '--nic <card>',
+      'replace a network card, keeping its MAC address: [nicN,] (default: nic0) and then as for `vm create` (repeatable)',
+      each(namedNic),
+    )
+    .option(
+      '--add-nic <card>',
+      'add a network card, also to a running VM (repeatable)',
+      each(nicArgument),
+    )
+    .option('--remove-nic <nic>', 'remove a network card, such as nic1 (repeatable)', each(String))
+    .option(
+      '--boot <image>',
+      '`disk`, or the name of a kernel in the host configuration',
+      bootArgument,
+    )
+    .option(
+      '--boot-order <devices>',
+      'boot order, such as cdrom,disk',
+      accumulated(bootOrderArgument),
+    )
+    .addOption(machineOptions.cpuModel)
+    .addOption(machineOptions.cpuFlags)
+    .option('--machine-type <type>', 'QEMU machine type, such as pc-q35-7.2')
+    .addOption(
+      new Option('--firmware <firmware>', 'firmware of a VM that is off').choices(firmwareKinds),
+    )
+    .option(
+      '--secure-boot <yes|no>',
+      'start only signed boot loaders; needs --reset-efivars if the VM has UEFI variables',
+      yesOrNo,
+    )
+    .option(
+      '--tpm <yes|no>',
+      'whether it has a TPM 2.0; the state of a removed one is kept',
+      yesOrNo,
+    )
+    .option(
+      '--reset-efivars',
+      'replace its UEFI variables, with their boot entries and keys, by the defaults',
+    )
+    .addOption(machineOptions.os)
+    .addOption(machineOptions.topology)
+    .addOption(machineOptions.uuid)
+    .option('--balloon <yes|no>', 'whether it has a balloon device, for memory statistics', yesOrNo)
+    .option('--watchdog <yes|no>', 'whether it has a watchdog device', yesOrNo)
+    .option(
+      '--freeze <yes|no>',
+      'whether backups, snapshots and clones freeze its file systems',
+      yesOrNo,
+    )
+    .option(
+      '--new-generation',
+      'give it a new VM generation id, or its first one, at the next start',
+    )
+    .option('--tags <tags>', 'replace its tags, such as prod,team=web', tagsArgument)
+    .option('--add-tags <tags>', 'add tags', tagsArgument)
+    .option('--remove-tags <tags>', 'remove tags', tagsArgument)
+    .addOption(machineOptions.description)
+    .option('--template <yes|no>', 'whether it is a template, which is only cloned', yesOrNo)
+    .option('--protected <yes|no>', 'whether HA restarts it after a failure', yesOrNo)
+    .addOption(ruleOptions.priority)
+    .addOption(ruleOptions.after)
+    .addOption(
+      new Option(
+        '--ready-when <event>',
+        "what VMs that start after it wait for: its start, or its guest's first heartbeat",
+      )
+        .choices(['started', 'heartbeat'])
+        .argParser(readyWhenValue),
+    )
+    .addOption(ruleOptions.antiAffinity)
+    .addOption(ruleOptions.formerAntiAffinity)
+    .addOption(ruleOptions.separateRequired)
+    .addOption(ruleOptions.together)
+    .addOption(ruleOptions.affinity)
+    .addOption(ruleOptions.maxRestarts)
+    .addOption(
+      new Option(
+        '--isolation-response <action>',
+        'action when its host is isolated from the cluster',
+      ).choices(['pause', 'kill'] as const),
+    )
+    .addOption(
+      new Option(
+        '--when-hung <action>',
+        'action when the guest stops sending heartbeats and doing disk I/O',
+      )
+        .choices(['restart', 'ignore'])
+        .argParser(whenHungValue),
+    )
+    .option(
+      '--unset <option>',
+      `remove a setting: ${Object.keys(removable).join(', ')} (repeatable)`,
+      each(removableOption),
+    )
+    .option('--disk <disk>', 'the disk that --required applies to, such as disk1')
+    .option(
+      '--required <yes|no>',
+      'whether the VM needs the disk to start; an optional disk is hot-plugged once it is accessible',
+      yesOrNo,
+    )
+    .addHelpText(
+      'after',
+      note(
+        'Memory, CPUs, replaced network cards, hardware and boot settings take effect at the next start or `vm reboot`; the rest at once. `holdfast disk set` changes the settings of a disk.',
+      ),
+    )
+    .addHelpText(
+      'after',
+      examples(
+        'holdfast vm set web --memory 2GiB --cpus 4',
+        'holdfast vm set web --nic nic0,bridge=br1,vlan=20 --add-nic bridge=backup',
+        'holdfast vm set web --watchdog yes --add-tags prod',
+        'holdfast vm set web --priority high --after db --unset anti-affinity',
+        'holdfast vm set db1 --anti-affinity db --separate-required yes --affinity h1:2,h2,failback=yes',
+        'holdfast vm set web --secure-boot yes --reset-efivars --tpm yes',
+        'holdfast vm set db --disk disk1 --required no',
+      ),
+    )
+    .action(async (name, options, command) => {
+      const {
+        disk,
+        required,
+        memory,
+        nic = [],
+        addNic,
+        removeNic = [],
+        unset = [],
+        antiAffinity,
+        separate,
+        affinity,
+        ...plain
+      } = options;
+      const change: VmChangeBody = {
+        ...defined({ ...plain, memoryBytes: memory, addNics: addNic }),
+        ...ruleFields({ antiAffinity, separate, affinity }),
+        ...nicChanges(nic, removeNic),
+      };
+      const both = unset.find((option) => removable[option] in change);
+      if (both !== undefined)
+        throw new UsageError(`--${both} and --unset ${both} exclude each other.`);
+      const all = {
+        ...change,
+        ...Object.fromEntries(unset.map((one) => [removable[one], emptyValues[one] ?? null])),
+      };
+      const isEmpty = Object.keys(all).length === 0;
+      const session = open(command);
+      if (disk === undefined && required === undefined && !isEmpty)
+        return apply(session, name, all);
+      if (disk === undefined && required === undefined)
+        throw new UsageError('No change was given.');
+      if (disk === undefined || required === undefined || !isEmpty) {
+        throw new UsageError('--disk and --required must be used together, without other changes.');
+      }
+      const info = await (await session.client()).setRequired(name, disk, required);
+      const text = required ? 'requires' : 'does not require';
+      session.print(info, () => `VM ${info.name} ${text} ${disk}.\n`);
+    });
+}
+
+async function apply(session: Session, name: string, change: VmChangeBody): Promise<void> {
+  const client = await session.client();
+  const { boot, ...others } = change;
+  // Unlike `changeVm`, this works at every feature level.
+  if (boot !== undefined && Object.keys(others).length === 0) {
+    const info = await client.setBoot(name, boot);
+    return session.print(info, () => `VM ${info.name} will boot ${boot} at its next start.\n`);
+  }
+  const info = await client.changeVm(name, change);
+  session.print(info, changedText);
+  warnOfLag(session, info);
+  await warnIfOneHost(session, client, info);
+}
+
+type NamedNic = readonly [name: string, card: NicRequestBody];
+
+function namedNic(text: string): NamedNic {
+  const [, name = 'nic0', card = ''] = /^(?:(nic\d+),)?(.*)$/s.exec(text) ?? [];
+  return [name, nicArgument(card)];
+}
+
+function nicChanges(replaced: readonly NamedNic[], removed: readonly string[]): VmChangeBody {
+  const entries = [...replaced, ...removed.map((name) => [name, null] as const)];
+  const twice = entries.find(([name], index) => entries.findIndex(([one]) => one === name) < index);
+  if (twice !== undefined) {
+    const todo = 'Name each card (`--nic nic1,bridge=br1`), or add one with --add-nic.';
+    throw new UsageError(`${twice[0]} is changed twice.`, todo);
+  }
+  return entries.length === 0 ? {} : { nics: Object.fromEntries(entries) };
+}

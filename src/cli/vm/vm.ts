@@ -1,0 +1,190 @@
+// `holdfast vm ...`: the group, and its commands that show, reboot and remove VMs.
+
+import { Command, Option } from '@commander-js/extra-typings';
+import type { ApiClient } from '../../api/client/client.ts';
+import type { VmStatsReply } from '../../api/schema/browser/stats.ts';
+import type { VmReply } from '../../api/schema/vm.ts';
+import { roundSize } from '../../model/quantities.ts';
+import { cdromNames } from '../../model/vm/vm.ts';
+import { addClone } from '../clone/clone-command.ts';
+import { addConsoleCommands } from '../console/console.ts';
+import { addTimeline } from '../history/timeline-command.ts';
+import { addImport } from '../import/import-command.ts';
+import { addMigrate } from '../migration/migrate-command.ts';
+import { addVmStats } from '../monitoring/stats-command.ts';
+import { addVmWhy } from '../monitoring/why.ts';
+import { addPowerCommands, pathsOf } from '../power/power-commands.ts';
+import { addSuspendCommands } from '../power/suspend-commands.ts';
+import type { OpenSession } from '../shell/command.ts';
+import { confirm, isInteractive } from '../shell/confirm.ts';
+import { Interrupted } from '../shell/failure.ts';
+import { examples, note } from '../shell/help.ts';
+import type { Io } from '../shell/io.ts';
+import { showView, watchOption } from '../shell/watch.ts';
+import { guestMemoryText } from '../tables/machine.ts';
+import { vmTable, vmText } from '../tables/vm.ts';
+import { tagsArgument } from '../values/machine-options.ts';
+import { metadataCommands } from './metadata.ts';
+import { addCreate } from './vm-create.ts';
+import { addRecover } from './vm-recover.ts';
+import { addSet } from './vm-set.ts';
+
+export function vmCommands(open: OpenSession): Command {
+  const vm = new Command('vm')
+    .description('Create, run and manage virtual machines')
+    .addHelpText('after', examples('holdfast vm list'));
+  addCreate(vm, open);
+  addImport(vm, open);
+  addClone(vm, open);
+
+  addPowerCommands(vm, open);
+  addSuspendCommands(vm, open);
+  addRestarts(vm, open);
+  addMigrate(vm, open);
+
+  vm.command('list')
+    .description('List the VMs')
+    .option(
+      '--tags <tags>',
+      'only VMs that have all these tags, such as prod,team=web',
+      tagsArgument,
+    )
+    .addOption(watchOption())
+    .addHelpText(
+      'after',
+      examples('holdfast vm list', 'holdfast vm list --tags prod', 'holdfast vm ls --watch'),
+    )
+    .action(async ({ watch, tags }, command) => {
+      const session = open(command);
+      await showView(session, {
+        watch,
+        load: (client) => client.vms(tags),
+        text: (vms) =>
+          tags !== undefined && vms.length === 0
+            ? 'No VM has these tags.\n'
+            : vmTable(session.io, vms),
+      });
+    });
+
+  vm.command('show')
+    .description("Show a VM's state, settings and disks")
+    .argument('<name>', 'name or id of the VM')
+    .addOption(watchOption())
+    .addHelpText('after', examples('holdfast vm show web'))
+    .action(async (name, { watch }, command) => {
+      const session = open(command);
+      let memoryUse: string | null = null;
+      await showView(session, {
+        watch,
+        async load(client) {
+          const detail = await client.vm(name);
+          if (!session.json) memoryUse = await memoryUseOf(client, detail);
+          return detail;
+        },
+        text: (detail) => vmText(session.io, detail, memoryUse),
+      });
+    });
+
+  addTimeline(vm, open);
+  addVmWhy(vm, open);
+  addVmStats(vm, open);
+  addSet(vm, open);
+  vm.addCommand(cdromCommands(open));
+  addConsoleCommands(vm, open);
+  vm.addCommand(metadataCommands(open));
+
+  vm.command('remove')
+    .description('Remove a powered-off VM and destroy its disks')
+    .argument('<name>', 'name or id of the VM')
+    .option('-y, --yes', 'do not ask for confirmation at a terminal')
+    .addHelpText(
+      'after',
+      note('Disks on shared storage (path=) and adopted RBD images are not deleted.'),
+    )
+    .addHelpText('after', examples('holdfast vm remove web'))
+    .action(async (name, { yes }, command) => {
+      const session = open(command);
+      const client = await session.client();
+      const info = await client.vm(name);
+      if (yes !== true && isInteractive(session.io)) await confirmRemoval(session.io, info);
+      // The name may belong to another VM by now, and a host forwards no removal by a name that it does not know.
+      await session.during(`removing ${name}`, client.removeVm(info.id));
+      const adopted = info.spec.disks.flatMap((disk) =>
+        'adopted' in disk ? [`image ${disk.image} of storage ${disk.storage}`] : [],
+      );
+      const kept = [...pathsOf(info.spec), ...adopted];
+      const rest = kept.length === 0 ? '' : ` Not deleted: ${kept.join(', ')}.`;
+      session.print({ removed: name }, () => `Removed VM ${info.name}.${rest}\n`);
+    });
+  addRecover(vm, open);
+  return vm;
+}
+
+/** Null if it is unknown: the rest of the VM is shown even if its host does not answer. */
+async function memoryUseOf(
+  client: ApiClient,
+  { id, spec, power }: VmReply,
+): Promise<string | null> {
+  if (spec.balloon !== true || power !== 'running') return null;
+  const stats = await client.ask<VmStatsReply>(`/v1/vms/${id}/stats`).catch(() => null);
+  return guestMemoryText(stats?.samples.at(-1));
+}
+
+/** The host refuses to remove a running VM, so there is nothing to confirm then. */
+async function confirmRemoval(io: Io, { name, power, spec }: VmReply): Promise<void> {
+  const disks = spec.disks.flatMap((disk) =>
+    'path' in disk || 'adopted' in disk ? [] : [`${disk.name} (${roundSize(disk.sizeBytes)})`],
+  );
+  if (disks.length === 0 || power === 'running' || power === 'paused') return;
+  if (await confirm(io, `Remove VM ${name} and destroy all data on ${disks.join(', ')}?`)) return;
+  throw new Interrupted('The removal was not confirmed.', `VM ${name} is unchanged.`);
+}
+
+function addRestarts(vm: Command, open: OpenSession): void {
+  vm.command('reboot')
+    .description('Shut a VM down and start it again, applying pending changes')
+    .argument('<name>', 'name or id of the VM')
+    .addHelpText('after', examples('holdfast vm reboot web'))
+    .action(async (name, _options, command) => {
+      const session = open(command);
+      const client = await session.client();
+      const info = await session.during(`rebooting ${name}`, client.rebootVm(name));
+      session.print(info, () => `Rebooted VM ${info.name} on ${info.host ?? 'no host'}.\n`);
+    });
+
+  vm.command('reset')
+    .description('Hard-reset a VM; the guest loses unsaved data')
+    .argument('<name>', 'name or id of the VM')
+    .addHelpText('after', examples('holdfast vm reset web'))
+    .action(async (name, _options, command) => {
+      const session = open(command);
+      const info = await (await session.client()).resetVm(name);
+      session.print(info, () => `Reset VM ${info.name}.\n`);
+    });
+}
+
+function cdromCommands(open: OpenSession): Command {
+  const cdrom = new Command('cdrom')
+    .description("Eject or insert a VM's CD-ROM")
+    .addHelpText('after', examples('holdfast vm cdrom eject web'));
+  const actions = [
+    ['eject', 'Eject the ISO image, also for later starts', true],
+    ['insert', "Insert the VM's ISO image again", false],
+  ] as const;
+  for (const [action, description, ejected] of actions) {
+    cdrom
+      .command(action)
+      .description(description)
+      .argument('<name>', 'name or id of the VM')
+      .addOption(
+        new Option('--drive <drive>', 'the drive; without it, the first').choices(cdromNames),
+      )
+      .addHelpText('after', examples(`holdfast vm cdrom ${action} web`))
+      .action(async (name, { drive }, command) => {
+        const session = open(command);
+        const info = await (await session.client()).setCdromEjected(name, ejected, drive);
+        session.print(info, () => `The CD-ROM of ${info.name} is ${action}ed.\n`);
+      });
+  }
+  return cdrom;
+}

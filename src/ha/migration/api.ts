@@ -1,0 +1,39 @@
+// Live migrations as the layers above HA see them. See docs/internals/protocols/moves.md.
+
+import type { Migration, MigrationReason, MigrationRequest } from '../../model/ha/migration.ts';
+import type { HostId, VmId } from '../../model/ids.ts';
+
+/** A running VM that breaks a placement rule, and that HA cannot migrate at present. */
+export interface RuleViolation {
+  readonly vm: VmId;
+  readonly name: string;
+  readonly host: HostId;
+  /** A clause about the VM, such as "its affinity allows only h2". */
+  readonly rule: string;
+  /** Why it is not migrated. */
+  readonly obstacle: string;
+}
+
+/** Works on any host. Changes go to the master. */
+export interface Moves {
+  /** Queues a migration of the VM and of the rest of its `together` group. Resolves when the master has accepted them,
+   * with the VM's own migration first. Each is tried once. Unless the reason is `user`, a request for a VM that is
+   * being migrated resolves with that migration, and one for a VM whose last migration failed is refused for a while,
+   * or after several failures permanently. */
+  request(vm: VmId, reason: MigrationReason, request?: MigrationRequest): Promise<Migration[]>;
+  /** Why the VM cannot be migrated to this host, or without `to` to any host; null if it can, as far as this host
+   * knows. */
+  refusal(vm: VmId, to?: HostId): string | null;
+  /** Cancels the migrations of the VM and its group, and resolves when they have ended. Rejects with
+   * `conflict` if there is none, or it is too late. */
+  cancel(vm: VmId): Promise<void>;
+  /** Queued, running and recently ended migrations, oldest first. */
+  list(): Promise<Migration[]>;
+  /** The queued and running ones, from this host's copy of the master's list. */
+  active(): Migration[];
+  /** Rejects with `unknown-object`. */
+  get(id: string): Promise<Migration>;
+  /** Resolves when the migration has ended, in whatever phase, also if its source or the master fails. */
+  wait(id: string): Promise<Migration>;
+  violations(): readonly RuleViolation[];
+}

@@ -1,0 +1,57 @@
+// What the parts of the move queue get from the rest of HA.
+
+import type { EventType } from '../../model/events.ts';
+import type { HostKind } from '../../model/host.ts';
+import type { HostId, VmId } from '../../model/ids.ts';
+import type { ClusterSettings } from '../../model/settings/settings.ts';
+import type { TypedPeer } from '../../peer/typed-peer.ts';
+import type { Clock } from '../../ports/clock.ts';
+import type { Log } from '../../ports/log.ts';
+import type { Random } from '../../ports/random.ts';
+import type { VmRunner } from '../../runner/api.ts';
+import type { HaStorage, Waiting } from '../api.ts';
+import type { Membership } from '../membership/membership.ts';
+import type { Target } from '../placement/placement.ts';
+import type { Targets } from '../placement/targets.ts';
+import type { MoveMessages } from './messages.ts';
+
+export interface MoveContext {
+  readonly self: HostId;
+  readonly kind: HostKind;
+  /** Identifies this run of the daemon, as in its heartbeats. */
+  readonly instance: string;
+  readonly peer: TypedPeer<MoveMessages>;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly log: Log;
+  readonly storage: HaStorage;
+  readonly runner: VmRunner;
+  readonly settings: Pick<ClusterSettings, 'get'>;
+  readonly membership: Membership;
+  /** The cluster's feature level. */
+  readonly level: () => number;
+  /** The master that this host follows; null if there is none, or if this host is stopped or has just stalled. */
+  readonly master: () => HostId | null;
+  /** The hosts of this partition, less the starts that are under way, but without regard to the queue. */
+  readonly targets: () => readonly Target[];
+  readonly placement: Pick<Targets, 'rules' | 'ruledVms'>;
+  readonly hasStalledSince: (atMs: number) => boolean;
+  readonly emit: (type: EventType, text: string, vm: { id: VmId; name: string }) => void;
+  readonly scheduleTurn: () => void;
+}
+
+/** What the queue needs to know of the master's failovers. */
+export interface FailoverState {
+  /** Every host has reported its VMs or has failed. */
+  readonly isReady: boolean;
+  /** VMs are about to be restarted. */
+  readonly isBusy: boolean;
+  readonly lackingCapacity: readonly Pick<Waiting, 'vm' | 'name'>[];
+}
+
+/** The daemon that runs on a host of this partition; null if the host has failed, or has sent no VM list yet. */
+export function instanceOf(context: MoveContext, host: HostId): string | null {
+  if (host === context.self) return context.instance;
+  const member = context.membership.member(host);
+  return member?.condition === 'failed' ? null : (member?.list?.instance ?? null);
+}

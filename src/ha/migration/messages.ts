@@ -1,0 +1,41 @@
+// The messages that order and track migrations, on the HA network. None is sent below feature level 2.
+
+import type { Migration, MigrationReason, MigrationRequest } from '../../model/ha/migration.ts';
+import type { VmId } from '../../model/ids.ts';
+import type { Message } from '../../peer/typed-peer.ts';
+import type { HaMessages } from '../messages.ts';
+import type { RuleViolation } from './api.ts';
+import type { Move } from './move.ts';
+
+export interface MoveMessages extends Pick<HaMessages, 'ha.canReach'> {
+  // From any host to the master.
+  'moves.request': Message<MoveRequest, readonly Move[]>;
+  /** The response has the ids of the moves that are ending. */
+  'moves.cancel': Message<{ readonly vm: VmId }, readonly string[]>;
+  /** Without an id, the response has all moves. */
+  'moves.list': Message<{ readonly id?: string }, readonly Move[]>;
+  /** From a source: its running migrations, and the ended ones that this master has not confirmed. */
+  'moves.report': Message<readonly Migration[]>;
+
+  // From the master to an agent.
+  /** One way. */
+  'moves.update': Message<MovesUpdate>;
+  /** The response only confirms that the source has received the order. Reports follow. */
+  'moves.begin': Message<Move>;
+  'moves.abort': Message<{ readonly vm: VmId }>;
+
+  /** From the source to the target, after the migration: move replicas of the VM's disks to the receiver. */
+  'moves.pullReplicas': Message<{ readonly vm: VmId }>;
+}
+
+export interface MoveRequest {
+  readonly vm: VmId;
+  readonly reason: MigrationReason;
+  readonly request: MigrationRequest;
+}
+
+export interface MovesUpdate {
+  /** Those that have changed, or from time to time all that are active or have just ended. */
+  readonly moves: readonly Move[];
+  readonly violations: readonly RuleViolation[];
+}

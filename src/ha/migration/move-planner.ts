@@ -1,0 +1,261 @@
+// Decides where a VM may migrate, and why not. A planner is a snapshot: the hosts' reports, with each queued and running
+// move counted on both of its hosts. Among the possible targets it chooses as placement does for a start.
+
+import { type ErrorCode, HoldfastError } from '../../model/errors.ts';
+import { footprintBytes } from '../../model/ha/footprint.ts';
+import type { HostId, VmId } from '../../model/ids.ts';
+import { formatSize, roundSize } from '../../model/quantities.ts';
+import { unmetRequirement } from '../../model/vm/capabilities.ts';
+import { requirementsOf } from '../../model/vm/vm.ts';
+import type { VmView } from '../../storage/api/storage.ts';
+import type { RunningVm } from '../api.ts';
+import { compareHosts, type Target } from '../placement/placement.ts';
+import type { RuleCheck } from '../placement/rule-check.ts';
+import { lessStarts } from '../placement/targets.ts';
+import type { MoveContext } from './context.ts';
+import { type Move, reservationOf } from './move.ts';
+
+/** A running VM that is to migrate. */
+export interface Mover {
+  readonly view: VmView;
+  readonly from: HostId;
+  readonly row: RunningVm;
+}
+
+export interface MovePlan {
+  readonly to: HostId;
+  /** The members of the VM's group that are not on the target yet. */
+  readonly movers: readonly Mover[];
+}
+
+export interface PlanOptions {
+  readonly to?: HostId | undefined;
+  /** Without `to`: the hosts to choose from; absent: all. */
+  readonly among?: readonly HostId[] | undefined;
+  /** The move is optional, so it does not go to a quarantined host. */
+  readonly avoidsQuarantine?: boolean;
+  /** Targets of failed attempts, the latest last. */
+  readonly failedHosts?: readonly HostId[];
+  /** Hosts that have answered that they do not reach the objects. */
+  readonly unreaching?: ReadonlySet<HostId>;
+}
+
+interface Refusal {
+  readonly code: ErrorCode;
+  readonly text: string;
+}
+
+/** How many hosts' reasons an error names. */
+const reasonsShown = 4;
+
+export class MovePlanner {
+  readonly #context: MoveContext;
+  readonly #moves: ReadonlyMap<VmId, Move>;
+  readonly #targets: ReadonlyMap<HostId, Target>;
+  readonly #rules = new Map<VmId, RuleCheck>();
+
+  constructor(context: MoveContext, moves: readonly Move[]) {
+    this.#context = context;
+    this.#moves = new Map(moves.map((move) => [move.migration.vm, move]));
+    const reservations = moves.map(reservationOf);
+    this.#targets = new Map(context.targets().map((it) => [it.host, lessStarts(it, reservations)]));
+  }
+
+  /** The rules that bear on the VM. */
+  rules(vm: VmId): RuleCheck {
+    const { storage, placement, clock } = this.#context;
+    const known = this.#rules.get(vm);
+    if (known !== undefined) return known;
+    const spec = storage.vm(vm)?.spec;
+    const rules = placement.rules(
+      spec === undefined ? [] : [{ ...spec, vm }],
+      clock.now(),
+      (it) => {
+        const migration = this.#moves.get(it)?.migration;
+        return migration === undefined ? null : [migration.from, migration.to];
+      },
+    );
+    this.#rules.set(vm, rules);
+    return rules;
+  }
+
+  /** Plans the move of the VM and its group. Throws the reason if there is no plan. */
+  plan(vm: VmId, options: PlanOptions = {}): MovePlan {
+    const own = this.mover(vm);
+    const { to, among = this.#candidates(own) } = options;
+    const cannot = `Cannot migrate VM ${own.view.name}`;
+    if (to === own.from) {
+      throw new HoldfastError('conflict', `VM ${own.view.name} is already running on ${to}`);
+    }
+    const group = this.rules(vm)
+      .movingWith(vm)
+      .map((it) => (it === vm ? own : this.#partner(own, it)));
+    const hosts = to === undefined ? among.filter((it) => it !== own.from) : [to];
+    const refusals: Refusal[] = [];
+    const able: Target[] = [];
+    for (const host of hosts) {
+      const movers = group.filter(({ from }) => from !== host);
+      const refusal = this.refusal(vm, movers, host, options);
+      if (refusal === null) able.push(this.#targets.get(host) as Target);
+      else refusals.push(refusal);
+    }
+    const best = this.#best(own, able, options.failedHosts ?? []);
+    if (best !== undefined) {
+      return { to: best.host, movers: group.filter(({ from }) => from !== best.host) };
+    }
+    const [first] = refusals;
+    if (to !== undefined && first !== undefined) {
+      throw new HoldfastError(first.code, `${cannot} to ${to}: ${first.text}`, hintOf(first));
+    }
+    const reasons = [...new Set(refusals.map(({ text }) => text))];
+    const texts = reasons.slice(0, reasonsShown);
+    if (reasons.length > reasonsShown) texts.push(`and ${reasons.length - reasonsShown} more`);
+    const why = first === undefined ? 'there is no other host that runs VMs' : texts.join('; ');
+    throw new HoldfastError('no-capacity', `${cannot}: ${why}`, { todo: '' });
+  }
+
+  /** Throws if the VM cannot be migrated now, whatever the target. */
+  mover(vm: VmId): Mover {
+    const { storage, membership } = this.#context;
+    const view = storage.vm(vm);
+    if (view === null) throw new HoldfastError('unknown-vm', `There is no VM ${vm}`);
+    const { name } = view;
+    const report = membership.vms.report(vm);
+    if (report === null) {
+      const todo = `A migration does not start a VM. Use \`holdfast vm start ${name} --on HOST\`.`;
+      const { holder } = view.lock;
+      if (holder === null)
+        throw new HoldfastError('not-running', `VM ${name} is not running`, { todo });
+      throw new HoldfastError('not-running', `VM ${name} is not running on a reachable host`);
+    }
+    const { host, row } = report;
+    const to = this.#moves.get(vm)?.migration.to ?? row.migratingTo;
+    if (to !== undefined) {
+      const todo = `Wait for it, or cancel it: \`holdfast vm migrate ${name} --cancel\`.`;
+      throw new HoldfastError('conflict', `VM ${name} is already migrating to ${to}`, { todo });
+    }
+    if (row.state !== 'running') {
+      throw new HoldfastError('not-running', `VM ${name} is ${row.state} on ${host}`);
+    }
+    if (!this.#targets.has(host)) {
+      throw new HoldfastError('unreachable', `VM ${name} is on ${host}, which is unreachable`);
+    }
+    return { view, from: host, row };
+  }
+
+  /** Why these members of the VM's group cannot migrate to the host; null if they can. */
+  refusal(
+    vm: VmId,
+    movers: readonly Mover[],
+    host: HostId,
+    { unreaching, avoidsQuarantine }: PlanOptions = {},
+  ): Refusal | null {
+    const target = this.#targets.get(host);
+    if (target === undefined) return this.#absence(host);
+    if (target.isDraining === true) {
+      return { code: 'conflict', text: `${host} is in maintenance or is shutting down` };
+    }
+    if (avoidsQuarantine === true && target.isQuarantined === true) {
+      return { code: 'conflict', text: `${host} is quarantined` };
+    }
+    const rule = this.rules(vm).moveRefusal(vm, host);
+    if (rule !== null) return { code: 'conflict', text: rule };
+    for (const mover of movers) {
+      const refusal = this.#incompatibility(mover, target);
+      if (refusal === null) continue;
+      const whose = mover.view.vm === vm ? '' : ` (for ${mover.view.name}, which moves with it)`;
+      return { ...refusal, text: refusal.text + whose };
+    }
+    if (unreaching?.has(host) === true) {
+      return { code: 'inaccessible', text: `${host} does not reach its objects` };
+    }
+    const neededBytes = movers.reduce((sum, { row }) => sum + footprintBytes(row, target.offer), 0);
+    if (neededBytes <= target.freeMemoryBytes) return null;
+    const free = roundSize(Math.max(0, target.freeMemoryBytes));
+    const who = movers.length === 1 ? 'it needs' : `its group of ${movers.length} VMs needs`;
+    const text = `${host} has ${free} of free memory, and ${who} ${formatSize(neededBytes)}`;
+    return { code: 'no-capacity', text };
+  }
+
+  #partner(own: Mover, vm: VmId): Mover {
+    try {
+      return this.mover(vm);
+    } catch (error) {
+      if (!(error instanceof HoldfastError)) throw error;
+      const text = `Cannot migrate VM ${own.view.name} without its group: ${error.message}`;
+      throw new HoldfastError('conflict', text);
+    }
+  }
+
+  #best(own: Mover, able: Target[], failedHosts: readonly HostId[]): Target | undefined {
+    const { vm, dataHosts } = own.view;
+    const preferences = {
+      prefer: null,
+      failedHosts,
+      dataHosts,
+      affinity: this.rules(vm).unitOf(vm)?.affinity,
+      antiAffinityCounts: this.rules(vm).antiAffinityCounts(vm),
+    };
+    return able.sort((a, b) => compareHosts(a, b, preferences))[0];
+  }
+
+  /** An error names a required affinity only if it allows no other host. */
+  #candidates({ view: { vm }, from }: Mover): HostId[] {
+    const { self, membership } = this.#context;
+    const hosts = [self, ...membership.hosts()].filter((host) => !this.#isWitness(host)).sort();
+    const { required = false, hosts: named = [] } = this.rules(vm).unitOf(vm)?.affinity ?? {};
+    const allowed = hosts.filter((host) => host !== from && named.includes(host));
+    return required && allowed.length > 0 ? allowed : hosts;
+  }
+
+  #isWitness(host: HostId): boolean {
+    const { self, kind, membership } = this.#context;
+    return (host === self ? kind : membership.member(host)?.beat?.kind) === 'witness';
+  }
+
+  #absence(host: HostId): Refusal {
+    if (!this.#context.membership.has(host)) {
+      return { code: 'unknown-host', text: `there is no host ${host}` };
+    }
+    return this.#isWitness(host)
+      ? { code: 'conflict', text: `${host} is a witness and runs no VMs` }
+      : { code: 'unreachable', text: `${host} is down or unreachable` };
+  }
+
+  /** The guest moves with the hardware that it was started with, whatever its definition says since. */
+  #incompatibility({ view, from, row }: Mover, target: Target): Refusal | null {
+    const { host, offer, cpus } = target;
+    const unmet = unmetRequirement(requirementsOf(view.activeSpec, view.needs), offer);
+    if (unmet !== null) return { code: 'conflict', text: `${host} has no ${unmet}` };
+    const { accelerator, cpu } = this.#targets.get(from)?.offer ?? {};
+    if (accelerator !== offer?.accelerator) {
+      const text = `${host} uses the accelerator ${offer?.accelerator}, and ${from} uses ${accelerator}`;
+      return { code: 'conflict', text };
+    }
+    if (cpu !== undefined && offer?.cpu !== undefined && cpu.vendor !== offer.cpu.vendor) {
+      const text = `${host} has a processor of ${offer.cpu.vendor}, and a guest that runs on ${cpu.vendor} moves there only by a stop and a start`;
+      return { code: 'conflict', text };
+    }
+    if (row.cpus > cpus) {
+      const text = `${host} has ${cpus} ${cpus === 1 ? 'CPU' : 'CPUs'}, and it needs ${row.cpus}`;
+      return { code: 'no-capacity', text };
+    }
+    if (!this.#reaches(host, from) || !this.#reaches(from, host)) {
+      return {
+        code: 'unreachable',
+        text: `the storage network does not connect ${from} and ${host}`,
+      };
+    }
+    return null;
+  }
+
+  #reaches(host: HostId, other: HostId): boolean {
+    const { self, storage, membership } = this.#context;
+    const hosts = host === self ? storage.reachableHosts() : membership.member(host)?.list?.reaches;
+    return hosts?.includes(other) === true;
+  }
+}
+
+function hintOf({ code }: Refusal): { todo?: string } {
+  return code === 'conflict' ? { todo: '' } : {};
+}

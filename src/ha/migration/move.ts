@@ -1,0 +1,41 @@
+// A move: a migration, with what the master needs to carry it out. The master copies moves to its agents, so that its
+// successor can continue.
+
+import { hasEnded, type Migration } from '../../model/ha/migration.ts';
+import type { Epoch } from '../../model/ids.ts';
+import type { OrderedStart } from '../failover/io.ts';
+
+export interface Move {
+  readonly migration: Migration;
+  /** The same for the moves of one request, which are those of a `together` group. */
+  readonly batch: string;
+  /** The source's daemon and the guest when the move was queued. No later daemon or guest is migrated for it. */
+  readonly instance: string;
+  readonly epoch: Epoch;
+  readonly cpus: number;
+  readonly memoryBytes: number;
+  /** The request named the target. */
+  readonly isPinned: boolean;
+  readonly moveReplicas: boolean;
+  /** Failed moves with the same cause are attempts at the same thing. */
+  readonly cause: string;
+  /** The master has inferred the outcome. A report of the source replaces it. */
+  readonly isInferred?: boolean;
+}
+
+export function isQueued({ migration }: Move): boolean {
+  return migration.phase === 'queued';
+}
+
+export function isRunning(move: Move): boolean {
+  return !isQueued(move) && !hasEnded(move.migration);
+}
+
+/** What the move needs on its target. */
+export function reservationOf({ migration: { vm, to }, cpus, memoryBytes }: Move): OrderedStart {
+  return { vm, host: to, cpus, memoryBytes };
+}
+
+export function withMigration(move: Move, change: Partial<Migration>): Move {
+  return { ...move, migration: { ...move.migration, ...change } };
+}

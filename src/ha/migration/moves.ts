@@ -1,0 +1,277 @@
+// The move queue's part on each host: passes requests to the master, keeps a copy of its moves, and runs the queue while
+// this host is master.
+
+import { asHoldfastError, HoldfastError, isError } from '../../model/errors.ts';
+import {
+  hasEnded,
+  type Migration,
+  type MigrationReason,
+  type MigrationRequest,
+} from '../../model/ha/migration.ts';
+import type { HostId, VmId } from '../../model/ids.ts';
+import type { TypedReply } from '../../peer/typed-peer.ts';
+import { pause } from '../../ports/clock.ts';
+import type { OrderedStart } from '../failover/io.ts';
+import { unknownOutcomes } from '../messages.ts';
+import type { Moves, RuleViolation } from './api.ts';
+import type { FailoverState, MoveContext } from './context.ts';
+import { moveLimits } from './limits.ts';
+import type { MoveMessages, MovesUpdate } from './messages.ts';
+import { isRunning, type Move, reservationOf } from './move.ts';
+import { MovePlanner } from './move-planner.ts';
+import { MoveQueue } from './move-queue.ts';
+import { MoveTable } from './move-table.ts';
+import { inferOutcome } from './outcome.ts';
+import { Preemption } from './preemption.ts';
+import { Publisher } from './publisher.ts';
+import { RuleMoves } from './rule-moves.ts';
+import { SourceAgent } from './source-agent.ts';
+
+const migrationLevel = 2;
+
+interface Mastership {
+  readonly queue: MoveQueue;
+  readonly publisher: Publisher;
+  readonly ruleMoves: RuleMoves;
+  readonly preemption: Preemption;
+  /** Since when the failovers have been busy; null if they are not. */
+  busySinceMs: number | null;
+  isReady: boolean;
+}
+
+export class MoveModule implements Moves {
+  readonly #context: MoveContext;
+  readonly #table = new MoveTable((migration) => this.#ended(migration));
+  readonly #source: SourceAgent;
+  readonly #waiters = new Map<string, ((migration: Migration) => void)[]>();
+  #mastership: Mastership | null = null;
+  #lastMaster: HostId | null = null;
+  #violations: { readonly list: readonly RuleViolation[]; readonly atMs: number } | null = null;
+
+  constructor(context: MoveContext) {
+    this.#context = context;
+    this.#source = new SourceAgent(context);
+    const { peer, clock } = context;
+    peer.on('moves.request', (_from, request, _payload, reply) =>
+      this.#asMaster(reply, (queue) => queue.request(request)),
+    );
+    peer.on('moves.cancel', (_from, { vm }, _payload, reply) =>
+      this.#asMaster(reply, (queue) => queue.cancel(vm)),
+    );
+    peer.on('moves.list', (_from, { id }, _payload, reply) =>
+      reply.ok(
+        this.#table.all().filter(({ migration }) => id === undefined || migration.id === id),
+      ),
+    );
+    peer.on('moves.report', (from, migrations, _payload, reply) =>
+      this.#asMaster(reply, async (queue) => {
+        queue.reported(from, migrations, clock.now());
+        return null;
+      }),
+    );
+    peer.on('moves.update', (from, update) => this.#updated(from, update));
+  }
+
+  async request(
+    vm: VmId,
+    reason: MigrationReason,
+    request: MigrationRequest = {},
+  ): Promise<Migration[]> {
+    if (this.#context.level() < migrationLevel) throw this.#levelTooLow();
+    const moves = await this.#askMaster('moves.request', { vm, reason, request });
+    this.#copy(moves.filter(({ migration }) => this.#table.get(migration.id) === undefined));
+    return moves.map(({ migration }) => migration);
+  }
+
+  refusal(vm: VmId, to?: HostId): string | null {
+    if (this.#context.level() < migrationLevel) return this.#levelTooLow().message;
+    try {
+      new MovePlanner(this.#context, this.#table.active()).plan(vm, { to });
+      return null;
+    } catch (error) {
+      return asHoldfastError(error).message;
+    }
+  }
+
+  async cancel(vm: VmId): Promise<void> {
+    if (this.#context.level() < migrationLevel) throw this.#levelTooLow();
+    const moves = await this.#askMaster('moves.cancel', { vm });
+    await Promise.all(moves.map((id) => this.wait(id)));
+  }
+
+  async list(): Promise<Migration[]> {
+    await this.#fetch({});
+    const all = this.#table.all().map(({ migration }) => migration);
+    return all.sort((a, b) => a.startedAt - b.startedAt);
+  }
+
+  active(): Migration[] {
+    return this.#table.active().map(({ migration }) => migration);
+  }
+
+  async get(id: string): Promise<Migration> {
+    if (this.#table.get(id) === undefined) await this.#fetch({ id });
+    const move = this.#table.get(id);
+    if (move !== undefined) return move.migration;
+    const todo = 'Run `holdfast vm migrations` to see the recent ones.';
+    throw new HoldfastError('unknown-object', `There is no migration ${id}`, { todo });
+  }
+
+  async wait(id: string): Promise<Migration> {
+    const first = await this.get(id);
+    const migration = this.#table.get(id)?.migration ?? first;
+    if (hasEnded(migration)) return migration;
+    return new Promise((resolve) => {
+      this.#waiters.set(id, [...(this.#waiters.get(id) ?? []), resolve]);
+    });
+  }
+
+  violations(): readonly RuleViolation[] {
+    if (this.#mastership !== null) return this.#mastership.ruleMoves.violations;
+    const { list = [], atMs = 0 } = this.#violations ?? {};
+    return this.#context.clock.now() - atMs < 3 * moveLimits.refreshMs ? list : [];
+  }
+
+  /** The memory and CPUs that active moves need on their targets. */
+  reservations(): OrderedStart[] {
+    return this.#table.active().map(reservationOf);
+  }
+
+  forgetVm(vm: VmId): void {
+    this.#table.forgetVm(vm);
+  }
+
+  elected(): void {
+    const publisher = new Publisher(this.#context, this.#table);
+    const queue = new MoveQueue(this.#context, this.#table, (move) => {
+      publisher.changed(move);
+      this.#context.scheduleTurn();
+    });
+    const ruleMoves = new RuleMoves(this.#context, this.#table, queue);
+    const preemption = new Preemption(this.#context, queue);
+    this.#mastership = {
+      queue,
+      publisher,
+      ruleMoves,
+      preemption,
+      busySinceMs: null,
+      isReady: false,
+    };
+  }
+
+  abdicated(): void {
+    this.#mastership?.queue.close();
+    this.#mastership = null;
+  }
+
+  /** Call it at least once per heartbeat interval. `failovers` is null on an agent. */
+  advance(failovers: FailoverState | null, nowMs: number): void {
+    const master = this.#context.master();
+    if (master !== this.#lastMaster) this.#source.masterChanged();
+    this.#lastMaster = master;
+    this.#source.advance(nowMs);
+    const mastership = this.#mastership;
+    if (mastership === null || failovers === null) return this.#settleOrphans(nowMs);
+    mastership.isReady = failovers.isReady;
+    if (!failovers.isReady || this.#context.level() < migrationLevel) return;
+    mastership.busySinceMs = failovers.isBusy ? (mastership.busySinceMs ?? nowMs) : null;
+    const isHeld =
+      nowMs - (mastership.busySinceMs ?? Number.NEGATIVE_INFINITY) < moveLimits.failoverHoldMs;
+    mastership.preemption.advance(
+      failovers.lackingCapacity,
+      this.#table.active().filter(isRunning),
+    );
+    mastership.queue.advance(nowMs, !isHeld);
+    mastership.ruleMoves.advance(nowMs, !isHeld);
+    mastership.publisher.advance(this.violations(), nowMs);
+  }
+
+  /** Ends the moves that only an earlier master knew. */
+  #settleOrphans(nowMs: number): void {
+    for (const move of this.#table.active()) {
+      if (nowMs - this.#table.updatedAtMs(move.migration.id) < moveLimits.orphanedMs) continue;
+      const silence = `${this.#context.self} lost contact with the master that had ordered it`;
+      this.#table.put(inferOutcome(this.#context, move, silence), nowMs);
+    }
+  }
+
+  #updated(from: HostId, { moves, violations }: MovesUpdate): void {
+    if (from !== this.#context.master()) return;
+    this.#violations = { list: violations, atMs: this.#context.clock.now() };
+    this.#copy(moves);
+  }
+
+  #copy(moves: readonly Move[]): void {
+    if (this.#mastership !== null) return;
+    for (const move of moves) this.#table.put(move, this.#context.clock.now());
+  }
+
+  /** Brings the copy up to date, if the master answers. */
+  async #fetch(which: { readonly id?: string }): Promise<void> {
+    const { peer, level } = this.#context;
+    const master = this.#context.master();
+    if (master === null || level() < migrationLevel) return;
+    this.#copy(
+      await peer.ask(master, 'moves.list', which, moveLimits.reachTimeoutMs).catch(() => []),
+    );
+  }
+
+  #ended(migration: Migration): void {
+    for (const resolve of this.#waiters.get(migration.id) ?? []) resolve(migration);
+    this.#waiters.delete(migration.id);
+  }
+
+  /** A request is repeated only if it was certainly not carried out. */
+  async #askMaster<Name extends 'moves.request' | 'moves.cancel'>(
+    type: Name,
+    body: MoveMessages[Name]['request'],
+  ): Promise<MoveMessages[Name]['response']> {
+    const { peer, clock, self } = this.#context;
+    const askedAtMs = clock.now();
+    const deadlineMs = askedAtMs + moveLimits.masterWaitMs;
+    const timeoutMs =
+      moveLimits.requestTimeoutMs + (type === 'moves.cancel' ? moveLimits.abortTimeoutMs : 0);
+    for (; clock.now() < deadlineMs; await pause(clock, moveLimits.reportMs / 2)) {
+      if (this.#context.hasStalledSince(askedAtMs)) {
+        throw new HoldfastError('unreachable', `${self} was stalled; try again`);
+      }
+      const master = this.#context.master();
+      if (master === null || (master !== self && !peer.isConnected(master))) continue;
+      try {
+        return await peer.ask(master, type, body, timeoutMs);
+      } catch (thrown) {
+        if (isError(thrown, 'no-master')) continue;
+        const { code } = asHoldfastError(thrown);
+        const isLost = master !== self && (code === 'timeout' || !peer.isConnected(master));
+        if (!unknownOutcomes.includes(code) || !isLost) throw thrown;
+        const todo = 'Run `holdfast vm migrations` to see whether it got the request.';
+        throw new HoldfastError('outcome-unknown', `The master ${master} did not answer`, { todo });
+      }
+    }
+    throw new HoldfastError('no-master', `${self} has no HA master, which orders migrations`);
+  }
+
+  #asMaster<Response>(
+    reply: TypedReply<Response>,
+    act: (queue: MoveQueue) => Promise<Response>,
+  ): void {
+    const { self, master, scheduleTurn } = this.#context;
+    const mastership = this.#mastership;
+    if (mastership?.isReady !== true || master() !== self) {
+      reply.fail(new HoldfastError('no-master', `${self} is not the master`));
+      return;
+    }
+    act(mastership.queue).then(
+      (response) => {
+        scheduleTurn();
+        reply.ok(response);
+      },
+      (error: unknown) => reply.fail(asHoldfastError(error)),
+    );
+  }
+
+  #levelTooLow(): HoldfastError {
+    const text = `Live migration requires feature level ${migrationLevel}, and the cluster is at level ${this.#context.level()}`;
+    return new HoldfastError('upgrade-required', text);
+  }
+}

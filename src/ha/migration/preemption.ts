@@ -1,0 +1,58 @@
+// Failovers win over migrations: a running move is cancelled if its target holds memory for it that a VM lacks for its
+// restart. Each waiting VM is considered once, when it begins to wait. If it does not use the memory then, something
+// else is in its way, and later moves are left alone.
+
+import { footprintBytes } from '../../model/ha/footprint.ts';
+import { restartFacts } from '../../model/ha/protection.ts';
+import type { VmId } from '../../model/ids.ts';
+import type { Waiting } from '../api.ts';
+import { fits, placeable } from '../placement/placement.ts';
+import type { MoveContext } from './context.ts';
+import type { Move } from './move.ts';
+import type { MoveQueue } from './move-queue.ts';
+
+export class Preemption {
+  readonly #context: MoveContext;
+  readonly #queue: MoveQueue;
+  #considered = new Set<VmId>();
+
+  constructor(context: MoveContext, queue: MoveQueue) {
+    this.#context = context;
+    this.#queue = queue;
+  }
+
+  /** `waiting`: the VMs that wait for capacity. */
+  advance(waiting: readonly Pick<Waiting, 'vm' | 'name'>[], running: readonly Move[]): void {
+    const before = this.#considered;
+    this.#considered = new Set(waiting.map(({ vm }) => vm));
+    let moves = running.filter(({ migration }) => migration.phase !== 'switching');
+    for (const { vm, name } of waiting) {
+      if (moves.length === 0) return;
+      if (before.has(vm)) continue;
+      const victims = this.#inTheWayOf(vm, moves);
+      for (const move of victims)
+        this.#queue.preempt(move, `the restart of VM ${name} needs its memory`);
+      moves = moves.filter((move) => !victims.includes(move));
+    }
+  }
+
+  /** The fewest moves to one host without which the VM fits there. */
+  #inTheWayOf(vm: VmId, moves: readonly Move[]): Move[] {
+    const { storage, membership, targets } = this.#context;
+    const view = storage.vm(vm);
+    if (view === null) return [];
+    const need = placeable(restartFacts(view.spec, view.needs), (host) => membership.has(host));
+    const rules = this.#queue.planner().rules(vm);
+    for (const target of targets()) {
+      if (fits(need, target) || rules.startRefusal(vm, target.host) !== null) continue;
+      const incoming = moves.filter(({ migration }) => migration.to === target.host);
+      incoming.sort((a, b) => b.memoryBytes - a.memoryBytes);
+      let { freeMemoryBytes } = target;
+      for (const [index, move] of incoming.entries()) {
+        freeMemoryBytes += footprintBytes(move, target.offer);
+        if (fits(need, { ...target, freeMemoryBytes })) return incoming.slice(0, index + 1);
+      }
+    }
+    return [];
+  }
+}

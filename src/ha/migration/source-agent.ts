@@ -1,0 +1,129 @@
+// The source's side of the queue: carries out the master's orders, and reports this host's migrations to whichever
+// host is master. That is also how a new master learns of them.
+
+import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
+import { hasEnded, type Migration } from '../../model/ha/migration.ts';
+import type { HostId, VmId } from '../../model/ids.ts';
+import { noPayload } from '../../peer/frame.ts';
+import type { MoveContext } from './context.ts';
+import { moveLimits } from './limits.ts';
+import type { Move } from './move.ts';
+
+export class SourceAgent {
+  readonly #context: MoveContext;
+  /** Migrations that the runner does not list: it has not begun them yet, or has refused them. */
+  readonly #unlisted = new Map<string, Migration>();
+  /** Ended migrations that a master has confirmed. */
+  #confirmed = new Set<string>();
+  #isReportDue = false;
+  #reportedAtMs = Number.NEGATIVE_INFINITY;
+
+  constructor(context: MoveContext) {
+    this.#context = context;
+    const { peer, runner } = context;
+    runner.migrations.onChange(() => this.#changed());
+    peer.on('moves.begin', (from, move, _payload, reply) => {
+      const refusal = this.#notMaster(from) ?? this.#outdated(move);
+      if (refusal !== null) return reply.fail(refusal);
+      reply.ok(null);
+      void this.#migrate(move);
+    });
+    peer.on('moves.pullReplicas', (_from, { vm }, _payload, reply) => {
+      context.storage.moveReplicasTo(vm, context.self).then(
+        () => reply.ok(null),
+        (error: unknown) => reply.fail(asHoldfastError(error)),
+      );
+    });
+    peer.on('moves.abort', (from, { vm }, _payload, reply) => {
+      const refusal = this.#notMaster(from);
+      if (refusal !== null) return reply.fail(refusal);
+      runner.migrations.cancel(vm).then(
+        () => reply.ok(null),
+        (error: unknown) => reply.fail(asHoldfastError(error)),
+      );
+    });
+  }
+
+  advance(nowMs: number): void {
+    const { peer, runner } = this.#context;
+    const master = this.#context.master();
+    if (master === null) return;
+    if (!this.#isReportDue && nowMs < this.#reportedAtMs + moveLimits.reportMs) return;
+    this.#isReportDue = false;
+    const listed = runner.migrations.list();
+    for (const { id } of listed) this.#unlisted.delete(id);
+    const all = [...listed, ...this.#unlisted.values()];
+    const report = all.filter(({ id }) => !this.#confirmed.has(id));
+    if (report.length === 0) return;
+    this.#reportedAtMs = nowMs;
+    this.#confirmed = new Set(all.map(({ id }) => id).filter((id) => this.#confirmed.has(id)));
+    peer.request(
+      master,
+      'moves.report',
+      report,
+      noPayload,
+      moveLimits.requestTimeoutMs,
+      (error) => {
+        if (error !== null) return;
+        for (const { id } of report.filter(hasEnded)) {
+          this.#confirmed.add(id);
+          this.#unlisted.delete(id);
+        }
+      },
+    );
+  }
+
+  /** The last master may have failed before it passed on what it had confirmed. */
+  masterChanged(): void {
+    this.#confirmed.clear();
+    this.#isReportDue = true;
+  }
+
+  #changed(): void {
+    this.#isReportDue = true;
+    this.#context.scheduleTurn();
+  }
+
+  #notMaster(from: HostId): HoldfastError | null {
+    const master = this.#context.master();
+    if (master === from) return null;
+    const text = `${this.#context.self} follows ${master ?? 'no master'} and refuses requests from ${from}`;
+    return new HoldfastError('no-master', text);
+  }
+
+  /** The runner remembers ids only while it runs, so an order for an earlier daemon might be a repetition. */
+  #outdated({ instance }: Move): HoldfastError | null {
+    if (instance === this.#context.instance) return null;
+    return new HoldfastError('conflict', `the daemon on ${this.#context.self} was restarted`);
+  }
+
+  async #migrate({ migration, moveReplicas }: Move): Promise<void> {
+    const { runner, clock } = this.#context;
+    const { id, vm, to, reason, bandwidthBytesPerSecond, autoConverge } = migration;
+    this.#unlisted.set(id, migration);
+    try {
+      const { phase } = await runner.migrations.start({
+        id,
+        vm,
+        to,
+        reason,
+        ...(bandwidthBytesPerSecond === undefined ? {} : { bandwidthBytesPerSecond }),
+        ...(autoConverge === undefined ? {} : { autoConverge }),
+      });
+      this.#unlisted.delete(id);
+      if (phase === 'completed' && moveReplicas) this.#pullReplicas(to, vm, migration.name);
+    } catch (thrown) {
+      const error = asHoldfastError(thrown).message;
+      this.#unlisted.set(id, { ...migration, phase: 'failed', endedAt: clock.wallTime(), error });
+    }
+    this.#changed();
+  }
+
+  #pullReplicas(to: HostId, vm: VmId, name: string): void {
+    const { peer, emit } = this.#context;
+    peer.ask(to, 'moves.pullReplicas', { vm }, moveLimits.requestTimeoutMs).catch((error) => {
+      const text = `The replicas of VM ${name} do not follow it to ${to}: ${asHoldfastError(error).message}`;
+      emit('storage.moveRefused', text, { id: vm, name });
+    });
+  }
+}

@@ -1,0 +1,241 @@
+// Converts the definition of a VM from libvirt, Proxmox or OVF into a Holdfast request. It opens no file, so the CLI
+// and the API share it. See docs/operating/import.md.
+
+import { limits } from '../model/limits.ts';
+import { vmNameRule } from '../model/names.ts';
+import { type FirmwareSettings, firmwareSettingsOf } from '../model/vm/firmware.ts';
+import {
+  cpusOf,
+  labelsOf,
+  type MachineSettings,
+  machineSettingsOf,
+  maxDescriptionLength,
+  maxTags,
+  tagPattern,
+  type VmLabels,
+} from '../model/vm/machine-settings.ts';
+import { maxNics, type NicModel, nicModels } from '../model/vm/nic.ts';
+import type { BootDevice } from '../model/vm/vm.ts';
+import { cpuOf, type Destination } from './cpu.ts';
+import { type ConvertedDisk, type DriveOptions, Drives, type NeededFile } from './drives.ts';
+import {
+  type BootEntry,
+  type DefinitionFormat,
+  type ForeignNic,
+  type ForeignVm,
+  invalid,
+  type Omission,
+  Omissions,
+} from './foreign-vm.ts';
+import { readLibvirt } from './libvirt/domain.ts';
+import { type Attachment, Mapper, type Mapping } from './mappings.ts';
+import { readOvf } from './ovf/envelope.ts';
+import { readProxmox } from './proxmox/vm.ts';
+import { parseXml } from './xml.ts';
+
+export const maxDefinitionBytes = 2 ** 20;
+
+export interface ConversionOptions extends DriveOptions {
+  readonly name?: string | undefined;
+  readonly networks?: Mapping | undefined;
+  readonly disks?: Mapping | undefined;
+  readonly destination?: Destination | undefined;
+}
+
+type ConvertedNic = Partial<{
+  bridge: string;
+  vlan: number;
+  user: true;
+  mac: string;
+  model: NicModel;
+  mtu: number;
+}>;
+
+/** A request to create a VM, without the sizes that only its files tell. */
+export interface ConvertedVm extends MachineSettings, VmLabels, FirmwareSettings {
+  readonly name: string;
+  readonly cpus: number;
+  readonly cpuModel?: string;
+  readonly cpuFlags?: readonly string[];
+  readonly memoryBytes: number;
+  readonly boot: 'disk';
+  readonly bootOrder?: readonly BootDevice[];
+  readonly disks: readonly ConvertedDisk[];
+  readonly nics: readonly ConvertedNic[];
+}
+
+interface NetworkUse {
+  readonly nic: string;
+  readonly label: string;
+  readonly network: string;
+  /** False: the card has neither a bridge nor `user`, and needs a mapping. */
+  readonly attached: boolean;
+}
+
+export interface Conversion {
+  readonly format: DefinitionFormat;
+  readonly vm: ConvertedVm;
+  readonly files: readonly NeededFile[];
+  readonly networks: readonly NetworkUse[];
+  readonly omissions: readonly Omission[];
+  /** Keys of the mappings that match nothing in the definition. */
+  readonly unusedMappings: readonly string[];
+}
+
+/** Throws `bad-request`. */
+export function convertDefinition(text: string, options: ConversionOptions = {}): Conversion {
+  const omissions = new Omissions();
+  const [format, foreign] = readDefinition(
+    text.replace(/^\ufeff/, '').replace(/\r\n?/g, '\n'),
+    omissions,
+  );
+  const [networkMapper, diskMapper] = [new Mapper(options.networks), new Mapper(options.disks)];
+  const drives = new Drives(foreign, diskMapper, options, omissions);
+  const cards = foreign.nics.flatMap((nic) => {
+    const attachment = networkMapper.attachment(nic);
+    if (attachment === null) omissions.add(`network card ${nic.label}`, 'mapped to none');
+    return attachment === null ? [] : [{ nic, attachment }];
+  });
+  if (cards.length > maxNics) {
+    throw invalid(
+      `The VM has ${cards.length} network cards; the most is ${maxNics}`,
+      'Map some of them to none.',
+    );
+  }
+  if (cards.length > 0) {
+    omissions.add(
+      'PCI addresses',
+      'a guest that names its network interfaces by address sees other names',
+    );
+  }
+  const networks = cards.map(({ nic: { label, network }, attachment }, index) => ({
+    nic: `nic${index}` as const,
+    label,
+    network,
+    attached: attachment !== undefined,
+  }));
+  const names = new Map([
+    ...drives.names,
+    ...networks.map(({ label, nic }) => [label, nic] as const),
+  ]);
+  const { uefi, secureBoot, tpm } = foreign;
+  const vm: ConvertedVm = {
+    name: options.name ?? nameOf(foreign, omissions),
+    ...labelsFor(foreign, omissions),
+    ...machineOf(foreign, omissions),
+    ...cpuOf(foreign, options.destination, omissions),
+    ...firmwareSettingsOf({ firmware: uefi ? 'uefi' : 'bios', secureBoot, tpm }),
+    boot: 'disk',
+    ...bootOrderOf(foreign.bootOrder, names),
+    disks: drives.disks,
+    nics: cards.map(({ nic, attachment }) => nicOf(nic, attachment, omissions)),
+  };
+  const unusedMappings = [...networkMapper.unused, ...diskMapper.unused];
+  return { format, vm, files: drives.files, networks, omissions: omissions.list, unusedMappings };
+}
+
+function readDefinition(text: string, omissions: Omissions): [DefinitionFormat, ForeignVm] {
+  const kinds = "libvirt's domain XML, a Proxmox VM configuration or an OVF descriptor";
+  if (text.trimStart().startsWith('<')) {
+    const root = parseXml(text);
+    // libvirt keeps the state of a running domain in such a wrapper.
+    const domain = root.name === 'domstatus' ? root.one('domain') : root;
+    if (domain?.name === 'domain') return ['libvirt', readLibvirt(domain, omissions)];
+    if (root.name === 'Envelope') return ['ovf', readOvf(root, omissions)];
+    throw invalid(`Expected ${kinds}, found XML with the root <${root.name}>`);
+  }
+  if (/^[ \t]*((ide|sata|scsi|virtio|net)\d+|ostype|smbios1|rootfs):/m.test(text)) {
+    return ['proxmox', readProxmox(text, omissions)];
+  }
+  const todo = /^virtualHW\.version/im.test(text)
+    ? 'Export a VMware VM first: `ovftool VM.vmx VM.ova`.'
+    : '';
+  throw invalid(`Expected ${kinds}`, todo);
+}
+
+function nameOf({ name }: ForeignVm, omissions: Omissions): string {
+  if (vmNameRule.allows(name)) return name;
+  const words = name
+    .normalize('NFKD')
+    .replace(/\p{M}/gu, '')
+    .replace(/[^\w.]+/g, '-');
+  const valid =
+    words
+      .replace(/^[._-]+/, '')
+      .slice(0, limits.maxNameLength)
+      .replace(/[._-]+$/, '') || 'imported';
+  omissions.add(`name ${JSON.stringify(name)}`, `replaced by ${valid}`);
+  return valid;
+}
+
+function labelsFor({ tags = [], description = '' }: ForeignVm, omissions: Omissions): VmLabels {
+  const kept = tags.filter((tag) => new RegExp(tagPattern).test(tag)).slice(0, maxTags);
+  for (const tag of tags)
+    if (!kept.includes(tag)) omissions.add(`tag ${tag}`, 'invalid, or one too many');
+  if (description.length > maxDescriptionLength) {
+    omissions.add(
+      'the end of the description',
+      `at most ${maxDescriptionLength} characters are kept`,
+    );
+  }
+  const start = description.slice(0, maxDescriptionLength).replace(/\p{Cs}|(?![\n\t])\p{Cc}/gu, '');
+  return labelsOf({ tags: kept, description: start });
+}
+
+function machineOf(vm: ForeignVm, omissions: Omissions) {
+  const { cpus, os = 'linux', balloon, watchdog } = vm;
+  const hex = vm.uuid?.replace(/[\s{}-]/g, '');
+  const uuid = hex && /^(\w{8})(\w{4})(\w{4})(\w{4})(\w{12})$/.exec(hex)?.slice(1).join('-');
+  if (vm.uuid !== undefined && !/^[0-9a-f]{32}$/i.test(hex ?? ''))
+    throw invalid(`${JSON.stringify(vm.uuid)} is not a UUID`);
+  const fits = cpusOf(vm.topology) === cpus && Number.isInteger(vm.topology?.sockets);
+  if (vm.topology !== undefined && !fits)
+    omissions.add('CPU topology', `it does not match the ${cpus} vCPUs in use`);
+  return {
+    cpus,
+    memoryBytes: Math.ceil(vm.memoryBytes / 2 ** 20) * 2 ** 20,
+    ...machineSettingsOf({
+      os,
+      balloon,
+      watchdog,
+      ...(uuid && { uuid }),
+      ...(fits && cpus > 1 && vm.topology && { topology: vm.topology }),
+    }),
+  };
+}
+
+/** Without an entry that the VM still has, the default order applies. */
+function bootOrderOf(
+  entries: readonly BootEntry[],
+  names: ReadonlyMap<string, BootDevice>,
+): Pick<ConvertedVm, 'bootOrder'> {
+  const present = new Set<string>(names.values());
+  const first = { disk: 'disk0', cdrom: 'cdrom', net: 'nic0' };
+  const order = entries.flatMap((entry): BootDevice | [] => {
+    if (typeof entry !== 'string') return names.get(entry.label) ?? [];
+    return present.has(first[entry]) ? entry : [];
+  });
+  return order.length === 0 ? {} : { bootOrder: [...new Set(order)] };
+}
+
+function nicOf(
+  nic: ForeignNic,
+  attachment: Attachment | undefined,
+  omissions: Omissions,
+): ConvertedNic {
+  const { label, mtu } = nic;
+  // A guest without virtio drivers has one for Intel's card.
+  const model = nicModels.find((one) => one === nic.model) ?? 'e1000e';
+  if (model !== nic.model) omissions.add(`${label}: model ${nic.model}`, `replaced by ${model}`);
+  const mac = nic.mac?.toLowerCase().replace(/[:.-]/g, '');
+  if (mac === undefined)
+    omissions.add(`${label}: MAC address`, 'the definition has none, so the card gets a new one');
+  else if (!/^[0-9a-f]{12}$/.test(mac))
+    throw invalid(`${label}: ${JSON.stringify(nic.mac)} is not a MAC address`);
+  return {
+    ...attachment,
+    ...(mac && { mac: mac.replace(/(..)(?!$)/g, '$1:') }),
+    model,
+    ...(mtu === undefined ? {} : { mtu }),
+  };
+}

@@ -1,0 +1,226 @@
+// Converts a foreign VM's disks, CD-ROMs and firmware state, and lists the files that their content comes from.
+
+import { limits } from '../model/limits.ts';
+import {
+  bandwidthRange,
+  type DiskBus,
+  type DiskSettings,
+  diskSettingsOf,
+  iopsKeys,
+  limitKeys,
+  maxIops,
+  serialPattern,
+} from '../model/vm/disk-settings.ts';
+import { efivarsName, tpmName } from '../model/vm/firmware.ts';
+import { type DiskFormat, diskFormats } from '../model/vm/path-disk.ts';
+import { type BootDevice, cdromNames } from '../model/vm/vm.ts';
+import {
+  type Content,
+  type ForeignDisk,
+  type ForeignVm,
+  invalid,
+  type Location,
+  type Omissions,
+} from './foreign-vm.ts';
+import type { Mapper, Place } from './mappings.ts';
+
+export interface ConvertedDisk extends DiskSettings {
+  readonly sizeBytes?: number;
+  readonly path?: string;
+  readonly format?: DiskFormat;
+  readonly storage?: string;
+  readonly image?: string;
+}
+
+/** Content that has to be copied into the new VM. */
+export interface NeededFile {
+  /** `disk0`, `cdrom`, `efivars`, `tpm` and so on. */
+  readonly disk: string;
+  readonly label: string;
+  /** As the definition names it. */
+  readonly source: string;
+  /** After the mappings; null if it needs one. */
+  readonly path: string | null;
+  /** `path` is a file of the OVF package. */
+  readonly inPackage: boolean;
+  readonly gzip: boolean;
+  readonly format: string | null;
+  readonly sizeBytes: number | null;
+  readonly backingFiles: readonly string[];
+  /** If it does not exist, the VM can be imported without it. */
+  readonly optional: boolean;
+}
+
+export interface DriveOptions {
+  readonly adopt?: boolean | undefined;
+  readonly diskBus?: DiskBus | undefined;
+  /** The labels of optional files that were not found. */
+  readonly absent?: readonly string[] | undefined;
+}
+
+const ownBuses = new Map<string, DiskBus>([
+  ['virtio', 'virtio'],
+  ['virtio-scsi', 'scsi'],
+  ['sata', 'sata'],
+]);
+
+export class Drives {
+  readonly disks: ConvertedDisk[] = [];
+  readonly files: NeededFile[] = [];
+  /** The new names, by label. */
+  readonly names = new Map<string, BootDevice>();
+  readonly #mapper: Mapper;
+  readonly #options: DriveOptions;
+  readonly #omissions: Omissions;
+
+  constructor(vm: ForeignVm, mapper: Mapper, options: DriveOptions, omissions: Omissions) {
+    this.#mapper = mapper;
+    this.#options = options;
+    this.#omissions = omissions;
+    for (const disk of vm.disks) this.#addDisk(disk, vm.os);
+    const count = this.disks.length;
+    if (count === 0) throw invalid('The VM has no disk, and Holdfast needs at least one');
+    if (count > limits.maxDisks)
+      throw invalid(`The VM has ${count} disks; the most is ${limits.maxDisks}`);
+    for (const cdrom of vm.cdroms) this.#addCdrom(cdrom);
+    // libvirt creates both files at the first start. If neither exists, nothing is lost.
+    const isUnused = vm.uefiVariables !== undefined && this.#isAbsent(vm.uefiVariables);
+    this.#addState(efivarsName, vm.uefiVariables, 'the VM gets new UEFI variables', false);
+    this.#addState(
+      tpmName,
+      vm.tpmState,
+      'the VM gets an empty TPM, which cannot unseal keys',
+      !isUnused,
+    );
+  }
+
+  #isAbsent({ label }: Content): boolean {
+    return this.#options.absent?.includes(label) === true;
+  }
+
+  #addDisk(disk: ForeignDisk, os: ForeignVm['os']): void {
+    const { label } = disk;
+    const place = this.#mapper.place(disk);
+    if (place.kind === 'none') return this.#omissions.add(`disk ${label}`, 'mapped to none');
+    const name = `disk${this.disks.length}` as const;
+    this.names.set(label, name);
+    const settings = diskSettingsOf({ bus: this.#busOf(disk, os), ...this.#settingsOf(disk) });
+    this.disks.push({ ...this.#storageOf(name, disk, place), ...settings });
+  }
+
+  #storageOf(name: string, disk: ForeignDisk, place: Place): ConvertedDisk {
+    if (place.kind === 'image') return { storage: place.storage, image: place.image };
+    if (place.kind === 'empty') {
+      const blocks = Math.ceil(
+        Math.max(disk.sizeBytes ?? 0, limits.minDiskBytes) / limits.blockBytes,
+      );
+      return { sizeBytes: blocks * limits.blockBytes };
+    }
+    if (this.#options.adopt !== true || place.kind === 'unmapped') {
+      this.#need(name, disk, place, false);
+      return {};
+    }
+    const stated = formatOf(disk, place);
+    const format = diskFormats.find((one) => one === stated);
+    if (place.kind === 'file' && format !== undefined) return { path: place.path, format };
+    const what = place.kind === 'file' ? `a ${stated ?? 'foreign'} image` : 'part of a package';
+    throw invalid(
+      `Disk ${disk.label} is ${what}; only a raw or qcow2 file can be adopted`,
+      'Copy it instead.',
+    );
+  }
+
+  /** Every system has a driver for SATA, except Linux's kernels for clouds. */
+  #busOf({ label, controller }: ForeignDisk, os: ForeignVm['os']): DiskBus {
+    const own = ownBuses.get(controller);
+    const bus =
+      this.#options.diskBus ?? own ?? (os === 'linux' && controller !== 'ide' ? 'scsi' : 'sata');
+    if (bus !== own) {
+      this.#omissions.add(
+        `${label}: controller ${controller}`,
+        `replaced by ${bus === 'scsi' ? 'virtio-scsi' : bus}; the guest needs its driver to boot`,
+      );
+    }
+    return bus;
+  }
+
+  #settingsOf({ label, serial, limits: stated = {} }: ForeignDisk): DiskSettings {
+    const isKept = serial !== undefined && new RegExp(serialPattern).test(serial);
+    if (serial !== undefined && !isKept)
+      this.#omissions.add(`${label}: serial ${serial}`, 'not a valid serial number here');
+    const kept = limitKeys.flatMap((key) => {
+      const value = stated[key] ?? 0;
+      const isIops = iopsKeys.some((one) => one === key);
+      const [least, most] = isIops
+        ? [1, maxIops]
+        : [bandwidthRange.minBytes, bandwidthRange.maxBytes];
+      if (value >= least && value <= most) return [[key, value] as const];
+      if (value > 0) this.#omissions.add(`${label}: limit ${key}=${value}`, 'out of range');
+      return [];
+    });
+    return { ...(isKept ? { serial } : {}), limits: Object.fromEntries(kept) };
+  }
+
+  #addCdrom(cdrom: Content): void {
+    const place = this.#mapper.place(cdrom);
+    const name = cdromNames.find((one) => !this.files.some(({ disk }) => disk === one));
+    const item = `CD-ROM ${cdrom.label}`;
+    const why = this.#whyLeftOut(cdrom, place);
+    if (why !== null) return this.#omissions.add(item, why);
+    if (name === undefined)
+      return this.#omissions.add(item, `a VM has at most ${cdromNames.length} drives`);
+    this.names.set(cdrom.label, name);
+    this.#need(
+      name,
+      cdrom,
+      place,
+      place.kind === 'unmapped' || (place.kind === 'file' && !place.isReplaced),
+    );
+  }
+
+  #addState(name: string, state: Content | undefined, result: string, isEssential: boolean): void {
+    if (state === undefined) return;
+    const found = this.#mapper.place(state);
+    // Its object is in the built-in store, so an RBD image has to be exported first.
+    const place: Place = found.kind === 'image' ? { kind: 'unmapped' } : found;
+    const why = this.#whyLeftOut(state, place);
+    if (why !== null) this.#omissions.add(state.label, `${why}; ${result}`, isEssential);
+    else this.#need(name, state, place, state.isImplied === true && !('isReplaced' in place));
+  }
+
+  #whyLeftOut(content: Content, place: Place): string | null {
+    if (place.kind === 'none') return 'mapped to none';
+    if (place.kind === 'image' || place.kind === 'empty') return 'it is not a file';
+    if (!this.#isAbsent(content)) return null;
+    return `${place.kind === 'file' ? place.path : sourceText(content.location)} was not found`;
+  }
+
+  #need(disk: string, content: Content, place: Place, optional: boolean): void {
+    const backing = (content.backing ?? []).map((location) => this.#mapper.locate(location));
+    this.files.push({
+      disk,
+      label: content.label,
+      source: sourceText(content.location),
+      path: place.kind === 'file' ? place.path : place.kind === 'member' ? place.name : null,
+      inPackage: place.kind === 'member',
+      gzip: place.kind === 'member' && place.gzip,
+      format: formatOf(content, place) ?? null,
+      sizeBytes: content.sizeBytes ?? null,
+      backingFiles: backing.flatMap((one) => (one.kind === 'file' ? one.path : [])),
+      optional,
+    });
+  }
+}
+
+/** A file that replaces a disk may have been converted, and then its name says so. */
+function formatOf({ format }: Content, place: Place): string | undefined {
+  if (place.kind !== 'file' || place.isReplaced !== true) return format;
+  return /\.(raw|qcow2|vmdk|vhdx|vdi)$/.exec(place.path)?.[1] ?? format;
+}
+
+function sourceText(location: Location): string {
+  if (location.kind === 'volume') return `${location.storage}:${location.volume}`;
+  if (location.kind === 'path') return location.path;
+  if (location.kind === 'member') return location.name;
+  return location.kind === 'elsewhere' ? location.text : '';
+}

@@ -1,0 +1,169 @@
+// Reads libvirt's domain XML, as `virsh dumpxml` prints it: https://libvirt.org/formatdomain.html
+
+import {
+  assertAtMost,
+  type BootEntry,
+  type ForeignVm,
+  invalid,
+  type Omissions,
+  wholeNumber,
+} from '../foreign-vm.ts';
+import type { XmlNode } from '../xml.ts';
+import { nicLabel, readNics, reportOtherDevices } from './devices.ts';
+import { readDrives } from './drives.ts';
+import { readFirmware } from './firmware.ts';
+
+/** Elements that are read, or that say nothing about the guest. */
+const knownElements = new Set([
+  ...['name', 'uuid', 'title', 'description', 'metadata', 'memory', 'currentMemory', 'vcpu', 'os'],
+  ...['features', 'cpu', 'clock', 'pm', 'devices', 'seclabel', 'resource'],
+  ...['on_poweroff', 'on_reboot', 'on_crash', 'genid'],
+]);
+const knownFeatures = new Set(['acpi', 'apic', 'pae', 'smm', 'vmport', 'hyperv']);
+const essentialElements = new Map([
+  ['commandline', 'arguments for QEMU are not passed on'],
+  ['override', 'properties for QEMU are not passed on'],
+  ['launchSecurity', 'encrypted memory is not supported'],
+  ['bootloader', 'the VM boots through its firmware'],
+]);
+const bootNames = new Map<string | undefined, BootEntry>([
+  ['hd', 'disk'],
+  ['cdrom', 'cdrom'],
+  ['network', 'net'],
+]);
+
+export function readLibvirt(domain: XmlNode, omissions: Omissions): ForeignVm {
+  assertPc(domain);
+  assertAtMost(domain.all('devices').flatMap(({ children }) => children).length, 500, 'devices');
+  const name = domain.value('name');
+  if (name === undefined) throw invalid('The domain has no <name>');
+  const os = osOf(domain);
+  const balloon = domain.value('devices/memballoon@model');
+  const texts = [domain.value('title'), domain.value('description')].filter(Boolean);
+  reportSettings(domain, os, omissions);
+  reportOtherDevices(domain, omissions);
+  return {
+    name,
+    os,
+    uuid: domain.value('uuid'),
+    description: texts.join('\n') || undefined,
+    memoryBytes: memoryOf(domain, omissions),
+    ...processorOf(domain, omissions),
+    ...readFirmware(domain, os === 'windows', omissions),
+    ...readDrives(domain, omissions),
+    bootOrder: bootOrderOf(domain),
+    nics: readNics(domain, omissions),
+    balloon: balloon !== undefined && balloon !== 'none',
+    // libvirt lists q35's built-in iTCO watchdog for every VM.
+    watchdog: domain.all('devices/watchdog').some((one) => one.attribute('model') !== 'itco'),
+  };
+}
+
+function assertPc(domain: XmlNode): void {
+  const arch = domain.value('os/type@arch') ?? 'x86_64';
+  const type = domain.value('os/type') ?? 'hvm';
+  if (!['x86_64', 'i686'].includes(arch)) {
+    throw invalid(`The domain's architecture is ${arch}; Holdfast runs x86 guests only`);
+  }
+  if (type !== 'hvm') throw invalid(`The domain's OS type is ${type}, not a full VM (hvm)`);
+}
+
+function osOf(domain: XmlNode): ForeignVm['os'] {
+  const id = domain.value('metadata/libosinfo/os@id');
+  if (id === undefined) return domain.one('features/hyperv') === undefined ? undefined : 'windows';
+  if (id.includes('microsoft.com/win')) return 'windows';
+  return /bsd|solaris|dos|haiku|netware|macos|unknown/.test(id) ? 'other' : 'linux';
+}
+
+function bytesOf(node: XmlNode): number {
+  const unit = node.attribute('unit') ?? 'KiB';
+  const [, prefix, suffix] = /^(?:b|bytes?|([kmgtpe])(ib|b)?)$/.exec(unit.toLowerCase()) ?? [
+    0,
+    null,
+  ];
+  if (prefix === null) throw invalid(`<${node.name}> has the unknown unit ${unit}`);
+  const power = prefix === undefined ? 0 : 'kmgtpe'.indexOf(prefix) + 1;
+  return wholeNumber(`<${node.name}>`, node.text) * (suffix === 'b' ? 1000 : 1024) ** power;
+}
+
+function memoryOf(domain: XmlNode, omissions: Omissions): number {
+  const [memory, current] = [domain.one('memory'), domain.one('currentMemory')];
+  if (memory === undefined) throw invalid('The domain has no <memory>');
+  if (current !== undefined && bytesOf(current) < bytesOf(memory)) {
+    omissions.add('<currentMemory>', 'the guest gets all of <memory>');
+  }
+  return bytesOf(memory);
+}
+
+function processorOf(domain: XmlNode, omissions: Omissions) {
+  const count = (path: string): number | undefined => wholeNumber(path, domain.value(path));
+  const part = (name: string): number => count(`cpu/topology@${name}`) ?? 1;
+  const topology = domain.one('cpu/topology') && {
+    sockets: part('sockets'),
+    cores: part('dies') * part('clusters') * part('cores'),
+    threads: part('threads'),
+  };
+  for (const { name } of domain.one('cpu')?.children ?? []) {
+    if (!['model', 'topology', 'vendor', 'feature'].includes(name)) omissions.add(`<cpu><${name}>`);
+  }
+  const mode = domain.value('cpu@mode') ?? 'custom';
+  const model = mode === 'custom' ? domain.value('cpu/model') : mode;
+  return {
+    cpus: count('vcpu@current') ?? count('vcpu') ?? 1,
+    topology,
+    cpuModel: model === 'host-passthrough' ? 'host' : model,
+    cpuFlags: domain.all('cpu/feature').map((feature) => {
+      const isOff = ['disable', 'forbid'].includes(feature.attribute('policy') ?? '');
+      return `${isOff ? '-' : '+'}${feature.attribute('name') ?? ''}`;
+    }),
+  };
+}
+
+/** The order is either in <os>, by kinds of devices, or in the devices. */
+function bootOrderOf(domain: XmlNode): BootEntry[] {
+  const ranked = [
+    ...domain.all('devices/disk').map((node) => ({ node, label: node.value('target@dev') ?? '' })),
+    ...domain.all('devices/interface').map((node, index) => ({ node, label: nicLabel(index) })),
+  ]
+    .map(({ node, label }) => ({
+      label,
+      rank: wholeNumber('<boot order>', node.value('boot@order')) ?? 0,
+    }))
+    .filter(({ rank }) => rank > 0)
+    .sort((a, b) => a.rank - b.rank);
+  if (ranked.length > 0) return ranked;
+  return domain.all('os/boot').flatMap((one) => bootNames.get(one.attribute('dev')) ?? []);
+}
+
+function reportSettings(domain: XmlNode, os: ForeignVm['os'], omissions: Omissions): void {
+  for (const { name } of domain.children) {
+    const reason = essentialElements.get(name);
+    if (!knownElements.has(name)) omissions.add(`<${name}>`, reason, reason !== undefined);
+  }
+  for (const { name } of domain.one('features')?.children ?? []) {
+    const isKept = name === 'hyperv' ? os === 'windows' : knownFeatures.has(name);
+    if (!isKept) omissions.add(`<features><${name}>`);
+  }
+  for (const { name } of domain.one('os')?.children ?? []) {
+    if (['kernel', 'initrd', 'cmdline'].includes(name)) {
+      omissions.addEssential(
+        `<os><${name}>`,
+        'the VM boots from its disk, which needs a boot loader',
+      );
+    } else if (!['type', 'boot', 'loader', 'nvram', 'firmware'].includes(name)) {
+      omissions.add(`<os><${name}>`);
+    }
+  }
+  const machine = domain.value('os/type@machine') ?? 'pc';
+  if (!machine.includes('q35')) omissions.add(`machine type ${machine}`, 'replaced by q35');
+  const offset = domain.value('clock@offset') ?? 'utc';
+  const kept = os === 'windows' ? 'localtime' : 'utc';
+  if (offset !== kept) omissions.add(`clock offset ${offset}`, `replaced by ${kept}`);
+  for (const [event, usual] of [
+    ['on_poweroff', 'destroy'],
+    ['on_reboot', 'restart'],
+  ] as const) {
+    const action = domain.value(event) ?? usual;
+    if (action !== usual) omissions.add(`<${event}> ${action}`);
+  }
+}

@@ -1,0 +1,95 @@
+// What the OVF standard leaves to its extensions: VMware's `vmw:Config` and VirtualBox's `vbox:Machine`.
+
+import { type BootEntry, type ForeignVm, keyword, type Omissions } from '../foreign-vm.ts';
+import type { XmlNode } from '../xml.ts';
+
+/** A label in `bootOrder` is the InstanceID of an item. */
+export interface VendorSettings
+  extends Pick<ForeignVm, 'uuid' | 'uefi' | 'secureBoot' | 'tpm' | 'bootOrder'> {
+  /** In the order of the cards. */
+  readonly adapters: readonly {
+    readonly mac: string | undefined;
+    readonly model: string | undefined;
+  }[];
+}
+
+const bootNames = new Map<string | undefined, BootEntry>([
+  ['disk', 'disk'],
+  ['harddisk', 'disk'],
+  ['cdrom', 'cdrom'],
+  ['dvd', 'cdrom'],
+  ['net', 'net'],
+  ['ethernet', 'net'],
+  ['network', 'net'],
+]);
+const bootKind = (name: string | undefined) => bootNames.get(name?.toLowerCase()) ?? [];
+
+export function vendorSettings(
+  system: XmlNode,
+  hardware: XmlNode,
+  omissions: Omissions,
+): VendorSettings {
+  const machine = system.one('Machine');
+  return machine === undefined
+    ? vmware(system, hardware, omissions)
+    : virtualBox(machine, omissions);
+}
+
+function vmware(system: XmlNode, hardware: XmlNode, omissions: Omissions): VendorSettings {
+  const nodes = [...hardware.all('Config'), ...hardware.all('ExtraConfig')];
+  const config = new Map(
+    nodes.map((node) => [node.attribute('key') ?? '', node.attribute('value') ?? '']),
+  );
+  const take = (key: string): string | undefined => {
+    const value = config.get(key)?.toLowerCase();
+    config.delete(key);
+    return value;
+  };
+  const uefi = keyword('firmware', take('firmware'), ['bios', 'efi']) === 'efi';
+  const secureBoot = [
+    take('bootOptions.efiSecureBootEnabled'),
+    take('uefi.secureBoot.enabled'),
+  ].includes('true');
+  const uuid = take('uuid');
+  if (take('nvram') !== undefined && uefi)
+    omissions.add('nvram', "VMware's UEFI variables do not fit OVMF");
+  const others = [...config]
+    .filter(([, value]) => value.toLowerCase() !== 'false')
+    .map(([key]) => key);
+  if (others.length > 0) omissions.add(`VMware settings ${others.join(', ')}`);
+  const order = system.all('BootOrderSection');
+  return {
+    uefi,
+    uuid,
+    secureBoot: uefi && secureBoot,
+    tpm: false,
+    adapters: [],
+    bootOrder: order.flatMap((one) => {
+      const label = one.value('@instanceId');
+      return label === undefined ? bootKind(one.attribute('type')) : { label };
+    }),
+  };
+}
+
+function virtualBox(machine: XmlNode, omissions: Omissions): VendorSettings {
+  const uefi = machine.value('Hardware/Firmware@type')?.startsWith('EFI') === true;
+  if (uefi) omissions.add('nvram', "VirtualBox's UEFI variables do not fit OVMF");
+  const position = (node: XmlNode): number => Number(node.attribute('position'));
+  const order = machine.all('Hardware/Boot/Order').sort((a, b) => position(a) - position(b));
+  const adapters = machine
+    .all('Hardware/Network/Adapter')
+    .filter((one) => one.attribute('enabled') === 'true');
+  if (adapters.some((one) => one.one('NAT/Forwarding')))
+    omissions.add('forwarded ports', 'add them with `vm set`');
+  for (const folder of machine.all('Hardware/SharedFolders/SharedFolder')) {
+    omissions.addEssential(`shared folder ${folder.attribute('name')}`);
+  }
+  return {
+    uuid: machine.value('Hardware@uuid') ?? machine.attribute('uuid'),
+    uefi,
+    secureBoot: false,
+    tpm: (machine.value('Hardware/TrustedPlatformModule@type') ?? 'None') !== 'None',
+    bootOrder: order.flatMap((one) => bootKind(one.attribute('device'))),
+    adapters: adapters.map((one) => ({ mac: one.value('@MACAddress'), model: one.value('@type') })),
+  };
+}

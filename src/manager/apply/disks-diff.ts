@@ -1,0 +1,179 @@
+// Compares the disks, the CD-ROM and the cloud-init seed of a VM with those of its definition. Of all this only a disk's
+// policy and `required` can change, and its size grow; any other difference is refused, because closing it would take a new disk.
+
+import { limits } from '../../model/limits.ts';
+import type { StoragePolicy } from '../../model/policy.ts';
+import { formatSize } from '../../model/quantities.ts';
+import { builtInStorage } from '../../model/storage/storage.ts';
+import type { CloudInit } from '../../model/vm/cloud-init.ts';
+import { formatOf } from '../../model/vm/path-disk.ts';
+import {
+  cdromNames,
+  cdromOf,
+  type DiskSpec,
+  hardDisks,
+  isObjectDisk,
+  isPathDisk,
+  isRbdDisk,
+  isScratch,
+  type ObjectDisk,
+  type VmSpec,
+} from '../../model/vm/vm.ts';
+import type { ObjectView } from '../../storage/api/storage.ts';
+import type { DiskRequest, Policies, VmRequest } from '../api.ts';
+import { isSame } from './settings-diff.ts';
+import type { Difference, DiskChange } from './vm-plan.ts';
+
+export interface DisksDiff {
+  readonly differences: Difference[];
+  readonly disks: DiskChange[];
+  /** What differs and cannot be changed, each as a sentence. */
+  readonly immutable: string[];
+  readonly notes: string[];
+}
+
+/** A disk without a size, as one that was imported, may have any. One without a policy keeps its own, whatever the
+ * cluster's default is by now. Rejects if a policy is unknown. */
+export async function diffDisks(
+  spec: VmSpec,
+  objects: readonly ObjectView[],
+  request: VmRequest,
+  policies: Policies,
+): Promise<DisksDiff> {
+  const diff: DisksDiff = { differences: [], disks: [], immutable: [], notes: [] };
+  const current = hardDisks(spec.disks);
+  const common = request.policy && (await policies.resolve('policy', request.policy));
+
+  const compare = (disk: ObjectDisk, policy: StoragePolicy | undefined, required: boolean) => {
+    // The disk's own record is ahead of the VM's.
+    const present = objects.find((one) => one.kind === 'disk' && one.name === disk.name) ?? disk;
+    const from = { policy: canonical(present.policy), required: disk.required !== false };
+    const to = { policy: policy === undefined ? from.policy : canonical(policy), required };
+    for (const key of ['policy', 'required'] as const) {
+      if (isSame(from[key], to[key])) continue;
+      diff.differences.push({ key: `${disk.name}.${key}`, from: from[key], to: to[key] });
+      diff.disks.push({ disk: disk.name, [key]: to[key] });
+    }
+  };
+
+  for (const [index, wanted] of request.disks.entries()) {
+    const disk = current[index];
+    if (disk === undefined) {
+      diff.immutable.push(`disk${index} is new; add it with \`holdfast disk add\``);
+      continue;
+    }
+    const mismatch = mismatchOf(disk, wanted);
+    if (mismatch !== null) diff.immutable.push(mismatch);
+    if (mismatch !== null || isPathDisk(disk)) continue;
+    const sizeBytes = inBlocks(wanted.sizeBytes ?? 0);
+    if (sizeBytes > inBlocks(disk.sizeBytes)) {
+      diff.differences.push({ key: `${disk.name}.sizeBytes`, from: disk.sizeBytes, to: sizeBytes });
+      diff.disks.push({ disk: disk.name, sizeBytes });
+    }
+    if (!isObjectDisk(disk) || disk.scratch === true) continue;
+    const own = wanted.policy && (await policies.resolve(`disks[${index}].policy`, wanted.policy));
+    compare(disk, own || common || undefined, wanted.required !== false);
+  }
+  for (const { name } of current.slice(request.disks.length)) {
+    diff.immutable.push(
+      `${name} is missing from the definition; remove it with \`holdfast disk remove\``,
+    );
+  }
+  for (const drive of cdromNames) {
+    const cdrom = cdromOf(spec, drive);
+    if (cdrom !== null) compare(cdrom, common || undefined, cdrom.required !== false);
+    else if (request[drive] !== undefined) {
+      diff.immutable.push(`${drive} is new, and a CD-ROM cannot be added to an existing VM`);
+    }
+  }
+  diff.immutable.push(...seedMismatches(spec, request));
+  diff.notes.push(...placementNotes(objects, request));
+  return diff;
+}
+
+const inBlocks = (bytes: number): number =>
+  Math.ceil(bytes / limits.blockBytes) * limits.blockBytes;
+
+function mismatchOf(disk: DiskSpec, wanted: DiskRequest): string | null {
+  const { name } = disk;
+  const { path, sizeBytes } = wanted;
+  if (isScratch(disk) !== (wanted.scratch === true)) {
+    return `${name} is ${isScratch(disk) ? 'a' : 'no'} scratch disk, and that cannot be changed`;
+  }
+  const misplaced = storageMismatch(disk, wanted);
+  if (misplaced !== null) return misplaced;
+  if (isPathDisk(disk) || path !== undefined) {
+    const describe = (file: string | undefined, format: string | undefined): string =>
+      file === undefined ? 'a replicated disk' : `${file} (${format ?? formatOf(file)})`;
+    const is = isPathDisk(disk) ? describe(disk.path, disk.format) : describe(undefined, undefined);
+    const shallBe = describe(path, wanted.format);
+    if (is !== shallBe) return `${name} is ${is}, and cannot become ${shallBe}`;
+    const isPlain = (sizeBytes ?? wanted.policy ?? wanted.required) === undefined;
+    return isPlain ? null : `${name} is at a path, so it has no size, policy or \`required\``;
+  }
+  if (sizeBytes === undefined) return null;
+  if (sizeBytes > limits.maxDiskBytes) {
+    return `${name} cannot be larger than ${formatSize(limits.maxDiskBytes)}`;
+  }
+  if (inBlocks(sizeBytes) >= disk.sizeBytes) return null;
+  return `${name} has ${formatSize(disk.sizeBytes)}, and cannot shrink to ${formatSize(sizeBytes)}`;
+}
+
+/** A definition that names no storage leaves a disk where it is, whatever the default is by now. */
+function storageMismatch(disk: DiskSpec, wanted: DiskRequest): string | null {
+  const { name } = disk;
+  const { storage, image } = wanted;
+  const is = isRbdDisk(disk) ? disk.storage : isPathDisk(disk) ? null : builtInStorage;
+  if (storage !== undefined && storage !== is) {
+    const place = is === null ? 'at a path' : `on storage ${is}`;
+    return `${name} is ${place}, and a definition cannot move it to ${storage}`;
+  }
+  if (image !== undefined && !(isRbdDisk(disk) && disk.image === image)) {
+    return `${name} is not image ${image}, and cannot become it`;
+  }
+  if (!isRbdDisk(disk)) return null;
+  if ((wanted.path ?? wanted.policy) === undefined && wanted.required !== false) return null;
+  return `${name} is on storage ${is}, so it has no path or policy, and is required`;
+}
+
+function canonical({
+  failuresToTolerate,
+  stripes,
+  thick,
+  deviceClass,
+}: StoragePolicy): StoragePolicy {
+  return {
+    failuresToTolerate,
+    stripes,
+    ...(thick === true ? { thick } : {}),
+    ...(deviceClass === undefined ? {} : { deviceClass }),
+  };
+}
+
+/** A definition without `cloudInit` leaves the seed alone. */
+function seedMismatches(
+  { cloudInit: current }: VmSpec,
+  { cloudInit: wanted }: VmRequest,
+): string[] {
+  if (wanted === undefined) return [];
+  if (current === undefined) return ['cloudInit is new, and cannot be added to an existing VM'];
+  const parts = ({ sshKeys = [], ip = {}, userData }: CloudInit) => ({
+    sshKeys: [...new Set(sshKeys)].sort(),
+    ip,
+    userData,
+  });
+  const [from, to] = [parts(current), parts(wanted)];
+  return (['sshKeys', 'ip', 'userData'] as const)
+    .filter((key) => !isSame(from[key], to[key]))
+    .map((key) => `cloudInit.${key} differs, and cannot be changed after the VM was created`);
+}
+
+/** Not a refusal: repair moves replicas, and the definition must still apply afterwards. */
+function placementNotes(objects: readonly ObjectView[], request: VmRequest): string[] {
+  return objects.flatMap(({ kind, name, voters }) => {
+    const label = kind === 'namespace' ? kind : name;
+    const wanted = request.objectHosts?.[label] ?? request.hosts;
+    if (wanted === undefined || isSame(wanted.toSorted(), voters.toSorted())) return [];
+    return [`${label} stays on ${voters.join(', ')}: storage hosts are chosen only at creation`];
+  });
+}

@@ -1,0 +1,43 @@
+// The event log: the most recent events of this host, in memory, and the listeners for new ones.
+
+import type { ClusterEvent, Emit } from '../../model/events.ts';
+import type { HostId } from '../../model/ids.ts';
+import type { Clock } from '../../ports/clock.ts';
+import type { Log } from '../../ports/log.ts';
+
+const maxEvents = 2000;
+
+export interface EventLog {
+  readonly emit: Emit;
+  /** Adds an event that another module has built itself. */
+  add(event: ClusterEvent): void;
+  all(): readonly ClusterEvent[];
+  /** Calls back on new events until the returned function is called. */
+  onEvent(listener: (event: ClusterEvent) => void): () => void;
+}
+
+export function createEventLog(self: HostId, clock: Clock, log: Log): EventLog {
+  const events: ClusterEvent[] = [];
+  const listeners = new Set<(event: ClusterEvent) => void>();
+
+  function add(event: ClusterEvent): void {
+    events.push(event);
+    if (events.length > maxEvents) events.shift();
+    log.info(event.text, { event: event.type, vm: event.vmName });
+    for (const listener of listeners) listener(event);
+  }
+
+  return {
+    add,
+    emit(type, text, vm, details) {
+      const about = vm === undefined ? {} : { vm: vm.vm, vmName: vm.name };
+      const more = details === undefined ? {} : { details };
+      add({ at: clock.wallTime(), host: self, type, ...about, text, ...more });
+    },
+    all: () => events,
+    onEvent(listener) {
+      listeners.add(listener);
+      return () => void listeners.delete(listener);
+    },
+  };
+}

@@ -1,0 +1,82 @@
+// `vm suspend`, and what `vm start` and `vm stop` do with a suspended VM. A suspend is a task of the host that runs the VM.
+
+import { HoldfastError, isError } from '../../model/errors.ts';
+import { checkpointOf, resumeOrDiscard } from '../../model/snapshots/saved-memory.ts';
+import type { Runner } from '../../runner/api.ts';
+import type { StorageCatalog } from '../../storage/api/storage.ts';
+import type { Manager } from '../api.ts';
+import { duplicateText } from '../identity/duplicates.ts';
+import type { TaskDefinition } from '../tasks/definition.ts';
+import type { TaskDispatcher } from '../tasks/dispatcher.ts';
+import type { VmPower } from '../vm/power/power.ts';
+import type { VmViews } from '../vm/views.ts';
+
+function suspendTask(
+  runner: Pick<Runner, 'suspensions'>,
+): TaskDefinition<object, { power: 'off'; host: null }> {
+  return {
+    kind: 'vm.suspend',
+    addsObjectsTo: ({ vm }) => vm,
+    level: 2,
+    feature: 'Suspending a VM',
+    message: 'manager.suspend',
+    whileOff: 'here',
+    describe: ({ name }) => ({ title: `Suspend VM ${name}`, bytesVerb: 'saved' }),
+    check({ name, spec }, _order, isRunning) {
+      if (isRunning) return;
+      const state = checkpointOf(spec) === null ? 'not running' : 'already suspended';
+      throw new HoldfastError('not-running', `VM ${name} is ${state}`, { todo: '' });
+    },
+    admit: ({ vm }) => runner.suspensions.check(vm),
+    async work({ vm }, _order, task) {
+      task.progress('Saving its memory');
+      await runner.suspensions.suspend(vm, task.control);
+      return { power: 'off', host: null };
+    },
+  };
+}
+
+export function createSuspension(options: {
+  readonly dispatcher: TaskDispatcher;
+  readonly storage: StorageCatalog;
+  readonly runner: Pick<Runner, 'suspensions'>;
+  readonly views: VmViews;
+  readonly power: VmPower;
+}): Pick<Manager, 'suspendVm' | 'startVm' | 'stopVm'> {
+  const { dispatcher, storage, runner, views, power } = options;
+  const suspend = dispatcher.define(suspendTask(runner));
+  const isSuspended = (nameOrId: string) => checkpointOf(views.find(nameOrId).spec) !== null;
+
+  return {
+    suspendVm: (nameOrId, user) => suspend.request(nameOrId, user, () => ({})),
+
+    async startVm(nameOrId, { on, onlyIfSuspended = false }) {
+      if (onlyIfSuspended) {
+        await storage.caughtUp();
+        const view = views.find(nameOrId);
+        if (!isSuspended(view.vm) && views.running(view) === null) {
+          const todo = `Start it: \`holdfast vm start ${view.name}\`.`;
+          throw new HoldfastError('conflict', `VM ${view.name} is not suspended`, { todo });
+        }
+      }
+      const started = await power.start(nameOrId, on);
+      // Only a VM with a network card can disturb its twin, and the search goes through all VMs.
+      const duplicate = started.spec.nics && duplicateText(started, storage.vms());
+      if (!duplicate) return started;
+      return { ...started, warning: [duplicate, started.warning ?? []].flat().join('. ') };
+    },
+
+    async stopVm(nameOrId, { force }) {
+      const { vm, name } = views.find(nameOrId);
+      const stopped = await power.stop(vm, force).catch((error: unknown) => {
+        if (!isError(error, 'not-running') || !isSuspended(vm)) throw error;
+        if (force) return null;
+        const todo = resumeOrDiscard({ name });
+        throw new HoldfastError('not-running', `VM ${name} is suspended`, { todo });
+      });
+      if (stopped !== null && !(force && stopped.suspended)) return stopped;
+      await runner.suspensions.discard(vm);
+      return views.again(vm);
+    },
+  };
+}

@@ -1,0 +1,77 @@
+// `holdfast ha status|disarm|arm|timing`: reads and writes the settings `disarmed` and `timingProfile`. Each host acts
+// on them by itself.
+
+import type { Ha, Waiting } from '../../ha/api.ts';
+import type { HostId } from '../../model/ids.ts';
+import {
+  type ClusterSettings,
+  isDisarmed,
+  type SettingValues,
+  type SettingWrite,
+} from '../../model/settings/settings.ts';
+import { type TimingProfile, timingProfileOf } from '../../model/settings/timing-profile.ts';
+import type { Clock } from '../../ports/clock.ts';
+import type { Upgrade } from '../settings/upgrade.ts';
+
+export interface HaStatus {
+  readonly armed: boolean;
+  /** Milliseconds since 1970; null while HA is armed. */
+  readonly disarmedSince: number | null;
+  /** Null if there is no expiry. */
+  readonly disarmedUntil: number | null;
+  readonly timingProfile: TimingProfile;
+  readonly master: HostId | null;
+  readonly waiting: readonly Waiting[];
+}
+
+export interface HaControl {
+  status(): HaStatus;
+  /** `forMs`: HA arms itself after this time. A repeated call replaces the expiry. */
+  disarm(request: { readonly forMs?: number | undefined }): Promise<HaStatus & SettingWrite>;
+  arm(): Promise<HaStatus & SettingWrite>;
+  setTimingProfile(profile: TimingProfile): Promise<HaStatus & SettingWrite>;
+}
+
+export function createHaControl(options: {
+  readonly ha: Pick<Ha, 'master' | 'waiting'>;
+  readonly settings: ClusterSettings;
+  readonly upgrade: Pick<Upgrade, 'require'>;
+  readonly clock: Pick<Clock, 'wallTime'>;
+}): HaControl {
+  const { ha, settings, upgrade, clock } = options;
+  const inForce = () => (isDisarmed(settings, clock.wallTime()) ? settings.get('disarmed') : null);
+
+  function status(): HaStatus {
+    const disarmed = inForce();
+    return {
+      armed: disarmed === null,
+      disarmedSince: disarmed?.since ?? null,
+      disarmedUntil: disarmed?.until ?? null,
+      timingProfile: timingProfileOf(settings),
+      master: ha.master(),
+      // An agent's copy of the wait list is some seconds old.
+      waiting: ha.waiting().filter(({ reason }) => disarmed !== null || reason !== 'disarmed'),
+    };
+  }
+
+  async function write(value: SettingValues['disarmed'] | null): Promise<HaStatus & SettingWrite> {
+    upgrade.require(2, 'Disarming HA');
+    const written = await settings.set('disarmed', value);
+    return { ...status(), ...written };
+  }
+
+  return {
+    status,
+    disarm({ forMs }) {
+      const now = Math.round(clock.wallTime());
+      const until = forMs === undefined ? null : now + forMs;
+      return write({ since: inForce()?.since ?? now, until });
+    },
+    arm: () => write(null),
+    async setTimingProfile(name) {
+      upgrade.require(2, 'A timing profile');
+      const written = await settings.set('timingProfile', name === 'default' ? null : { name });
+      return { ...status(), ...written };
+    },
+  };
+}

@@ -1,0 +1,168 @@
+// A checkpoint in its disk object: a header that describes the guest's machine, and QEMU's migration stream. The header is
+// written last. QEMU never sees the object, so a guest cannot forge its header. The layout is described in
+// docs/internals/protocols/saved-memory.md.
+
+import { Duplex, Readable } from 'node:stream';
+import { HoldfastError } from '../../model/errors.ts';
+import type { Clock } from '../../ports/clock.ts';
+import type { ServedDisk } from '../../ports/guests.ts';
+import type { LoadProgress, MachineState } from '../../ports/hypervisor/migration.ts';
+import { NbdClient } from './nbd-client.ts';
+
+const magic = 'HFMEM001';
+const prefixBytes = magic.length + 4;
+const blockBytes = 4096;
+const streamOffset = 4 * 2 ** 20;
+const pieceBytes = 2 ** 20;
+const piecesInFlight = 4;
+
+interface Header {
+  readonly machine: MachineState;
+  readonly streamBytes: number;
+}
+
+const inBlocks = (bytes: number): number => Math.ceil(bytes / blockBytes) * blockBytes;
+
+/** Takes the stream. It is a duplex only because the streams between hosts are. */
+export class CheckpointWriter extends Duplex {
+  /** Resolves when the stream has ended, and the checkpoint is complete and durable. */
+  readonly saved: Promise<void>;
+  readonly #nbd: NbdClient;
+  readonly #machine: MachineState;
+  readonly #onProgress: (streamBytes: number) => void;
+  readonly #writes: Promise<void>[] = [];
+  #piece = Buffer.allocUnsafe(pieceBytes);
+  #streamBytes = 0;
+
+  constructor(nbd: NbdClient, machine: MachineState, onProgress: (streamBytes: number) => void) {
+    super();
+    this.#nbd = nbd;
+    this.#machine = machine;
+    this.#onProgress = onProgress;
+    this.saved = new Promise((resolve, reject) => {
+      this.once('finish', resolve).on('error', reject);
+      this.once('close', () => reject(new HoldfastError('guest-failed', 'its stream has ended')));
+    });
+    this.saved.catch(() => undefined); // nobody waits for it after an abort
+  }
+
+  override _read(): void {}
+
+  override _write(chunk: Buffer, _encoding: string, done: (error?: Error) => void): void {
+    this.#append(chunk).then(() => done(), done);
+  }
+
+  override _final(done: (error?: Error) => void): void {
+    this.#complete().then(() => done(), done);
+  }
+
+  override _destroy(error: Error | null, done: (error: Error | null) => void): void {
+    this.#nbd.close();
+    done(error);
+  }
+
+  async #append(chunk: Buffer): Promise<void> {
+    for (let at = 0; at < chunk.length; ) {
+      const count = chunk.copy(this.#piece, this.#streamBytes % pieceBytes, at);
+      at += count;
+      this.#streamBytes += count;
+      if (this.#streamBytes % pieceBytes === 0) await this.#writePiece(pieceBytes);
+    }
+  }
+
+  async #writePiece(bytes: number): Promise<void> {
+    const offset = streamOffset + this.#streamBytes - bytes;
+    if (offset + pieceBytes > this.#nbd.sizeBytes) {
+      throw new HoldfastError('guest-failed', "the guest's state is larger than its object");
+    }
+    const written = this.#nbd.write(
+      offset,
+      this.#piece.fill(0, bytes).subarray(0, inBlocks(bytes)),
+    );
+    written.catch(() => undefined); // it is awaited later
+    this.#writes.push(written);
+    this.#piece = Buffer.allocUnsafe(pieceBytes);
+    this.#onProgress(this.#streamBytes);
+    if (this.#writes.length >= piecesInFlight) await this.#writes.shift();
+  }
+
+  async #complete(): Promise<void> {
+    const rest = this.#streamBytes % pieceBytes;
+    if (rest > 0) await this.#writePiece(rest);
+    await Promise.all(this.#writes);
+    const header: Header = { machine: this.#machine, streamBytes: this.#streamBytes };
+    const json = Buffer.from(JSON.stringify(header));
+    const block = Buffer.alloc(inBlocks(prefixBytes + json.length));
+    if (block.length > streamOffset) throw new HoldfastError('internal', 'its header is too large');
+    block.write(magic);
+    block.writeUInt32BE(json.length, magic.length);
+    json.copy(block, prefixBytes);
+    await this.#nbd.write(0, block);
+    await this.#nbd.flush();
+  }
+}
+
+export class CheckpointReader {
+  readonly machine: MachineState;
+  readonly #nbd: NbdClient;
+  readonly #streamBytes: number;
+  #loadedBytes = 0;
+
+  private constructor(nbd: NbdClient, { machine, streamBytes }: Header) {
+    this.#nbd = nbd;
+    this.machine = machine;
+    this.#streamBytes = streamBytes;
+  }
+
+  static async open(
+    object: ServedDisk,
+    clock: Clock,
+    timeoutMs: number,
+  ): Promise<CheckpointReader> {
+    const nbd = await NbdClient.open(object);
+    const timer = clock.after(timeoutMs, () => nbd.close());
+    try {
+      const first = await nbd.read(0, blockBytes);
+      const end = prefixBytes + first.readUInt32BE(magic.length);
+      if (first.toString('latin1', 0, magic.length) !== magic || end > streamOffset) {
+        throw new HoldfastError('guest-failed', `${object.name} has no known checkpoint format`);
+      }
+      const json = (await nbd.read(0, inBlocks(end))).toString('utf8', prefixBytes, end);
+      return new CheckpointReader(nbd, JSON.parse(json) as Header);
+    } catch (error) {
+      nbd.close();
+      throw error;
+    } finally {
+      timer.cancel();
+    }
+  }
+
+  progress(): LoadProgress {
+    return { loadedBytes: this.#loadedBytes, totalBytes: this.#streamBytes };
+  }
+
+  /** May be called once. Closing the stream closes the object. */
+  stream(): Readable {
+    return Readable.from(this.#pieces(), { objectMode: false }).once('close', () => this.close());
+  }
+
+  close(): void {
+    this.#nbd.close();
+  }
+
+  async *#pieces(): AsyncGenerator<Buffer> {
+    const reads: Promise<Buffer>[] = [];
+    for (let asked = 0; this.#loadedBytes < this.#streamBytes; ) {
+      for (; asked < this.#streamBytes && reads.length < piecesInFlight; asked += pieceBytes) {
+        const length = inBlocks(Math.min(pieceBytes, this.#streamBytes - asked));
+        const read = this.#nbd.read(streamOffset + asked, length);
+        read.catch(() => undefined); // it is awaited in its turn
+        reads.push(read);
+      }
+      const piece = await (reads.shift() as Promise<Buffer>);
+      const used = piece.subarray(0, this.#streamBytes - this.#loadedBytes);
+      this.#loadedBytes += used.length;
+      yield used;
+    }
+  }
+}

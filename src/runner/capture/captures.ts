@@ -1,0 +1,145 @@
+// Point-in-time views of the VMs that run on this host or are off. See docs/internals/protocols/capture.md.
+
+import type { CaptureRequest, VmCapture } from '../../model/capture/capture.ts';
+import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
+import type { VmId } from '../../model/ids.ts';
+import { Control } from '../../model/operations/control.ts';
+import { assertNotReverting } from '../../model/snapshots/chain.ts';
+import { rbdDisks } from '../../model/vm/vm.ts';
+import { pause } from '../../ports/clock.ts';
+import type { ImageWriters } from '../ceph/image-writers.ts';
+import type { RunnerContext } from '../context.ts';
+import type { LocalVm, LocalVms } from '../local-vms.ts';
+import { explained } from '../operations/explained.ts';
+import type { Operations } from '../operations/operations.ts';
+import { stallOf } from '../operations/readiness.ts';
+import type { SnapshotVm } from '../snapshots/participant.ts';
+import type { Snapshots } from '../snapshots/snapshots.ts';
+import { OpenView } from './open-capture.ts';
+
+const retryMs = 500;
+/** After this time `close` resolves, and the rest is done in the background. */
+const closeTimeoutMs = 15_000;
+
+interface Parts {
+  readonly vms: LocalVms;
+  readonly operations: Operations;
+  readonly writers: ImageWriters;
+  readonly snapshots: Pick<Snapshots, 'hold' | 'chains'>;
+}
+
+export class Views {
+  readonly #context: RunnerContext;
+  readonly #parts: Parts;
+
+  constructor(context: RunnerContext, parts: Parts) {
+    this.#context = context;
+    this.#parts = parts;
+  }
+
+  open(vm: VmId, request: CaptureRequest): Promise<VmCapture> {
+    const name = this.#context.storage.vm(vm)?.name ?? vm;
+    return new Promise((resolve, reject) => {
+      this.#admit(vm, name, request);
+      const { purpose, control = new Control() } = request;
+      const ended: Promise<void> = this.#parts.snapshots
+        .hold(vm, purpose === 'cloned' ? 'clone' : 'backup', control, (held) =>
+          this.#serve(held, request, resolve, () => ended),
+        )
+        .catch((error: unknown) => reject(explained(error, `VM ${name} cannot be ${purpose}`)));
+    });
+  }
+
+  /** Removes what the view of an earlier daemon has left in a guest. */
+  adopt(entry: LocalVm): void {
+    if (entry.guest?.copyBeforeWrite?.isUnsettled !== true) return;
+    this.#parts.operations.recover(entry, () => this.#settle(entry));
+  }
+
+  #admit(vm: VmId, name: string, { purpose }: CaptureRequest): void {
+    const { self, requireLevel } = this.#context;
+    requireLevel(2, 'A point-in-time view of a VM');
+    const guest = this.#parts.vms.get(vm)?.guest;
+    if (!guest || (guest.layers && guest.copyBeforeWrite)) return;
+    const text = `VM ${name} cannot be ${purpose} while it runs: the guests of ${self} do not support that`;
+    const todo = `Stop it first: \`holdfast vm stop ${name}\`.`;
+    throw new HoldfastError('bad-request', text, { todo });
+  }
+
+  async #serve(
+    held: SnapshotVm,
+    request: CaptureRequest,
+    onOpen: (capture: VmCapture) => void,
+    ended: () => Promise<void>,
+  ): Promise<void> {
+    const { clock } = this.#context;
+    const entry = held.running?.entry;
+    const view = new OpenView(this.#context, held, request);
+    try {
+      this.#admit(held.vm, held.name, request); // it may have started during the wait
+      await this.#prepare(held);
+      const capture = await view.open((work) => this.#whileHeld(entry as LocalVm, work, held));
+      const closing = new Promise<string | undefined>((onClose) => {
+        const close = (keepAs?: string) =>
+          new Promise<void>((resolve) => {
+            onClose(keepAs);
+            const timer = clock.after(closeTimeoutMs, resolve);
+            void ended().then(() => resolve(timer.cancel()));
+          });
+        onOpen({ ...capture, close });
+      });
+      const end = await held.objects
+        .unlessOver(Promise.race([closing, view.broken]))
+        .catch((error: unknown) => view.fail(asHoldfastError(error)));
+      if (typeof end === 'string') await view.keep(end);
+    } catch (error) {
+      throw held.obstacle() ?? error;
+    } finally {
+      await view.close();
+      if (entry !== undefined) await this.#settle(entry);
+    }
+  }
+
+  async #prepare(held: SnapshotVm): Promise<void> {
+    const { writers } = this.#parts;
+    const { spec } = held.objects;
+    assertNotReverting(spec);
+    if (held.running === null && rbdDisks(spec.disks).length > 0) {
+      await writers.assertOwner(held, rbdDisks(spec.disks));
+      await writers.list(held, [], await writers.fenceFormer(held));
+    }
+  }
+
+  async #whileHeld(entry: LocalVm, work: () => Promise<void>, held?: SnapshotVm): Promise<void> {
+    const layers = entry.guest?.layers;
+    if (layers === undefined) throw new HoldfastError('not-running', 'its guest stopped');
+    try {
+      await layers.hold();
+      await work();
+      held?.objects.assertWanted();
+    } finally {
+      await this.#parts.snapshots.chains.settle(entry, layers, true);
+    }
+  }
+
+  /** Takes the filters out of the guest. Never rejects. They do no harm meanwhile: without a target they copy nothing. */
+  async #settle(entry: LocalVm): Promise<void> {
+    const { clock, log } = this.#context;
+    const { vms } = this.#parts;
+    for (let failures = 0; !vms.isStopping(entry) && !entry.isLost && vms.isCurrent(entry); ) {
+      const { guest } = entry;
+      const filter = guest?.copyBeforeWrite;
+      if (guest === null || guest.state === 'exited' || filter?.isUnsettled !== true) return;
+      const isReady = guest.state === 'running' && entry.disks !== null && !guest.layers?.unsettled;
+      try {
+        if (isReady && stallOf(this.#context, entry, 'all') === null) {
+          return await this.#whileHeld(entry, () => filter.remove());
+        }
+      } catch (error) {
+        const text = `${entry.name}: a view will be removed later: ${String(error)}`;
+        log[failures++ === 0 ? 'warn' : 'debug'](text, { vm: entry.vm });
+      }
+      await pause(clock, retryMs * 2 ** Math.min(failures, 7));
+    }
+  }
+}

@@ -1,0 +1,162 @@
+// One view, from the opening of its disks until its exports are closed. See docs/internals/protocols/capture.md.
+
+import type {
+  CapturedDisk,
+  CaptureRequest,
+  ConsistencyReport,
+  VmCapture,
+} from '../../model/capture/capture.ts';
+import { asHoldfastError, HoldfastError, isError } from '../../model/errors.ts';
+import { chainOf, withoutSnapshots } from '../../model/snapshots/chain.ts';
+import { isFirmwareState } from '../../model/vm/firmware.ts';
+import {
+  type DiskSpec,
+  hardDisks,
+  isObjectDisk,
+  isScratch,
+  objectDisks,
+  type VmSpec,
+} from '../../model/vm/vm.ts';
+import { pause } from '../../ports/clock.ts';
+import type { ServedObject } from '../../ports/hypervisor/disk-layers.ts';
+import type { DiskReader } from '../../storage/api/local-nbd.ts';
+import type { RunnerContext } from '../context.ts';
+import type { SnapshotVm } from '../snapshots/participant.ts';
+import { GuestInstant, type WhileHeld } from './guest-instant.ts';
+import { inMemory, openDisk } from './readers.ts';
+import { ViewScope } from './scope.ts';
+
+const changesContext = 'qemu:dirty-bitmap:changes';
+const leasePollMs = 100;
+
+export class OpenView extends ViewScope {
+  readonly #request: CaptureRequest;
+  #instant: GuestInstant | null = null;
+  #verified: Promise<unknown> = Promise.resolve();
+
+  constructor(context: RunnerContext, held: SnapshotVm, request: CaptureRequest) {
+    super(context, held);
+    this.#request = request;
+  }
+
+  async open(whileHeld: WhileHeld): Promise<Omit<VmCapture, 'close'>> {
+    const { objects, running, vm } = this.held;
+    const spec = withoutSnapshots(objects.spec);
+    const chains = await this.#openObjects(spec);
+    const wanted = spec.disks.filter((disk) => !isObjectDisk(disk) || chains.has(disk.name));
+    const firmware = new Map<string, DiskReader>();
+    let report = reportWithoutGuest(objects.spec);
+    let takenAt = this.context.clock.wallTime();
+    const guest = running?.entry.guest;
+    if (guest?.copyBeforeWrite !== undefined) {
+      const names = hardDisks(wanted).map((disk) => disk.name);
+      const written = names.filter((disk) => guest.disks?.includes(disk) !== false);
+      this.#instant = new GuestInstant(this, guest, guest.copyBeforeWrite);
+      report = await this.#instant.take(written, whileHeld, async () => {
+        takenAt = this.context.clock.wallTime();
+        for (const state of objectDisks(wanted).filter(isFirmwareState)) {
+          firmware.set(state.name, inMemory(await objects.readAll(state)));
+        }
+      });
+    }
+    // Only now: whoever reads a layer caches its tables, which the guest has flushed at the instant.
+    const disks: CapturedDisk[] = [];
+    for (const disk of wanted) {
+      const opening = firmware.get(disk.name) ?? openDisk(this, disk, chains.get(disk.name) ?? []);
+      disks.push(await this.#serve(disk, await objects.unlessOver(Promise.resolve(opening))));
+    }
+    const verify = () => this.#verify();
+    return { vm, spec, takenAt, disks, ...report, broken: this.broken, verify };
+  }
+
+  /** Never rejects: without the bitmap, the next consumer reads everything. */
+  async keep(name: string): Promise<void> {
+    const { trackFor } = this.#request;
+    if (trackFor === undefined || this.failure !== null) return;
+    await this.#instant?.keep(trackFor, name).catch((error: unknown) => {
+      this.context.log.warn(`${this.held.name}: its changes are not tracked: ${String(error)}`);
+    });
+  }
+
+  override async close(): Promise<void> {
+    await super.close();
+    await this.#verified;
+  }
+
+  /** By the name of each disk of the store that is part of the view. */
+  async #openObjects(spec: VmSpec) {
+    const { objects } = this.held;
+    const chains = new Map<string, ServedObject[]>();
+    for (const disk of objectDisks(spec.disks).filter((one): boolean => !isScratch(one))) {
+      try {
+        const chain: ServedObject[] = [];
+        for (const name of chainOf(objects.spec, disk.name)) {
+          chain.push(await objects.open(name));
+        }
+        chains.set(disk.name, chain);
+      } catch (error) {
+        if (disk.required !== false || !isError(error, 'inaccessible')) throw error;
+      }
+    }
+    return chains;
+  }
+
+  async #serve({ name }: DiskSpec, live: DiskReader): Promise<CapturedDisk> {
+    const { trackFor } = this.#request;
+    const reader = this.#instant?.readerOf(name, live) ?? live;
+    const known = trackFor === undefined ? null : await this.#instant?.changesOf(name, trackFor);
+    const { sizeBytes } = reader;
+    const address = { socket: this.newSocket(), exportName: name };
+    const failed = (error: unknown): never => {
+      const { code, message } = asHoldfastError(error, 'disk-error');
+      const own = new HoldfastError(code, `${name} cannot be read: ${message}`, { todo: '' });
+      this.fail(own);
+      throw error;
+    };
+    const server = await this.context.nbd.serve(address, {
+      sizeBytes,
+      read: (offset, length) => reader.read(offset, length).catch(failed),
+      zeroBytes: (offset, length) => reader.zeroBytes(offset, length).catch(failed),
+      ...(known && {
+        changes: { context: changesContext, runAt: (...range) => known.clusters.runAt(...range) },
+      }),
+    });
+    this.own(server);
+    const changes = known ? { since: known.since, context: changesContext } : null;
+    return { name, sizeBytes, ...address, changes };
+  }
+
+  /** One at a time. */
+  #verify(): Promise<void> {
+    const { objects } = this.held;
+    const verified = this.#verified.then(async () => {
+      try {
+        if (this.failure === null && !this.isClosed) {
+          await objects.unlessOver(this.#instant?.assertPreserved() ?? this.#untilLeased());
+          objects.assertWanted();
+        }
+      } catch (error) {
+        this.fail(asHoldfastError(error));
+      }
+      if (this.failure !== null) throw this.failure;
+      if (this.isClosed) throw new HoldfastError('stopped', 'The view was closed');
+    });
+    this.#verified = verified.catch(() => undefined);
+    return verified;
+  }
+
+  /** Files and RBD images can be read without a lease. Only a valid one proves that no other host has started the VM. */
+  async #untilLeased(): Promise<void> {
+    const { storage, clock } = this.context;
+    while (storage.leaseDeadline(this.held.vm) === null && !this.isClosed) {
+      await pause(clock, leasePollMs);
+    }
+  }
+}
+
+/** The file systems of a suspended VM are still mounted. */
+function reportWithoutGuest({ disks }: VmSpec): ConsistencyReport {
+  return disks.some((disk) => 'checkpoint' in disk)
+    ? { consistency: 'crash', consistencyNote: 'the VM is suspended' }
+    : { consistency: 'offline', consistencyNote: null };
+}

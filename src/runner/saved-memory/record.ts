@@ -1,0 +1,53 @@
+// What suspends, resumes and snapshots with memory read and change in a VM's record.
+
+import { HoldfastError } from '../../model/errors.ts';
+import type { VmId } from '../../model/ids.ts';
+import {
+  checkpointOf,
+  isSuspendedByUser,
+  withoutCheckpoint,
+  withoutMemoryObject,
+} from '../../model/snapshots/saved-memory.ts';
+import type { RunnerContext } from '../context.ts';
+import type { DiskSets, HeldVm } from '../disk-changes/disk-set.ts';
+
+export function namespaceOf({ storage }: RunnerContext, vm: VmId) {
+  const namespace = storage.objects(vm).find(({ kind }) => kind === 'namespace');
+  if (namespace === undefined) throw new HoldfastError('unknown-vm', 'it was removed');
+  return namespace;
+}
+
+/** Once this has resolved, nobody resumes the checkpoint. The VM's own object is garbage then; that of a snapshot stays. */
+export async function consumeCheckpoint(
+  { storage }: RunnerContext,
+  diskSets: DiskSets,
+  held: HeldVm,
+): Promise<void> {
+  const { vm, epoch } = held;
+  if (isSuspendedByUser(storage.vm(vm)?.spec ?? {})) {
+    return diskSets.change(held, { edit: withoutMemoryObject });
+  }
+  await storage.spareDisks.editSpec(vm, epoch, withoutCheckpoint).catch(async (error: unknown) => {
+    await storage.spareDisks.abandon(vm);
+    const view = storage.vm(vm);
+    if (view?.lock.epoch !== epoch || checkpointOf(view.spec) !== null) throw error;
+  });
+}
+
+/** For a restart by HA, which does not wait for saved memory that is inaccessible. */
+export async function discardLostCheckpoint(
+  context: RunnerContext,
+  diskSets: DiskSets,
+  held: HeldVm,
+): Promise<void> {
+  const { storage, emit } = context;
+  const name = checkpointOf(storage.vm(held.vm)?.spec ?? {})?.name;
+  const access = storage.objects(held.vm).find((object) => object.name === name)?.accessible;
+  if (access?.accessible !== false) return;
+  await consumeCheckpoint(context, diskSets, held);
+  emit(
+    'vm.checkpointDiscarded',
+    `VM ${held.name} boots without its saved memory: ${access.text}`,
+    held,
+  );
+}

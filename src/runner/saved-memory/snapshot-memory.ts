@@ -1,0 +1,54 @@
+// The guest's memory as a part of a snapshot. It is copied while the guest runs, and completed at the snapshot's instant.
+// Each revert makes it the VM's checkpoint again.
+
+import { HoldfastError } from '../../model/errors.ts';
+import { withHardwareOf } from '../../model/snapshots/chain.ts';
+import { memoryName, memoryObject, newCheckpoint } from '../../model/snapshots/saved-memory.ts';
+import { partName } from '../../model/snapshots/snapshot.ts';
+import { hardDisks } from '../../model/vm/vm.ts';
+import type { RunnerContext } from '../context.ts';
+import type { SnapshotParticipant, SnapshotVm } from '../snapshots/participant.ts';
+import { assertMaySaveMemory, MemorySave } from './memory-save.ts';
+import { namespaceOf } from './record.ts';
+
+export function memoryParticipant(context: RunnerContext): SnapshotParticipant {
+  const saves = new WeakMap<SnapshotVm, MemorySave>();
+  return {
+    async prepare(held, snapshot) {
+      if (snapshot.hasMemory !== true) return;
+      const { objects, running, report } = held;
+      if (running === null) {
+        const todo = 'Leave out `--memory`.';
+        throw new HoldfastError('not-running', 'it is not running, so it has no memory', { todo });
+      }
+      assertMaySaveMemory(objects.spec, 'snapshot');
+      const name = partName(memoryName, snapshot.id);
+      const active = withHardwareOf(objects.spec, snapshot);
+      const object = memoryObject(name, active, namespaceOf(context, held.vm).policy);
+      await objects.add(
+        { ...object, snapshot: snapshot.id },
+        hardDisks(active.disks)[0]?.name ?? '',
+      );
+      const save = new MemorySave(context, {
+        ...running,
+        report,
+        obstacle: () => objects.obstacle,
+      });
+      saves.set(held, save);
+      await save.copy(await objects.open(name));
+    },
+    capture: async (held) => saves.get(held)?.finish(),
+    release: async (held) => saves.get(held)?.release(),
+    async revert({ objects }, snapshot) {
+      await objects.drop(objects.spec.disks.filter(({ name }) => name === memoryName));
+      const name = partName(memoryName, snapshot.id);
+      // Without its memory the guest boots from the snapshot's disks.
+      if (snapshot.hasMemory !== true || objects.lossOf([name]) !== null) return;
+      await objects.edit((spec) => {
+        const checkpoint = newCheckpoint(withHardwareOf(spec, snapshot), snapshot.createdAtMs);
+        const disks = spec.disks.map((it) => (it.name === name ? { ...it, checkpoint } : it));
+        return { ...spec, disks };
+      });
+    },
+  };
+}

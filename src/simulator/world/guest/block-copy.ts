@@ -1,0 +1,128 @@
+// The disk mirror of a simulated guest, for NBD targets. It copies the workload's blocks when the guest is held, so the
+// target is incomplete before that.
+
+import { HoldfastError } from '../../../model/errors.ts';
+import type { DiskMirror } from '../../../ports/hypervisor/block-copy.ts';
+import type { DiskClient } from '../disk/shared-disk.ts';
+import type { Process } from '../process.ts';
+import { NbdClient } from './nbd-client.ts';
+import { numberOf, type Program, type ProgramSurroundings } from './program.ts';
+
+const copyMs = 1000;
+
+interface Job {
+  readonly disk: string;
+  readonly id: string;
+  readonly target: DiskClient;
+  readonly isRelay: boolean;
+  readonly startedAtMs: number;
+  state: 'copying' | 'held' | 'settled';
+}
+
+export class VirtualMirror {
+  readonly #with: ProgramSurroundings;
+  readonly #process: Process;
+  readonly #program: Program;
+  readonly #onSwitched: (disk: string) => void;
+  readonly #isRelayed = new Map<number, boolean>();
+  #job: Job | null = null;
+  #failHold: (() => void) | null = null;
+
+  constructor(
+    surroundings: ProgramSurroundings,
+    process: Process,
+    program: Program,
+    onSwitched: (disk: string) => void,
+  ) {
+    this.#with = surroundings;
+    this.#process = process;
+    this.#program = program;
+    this.#onSwitched = onSwitched;
+  }
+
+  get state(): Job['state'] | null {
+    return this.#job?.state ?? null;
+  }
+
+  get isActive(): boolean {
+    return this.#job !== null && this.#job.state !== 'settled';
+  }
+
+  /** Undefined if the disk has not moved. */
+  isRelayed(number: number): boolean | undefined {
+    return this.#isRelayed.get(number);
+  }
+
+  /** The guest has released the disk. */
+  forget(number: number): void {
+    this.#isRelayed.delete(number);
+  }
+
+  /** The guest has exited. */
+  end(): void {
+    if (this.isActive) this.#job?.target.close();
+    this.#failHold?.();
+  }
+
+  seenBy(daemon: Process, isRunning: () => boolean, sizeOf: (disk: string) => number): DiskMirror {
+    const { time, streams } = this.#with;
+    const call = async <Result>(work: () => Result | Promise<Result>): Promise<Result> => {
+      if (!daemon.isAlive) return new Promise(() => {});
+      if (!isRunning()) throw new HoldfastError('not-running', 'the guest is not running');
+      return work();
+    };
+    const last = () => this.#job && { ...this.#job, isSettled: !this.isActive };
+    return {
+      get last() {
+        return last();
+      },
+      sizeOf: (disk) => call(() => sizeOf(disk)),
+      start: (disk, id, to) =>
+        call(() => {
+          if ('path' in to) throw new HoldfastError('guest-failed', 'files are not modelled');
+          const target = new NbdClient(time, streams, to.socket, this.#process);
+          const isRelay = to.name !== disk;
+          this.#job = { disk, id, target, isRelay, startedAtMs: time.now(), state: 'copying' };
+        }),
+      progress: () =>
+        call(() => {
+          const { disk, startedAtMs } = this.#job as Job;
+          const totalBytes = sizeOf(disk);
+          const share = Math.min(1, (time.now() - startedAtMs) / copyMs);
+          return { copiedBytes: Math.floor(share * totalBytes), totalBytes, isReady: share === 1 };
+        }),
+      hold: () => call(() => this.#hold(this.#job as Job, daemon)),
+      settle: (side) => call(() => this.#settle(side)),
+      reconnect: async () => {},
+    };
+  }
+
+  #hold(job: Job, daemon: Process): Promise<void> {
+    return new Promise((resolve, reject) => {
+      const tell = (what: () => void) => void this.#with.time.after(0.1, what, daemon);
+      const fail = () => tell(() => reject(new HoldfastError('guest-failed', 'the copy failed')));
+      this.#failHold = fail;
+      this.#program.stop(() =>
+        this.#program.copyDisk(numberOf(job.disk), job.target, (error) => {
+          if (error !== 0 || job.state !== 'copying') return fail();
+          job.state = 'held';
+          tell(resolve);
+        }),
+      );
+    });
+  }
+
+  #settle(side: 'source' | 'target'): void {
+    const job = this.#job;
+    if (job === null || job.state === 'settled') return;
+    if (side === 'source') job.target.close();
+    else {
+      if (job.state !== 'held') throw new HoldfastError('conflict', 'the target is incomplete');
+      this.#program.replaceDisk(numberOf(job.disk), job.target);
+      this.#isRelayed.set(numberOf(job.disk), job.isRelay);
+      this.#onSwitched(job.disk);
+    }
+    job.state = 'settled';
+    this.#program.continue();
+  }
+}

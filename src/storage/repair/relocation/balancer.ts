@@ -1,0 +1,226 @@
+// Carries out the plan of `balance-plan.ts`, one move at a time: once on request, or continually if `balancing.disks`
+// is set. Only the member with the lowest name does so. That takes no election, because nothing is rebalanced unless all
+// members are reachable.
+
+import { asHoldfastError, HoldfastError } from '../../../model/errors.ts';
+import type { HostId, ObjectId } from '../../../model/ids.ts';
+import { components, type DiskRecord, votersOf } from '../../../model/record.ts';
+import { isDisarmed } from '../../../model/settings/settings.ts';
+import { pause, type Timer } from '../../../ports/clock.ts';
+import type { BalanceRequest, DiskBalance } from '../../api/relocation.ts';
+import { isSupported } from '../../directory/needs.ts';
+import { devicesAt } from '../../placement/offers.ts';
+import { hasPolicyLayout } from '../layout-step.ts';
+import { type MovableDisk, type PlannedMove, planBalance } from './balance-plan.ts';
+import type { MovesContext } from './context.ts';
+import type { MoveOrder } from './messages.ts';
+import { isSettled } from './rules.ts';
+
+/** As parts of `repairDelay`: the pause between two automatic moves, and how long the same devices must have been in
+ * use before the first. By default a minute, and six minutes. */
+const pauseShare = 1 / 60;
+const settleShare = 1 / 10;
+/** How often the end of a move is polled for in this host's directory, after the responsible host has reported it. */
+const lagPolls = 3;
+
+export class Balancer {
+  readonly #context: MovesContext;
+  /** The moves that are left; empty while nothing is carried out. */
+  #queue: readonly PlannedMove[] = [];
+  #error: string | null = null;
+  /** The automatic mode leaves a disk alone for `repairDelay` after its move has failed. */
+  readonly #failedAtMs = new Map<ObjectId, number>();
+  #steady = { devices: '', sinceMs: 0 };
+  #timer: Timer | null = null;
+  #isStopped = false;
+
+  constructor(context: MovesContext) {
+    const { peer, relocations } = context;
+    this.#context = context;
+    peer.on('storage.balance', (_from, request, _payload, reply) =>
+      reply.ok(this.#answer(request)),
+    );
+    peer.on('storage.isMoving', (_from, { disk }, _payload, reply) =>
+      reply.ok(relocations.isOrdered(disk)),
+    );
+    peer.on('storage.moveReplica', (_from, order, _payload, reply) => {
+      relocations.order(order);
+      reply.ok(null);
+    });
+  }
+
+  start(): void {
+    this.#context.settings?.onChange(() => this.#schedule());
+    this.#schedule();
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    this.#timer?.cancel();
+  }
+
+  async request(request: BalanceRequest): Promise<DiskBalance> {
+    const { peer, timings } = this.#context;
+    const coordinator = this.#coordinator();
+    if (coordinator === peer.self) return this.#answer(request);
+    if (peer.isConnected(coordinator)) {
+      return peer.ask(coordinator, 'storage.balance', request, timings.componentTimeoutMs);
+    }
+    return { moves: [], isRunning: false, blocker: `${coordinator} is unreachable`, error: null };
+  }
+
+  #coordinator(): HostId {
+    const { members, peer } = this.#context;
+    return members().toSorted()[0] ?? peer.self;
+  }
+
+  #answer({ apply, cancel }: BalanceRequest): DiskBalance {
+    if (cancel) this.#queue = this.#queue.slice(0, 1);
+    const wasRunning = this.#queue.length > 0;
+    const blocker = wasRunning ? null : this.#blocker();
+    const plan = wasRunning ? this.#queue : blocker === null ? this.#plan() : [];
+    if (apply && !wasRunning) void this.#run(plan);
+    const moves = plan.map(({ move }) => move);
+    return { moves, isRunning: this.#queue.length > 0, blocker, error: this.#error };
+  }
+
+  /** No timer runs while the automatic mode is off. */
+  #schedule(): void {
+    const { settings, clock, timings } = this.#context;
+    if (this.#timer !== null || this.#isStopped) return;
+    if (settings?.get('balancing')?.disks !== true) {
+      this.#steady = { devices: '', sinceMs: 0 };
+      return;
+    }
+    const pauseMs = Math.max(timings.repairIntervalMs, timings.repairDelayMs * pauseShare);
+    this.#timer = clock.after(pauseMs, () => {
+      void this.#run(this.#automaticPlan()).then(() => {
+        this.#timer = null;
+        this.#schedule();
+      });
+    });
+  }
+
+  #automaticPlan(): PlannedMove[] {
+    const { settings, clock, timings, peer, placementHosts } = this.#context;
+    const nowMs = clock.now();
+    const devices = placementHosts()
+      .flatMap(devicesAt)
+      .map(({ store }) => store)
+      .join();
+    if (devices !== this.#steady.devices) this.#steady = { devices, sinceMs: nowMs };
+    for (const [disk, atMs] of this.#failedAtMs) {
+      if (nowMs - atMs >= timings.repairDelayMs) this.#failedAtMs.delete(disk);
+    }
+    const isDue =
+      settings?.get('balancing')?.disks === true &&
+      !isDisarmed(settings, clock.wallTime()) &&
+      this.#coordinator() === peer.self &&
+      this.#queue.length === 0 &&
+      nowMs - this.#steady.sinceMs >= timings.repairDelayMs * settleShare;
+    return isDue && this.#blocker() === null ? this.#plan(this.#failedAtMs).slice(0, 1) : [];
+  }
+
+  /** Repair comes first, and the shares of the devices mean little while replicas are being copied. */
+  #blocker(): string | null {
+    const { members, placementHosts, settings, directory } = this.#context;
+    if (settings?.get('shutdown') != null) return 'the cluster is shutting down';
+    const hosts = placementHosts();
+    for (const member of members()) {
+      const host = hosts.find((one) => one.host === member);
+      if (host === undefined) return `${member} is unreachable, or its store is unusable`;
+      if (host.maintenance !== undefined) return `${member} is in maintenance`;
+    }
+    for (const { record } of directory.entries()) {
+      if (record.kind === 'disk' && isBeingCopied(record)) {
+        return `${this.#nameOf(record)} is being repaired or moved`;
+      }
+    }
+    return null;
+  }
+
+  #plan(skipped: ReadonlyMap<ObjectId, unknown> = new Map()): PlannedMove[] {
+    const { directory, placementHosts, sites } = this.#context;
+    const disks: MovableDisk[] = [];
+    for (const { record } of directory.entries()) {
+      if (record.kind !== 'disk' || record.pinned === true || skipped.has(record.id)) continue;
+      const vm = directory.namespace(record.vm);
+      if (vm?.lifecycle !== 'ready' || ![vm, record].every(isSupported) || !isSettled(record))
+        continue;
+      const runsOn = vm.lock.use === undefined ? vm.lock.holder : null;
+      disks.push({ record, name: this.#nameOf(record), runsOn });
+    }
+    return planBalance(placementHosts(), disks, sites);
+  }
+
+  #nameOf({ vm, name }: DiskRecord): string {
+    return `${this.#context.directory.namespace(vm)?.name ?? vm}/${name}`;
+  }
+
+  /** Never rejects. It ends at the first move that fails, because the later ones were planned on its success. */
+  async #run(plan: readonly PlannedMove[]): Promise<void> {
+    if (plan.length === 0) return;
+    this.#error = null;
+    for (this.#queue = plan; this.#queue[0] !== undefined; this.#queue = this.#queue.slice(1)) {
+      const { order, move } = this.#queue[0];
+      try {
+        const blocker = this.#blocker();
+        if (blocker !== null) throw new HoldfastError('conflict', blocker);
+        await this.#move(order);
+      } catch (error) {
+        this.#error = `${move.disk} was not moved to ${move.to}: ${asHoldfastError(error).message}`;
+        this.#failedAtMs.set(order.disk, this.#context.clock.now());
+        if (!this.#isStopped) this.#context.log.warn(this.#error);
+        break;
+      }
+    }
+    this.#queue = [];
+  }
+
+  async #move(order: MoveOrder): Promise<void> {
+    const { peer, clock, timings, directory } = this.#context;
+    const { disk, from } = order;
+    const host = this.#responsibleFor(disk);
+    await peer.ask(host, 'storage.moveReplica', order, timings.componentTimeoutMs);
+    for (let endedPolls = 0; endedPolls < lagPolls; ) {
+      await pause(clock, timings.repairIntervalMs / 2);
+      if (this.#isStopped) throw new HoldfastError('stopped', 'the daemon is stopping');
+      const record = directory.disk(disk);
+      if (record === null) return;
+      const hasLeft = components(record.blueprint).every(({ id }) => !from.includes(id));
+      if (hasLeft && hasPolicyLayout(record)) return;
+      const isMoving = await peer.ask(
+        host,
+        'storage.isMoving',
+        { disk },
+        timings.componentTimeoutMs,
+      );
+      if (!isMoving) endedPolls += 1;
+    }
+    const why =
+      this.#responsibleFor(disk) === host
+        ? `${host} has given the move up; see its log`
+        : 'its VM has changed its host meanwhile';
+    throw new HoldfastError('conflict', why);
+  }
+
+  /** As in repair.ts. */
+  #responsibleFor(disk: ObjectId): HostId {
+    const { directory, isStoreReachable } = this.#context;
+    const record = directory.disk(disk);
+    const vm = record === null ? null : directory.namespace(record.vm);
+    if (vm === null) throw new HoldfastError('unknown-vm', 'its VM was removed');
+    const first = votersOf(vm).find(({ host, store }) => isStoreReachable(host, store));
+    const host = vm.lock.holder ?? first?.host;
+    if (host === undefined) throw new HoldfastError('inaccessible', 'its VM is inaccessible');
+    return host;
+  }
+}
+
+function isBeingCopied({ blueprint, next, inSync, policy }: DiskRecord): boolean {
+  return (
+    next !== undefined ||
+    blueprint.mirrors.length > policy.failuresToTolerate + 1 ||
+    components(blueprint).some(({ id }) => !inSync.includes(id))
+  );
+}

@@ -1,0 +1,19 @@
+// What the parts that request moves of replicas share.
+
+import type { HostId } from '../../../model/ids.ts';
+import type { Timings } from '../../../model/limits.ts';
+import type { ClusterSettings } from '../../../model/settings/settings.ts';
+import type { TypedPeer } from '../../../peer/typed-peer.ts';
+import type { Clock } from '../../../ports/clock.ts';
+import type { Log } from '../../../ports/log.ts';
+import type { ClusterView } from '../targets.ts';
+import type { MoveMessages } from './messages.ts';
+
+export interface MovesContext extends ClusterView {
+  readonly peer: TypedPeer<MoveMessages>;
+  readonly clock: Clock;
+  readonly timings: Timings;
+  readonly log: Log;
+  readonly members: () => readonly HostId[];
+  readonly settings: Pick<ClusterSettings, 'get' | 'all' | 'onChange'> | undefined;
+}

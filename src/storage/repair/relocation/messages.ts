@@ -1,0 +1,24 @@
+// The messages by which replicas are rebalanced.
+
+import type { ComponentId, HostId, ObjectId, StoreId } from '../../../model/ids.ts';
+import type { Message } from '../../../peer/typed-peer.ts';
+import type { BalanceRequest, DiskBalance } from '../../api/relocation.ts';
+
+/** One replica is to move. */
+export type MoveOrder = {
+  readonly disk: ObjectId;
+  /** The replica's components. */
+  readonly from: readonly ComponentId[];
+  /** The device of each stripe. */
+  readonly to: { readonly host: HostId; readonly stores: readonly StoreId[] };
+  readonly why: 'balance' | 'locality';
+};
+
+export interface MoveMessages {
+  /** To the host that coordinates the rebalancing. */
+  'storage.balance': Message<BalanceRequest, DiskBalance>;
+  /** To the host that is responsible for the disk's repair. The response says only that it will try. */
+  'storage.moveReplica': Message<MoveOrder>;
+  /** Whether the receiver is still at it. */
+  'storage.isMoving': Message<{ readonly disk: ObjectId }, boolean>;
+}

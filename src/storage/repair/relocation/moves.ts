@@ -1,0 +1,138 @@
+// Implements `StorageMoves`: orders the moves that bring a VM's replicas to its host, and reports on evacuations.
+
+import { asHoldfastError, HoldfastError } from '../../../model/errors.ts';
+import type { HostId, VmId } from '../../../model/ids.ts';
+import { allComponents, type DiskRecord, votersOf } from '../../../model/record.ts';
+import { isScratch, specOf } from '../../../model/vm/vm.ts';
+import type { StorageMoves } from '../../api/relocation.ts';
+import { objectAccessibility } from '../../directory/accessibility.ts';
+import { requireVm } from '../../directory/directory.ts';
+import { isSupported } from '../../directory/needs.ts';
+import { placeAnother } from '../../placement/placement.ts';
+import { objectName } from '../steps.ts';
+import type { RepairableRecord } from '../targets.ts';
+import { Balancer } from './balancer.ts';
+import type { MovesContext } from './context.ts';
+import { keepsSites, replicaShape, replicasOf } from './rules.ts';
+
+export function createMoves(context: MovesContext): { api: StorageMoves; balancer: Balancer } {
+  const balancer = new Balancer(context);
+  const api: StorageMoves = {
+    moveReplicasTo: async (vm, host) => moveReplicasTo(context, vm, host),
+    gatherScratchDisks: (vm) => gatherScratchDisks(context, vm),
+    dataOn: (host) => dataOn(context, host),
+    evacuationProblem: (host) => evacuationProblem(context, host),
+    balanceDisks: (request) => balancer.request(request),
+  };
+  return { api, balancer };
+}
+
+function moveReplicasTo(context: MovesContext, id: VmId, host: HostId): void {
+  const { directory, peer } = context;
+  const vm = requireVm(directory, id, peer.self);
+  if (vm.lock.holder !== peer.self) {
+    throw new HoldfastError('not-running', `VM ${vm.name} is not running on ${peer.self}`);
+  }
+  const problems: string[] = [];
+  for (const record of vm.disks.flatMap((disk) => directory.disk(disk) ?? [])) {
+    try {
+      moveReplicaTo(context, record, host);
+    } catch (error) {
+      problems.push(`${objectName(record, vm)}: ${asHoldfastError(error).message}`);
+    }
+  }
+  if (problems.length > 0) throw new HoldfastError('conflict', problems.join('; '));
+}
+
+function gatherScratchDisks(context: MovesContext, id: VmId): boolean {
+  const { directory, peer } = context;
+  const vm = requireVm(directory, id, peer.self);
+  const scratch = (specOf(vm).disks ?? []).filter(isScratch).map(({ name }) => name);
+  const away = vm.disks
+    .flatMap((disk) => directory.disk(disk) ?? [])
+    .filter(({ name }) => scratch.includes(name))
+    .filter((record) => replicasOf(record).some(({ host }) => host !== peer.self));
+  for (const record of away) {
+    try {
+      moveReplicaTo(context, record, peer.self);
+    } catch (error) {
+      if (!(error instanceof HoldfastError)) throw error; // it is moving, or there is no space now
+    }
+  }
+  return away.length === 0;
+}
+
+/** The replica on the host with the largest provisioned share leaves. */
+function moveReplicaTo(context: MovesContext, record: DiskRecord, to: HostId): void {
+  const { sites, relocations } = context;
+  const replicas = replicasOf(record);
+  if (replicas.some(({ host }) => host === to)) return;
+  const hosts = context.placementHosts();
+  const shareOf = (name: HostId) => {
+    const { placedBytes = 0, totalBytes = 0 } = hosts.find(({ host }) => host === name) ?? {};
+    return placedBytes / Math.max(1, totalBytes);
+  };
+  const [leaving] = replicas
+    .filter(({ host }) => keepsSites(sites, record, host, to))
+    .sort((a, b) => shareOf(b.host) - shareOf(a.host));
+  if (leaving === undefined) {
+    throw new HoldfastError('conflict', `it is pinned to other sites than that of ${to}`);
+  }
+  const target = hosts.filter(({ host }) => host === to);
+  const { stores } = placeAnother(target, new Set(), leaving.sizeBytes, replicaShape(record));
+  const from = leaving.stripes.map(({ id }) => id);
+  relocations.order({ disk: record.id, from, to: { host: to, stores }, why: 'locality' });
+}
+
+function* recordsOn({ directory }: MovesContext, name: HostId) {
+  for (const { record } of directory.entries()) {
+    if (record.kind === 'tombstone') continue;
+    const hasVote = votersOf(record).some(({ host }) => host === name);
+    const hasReplica =
+      record.kind === 'disk' && allComponents(record).some(({ host }) => host === name);
+    if (hasVote || hasReplica) yield { record, hasVote, hasReplica };
+  }
+}
+
+function dataOn(context: MovesContext, host: HostId): ReturnType<StorageMoves['dataOn']> {
+  const count = { replicas: 0, votes: 0 };
+  for (const { hasReplica, hasVote } of recordsOn(context, host)) {
+    count.replicas += Number(hasReplica);
+    count.votes += Number(hasVote);
+  }
+  return count;
+}
+
+function evacuationProblem(context: MovesContext, host: HostId): string | null {
+  if (!context.relocations.isEvacuated(host)) return null;
+  for (const { record } of recordsOn(context, host)) {
+    const vm = context.directory.namespace(record.vm);
+    const problem = vm === null ? null : obstacleOf(context, record, vm.lock.holder);
+    if (vm !== null && problem !== null) return `${objectName(record, vm)}: ${problem}`;
+  }
+  return null;
+}
+
+function obstacleOf(
+  context: MovesContext,
+  record: RepairableRecord,
+  holder: HostId | null,
+): string | null {
+  const { relocations, isStoreReachable, peer } = context;
+  if (!isSupported(record)) return 'it needs a newer release';
+  if (!objectAccessibility(record, isStoreReachable).accessible) return 'it is inaccessible';
+  if (holder !== null && !peer.isConnected(holder)) {
+    return `${holder}, which holds its lock, is unreachable`;
+  }
+  const staying = context.placementHosts().filter(({ host }) => !relocations.isEvacuated(host));
+  const hasSuccessor = staying.some(({ host }) => record.voters.every((one) => one.host !== host));
+  if (relocations.hasLeavingVoter(record) && record.nextVoters === undefined && !hasSuccessor) {
+    return `it needs ${record.voters.length} hosts, and no other host is reachable`;
+  }
+  try {
+    if (record.kind === 'disk') relocations.planOrExplain(record);
+    return null;
+  } catch (error) {
+    return asHoldfastError(error).message;
+  }
+}

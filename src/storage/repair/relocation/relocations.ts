@@ -1,0 +1,190 @@
+// The replicas and votes that are to leave their places: all those on hosts whose data is evacuated, and single replicas
+// by order. Repair carries the moves out, as it does for replicas on slow devices.
+//
+// An evacuation follows from the cluster settings, so any host resumes it. An order is kept only in the memory of the
+// responsible host. If it is lost, repair finds one replica too many and removes the least useful one.
+
+import { HoldfastError } from '../../../model/errors.ts';
+import type { HostId, ObjectId } from '../../../model/ids.ts';
+import {
+  type Component,
+  components,
+  type DiskRecord,
+  type ObjectRecord,
+} from '../../../model/record.ts';
+import type { ClusterSettings } from '../../../model/settings/settings.ts';
+import type { Clock } from '../../../ports/clock.ts';
+import type { StoreReachable } from '../../directory/accessibility.ts';
+import type { Directory } from '../../directory/directory.ts';
+import { devicesAt } from '../../placement/offers.ts';
+import { hasSpace, type PlacementHost } from '../../placement/placement.ts';
+import type { Sites } from '../../placement/sites.ts';
+import type { Evacuation } from '../evacuation.ts';
+import { hasPolicyLayout } from '../layout-step.ts';
+import type { MoveOrder } from './messages.ts';
+import { isSettled, placeEvacuated, type ReplicaAt, replicaShape, replicasOf } from './rules.ts';
+
+/** An order is dropped if its move has not begun within this time. */
+const beginWithinMs = 60_000;
+
+interface RelocationOptions {
+  readonly clock: Clock;
+  readonly directory: Directory;
+  readonly sites: Sites;
+  readonly settings: Pick<ClusterSettings, 'get' | 'all' | 'onChange'> | undefined;
+  readonly placementHosts: () => PlacementHost[];
+  readonly isStoreReachable: StoreReachable;
+  /** A step may show in the record only when it ends. */
+  readonly isStepRunning: (disk: ObjectId) => boolean;
+}
+
+interface Ordered {
+  readonly order: MoveOrder;
+  readonly untilMs: number;
+  hasBegun: boolean;
+}
+
+export class Relocations {
+  readonly #options: RelocationOptions;
+  readonly #orders = new Map<ObjectId, Ordered>();
+  readonly #listeners: ((record: ObjectRecord) => void)[] = [];
+  #evacuated: ReadonlySet<string> = new Set();
+
+  constructor(options: RelocationOptions) {
+    this.#options = options;
+    this.#readSettings();
+    options.settings?.onChange(() => this.#readSettings());
+    options.directory.onChange((record) => this.#onRecord(record));
+  }
+
+  /** Calls back for records that may have something to move, although they have not changed. */
+  onWanted(listener: (record: ObjectRecord) => void): void {
+    this.#listeners.push(listener);
+  }
+
+  isEvacuated(host: HostId): boolean {
+    return this.#evacuated.has(host);
+  }
+
+  isLeaving(record: DiskRecord, { id, host }: Component): boolean {
+    return this.isEvacuated(host) || this.#orderFor(record.id)?.from.includes(id) === true;
+  }
+
+  hasLeavingReplica(record: DiskRecord): boolean {
+    if (this.#evacuated.size === 0 && this.#orders.size === 0) return false;
+    return components(record.blueprint).some((one) => this.isLeaving(record, one));
+  }
+
+  hasLeavingVoter({ voters }: ObjectRecord): boolean {
+    return this.#evacuated.size > 0 && voters.some(({ host }) => this.isEvacuated(host));
+  }
+
+  isOrdered(disk: ObjectId): boolean {
+    return this.#orderFor(disk) !== null;
+  }
+
+  /** Throws `conflict` or `no-capacity` if the move is not possible now. */
+  order(order: MoveOrder): void {
+    const { directory, clock } = this.#options;
+    const record = directory.disk(order.disk);
+    if (record === null || !isSettled(record) || this.hasLeavingReplica(record)) {
+      throw new HoldfastError('conflict', 'the disk is being repaired or moved');
+    }
+    this.#planOrdered(record, order);
+    this.#orders.set(order.disk, { order, untilMs: clock.now() + beginWithinMs, hasBegun: false });
+    for (const listener of this.#listeners) listener(record);
+  }
+
+  /** The move that can begin now; null if there is none. */
+  plan(record: DiskRecord): Evacuation | null {
+    try {
+      return this.planOrExplain(record);
+    } catch (error) {
+      if (error instanceof HoldfastError) return null;
+      throw error;
+    }
+  }
+
+  /** Like `plan`, but throws the reason if a replica is to leave and cannot. */
+  planOrExplain(record: DiskRecord): Evacuation | null {
+    const { placementHosts, sites, isStoreReachable } = this.#options;
+    if (!this.hasLeavingReplica(record) || !hasPolicyLayout(record)) return null;
+    const staying = components(record.blueprint).filter((one) => !this.isLeaving(record, one));
+    const away = staying.find(({ host, store }) => !isStoreReachable(host, store));
+    if (away !== undefined) {
+      throw new HoldfastError('inaccessible', `its replica on ${away.host} is unreachable`);
+    }
+    if (staying.some(({ id }) => !record.inSync.includes(id))) return null;
+    const leaving = replicasOf(record).find(({ host }) => this.isEvacuated(host));
+    if (leaving === undefined) {
+      const order = this.#orderFor(record.id);
+      return order === null ? null : this.#planOrdered(record, order);
+    }
+    const to = placeEvacuated(placementHosts(), sites, record, leaving);
+    return { by: 'mirror', from: leaving.host, to, why: 'maintenance' };
+  }
+
+  #planOrdered(record: DiskRecord, { from, to, why }: MoveOrder): Evacuation {
+    const replicas = replicasOf(record);
+    const leaving = replicas.find(({ stripes }) => stripes.every(({ id }) => from.includes(id)));
+    const target = this.#options.placementHosts().find(({ host }) => host === to.host);
+    if (leaving === undefined || replicas.some((one) => one !== leaving && one.host === to.host)) {
+      throw new HoldfastError('conflict', 'its replicas have moved meanwhile');
+    }
+    if (target === undefined || target.maintenance !== undefined) {
+      throw new HoldfastError('conflict', `${to.host} is unreachable or in maintenance`);
+    }
+    const placeOf = (one: ReplicaAt) =>
+      one === leaving ? to : { host: one.host, stores: one.stripes.map(({ store }) => store) };
+    // Two replicas must never share a host, so a move within a host builds a whole layout beside the present one.
+    const built = (leaving.host === to.host ? replicas : [leaving]).map((one) => {
+      const { host, stores } = placeOf(one);
+      this.#assertSpace(record, host, stores, one.sizeBytes);
+      return { host, store: stores[0] ?? target.store, stores };
+    });
+    const [only] = built;
+    return leaving.host === to.host || only === undefined
+      ? { by: 'devices', from: leaving.host, places: built, why }
+      : { by: 'mirror', from: leaving.host, to: only, why };
+  }
+
+  #assertSpace(record: DiskRecord, name: HostId, stores: MoveOrder['to']['stores'], bytes: number) {
+    const host = this.#options.placementHosts().find((one) => one.host === name);
+    const usable = host === undefined ? [] : devicesAt(host);
+    const devices = usable.filter(({ store }) => stores.includes(store));
+    const hasAll = host !== undefined && devices.length === new Set(stores).size;
+    if (hasAll && hasSpace({ ...host, devices }, replicaShape(record), bytes)) return;
+    throw new HoldfastError('no-capacity', `${name} has no space for another replica`);
+  }
+
+  #orderFor(disk: ObjectId): MoveOrder | null {
+    const { clock, isStepRunning } = this.#options;
+    const ordered = this.#orders.get(disk);
+    if (ordered === undefined) return null;
+    if (ordered.hasBegun || clock.now() < ordered.untilMs || isStepRunning(disk))
+      return ordered.order;
+    this.#orders.delete(disk);
+    return null;
+  }
+
+  /** An order is good for one attempt: it ends when the layout is that of the policy again, wherever the replica is. */
+  #onRecord(record: ObjectRecord): void {
+    const ordered = this.#orders.get(record.id);
+    if (ordered === undefined) return;
+    if (record.kind === 'disk' && !hasPolicyLayout(record)) ordered.hasBegun = true;
+    else if (record.kind !== 'disk' || ordered.hasBegun) this.#orders.delete(record.id);
+  }
+
+  #readSettings(): void {
+    const { settings, directory } = this.#options;
+    const before = this.#evacuated;
+    const hosts = [...(settings?.all('maintenance') ?? [])].filter(([, one]) => one.evacuateData);
+    this.#evacuated = new Set(hosts.map(([host]) => host));
+    if (hosts.every(([host]) => before.has(host))) return;
+    for (const { record } of directory.entries()) {
+      const isWanted =
+        this.hasLeavingVoter(record) || (record.kind === 'disk' && this.hasLeavingReplica(record));
+      if (isWanted) for (const listener of this.#listeners) listener(record);
+    }
+  }
+}

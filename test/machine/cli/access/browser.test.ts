@@ -1,0 +1,102 @@
+// What a browser uses. The threat model in docs/operating/security.md names these tests.
+
+import { once } from 'node:events';
+import { mkdirSync, writeFileSync } from 'node:fs';
+import type { IncomingMessage } from 'node:http';
+import type { Socket } from 'node:net';
+import { join } from 'node:path';
+import { text } from 'node:stream/consumers';
+import { expect, it } from 'vitest';
+import { accessLimits } from '../../../../src/model/settings/access.ts';
+import { password, remoteHost } from './remote-host.ts';
+
+const login = 'POST /v1/browser-session';
+
+async function browser() {
+  const host = await remoteHost();
+  await host.tokenOf('operator');
+  const { headers, body } = await host.call(login, null, { user: 'operator', password });
+  const [setCookie = ''] = headers['set-cookie'] ?? [];
+  return { ...host, setCookie, cookie: setCookie.split(';')[0], csrf: body['csrfToken'] };
+}
+
+it('accepts a change by cookie only with the CSRF token and from its own origin', async () => {
+  const { call, setCookie, cookie, csrf } = await browser();
+  expect(setCookie).toMatch(/^__Host-.*; Secure; HttpOnly; SameSite=Strict$/);
+  const logOut = async (headers: object) =>
+    (await call('DELETE /v1/browser-session', null, undefined, { cookie, ...headers })).status;
+  expect(await logOut({})).toBe(403);
+  expect(await logOut({ 'x-csrf-token': csrf, origin: 'https://other.example' })).toBe(403);
+  expect(await logOut({ 'x-csrf-token': csrf })).toBe(200);
+  expect(await logOut({ 'x-csrf-token': csrf })).toBe(401);
+});
+
+it('opens a WebSocket only for its own origin, and closes it with the session', async () => {
+  const { call, send, manager, cookie, url, access, events } = await browser();
+  const display = { read: () => new Promise(() => {}), close() {} };
+  Object.assign(manager, { consoles: { open: async () => display } });
+  const route = 'GET /v1/vms/web/vnc/websocket';
+  const headers = {
+    cookie,
+    connection: 'Upgrade',
+    upgrade: 'websocket',
+    'sec-websocket-version': 13,
+    'sec-websocket-key': Buffer.alloc(16).toString('base64'),
+  };
+  for (const other of [{}, { origin: 'https://other.example' }]) {
+    expect((await call(route, null, undefined, { ...headers, ...other })).status).toBe(403);
+  }
+  const opening = send(route, null, undefined, { ...headers, origin: url });
+  const [, socket] = (await once(opening, 'upgrade')) as [unknown, Socket];
+  expect(events.at(-1)?.type).toBe('audit.console');
+  const closed = new Promise((resolve) =>
+    socket
+      .on('error', () => {})
+      .once('close', resolve)
+      .resume(),
+  );
+  await access.users.remove('operator');
+  await closed;
+});
+
+it('accepts a login link once, and not late', async () => {
+  const { call, local, time, tokenOf } = await remoteHost();
+  const create = async () => ({ link: (await local.createLoginLink({})).url.split('#login=')[1] });
+  const [first, second] = [await create(), await create()];
+  expect((await call(login, null, first)).body).toMatchObject({ user: 'root', role: 'admin' });
+  expect((await call(login, null, first)).status).toBe(401);
+  time.ms += accessLimits.loginLinkLifetimeMs;
+  expect((await call(login, null, second)).status).toBe(401);
+  const viewer = await tokenOf('viewer');
+  expect((await call('POST /v1/login-links', viewer, { user: 'root' })).status).toBe(403);
+});
+
+it('serves only the files of the web UI, with a content security policy', async () => {
+  const { folder, send } = await remoteHost();
+  mkdirSync(join(folder, 'web'));
+  writeFileSync(join(folder, 'web/index.html'), 'page');
+  writeFileSync(join(folder, 'other.txt'), 'private');
+  async function get(path: string) {
+    const [reply] = (await once(send(`GET ${path}`, null), 'response')) as [IncomingMessage];
+    return [reply.statusCode, await text(reply), reply.headers['content-security-policy']];
+  }
+  expect(await get('/vms/web.1')).toEqual([
+    200,
+    'page',
+    expect.stringContaining("script-src 'self';"),
+  ]);
+  expect(await get('/../other.txt')).not.toContain('private');
+  expect((await get('/assets/gone.js'))[0]).toBe(404);
+  expect((await get('/v1/gone'))[0]).toBe(401);
+});
+
+it('hides user data from viewers', async () => {
+  const { call, manager, tokenOf } = await remoteHost();
+  const operator = await tokenOf('operator');
+  const disks = [{ sizeBytes: 2 ** 30 }];
+  await call('POST /v1/vms', operator, { name: 'web', memoryBytes: 2 ** 30, disks });
+  const vm = { ...manager.vm('web'), cloudInit: { userData: 'secret' } };
+  Object.assign(manager, { vm: () => vm, showVm: async () => vm });
+  expect((await call('GET /v1/vms/web', await tokenOf('viewer'))).body['cloudInit']).toEqual({});
+  expect((await call('GET /v1/vms/web', operator)).body['cloudInit']).toEqual(vm.cloudInit);
+});

@@ -1,0 +1,135 @@
+// A real API server with a fake manager, on a Unix socket and on an HTTPS port of loopback.
+
+import { once } from 'node:events';
+import { mkdtempSync, rmSync } from 'node:fs';
+import type { IncomingHttpHeaders, IncomingMessage } from 'node:http';
+import { request } from 'node:https';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { text } from 'node:stream/consumers';
+import { onTestFinished } from 'vitest';
+import { createClient } from '../../../../src/api/client/client.ts';
+import { accessCalls } from '../../../../src/api/client/remote/access.ts';
+import type { HttpsOptions } from '../../../../src/api/server/access/https-listener.ts';
+import { serveApi } from '../../../../src/api/server/server.ts';
+import { createAccess } from '../../../../src/manager/access/access.ts';
+import type { ClusterEvent } from '../../../../src/model/events.ts';
+import { hostId } from '../../../../src/model/ids.ts';
+import type { Role } from '../../../../src/model/settings/access.ts';
+import { createAuthority, createHostRequest, signHost } from '../../../../src/platform/net/pki.ts';
+import { createRandom } from '../../../../src/platform/random.ts';
+import { createSecrets } from '../../../../src/platform/secrets.ts';
+import { memorySettings } from '../../../support/memory-settings.ts';
+import { FakeManager, silentLog } from '../fake-manager.ts';
+
+export const password = 'correct horse battery';
+
+export async function hostCredentials() {
+  const authority = await createAuthority('test');
+  const { key, request: signing } = await createHostRequest('host-1');
+  const certificate = await signHost(authority, signing, 'host-1');
+  return { ca: authority.certificate, key, chain: `${certificate}\n${authority.certificate}` };
+}
+
+interface Answer {
+  readonly status: number;
+  readonly headers: IncomingHttpHeaders;
+  readonly body: Record<string, string>;
+}
+
+/** The port is open unless `isOff`. Everything ends with the test. */
+export async function remoteHost({
+  isOff = false,
+  ...https
+}: Partial<HttpsOptions> & { readonly isOff?: boolean } = {}) {
+  const folder = mkdtempSync(join(tmpdir(), 'hf-remote-'));
+  const socketPath = join(folder, 'api.sock');
+  const credentials = await hostCredentials();
+  const manager = new FakeManager();
+  const settings = memorySettings();
+  const events: ClusterEvent[] = [];
+  const time = { ms: Date.UTC(2026, 0, 31, 12) };
+  const access = createAccess({
+    self: hostId('host-1'),
+    settings,
+    random: createRandom(),
+    secrets: createSecrets({ N: 16, r: 1, p: 1 }),
+    clock: { now: () => time.ms, wallTime: () => time.ms },
+    upgrade: { require() {} },
+    level: () => 2,
+    addEvent: (event) => events.push(event),
+  });
+  const server = await serveApi({
+    socketPath,
+    manager,
+    log: silentLog,
+    hostCommands: {
+      createToken: async () => 'join',
+      shareCaKey: async () => ({ added: [], holders: [] }),
+      rotateCertificate: async (host: string) => ({ host, certificateFingerprint: 'AB:CD' }),
+    },
+    remote: {
+      host: 'host-1',
+      access,
+      hostUrls: (port) => [{ name: 'host-2', url: `https://host-2:${port}` }],
+      https: {
+        url: null,
+        webFolder: join(folder, 'web'),
+        announce: async () => {},
+        address: '127.0.0.1',
+        port: 0,
+        credentials: async () => credentials,
+        ...https,
+      },
+    },
+  });
+  onTestFinished(async () => {
+    await server.close();
+    rmSync(folder, { recursive: true, force: true });
+  });
+  const local = accessCalls(createClient([socketPath]));
+  if (!isOff) await access.setEnabled(true);
+  const status = await local.remoteAccess();
+  const url = status.url ?? '';
+
+  function send(route: string, token: string | null, body?: unknown, headers: object = {}) {
+    const [method, path] = route.split(' ');
+    const call = request(url, {
+      method,
+      path,
+      ca: credentials.ca,
+      servername: 'host-1',
+      headers: {
+        ...(token === null ? {} : { authorization: `Bearer ${token}` }),
+        ...(body === undefined ? {} : { 'content-type': 'application/json' }),
+        ...headers,
+      },
+    });
+    return call.on('error', () => {}).end(body === undefined ? undefined : JSON.stringify(body));
+  }
+
+  return {
+    folder,
+    socketPath,
+    manager,
+    settings,
+    events,
+    time,
+    access,
+    local,
+    url,
+    send,
+    ca: credentials.ca,
+    fingerprint: status.fingerprint ?? '',
+    async call(...args: Parameters<typeof send>): Promise<Answer> {
+      const [response] = (await once(send(...args), 'response')) as [IncomingMessage];
+      const body = JSON.parse((await text(response)) || '{}') as Answer['body'];
+      return { status: response.statusCode ?? 0, headers: response.headers, body };
+    },
+    /** Creates a user who is named after the role, and logs in. */
+    async tokenOf(role: Role): Promise<string> {
+      await access.users.create({ name: role, role, password });
+      return (await access.logins.login(role, password, 'set-up')).token;
+    },
+  };
+}

@@ -1,0 +1,217 @@
+// `holdfast apply` through a real API server, against the real manager of a cluster on virtual time.
+
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { afterEach, beforeEach, expect, it } from 'vitest';
+import { stringify } from 'yaml';
+import { type ApiServer, serveApi } from '../../../src/api/server/server.ts';
+import type { Manager } from '../../../src/manager/api.ts';
+import { HoldfastError } from '../../../src/model/errors.ts';
+import type { Cluster } from '../../support/cluster.ts';
+import { threeHosts } from '../../virtual/cluster/vm/support.ts';
+import { silentLog } from './fake-manager.ts';
+import { type Outcome, runCaptured } from './run-cli.ts';
+
+let folder: string;
+let cluster: Cluster;
+let manager: Manager;
+let server: ApiServer;
+/** Its creation fails after it was planned. */
+let doomed: string | null = null;
+/** What somebody else does when a VM has been created. */
+let meanwhile: (() => Promise<unknown>) | undefined;
+
+beforeEach(async () => {
+  folder = mkdtempSync(join(tmpdir(), 'hf-apply-'));
+  cluster = await threeHosts();
+  manager = cluster.machine('host-1').manager;
+  meanwhile = undefined;
+  const createVm: Manager['createVm'] = (request) =>
+    request.name === doomed
+      ? Promise.reject(new HoldfastError('unreachable', 'host-2 went down'))
+      : manager.createVm(request).then(async (created) => {
+          await meanwhile?.();
+          return created;
+        });
+  server = await serveApi({
+    socketPath: join(folder, 'api.sock'),
+    manager: { ...manager, createVm },
+    hostCommands: {},
+    log: silentLog,
+  });
+});
+afterEach(async () => {
+  await server.close();
+  rmSync(folder, { recursive: true, force: true });
+});
+
+/** Lets virtual time pass while the command runs. */
+async function cli(...args: string[]): Promise<Outcome> {
+  const running = runCaptured(['--socket', server.socketPath, ...args]);
+  for (;;) {
+    const outcome = await Promise.race([running, sleep(2)]);
+    if (outcome !== undefined) return outcome;
+    await cluster.run(20);
+  }
+}
+
+function apply(vms: readonly object[], ...options: string[]): Promise<Outcome> {
+  writeFileSync(join(folder, 'vms.yaml'), vms.map((one) => stringify(one)).join('---\n'));
+  return cli('apply', '-f', join(folder, 'vms.yaml'), ...options);
+}
+
+const vm = (name: string, keys = {}) => ({
+  name,
+  memory: '96MiB',
+  disks: [{ size: '1MiB' }],
+  ...keys,
+});
+const specs = () => manager.vms().map(({ spec }) => spec);
+const cloudInit = { userData: '#cloud-config\n' };
+
+it('creates, shows and makes changes, and then has nothing to do', async () => {
+  const before = {
+    nics: [{ user: true }, { user: true }],
+    priority: 'high',
+    after: ['db'],
+    cloudInit,
+  };
+  const disks = [{ size: '1MiB' }, { size: '2MiB' }];
+  const first = [vm('web10'), vm('web2', { ...before, disks })];
+  expect((await apply(first, '--dry-run')).out).toContain('2 to create, 0 to update');
+  expect(specs()).toEqual([]);
+  expect((await apply(first)).out).toContain('2 created, 0 updated, 0 unchanged');
+  expect(specs().map(({ name }) => name)).toEqual(['web2', 'web10']);
+  expect((await apply(first)).out).toContain('0 created, 0 updated, 2 unchanged');
+  await cli('vm', 'start', 'web2');
+
+  const created = specs();
+  const policy = { failuresToTolerate: 0, stripes: 1 };
+  const second = [
+    vm('web10', { readyWhen: 'started', after: [], protected: true, policy: 'mirror' }),
+    vm('web2', {
+      memory: '128MiB',
+      nics: [{ user: true, model: 'e1000e' }],
+      whenHung: 'ignore',
+      disks: [{ size: '1MiB' }, { size: '2MiB', required: false, policy }],
+    }),
+  ];
+  const { out } = await apply(second, '--dry-run');
+  expect(out).toContain('VM web10: unchanged\nVM web2: update\n  memory: 96MiB -> 128MiB\n');
+  expect(out).toContain('  priority: high -> medium\n  after: db -> none\n');
+  expect(specs()).toEqual(created);
+  expect((await apply(second)).out).toMatch(/Updated VM web2\. Pending .*: memory, nic0, nic1/);
+  expect(manager.vm('web2').spec).toMatchObject({
+    memoryBytes: 128 * 2 ** 20,
+    priority: 'medium',
+    whenHung: 'leave',
+    cloudInit,
+    nics: [{ model: 'e1000e', mac: created[0]?.nics?.[0]?.mac }],
+    disks: [{ name: 'disk0' }, { required: false, policy }],
+  });
+  expect(JSON.parse((await apply(second, '-o', 'json')).out).vms).toMatchObject([
+    { name: 'web10', action: 'none', applied: false },
+    { name: 'web2', action: 'none', differences: [] },
+  ]);
+});
+
+it('neither reads the image of an existing VM nor resets what it boots', async () => {
+  await apply([vm('imported', { boot: 'disk' })]);
+  for (const disk of [{ from: 'long-gone.qcow2' }, { size: '1MiB' }]) {
+    const { status, out } = await apply([vm('imported', { disks: [disk] })]);
+    expect([status, out]).toEqual([0, expect.stringContaining('VM imported: unchanged')]);
+  }
+  expect((await apply([vm('imported', { boot: 'counter' })])).err).toContain('would overwrite');
+});
+
+it('grows a disk, and never shrinks one', async () => {
+  const sized = (size: string) => apply([vm('web', { disks: [{ size }] })]);
+  await sized('1MiB');
+  expect((await sized('3MiB')).out).toContain('disk0.size: 1MiB -> 3MiB');
+  expect(manager.object('web/disk0').sizeBytes).toBe(3 * 2 ** 20);
+  expect((await sized('2MiB')).err).toContain('disk0 has 3MiB, and cannot shrink to 2MiB');
+  const { out } = await cli('disk', 'resize', 'web/disk0', '+1MiB');
+  expect(out).toBe('Resized web/disk0 from 3MiB to 4MiB.\n');
+  expect((await sized('4MiB')).out).toContain('VM web: unchanged');
+});
+
+const two = [{ size: '1MiB' }, { size: '1MiB' }];
+
+const impossible: [string, object, RegExp][] = [
+  ['a disk too large', vm('old', { disks: [{ size: '60TiB' }, two[1]] }), /disk0 needs .* more/],
+  ['a disk less', vm('old'), /disk1 is missing/],
+  ['a disk more', vm('old', { disks: [...two, two[0]] }), /disk2 is new/],
+  ['a path', vm('old', { disks: [two[0], { path: '/mnt/a' }] }), /cannot become \/mnt\/a/],
+  ['a CD-ROM', vm('old', { disks: two, cdrom: 'a.iso' }), /cdrom is new/],
+  ['cloud-init', vm('old', { disks: two, cloudInit }), /cloudInit is new/],
+  ['too much memory', vm('old', { disks: two, memory: '8TiB' }), /No host can run/],
+  ['too few hosts for a policy', vm('old', { disks: two, policy: 'mirror-3' }), /5 hosts/],
+  ['an unknown policy', vm('new', { policy: 'gold' }), /"gold"/],
+  ['an unknown bridge', vm('new', { nics: [{ bridge: 'br9' }] }), /no bridge br9/],
+  ['a disk that fits nowhere', vm('new', { disks: [{ size: '60TiB' }] }), /disk0 needs/],
+  ['a missing image', vm('new', { disks: [{ from: 'none.qcow2' }] }), /none\.qcow2/],
+];
+
+it('changes nothing if one definition is impossible', async () => {
+  await apply([vm('old', { disks: two })]);
+  const before = specs();
+  for (const [what, definition, reason] of impossible) {
+    const { status, err } = await apply([vm('fine'), definition]);
+    expect({ what, status, err, specs: specs() }).toEqual({
+      what,
+      status: what === 'a missing image' ? 2 : 1,
+      err: expect.stringMatching(new RegExp(`${reason.source}.*Nothing was changed`, 's')),
+      specs: before,
+    });
+  }
+});
+
+it('plans new VMs together: their space and their MAC addresses', async () => {
+  const freeBytes = Math.min(...manager.hosts().map((host) => host.diskFreeBytes));
+  const disks = [{ sizeBytes: Math.floor((freeBytes * 0.6) / 4096) * 4096 }];
+  const nics = [{ user: true, mac: '52:54:00:00:00:01' }];
+  const large = { memoryBytes: 2 ** 27, disks, imports: true };
+  const small = { memoryBytes: 2 ** 27, disks: [{ sizeBytes: 2 ** 20 }], nics };
+  const definitions = [large, large, small, small].map((one, index) => ({
+    ...one,
+    name: `a${index}`,
+  }));
+  const plans = await cluster.wait(manager.planVms(definitions));
+  expect(plans.map(({ action, refusals }) => refusals[0]?.code ?? action)).toEqual([
+    ...['create', 'no-capacity', 'create', 'name-in-use'],
+  ]);
+});
+
+it('goes on after a failure, and does the rest the next time', async () => {
+  mkdirSync(join(folder, 'vms'));
+  for (const name of ['b1', 'b2'])
+    writeFileSync(join(folder, `vms/${name}.yml`), stringify(vm(name)));
+  doomed = 'b1';
+  const failed = await cli('apply', '-f', join(folder, 'vms'));
+  expect(failed).toMatchObject({ status: 1, out: expect.stringContaining('1 created') });
+  expect(failed.err).toContain('error: b1: host-2 went down');
+  doomed = null;
+  const again = await cli('apply', '-f', join(folder, 'vms'));
+  expect(again).toMatchObject({
+    status: 0,
+    out: expect.stringContaining('1 created, 0 updated, 1 unchanged'),
+  });
+});
+
+it('does not overwrite what was changed after its plan', async () => {
+  await apply([vm('old')]);
+  meanwhile = () => manager.changeVm('old', { cpus: 3 });
+  const { status, err } = await apply([vm('new'), vm('old', { cpus: 2 })]);
+  expect([status, manager.vm('old').spec.cpus]).toEqual([1, 3]);
+  expect(err).toContain('VM old has changed since it was read');
+});
+
+it('leaves tasks that `task` lists, shows and waits for, but cannot cancel', async () => {
+  await apply([vm('new')]);
+  const { id } = JSON.parse((await cli('task', 'list', '-o', 'json')).out).tasks[0];
+  expect((await cli('task', 'show', id)).out).toMatch(/^State +succeeded$/m);
+  expect(await cli('task', 'wait', id)).toMatchObject({ status: 0, out: 'Create VM new: done.\n' });
+  expect((await cli('task', 'cancel', id)).err).toContain('has already ended');
+});

@@ -1,0 +1,44 @@
+// `host list` and `host show` name the fault of a host's storage link.
+
+import { expect, it } from 'vitest';
+import type { HostReply } from '../../../src/api/schema/cluster.ts';
+import type { Io } from '../../../src/cli/shell/io.ts';
+import { hostTable, hostText } from '../../../src/cli/tables/host.ts';
+
+const io = { style: (_style: unknown, text: string) => text } as Io;
+
+const host: HostReply = {
+  name: 'h1',
+  version: null,
+  state: 'master',
+  storage: 'reachable',
+  problem: null,
+  site: null,
+  capabilities: null,
+  vms: 0,
+  cpus: 1,
+  memoryBytes: 0,
+  diskTotalBytes: 0,
+  diskFreeBytes: 0,
+  diskFill: 'ok',
+  devices: [],
+};
+
+it('shows a quarantine with its reason and its end', () => {
+  const reason = 'its storage link went down 3 times in 16 s';
+  const flapping: HostReply = {
+    ...host,
+    quarantine: { cause: 'flapping', reason, remainingMs: 590_000 },
+  };
+  expect(hostTable(io, [flapping])).toContain(`quarantined: ${reason}`);
+  expect(hostText(io, flapping)).toMatch(/Quarantine ends:? +in 10 min/);
+});
+
+it('shows a path that drops large frames', () => {
+  const table = hostTable(io, [{ ...host, quarantine: null, blackHoles: ['h3'] }]);
+  expect(table).toContain('drops large frames between it and h3; check the MTU');
+});
+
+it('shows no fault for a daemon that reports neither', () => {
+  expect(hostText(io, host)).not.toContain('Storage link');
+});

@@ -1,0 +1,163 @@
+// `holdfast events` and `vm timeline`, against a real API server and the history of one host.
+
+import { mkdtempSync, rmSync } from 'node:fs';
+import { createServer } from 'node:http';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterEach, beforeEach, expect, it, onTestFinished } from 'vitest';
+import { createClient } from '../../../src/api/client/client.ts';
+import { HistoryPageSchema, VmTimelineSchema } from '../../../src/api/schema/operations/history.ts';
+import { compileCheck } from '../../../src/api/schema/problems.ts';
+import { type ApiServer, serveApi } from '../../../src/api/server/server.ts';
+import type { ClusterEvent } from '../../../src/model/events.ts';
+import { FakeManager, silentLog } from './fake-manager.ts';
+import { runCaptured } from './run-cli.ts';
+
+let folder: string;
+let socketPath: string;
+let manager: FakeManager;
+let server: ApiServer;
+
+const serve = () => serveApi({ socketPath, manager, hostCommands: {} as never, log: silentLog });
+const run = (line: string, io = {}) =>
+  runCaptured([...line.split(' '), '--socket', socketPath], io);
+const textsOf = (out: string) => out.match(/(?<="text":")[^"]*/g) ?? [];
+
+beforeEach(async () => {
+  folder = mkdtempSync(join(tmpdir(), 'hf-history-'));
+  socketPath = join(folder, 'api.sock');
+  manager = new FakeManager();
+  server = await serve();
+});
+afterEach(async () => {
+  await server.close();
+  rmSync(folder, { recursive: true, force: true });
+});
+
+it('prints events by time, type and number, over several pages, and names a missing host', async () => {
+  const texts = Array.from({ length: 1200 }, (_, index) => `e${index}`);
+  for (const text of texts) manager.happen(text);
+  const listed = async (options: string) => textsOf((await run(`events -o json ${options}`)).out);
+  expect(await listed('--since 1970-01-01')).toEqual(texts);
+  expect(await listed('-n 1100')).toEqual(texts.slice(100));
+  expect(await listed('--no-follow')).toEqual(texts.slice(1100));
+  const range = '--since 1970-01-01T01:00:00.005+01:00 --until 1970-01-01T00:00:00.007';
+  expect(await listed(`${range} --type vm,failover.started`)).toEqual(['e5', 'e6']);
+  expect(await listed('--type failover')).toEqual([]);
+  expect(await run('events -n 1')).toEqual({
+    status: 0,
+    out: '1970-01-01 00:00:01.199  host-1      vm.ready              e1199\n',
+    err: 'Warning: host-2 does not answer. No copy of its events was found.\n',
+  });
+  const page = await createClient([socketPath]).ask('/v1/history?limit=2');
+  expect(compileCheck(HistoryPageSchema)(page)).toEqual([]);
+});
+
+it('refuses bad options and parameters', async () => {
+  for (const options of [
+    '--since 2026-02-30',
+    '--since 5',
+    '-n 0',
+    '--vm a,',
+    '--until 1h -f',
+    '--since 1h --until 2h',
+  ]) {
+    expect([options, (await run(`events ${options}`)).status]).toEqual([options, 2]);
+  }
+  expect((await run('events --type vm.start')).err).toContain('There is no event type "vm.start"');
+  for (const query of ['?cursor=x', '?limit=1001', '?since=-1', '?vm=a&vm=b', '/stream?type=x']) {
+    const reply = createClient([socketPath]).ask(`/v1/history${query}`);
+    await expect(reply).rejects.toMatchObject({ code: 'bad-request' });
+  }
+});
+
+it('follows across a restart of the API, without a gap or a repeat', async () => {
+  for (const text of ['zero', 'one']) manager.happen(text);
+  const closed = new AbortController();
+  let out = '';
+  const running = run('events -o json -n 1 --follow', {
+    closed: closed.signal,
+    out: (text: string) => (out += text),
+  });
+  await expect.poll(() => out).toContain('one');
+  await server.close();
+  manager.happen('two');
+  server = await serve();
+  await expect.poll(() => out).toContain('two');
+  manager.happen('three');
+  await expect.poll(() => out).toContain('three');
+  closed.abort();
+  expect((await running).status).toBe(0);
+  expect(textsOf(out).filter((text) => text !== 'zero')).toEqual(['one', 'two', 'three']);
+});
+
+it('follows a daemon of a release without history', async () => {
+  await server.close();
+  const old = createServer(({ url }, response) => {
+    if (url === '/v1/events') return void response.write('data: {"text":"old"}\n\n');
+    const message = `There is no GET ${url} in this API.`;
+    response.writeHead(404).end(JSON.stringify({ code: 'bad-request', message, todo: '' }));
+  }).listen(socketPath);
+  onTestFinished(() => void old.close());
+  const closed = new AbortController();
+  let out = '';
+  const print = (text: string) => {
+    out += text;
+    closed.abort();
+  };
+  expect((await run('events -o json', { closed: closed.signal, out: print })).status).toBe(0);
+  expect(textsOf(out)).toEqual(['old']);
+  expect((await run('events --since 1h')).status).toBe(1);
+});
+
+it('draws a timeline to scale, from the events of the target if the master has died', async () => {
+  const [vm, vmName] = ['3f2a', 'removed'];
+  const restart = { finding: 'hostSilent', host: 'h9', epoch: 1, evidence: ['h9 is silent'] };
+  const steps: [number, string, object?][] = [
+    [
+      2000,
+      'failover.detected',
+      { from: 'h9', epoch: 1, failedAt: 0, detectedAt: 2000, election: null },
+    ],
+    [3000, 'failover.lockFree'],
+    [3000, 'failover.waiting', { reason: 'storage' }],
+    [4000, 'failover.accessible'],
+    [4000, 'failover.placed'],
+    [5000, 'vm.started', { restart: { ...restart, master: 'h8', term: 2, at: 4000 } }],
+    [6000, 'vm.ready'],
+    [7000, 'vm.paused'],
+    [7500, 'vm.resumed'],
+  ];
+  for (const [at, type, details] of steps) {
+    manager.past.push({
+      at,
+      host: 'host-1',
+      type,
+      vm,
+      vmName,
+      text: type,
+      details,
+    } as ClusterEvent);
+  }
+  expect((await run(`vm timeline ${vmName}`)).out).toBe(`\
+1970-01-01 00:00:00 UTC  Outage on h9: restarted on host-1, 6.0 s in all, downtime 5.0 s
+  failover.detected
+  detection            2.0 s  |##########                    |
+  lease                1.0 s  |          #####               |
+  storage wait         1.0 s  |               #####          |  failover.waiting
+  placement             0 ms  |                    .         |
+  start                1.0 s  |                    #####     |
+  guest ready          1.0 s  |                         #####|
+  Evidence of master h8 (term 2): its host was unreachable on both networks
+  - h9 is silent
+
+1970-01-01 00:00:07 UTC  Outage on host-1: resumed on host-1, 500 ms in all, downtime 500 ms
+  vm.paused
+  paused              500 ms  |##############################|
+
+Warning: host-2 does not answer. No copy of its events was found.
+`);
+  const { out } = await run(`vm timeline ${vmName} -o json`);
+  expect(compileCheck(VmTimelineSchema)(JSON.parse(out))).toEqual([]);
+  expect((await run('vm timeline nobody')).err).toContain('nobody');
+});

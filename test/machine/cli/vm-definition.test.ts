@@ -1,0 +1,215 @@
+// What `vm create` and `vm set` send for network cards, cloud-init and rules, from options and from files.
+
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterEach, beforeEach, expect, it } from 'vitest';
+import { type ApiServer, serveApi } from '../../../src/api/server/server.ts';
+import { runCli } from '../../../src/cli/program.ts';
+import { FakeManager, silentLog } from './fake-manager.ts';
+
+const key =
+  'ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIOMqqnkVzrm0SdG6UOoqKLsabgH5C9okWi0dh2l9GKJl a: "b" #c';
+const create = ['vm', 'create', 'web', '--memory', '1GiB', '--disk', '1GiB'];
+let folder: string;
+let manager: FakeManager;
+let server: ApiServer;
+
+beforeEach(async () => {
+  folder = mkdtempSync(join(tmpdir(), 'hf-definition-'));
+  manager = new FakeManager();
+  const socketPath = join(folder, 'api.sock');
+  server = await serveApi({ socketPath, manager, hostCommands: {}, log: silentLog });
+});
+afterEach(async () => {
+  await server.close();
+  rmSync(folder, { recursive: true, force: true });
+});
+
+async function cli(...args: string[]) {
+  const said = { out: '', err: '' };
+  const status = await runCli(['--socket', server.socketPath, ...args], {
+    out: (text) => (said.out += text),
+    err: (text) => (said.err += text),
+    closed: new AbortController().signal,
+    errIsTerminal: false,
+    env: {},
+    style: (_format, text) => text,
+  });
+  return { status, ...said };
+}
+
+function file(name: string, content: string | Buffer): string {
+  writeFileSync(join(folder, name), content);
+  return join(folder, name);
+}
+
+const expected = {
+  nics: [
+    { bridge: 'br0', vlan: 7, model: 'e1000e', mtu: 9000 },
+    { user: true, restrict: true, forwards: [{ hostPort: 2222, guestPort: 22 }] },
+  ],
+  cloudInit: {
+    sshKeys: [key],
+    ip: { nic0: { address: '192.0.2.50/24', gateway: '192.0.2.1' }, nic1: 'dhcp' },
+    userData: '#!/bin/sh\necho é\n',
+  },
+};
+
+it('sends cards and cloud-init from options, with files as Windows saves them', async () => {
+  const { status } = await cli(
+    ...[...create, '--nic', 'bridge=br0,vlan=7,model=e1000e,mtu=9000'],
+    ...['--nic', 'user,forward=2222:22,restrict=yes'],
+    ...['--ssh-key', file('key.pub', Buffer.from(`\ufeff# mine\r\n${key}\r\n`, 'utf16le'))],
+    ...['--ip', '192.0.2.50/24,gateway=192.0.2.1', '--ip', 'dhcp'],
+    ...['--user-data', file('first-boot', '\ufeff#!/bin/sh\r\necho é\r\n')],
+  );
+  expect(status).toBe(0);
+  expect(manager.calls).toEqual([['createVm', expect.objectContaining(expected)]]);
+});
+
+it('sends the same from a VM file, whose paths are relative to it', async () => {
+  file('key.pub', key);
+  file('first-boot', expected.cloudInit.userData);
+  const cloudInit = {
+    sshKeyFiles: ['key.pub'],
+    userDataFile: 'first-boot',
+    ip: expected.cloudInit.ip,
+  };
+  const vm = {
+    name: 'web',
+    memory: '1GiB',
+    disks: [{ size: '1GiB' }],
+    nics: expected.nics,
+    cloudInit,
+  };
+  expect((await cli('vm', 'create', '-f', file('vm.yaml', JSON.stringify(vm)))).status).toBe(0);
+  expect(manager.calls).toEqual([['createVm', expect.objectContaining(expected)]]);
+});
+
+it.each([
+  [['--nic', 'br0'], 'Expected bridge=NAME or user'],
+  [['--nic', 'bridge=br0,queues=17'], 'queues=17: Expected a whole number from 1 to 16'],
+  [['--nic', 'bridge=br0,vlan=5000'], 'vlan=5000: Expected a whole number from 1 to 4094'],
+  [['--nic', 'bridge=br0,forward=1:2'], 'expected one of bridge=..'],
+  [['--nic', 'bridge=br0,bridge=br1'], 'bridge is given twice'],
+  [['--nic', 'user,forward=22'], 'HOSTPORT:GUESTPORT'],
+  [['--ip', '192.0.2.50'], 'ADDRESS/PREFIX'],
+  [['--boot', 'debian.iso'], '--cdrom FILE'],
+  [['--disk', 'from=a.qcow2,sise=1GiB'], '"sise=1GiB": expected one of'],
+  [['--disk', 'from=data.raw'], 'that one is empty'],
+  [['--ssh-key', '-----BEGIN OPENSSH PRIVATE KEY-----'], 'is a private key'],
+  [['--ssh-key', `${key}\nhello`], 'line 2: this is not an OpenSSH public key'],
+  [['--user-data', '#cloud-config\npackages: [vim\n'], 'is not valid YAML'],
+])('refuses %j', async ([option, value], refusal) => {
+  const isFile = option === '--ssh-key' || option === '--user-data';
+  const { status, err } = await cli(...create, option, isFile ? file('given', value) : value);
+  expect(err).toContain(refusal);
+  expect([status, manager.calls]).toEqual([2, []]);
+});
+
+it('does not let a file name control the terminal', async () => {
+  const { err } = await cli(...create, '--ssh-key', '\u001b[2Jkey');
+  expect(err).toContain('\\u001b[2Jkey cannot be read');
+});
+
+it('sends all changes of `vm set` as one, and shows what is pending', async () => {
+  const web = manager.add('web');
+  manager.changeVm = async (...call) => {
+    manager.calls.push(call);
+    return { ...web, pending: [{ field: 'memoryBytes', active: 2 ** 26 }] };
+  };
+  const { out } = await cli(
+    ...['vm', 'set', 'web', '--memory', '128MiB', '--protected', 'no', '--unset', 'after'],
+    ...['--nic', 'nic1,bridge=br1', '--remove-nic', 'nic0', '--affinity', 'h1,h2,required=yes'],
+  );
+  const change = {
+    memoryBytes: 2 ** 27,
+    protected: false,
+    after: null,
+    nics: { nic1: { bridge: 'br1' }, nic0: null },
+    affinity: { hosts: ['h1', 'h2'], required: true },
+  };
+  expect(manager.calls).toEqual([['web', change]]);
+  expect(out).toContain('\n  memory: 64MiB -> 128MiB\n');
+});
+
+const stored = { separate: 'front', readyWhen: 'heard', whenHung: 'leave' };
+const vmFile = (keys: string) =>
+  file('vm.yaml', `name: web\nmemory: 1GiB\ndisks: [{size: 1GiB}]\n${keys}\n`);
+
+it.each([
+  ['--anti-affinity', '--storage-hosts'],
+  ['--separate', '--hosts'],
+])('`vm create %s %s` sends the stored names', async (group, hosts) => {
+  await cli(...create, group, 'front', hosts, 'h1');
+  expect(manager.calls.pop()?.[1]).toMatchObject({ separate: 'front', hosts: ['h1'] });
+});
+
+it.each([
+  ['--anti-affinity', 'heartbeat', 'ignore'],
+  ['--separate', 'heard', 'leave'],
+])('`vm set %s` with %s and %s sends the stored names', async (group, ready, hung) => {
+  const web = manager.add('web');
+  manager.changeVm = async (...call: unknown[]) => {
+    manager.calls.push(call);
+    return web;
+  };
+  await cli('vm', 'set', 'web', group, 'front', '--ready-when', ready, '--when-hung', hung);
+  expect(manager.calls.pop()?.at(-1)).toEqual(stored);
+  await cli('vm', 'set', 'web', '--unset', group.slice(2));
+  expect(manager.calls.pop()?.at(-1)).toEqual({ separate: null });
+});
+
+it('options and files send the same placement rules', async () => {
+  const rules = {
+    separate: ['a', 'b,c'],
+    separateRequired: true,
+    together: 'g',
+    maxRestarts: 0,
+    affinity: { hosts: ['h1', 'h2'], ranks: { h1: 2 }, required: true, failback: true },
+  };
+  const options = '--anti-affinity a --anti-affinity b,c --separate-required yes --together g';
+  const more = '--max-restarts 0 --affinity h1:2,h2,failback=yes,required=yes';
+  await cli(...create, ...`${options} ${more}`.split(' '));
+  expect(manager.calls.pop()?.[1]).toMatchObject(rules);
+  const { separate: antiAffinity, ...others } = rules;
+  const keys = Object.entries({ antiAffinity, ...others }).map(
+    ([name, value]) => `${name}: ${JSON.stringify(value)}`,
+  );
+  await cli('vm', 'create', 'other', '-f', vmFile(keys.join('\n')));
+  expect(manager.calls.pop()?.[1]).toMatchObject({ name: 'other', ...rules });
+});
+
+it.each(['h1:', 'h1:x', 'h1:1001', 'required=yes', 'h1,fallback=yes', 'h1,failback=maybe'])(
+  '`--affinity %s` is refused',
+  async (affinity) => {
+    expect((await cli(...create, '--affinity', affinity)).err).toContain('--affinity');
+    expect(manager.calls).toEqual([]);
+  },
+);
+
+it.each([
+  'antiAffinity: front\nstorageHosts: [h1]\nreadyWhen: heartbeat\nwhenHung: ignore',
+  'separate: front\nhosts: [h1]\nreadyWhen: heard\nwhenHung: leave',
+])('a VM file with %j sends the stored names', async (keys) => {
+  await cli('vm', 'create', '-f', vmFile(keys));
+  expect(manager.calls.pop()?.[1]).toMatchObject({ ...stored, hosts: ['h1'] });
+});
+
+it('refuses a former name beside the current one, and never suggests it', async () => {
+  const both = await cli(...create, '--anti-affinity', 'a', '--separate', 'b');
+  expect(both).toMatchObject({ status: 2, err: expect.stringContaining('cannot be used with') });
+  const inFile = await cli('vm', 'create', '-f', vmFile('antiAffinity: a\nseparate: b'));
+  expect(inFile.err).toMatch(/:5: separate: is the former name of antiAffinity/);
+  expect(manager.calls).toEqual([]);
+  const suggestions = [
+    (await cli('vm', 'create', '-f', vmFile('typo: 1'))).err,
+    (await cli('vm', 'create', '-f', vmFile('readyWhen: never'))).err,
+    (await cli('vm', 'set', 'web', '--when-hung', 'never')).err,
+    (await cli('vm', 'set', '--help')).out,
+    (await cli('vm', 'create', '--help')).out,
+  ].join('');
+  expect(suggestions).toMatch(/antiAffinity.*heartbeat.*ignore.*--anti-affinity.*--storage-hosts/s);
+  expect(suggestions).not.toMatch(/separate\b(?!-required)|heard|leave|--hosts/);
+});

@@ -1,0 +1,39 @@
+import { expect, it } from 'vitest';
+import { backOffAfterCrashLoop } from '../../../src/daemon/crash-loop.ts';
+import { SilentLog } from '../../support/silent-log.ts';
+import { VirtualClock } from '../../support/virtual-clock.ts';
+
+it('a daemon in a crash loop waits for longer than its lease before it starts', async () => {
+  const clock = new VirtualClock();
+  let content: string | null = null;
+  const file = {
+    read: async () => {
+      if (content === 'unreadable') throw new Error('EIO');
+      return content;
+    },
+    write: async (text: string) => void (content = text),
+  };
+  const start = async () => {
+    const beganMs = clock.now();
+    const options = { file, clock, log: new SilentLog(), leaseDurationMs: 4000 };
+    const recordCleanStop = await clock.wait(backOffAfterCrashLoop(options));
+    return { recordCleanStop, delayMs: clock.now() - beganMs };
+  };
+  const delays = [];
+  for (let times = 0; times < 7; times += 1) {
+    delays.push((await start()).delayMs);
+    await clock.run(1000);
+  }
+  expect(delays).toEqual([0, 0, 0, 0, 0, 8000, 8000]);
+  await clock.run(60_000); // a long life
+  expect((await start()).delayMs).toBe(0);
+  for (let times = 0; times < 7; times += 1) {
+    const { recordCleanStop, delayMs } = await start();
+    expect(delayMs).toBe(0);
+    await recordCleanStop(); // somebody restarts it
+  }
+  for (const damaged of ['', '[1', '{}', 'null', 'unreadable']) {
+    content = damaged;
+    expect((await start()).delayMs).toBe(0);
+  }
+});

@@ -1,0 +1,87 @@
+import { spawn } from 'node:child_process';
+import {
+  appendFileSync,
+  existsSync,
+  mkdirSync,
+  readFileSync,
+  statSync,
+  utimesSync,
+  writeFileSync,
+} from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { expect, it } from 'vitest';
+import { removeOldLogs, trimLogs } from '../../../src/daemon/guest-logs.ts';
+import { vmId } from '../../../src/model/ids.ts';
+import { qmpChardev } from '../../../src/qemu/command-line.ts';
+import { runFiles } from '../../../src/qemu/run-files.ts';
+import { temporaryFolder } from './fixture.ts';
+
+const mebibyte = 2 ** 20;
+const day = 24 * 3_600_000;
+
+function folderOf(runDir: string, vm: string, runs: boolean): string {
+  const folder = join(runDir, vm);
+  mkdirSync(folder);
+  writeFileSync(join(folder, 'serial.log'), 'booting\n');
+  writeFileSync(join(folder, 'guest.log'), '');
+  if (runs) writeFileSync(join(folder, 'launch.json'), '{}');
+  return folder;
+}
+
+it.each([
+  ['on a disk', tmpdir(), 16],
+  ['in memory', '/dev/shm', 1],
+])(
+  'the log of a running guest takes bounded room %s, and its places stay where they are',
+  async (_where, place, kept) => {
+    const runDir = await temporaryFolder(place);
+    const log = join(folderOf(runDir, 'vm1', true), 'serial.log');
+    for (let round = 0; round < 40; round += 1) appendFileSync(log, Buffer.alloc(mebibyte, 'x'));
+    appendFileSync(log, 'last words\n');
+    const { size } = statSync(log);
+    await trimLogs(runDir);
+    const after = statSync(log);
+    expect(after.size).toBe(size);
+    expect(after.blocks * 512).toBeLessThan((kept + 1) * mebibyte);
+    const content = readFileSync(log);
+    expect(content.subarray(-12).toString()).toBe('xlast words\n');
+    expect(content.at(-kept * mebibyte)).toBe('x'.charCodeAt(0));
+  },
+);
+
+it('a month after its last guest the folder of a VM is removed, and nothing else', async () => {
+  const runDir = await temporaryFolder();
+  const [old, recent, running] = [
+    folderOf(runDir, 'old', false),
+    folderOf(runDir, 'recent', false),
+    folderOf(runDir, 'running', true),
+  ];
+  mkdirSync(join(runDir, 'disks'));
+  const nowMs = Date.now();
+  for (const folder of [old, running]) {
+    const long = new Date(nowMs - 31 * day);
+    for (const name of ['serial.log', 'guest.log']) utimesSync(join(folder, name), long, long);
+  }
+  await removeOldLogs(runDir, nowMs);
+  expect([old, recent, running, join(runDir, 'disks')].map((path) => existsSync(path))).toEqual([
+    false,
+    true,
+    true,
+    true,
+  ]);
+  expect(existsSync(join(running, 'serial.log'))).toBe(true);
+});
+
+it('a log that was deleted under a running guest takes bounded room, too', async () => {
+  const runDir = await temporaryFolder();
+  const log = join(folderOf(runDir, 'vm1', true), 'serial.log');
+  const mark = qmpChardev(runFiles(runDir, vmId('vm1')));
+  const script = 'exec 3>>"$0"; rm "$0"; head -c 40M /dev/zero >&3; echo written; read end';
+  const guest = spawn('sh', ['-c', script, log, mark], { stdio: ['pipe', 'pipe', 'inherit'] });
+  await new Promise((resolve) => guest.stdout.once('data', resolve));
+  await trimLogs(runDir);
+  const { blocks } = statSync(`/proc/${guest.pid}/fd/3`);
+  guest.kill();
+  expect(blocks * 512).toBeLessThan(17 * mebibyte);
+});

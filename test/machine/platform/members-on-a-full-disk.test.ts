@@ -1,0 +1,56 @@
+// The device with `members.json` takes no writes, for as long as nothing changes: full to the last byte, or dead.
+import fs, { readFileSync } from 'node:fs';
+import { syncBuiltinESMExports } from 'node:module';
+import { join } from 'node:path';
+import { expect, it, vi } from 'vitest';
+import type { HostConfig } from '../../../src/daemon/config.ts';
+import { correctOwnEntry } from '../../../src/daemon/own-entry.ts';
+import { hostId } from '../../../src/model/ids.ts';
+import { type Member, openMembers } from '../../../src/platform/net/members.ts';
+import { cleanUp, temporaryFolder } from './fixture.ts';
+
+const member = (name: string, address: string): Member => ({
+  name: hostId(name),
+  kind: 'full',
+  issuer: false,
+  storageAddress: `${address}:7440`,
+  haAddress: `${address}:7441`,
+});
+
+async function membersOnFullDisk() {
+  const path = join(await temporaryFolder(), 'members.json');
+  const members = await openMembers(path);
+  await members.merge([member('host-1', '10.0.0.1'), member('host-2', '10.0.0.2')]);
+  const spy = vi.spyOn(fs.promises, 'open').mockImplementation(async () => {
+    throw Object.assign(new Error('ENOSPC: no space left on device'), { code: 'ENOSPC' });
+  });
+  syncBuiltinESMExports();
+  const free = () => {
+    spy.mockRestore();
+    syncBuiltinESMExports();
+  };
+  cleanUp(free);
+  return { members, path, free, refused: () => spy.mock.calls.length };
+}
+
+it('a host that joined elsewhere is known all the same, and written when there is room', async () => {
+  vi.useFakeTimers({ toFake: ['setTimeout'] });
+  cleanUp(() => vi.useRealTimers());
+  const { members, path, free, refused } = await membersOnFullDisk();
+  const told = [member('host-1', '10.0.0.1'), member('host-4', '10.0.0.4')];
+  members.mergeInBackground(told, hostId('host-1'));
+  expect(members.list().map(({ name }) => name)).toContain('host-4');
+  while (refused() === 0 || vi.getTimerCount() === 0) await new Promise(setImmediate);
+  free();
+  vi.advanceTimersByTime(10_000);
+  await members.merge([]); // after what is written now
+  vi.useRealTimers();
+  await expect.poll(() => readFileSync(path, 'utf8')).toContain('host-4');
+});
+
+it('a daemon starts that was given ca.key, or a site', async () => {
+  const { members } = await membersOnFullDisk();
+  const addresses = { storage: { address: '10.0.0.2:7440' }, ha: { address: '10.0.0.2:7441' } };
+  const config = { name: 'host-2', site: null, tls: { caKey: 'ca.key' }, ...addresses };
+  correctOwnEntry(config as HostConfig, members); // `runOnce` ends with what it throws
+});

@@ -1,0 +1,35 @@
+// A guest that has stopped by itself is not continued while its disks must stay as they are.
+
+import { existsSync, rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterAll, afterEach, expect, test } from 'vitest';
+import { patience } from '../../../support/guest-conformance.ts';
+import { clock, events, farMs, launchOf, needGuestImage, typed } from '../../../support/guests.ts';
+import { qemuHost } from '../hardware-support.ts';
+import { cleanUp, removeFolders, run, tempFolder, until } from '../support.ts';
+
+afterEach(cleanUp);
+afterAll(removeFolders);
+
+test('a resume after an I/O error waits for the end of a hold', { timeout: patience }, async () => {
+  needGuestImage();
+  const folder = tempFolder();
+  const [socket, trigger] = [join(folder, 'disk0.sock'), join(folder, 'failing')];
+  const failing = ['error-pwrite-rate=1', `error-pwrite-file=${trigger}`];
+  writeFileSync(trigger, '');
+  run('nbdkit', ['--foreground', '--unix', socket, '--filter=error', 'memory', '4M', ...failing]);
+  await until(() => existsSync(socket));
+  const { driver, ask } = await qemuHost();
+  const status = async () => (await ask('query-status')).status;
+  const guest = await driver.start(launchOf(socket));
+  const seen = events(guest);
+  await until(() => typed(seen, 'ioError'));
+  rmSync(trigger);
+
+  await guest.layers?.hold();
+  await guest.resume(clock.now() + farMs);
+  expect(await status()).toBe('io-error');
+  await guest.layers?.release();
+  await until(async () => (await status()) === 'running');
+  await guest.kill();
+});

@@ -1,0 +1,173 @@
+// Views of a real QEMU guest, whose disk is in an I/O thread. Whatever becomes of the scratch area, the consumer or the
+// daemon's servers, the guest's writes go on.
+
+import { existsSync, truncateSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterAll, expect, onTestFinished, test, vi } from 'vitest';
+import { HoldfastError } from '../../../../src/model/errors.ts';
+import { createScratchFiles } from '../../../../src/platform/capture/scratch-files.ts';
+import { createStreams } from '../../../../src/platform/net/streams.ts';
+import type { ScratchFiles } from '../../../../src/ports/capture/scratch-files.ts';
+import { createQemuDriver } from '../../../../src/qemu/driver.ts';
+import { runFiles } from '../../../../src/qemu/run-files.ts';
+import { GuestInstant } from '../../../../src/runner/capture/guest-instant.ts';
+import type { ViewScope } from '../../../../src/runner/capture/scope.ts';
+import { createLocalNbd } from '../../../../src/storage/export/local-nbd.ts';
+import { patience } from '../../../support/guest-conformance.ts';
+import {
+  bootImages,
+  clock,
+  events,
+  launchOf,
+  lines,
+  log,
+  needGuestImage,
+  untilItCounts,
+} from '../../../support/guests.ts';
+import { askQemu } from '../hardware-support.ts';
+import { cleanUp, compileGuard, removeFolders, run, tempFolder, until } from '../support.ts';
+
+const sizeBytes = 4 * 2 ** 20;
+const nbd = createLocalNbd(createStreams(), log);
+let sockets = 0;
+
+afterAll(async () => {
+  await cleanUp();
+  removeFolders();
+});
+
+async function whileHeld(guest, work: () => Promise<void>): Promise<void> {
+  await guest.layers.hold();
+  await work().finally(() => guest.layers.release());
+}
+
+async function openView(guest, folder: string, scratchFiles: ScratchFiles, failure?: Error) {
+  const owned: { close(): unknown }[] = [];
+  const failures: HoldfastError[] = [];
+  const scope = {
+    context: { self: 'h1', clock, nbd, scratchFiles },
+    held: { objects: { spec: {} } },
+    newSocket: () => join(folder, `v${sockets++}`),
+    own: (resource) => owned[owned.push(resource) - 1],
+    fail: (error) => failures.push(error),
+  } as unknown as ViewScope;
+  onTestFinished(async () => void (await Promise.all(owned.map((one) => one.close()))));
+  const live = await nbd.connect({ socket: join(folder, 'disk0.sock'), exportName: 'disk0' });
+  const instant = new GuestInstant(scope, guest, guest.copyBeforeWrite);
+  let atInstant = Buffer.alloc(0);
+  const report = await instant.take(
+    ['disk0'],
+    (work) => whileHeld(guest, work),
+    async () => {
+      if (failure !== undefined) throw failure;
+      atInstant = Buffer.from(await live.read(0, sizeBytes));
+    },
+  );
+  const closeServers = async () => {
+    for (const one of owned.splice(0).reverse()) await one.close();
+  };
+  return {
+    instant,
+    report,
+    failures,
+    atInstant,
+    closeServers,
+    isAsAtInstant: async (reader) => atInstant.equals(await reader.read(0, sizeBytes)),
+    live,
+    reader: instant.readerOf('disk0', live),
+    async close(by = guest) {
+      live.close();
+      await closeServers();
+      await whileHeld(by, () => by.copyBeforeWrite.remove());
+    },
+  };
+}
+
+test('a view keeps its instant, or breaks and leaves the guest alone', {
+  timeout: patience,
+}, async () => {
+  needGuestImage();
+  const folder = tempFolder();
+  const [path, socket] = [join(folder, 'disk0'), join(folder, 'disk0.sock')];
+  writeFileSync(path, Buffer.alloc(sizeBytes / 2).fill('old data', 2 ** 20));
+  truncateSync(path, sizeBytes);
+  run('nbdkit', ['--foreground', '--unix', socket, 'file', path]);
+  await until(() => existsSync(socket));
+  const options = { clock, log, bootImages, guardPath: compileGuard(), runDir: tempFolder() };
+  const openDriver = () => createQemuDriver({ ...options, host: 'h1', accelerator: 'tcg' });
+  let guest = await (await openDriver()).start(launchOf(socket));
+  let seen = events(guest);
+  const countOn = async () => {
+    const before = lines(seen).length;
+    await until(() => lines(seen).slice(before).filter(isWrite).length >= 3);
+  };
+  await untilItCounts(seen);
+  const scratch = createScratchFiles(folder);
+
+  // A consumer that is slow: it reads nothing until the guest has written.
+  const first = await openView(guest, folder, scratch);
+  expect(first.report.consistencyNote).toBe('the guest runs no guest agent');
+  expect(await first.instant.changesOf('disk0', 'repo')).toBeNull();
+  await countOn();
+  expect(await first.isAsAtInstant(first.live)).toBe(false);
+  expect(await first.isAsAtInstant(first.reader)).toBe(true);
+  await first.instant.assertPreserved();
+  await first.instant.keep('repo', 'first');
+  await first.close();
+
+  const write = () => Promise.reject(new HoldfastError('disk-full', 'it is full'));
+  const full = await openView(guest, folder, {
+    create: async () => ({ ...(await scratch.create()), write }),
+  });
+  await countOn();
+  expect(full.failures[0]).toMatchObject({ code: 'disk-full' });
+  await expect(full.instant.assertPreserved()).rejects.toThrow('could not be preserved');
+  await full.close();
+
+  // The firmware's state cannot be read: the hold still lasts until the filter is in place.
+  const release = guest.layers.release.bind(guest.layers);
+  const root = async () =>
+    (await askQemu(runFiles(options.runDir, guest.vm), 'query-blockstats'))[0]['node-name'];
+  const inserting = vi.spyOn(guest.copyBeforeWrite, 'insert');
+  vi.spyOn(guest.layers, 'release').mockImplementationOnce(() => {
+    expect(inserting).toHaveResolved();
+    return release();
+  });
+  await expect(openView(guest, folder, scratch, new Error('no state'))).rejects.toThrow('no state');
+  expect(await root()).toBe('disk0-cbw');
+  await whileHeld(guest, () => guest.copyBeforeWrite.remove());
+  expect(await root()).toBe('disk0');
+
+  // The daemon dies, and the next one removes the filter.
+  const orphaned = await openView(guest, folder, scratch);
+  await orphaned.closeServers();
+  await countOn();
+  await expect(orphaned.instant.assertPreserved()).rejects.toThrow('could not be preserved');
+  expect(lines(seen).filter((line) => line.startsWith('error'))).toEqual([]);
+  guest.detach();
+  [guest] = await (await openDriver()).recover();
+  seen = events(guest);
+  expect(guest.copyBeforeWrite?.isUnsettled).toBe(true);
+  await until(() => guest.layers?.chains().catch(() => null));
+  await orphaned.close(guest);
+
+  // The bitmap has outlived all that.
+  const last = await openView(guest, folder, scratch);
+  const changes = await last.instant.changesOf('disk0', 'repo');
+  expect(changes?.since).toBe('first');
+  const offsets = Array.from({ length: sizeBytes / 4096 }, (_, page) => page * 4096);
+  const clean = offsets.filter((at) => changes?.clusters.runAt(at, 4096).isSet === false);
+  const differs = (at: number) =>
+    first.atInstant.compare(last.atInstant, at, at + 4096, at, at + 4096) !== 0;
+  expect(clean.length).toBeGreaterThan(0);
+  expect(clean.filter(differs)).toEqual([]);
+  expect(offsets.some(differs)).toBe(true);
+  await last.close();
+  await countOn();
+  expect(lines(seen).filter((line) => line.startsWith('error'))).toEqual([]);
+  await guest.kill();
+});
+
+function isWrite(line: string): boolean {
+  return line.startsWith('wrote');
+}

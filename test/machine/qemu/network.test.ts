@@ -1,0 +1,195 @@
+// Network cards with real QEMU. As root, this file's process moves into a network namespace of its own.
+
+import { execFileSync } from 'node:child_process';
+import { createSocket } from 'node:dgram';
+import { once } from 'node:events';
+import { connect, createServer } from 'node:net';
+import koffi from 'koffi';
+import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
+import { newHardware } from '../../../src/model/vm/hardware.ts';
+import { createQemuDriver } from '../../../src/qemu/driver.ts';
+import { patience } from '../../support/guest-conformance.ts';
+import { migrate, twoHosts } from '../../support/guest-migration.ts';
+import {
+  bootImages,
+  clock,
+  expectNothingLeft,
+  farMs,
+  guardPid,
+  launchOf,
+  log,
+} from '../../support/guests.ts';
+import { qemuHost } from './hardware-support.ts';
+import { cleanUp, compileGuard, removeFolders, until } from './support.ts';
+
+afterEach(cleanUp);
+afterAll(removeFolders);
+
+const isRoot = process.getuid() === 0;
+const mac = '52:54:00:12:34:56';
+const withNic = (nic) => launchOf(null, { nics: [{ name: 'nic0', mac, model: 'virtio', ...nic }] });
+
+const ip = (line) => execFileSync('ip', line.split(' '), { encoding: 'utf8' });
+const taps = () =>
+  JSON.parse(ip('-json -details link show')).filter(({ ifname }) => ifname.startsWith('hf'));
+const learned = () => execFileSync('bridge', ['fdb', 'show'], { encoding: 'utf8' }).includes(mac);
+const forget = () => ip('link set br0 type bridge fdb_flush');
+
+function addBridge(options = '') {
+  ip(`link add br0 up ${options}type bridge`);
+  onTestFinished(() => void ip('link del br0'));
+}
+
+beforeAll(() => {
+  if (!isRoot) return;
+  const newNetworkNamespace = 0x40000000;
+  expect(koffi.load('libc.so.6').func('int unshare(int flags)')(newNetworkNamespace)).toBe(0);
+  ip('link set lo up');
+});
+
+describe.runIf(isRoot)('a bridged card', { timeout: patience }, () => {
+  test.each(['virtio', 'e1000e'])('(%s) is announced at its start and resume', async (model) => {
+    addBridge('mtu 9000 ');
+    const { driver } = await qemuHost();
+    // There is nothing to boot, so the guest itself never sends a frame.
+    const guest = await driver.start({ ...withNic({ bridge: 'br0', model }), boot: 'disk' });
+    expect(taps()).toMatchObject([
+      { master: 'br0', mtu: 9000, address: expect.stringMatching(/^fe:/) },
+    ]);
+    await until(learned);
+    await guest.pause();
+    forget();
+    expect(learned()).toBe(false);
+    await guest.resume(clock.now() + farMs);
+    await until(learned);
+    await guest.kill();
+    expect(taps()).toEqual([]);
+  });
+
+  test.each([true, false])(
+    'keeps its queues through hot-plug and migration (jail: %s)',
+    async (isEnabled) => {
+      addBridge();
+      const guardPath = compileGuard();
+      const [one, two] = await twoHosts((options) =>
+        createQemuDriver({
+          clock,
+          log,
+          bootImages,
+          guardPath,
+          accelerator: 'tcg',
+          ...options,
+          jail: { isEnabled },
+        }),
+      );
+      const queues = () =>
+        taps().map(({ linkinfo: { info_data: tap } }) =>
+          tap.multi_queue ? tap.numqueues + tap.numdisabled : 1,
+        );
+      const hardware = newHardware('pc-q35-7.2', 'qemu64', { disks: [], nics: ['nic0'] });
+      const launch = {
+        ...withNic({ bridge: 'br0' }),
+        boot: 'disk',
+        cpus: 3,
+        hardware: { ...hardware, spareNicPorts: 2, nicQueueLimit: 2 },
+      };
+      const guest = await one.driver.start(launch);
+      const card = { model: 'virtio', bridge: 'br0' };
+      await guest.devices.addNic({ ...card, name: 'nic1', mac: '52:54:00:00:00:01', queues: 16 });
+      await guest.devices.addNic({ ...card, name: 'nic2', mac: '52:54:00:00:00:02', queues: 1 });
+      expect(queues()).toEqual([2, 16, 1]);
+      await migrate(guest, one, two, { ...launch, cpus: 1 });
+      await until(() => taps().length === 3);
+      expect(queues()).toEqual([2, 16, 1]);
+    },
+  );
+
+  test('has its own tap under each daemon, and leaves none after a crash', async () => {
+    addBridge();
+    const hosts = [await qemuHost(), await qemuHost()];
+    for (const { driver } of hosts) (await driver.start(withNic({ bridge: 'br0' }))).detach();
+    expect(taps()).toHaveLength(2);
+    for (const { runDir } of hosts) process.kill(guardPid(runDir), 'SIGKILL');
+    await until(() => taps().length === 0);
+  });
+
+  test.each(['down nomaster', 'down'])('is attached by the next daemon (%s)', async (state) => {
+    addBridge();
+    const { driver, runDir } = await qemuHost();
+    (await driver.start(withNic({ bridge: 'br0' }))).detach();
+    ip(`link set ${taps()[0].ifname} ${state}`);
+    forget();
+    await (await qemuHost(runDir)).driver.recover();
+    await until(learned);
+    expect(taps()).toMatchObject([{ master: 'br0', flags: expect.arrayContaining(['UP']) }]);
+  });
+
+  test.each([
+    [{ bridge: 'br1' }, 'there is no bridge br1'],
+    [{ bridge: 'lo' }, 'there is no bridge lo'],
+    [{ bridge: 'br0', vlan: 7 }, 'VLAN 7 needs VLAN filtering on bridge br0'],
+    [{ bridge: 'br0', mtu: 9000 }, 'its MTU is 9000, but that of bridge br0 is only 1500'],
+  ])('%j is refused', async (nic, why) => {
+    addBridge();
+    const { driver, runDir } = await qemuHost();
+    await expect(driver.start(withNic(nic))).rejects.toMatchObject({
+      code: 'path-unusable',
+      message: expect.stringContaining(`VM vm-1: nic0 cannot be used on host-1: ${why}`),
+    });
+    expect(taps()).toEqual([]);
+    await expectNothingLeft(runDir);
+  });
+
+  test('can use the bridges that the host offers, as they come and go', async () => {
+    const { driver } = await qemuHost();
+    await until(() => driver.capabilities().bridges.length === 0);
+    expect(driver.capabilities()).toBe(driver.capabilities());
+    ip('link add br7 type bridge');
+    await until(() => driver.capabilities().bridges.length > 0);
+    expect(driver.capabilities()).toMatchObject({ bridges: ['br7'], vlanBridges: [] });
+    ip('link del br7');
+    await until(() => driver.capabilities().bridges.length === 0);
+  });
+});
+
+describe('a user-mode card', { timeout: patience }, () => {
+  const hostAddress = '127.0.0.1';
+  const forwarding = (protocol, hostPort) =>
+    withNic({
+      user: true,
+      restrict: true,
+      forwards: [{ protocol, hostAddress, hostPort, guestPort: 22 }],
+    });
+
+  test.runIf(isRoot)('forwards a port that only root may listen on', async () => {
+    await (await qemuHost()).driver.start({ ...forwarding('tcp', 22), boot: 'disk' });
+    const client = connect(22, hostAddress);
+    await expect(once(client, 'connect')).resolves.toEqual([]);
+    client.destroy();
+  });
+
+  test.each(['tcp', 'udp'])('needs its %s port, and holds it', async (protocol) => {
+    const other =
+      protocol === 'tcp'
+        ? createServer().listen(0, hostAddress)
+        : createSocket({ type: 'udp4', reuseAddr: true }).bind(0, hostAddress);
+    await once(other, 'listening');
+    const { port } = other.address();
+    const inUse = {
+      code: 'path-unusable',
+      message: expect.stringContaining(
+        `${protocol.toUpperCase()} port 127.0.0.1:${port} is in use`,
+      ),
+    };
+    const { driver, runDir } = await qemuHost();
+    try {
+      await expect(driver.start(forwarding(protocol, port))).rejects.toMatchObject(inUse);
+    } finally {
+      await once(other.close(), 'close');
+    }
+    await expectNothingLeft(runDir);
+    await driver.start(forwarding(protocol, port));
+    const second = (await qemuHost()).driver.start(forwarding(protocol, port));
+    await expect(second).rejects.toMatchObject(inUse);
+  });
+});

@@ -1,0 +1,31 @@
+// A daemon that is started anew looks after no guest before it has found all of them. A guard that stands still must not
+// keep it from that for as long as the leases of the others last.
+
+import { setTimeout as sleep } from 'node:timers/promises';
+import { afterAll, afterEach, expect, test } from 'vitest';
+import { clock, launchOf } from '../../support/guests.ts';
+import { driverOf, freezeGuards, shell } from '../../support/stand-in.ts';
+import {
+  cleanUp,
+  endWithItsGroup,
+  processesWith,
+  removeFolders,
+  tempFolder,
+  until,
+} from './support.ts';
+
+afterEach(cleanUp);
+afterAll(removeFolders);
+
+test('a guard that does not answer does not keep the other guests waiting', async () => {
+  const runDir = tempFolder();
+  const daemon = () => driverOf(shell('while :; do sleep 1; done'), { runDir });
+  const guest = await (await daemon()).start(launchOf(null, { deadlineMs: clock.now() + 5000 }));
+  guest.detach();
+  for (const pid of processesWith(`${runDir}/`)) endWithItsGroup(pid);
+  freezeGuards(runDir);
+  const next = await daemon();
+  const found = await Promise.race([next.recover(), sleep(3000, 'nothing yet')]);
+  expect(found).not.toBe('nothing yet');
+  await until(() => processesWith(`${runDir}/`).length === 0); // without its guard it must not go on
+});

@@ -1,0 +1,37 @@
+#!/bin/bash
+# Builds build/kvm-root: the Debian 12 of `make test-kvm`, with all that the package depends on. Unlike the roots of the
+# package tests, it has the full kernel and an NFS server.
+#
+# It is rebuilt when this script or the package's dependencies change.
+set -euo pipefail
+
+cd "$(dirname "$0")/../../.."
+out=$PWD/build/kvm-root
+packages=linux-image-amd64,tiny-initramfs,systemd-sysv,udev,dbus,kmod,procps,openssh-server
+packages+=,nfs-kernel-server,iputils-ping,curl,xorriso
+
+if [ "$(id -u)" != 0 ]; then
+    echo 'only root can run the KVM test' >&2
+    exit 1
+fi
+depends=$(dpkg-deb --field build/package/holdfast.deb Depends)
+stamp=$(echo "$depends" | cat - test/suites/kvm/debian-root.sh | sha256sum)
+[ "$stamp" != "$(cat "$out/stamp" 2>/dev/null)" ] || exit 0
+
+echo 'kvm: building a Debian root, which takes a few minutes' >&2
+rm -rf --one-file-system "$out"
+mkdir -p "$out"
+guest/debian/sources.sh bookworm "$out"
+# In a mount namespace of its own, so that /proc and /dev do not stay mounted in the tree if the build is killed.
+if ! depends=$depends unshare --mount mmdebstrap --mode=root --variant=apt --include="$packages" \
+    --aptopt="$out/apt.conf" --dpkgopt=force-unsafe-io --dpkgopt='path-exclude=/usr/share/locale/*' \
+    --essential-hook='mkdir "$1/etc/tiny-initramfs"' \
+    --essential-hook='printf "%s\n" AUTO_MODULES=no MICROCODE=no INCLUDE_MODULES=virtio_pci,virtio_blk,crc32c_generic,ext4 \
+        >"$1/etc/tiny-initramfs/tiny-initramfs.conf"' \
+    --customize-hook='chroot "$1" apt-get satisfy --yes --no-install-recommends "$depends"' \
+    bookworm "$out/root" "$out/sources.list" >"$out/log" 2>&1; then
+    tail -n 30 "$out/log" >&2
+    exit 1
+fi
+rm -f "$out"/root/etc/{resolv.conf,apt/apt.conf.d/99mmdebstrap}
+echo "$stamp" >"$out/stamp"

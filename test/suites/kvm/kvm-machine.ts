@@ -1,0 +1,150 @@
+// A Debian machine that has /dev/kvm, as a QEMU guest without a route out. It runs on this machine's KVM if that can be
+// nested. Otherwise it is emulated: TCG implements AMD's SVM, so the machine's own KVM works, slowly.
+
+import { type ChildProcess, spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { type AddressInfo, createServer } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { type ApiClient, createClient } from '../../../src/api/client/client.ts';
+import { createClock } from '../../../src/platform/clock.ts';
+import { probeAccelerator } from '../../../src/qemu/accelerator.ts';
+import type { Ran } from '../../e2e/support/real-cluster.ts';
+import { execute, Machine } from '../package/support/machine.ts';
+
+const qemu = 'qemu-system-x86_64';
+const build = join(import.meta.dirname, '../../../build');
+const root = join(build, 'kvm-root/root');
+const patienceMs = 600_000;
+
+/** Without `tsc=reliable` the kernel takes its time from the emulated HPET, which slows everything. */
+const kernelLine =
+  'root=/dev/vda rootfstype=ext4 rw console=ttyS0 quiet systemd.show_status=yes net.ifnames=0 tsc=reliable ' +
+  'no_timer_check mitigations=off cryptomgr.notests init_on_alloc=0 audit=0 nowatchdog';
+
+const contentOf = (file: string): string => (existsSync(file) ? readFileSync(file, 'utf8') : '');
+
+async function canNestKvm(): Promise<boolean> {
+  const nests = (module: string) =>
+    /^[1Y]/.test(contentOf(`/sys/module/${module}/parameters/nested`));
+  if (!['kvm_intel', 'kvm_amd'].some(nests)) return false;
+  const clock = createClock();
+  const probed = probeAccelerator({ qemu, kernel: join(build, 'guest/vmlinuz'), clock });
+  return (await probed.finally(() => clock.stop())).accelerator === 'kvm';
+}
+
+async function freePort(): Promise<number> {
+  const server = createServer().listen(0, '127.0.0.1');
+  await once(server, 'listening');
+  const { port } = server.address() as AddressInfo;
+  await once(server.close(), 'close');
+  return port;
+}
+
+export class KvmMachine extends Machine {
+  readonly #folder = mkdtempSync(join(tmpdir(), 'holdfast-test-'));
+  /** The API of h1. */
+  readonly api: ApiClient = createClient([this.#file('api')], { questionTimeoutMs: 60_000 });
+  isEmulated = true;
+  #qemu: ChildProcess | null = null;
+  #port = 0;
+
+  #file(name: string): string {
+    return join(this.#folder, name);
+  }
+
+  async install(): Promise<void> {
+    this.isEmulated = !(await canNestKvm());
+    // The daemon's own test would reject a KVM as slow as the emulated one.
+    const accelerator = this.isEmulated ? 'kvm' : 'auto';
+    const script = [join(import.meta.dirname, 'disk.sh'), this.#folder, accelerator];
+    const { status, out, err } = await execute(
+      'unshare',
+      '--mount',
+      '--net',
+      '--pid',
+      '--kill-child',
+      ...script,
+    );
+    if (status !== 0) throw new Error(`the machine's disk cannot be built:\n${out}${err}`);
+  }
+
+  async boot(): Promise<void> {
+    rmSync(this.#file('console'), { force: true });
+    this.#port = await freePort();
+    // With two emulated CPUs, QEMU 7.2 has hung or aborted while the machine's guests were booting.
+    const processor = this.isEmulated
+      ? '-accel tcg -cpu EPYC,check=off -smp 1'
+      : '-accel kvm -cpu host -smp 2';
+    const options = `-machine q35 ${processor} -m 4G -nodefaults -display none -no-reboot
+      -serial file:console -drive file=disk,format=raw,if=virtio,cache=unsafe -device virtio-rng-pci
+      -nic user,model=virtio-net-pci,restrict=on,hostfwd=tcp:127.0.0.1:${this.#port}-10.0.2.15:22`;
+    const kernel = [
+      '-kernel',
+      `${root}/vmlinuz`,
+      '-initrd',
+      `${root}/initrd.img`,
+      '-append',
+      kernelLine,
+    ];
+    this.#qemu = spawn(qemu, [...options.split(/\s+/), ...kernel], {
+      cwd: this.#folder,
+      stdio: ['ignore', 'ignore', 'inherit'],
+    });
+    await this.until('sshd has started', async () => /Started.*ssh\.service/.test(this.console()));
+    // One connection for all commands and for the API, because a key exchange takes seconds. It ends with the machine.
+    const forward = ['-L', `${this.#file('api')}:/run/holdfast/api.sock`];
+    spawn('ssh', ['-M', '-N', ...forward, ...this.#login()], { stdio: 'ignore' });
+    await this.until('root has logged in', async () => existsSync(this.#file('ssh')));
+  }
+
+  #login(): string[] {
+    const options = `-F none -p ${this.#port} -o BatchMode=yes -o IdentitiesOnly=yes -o LogLevel=error
+      -o ServerAliveInterval=60
+      -o StrictHostKeyChecking=no -o UserKnownHostsFile=/dev/null -o StreamLocalBindUnlink=yes root@127.0.0.1`;
+    return ['-i', this.#file('key'), '-S', this.#file('ssh'), ...options.split(/\s+/)];
+  }
+
+  run(script: string): Promise<Ran> {
+    return execute('ssh', '-n', ...this.#login(), `set -e; ${script}`);
+  }
+
+  console(): string {
+    return contentOf(this.#file('console'));
+  }
+
+  get isOn(): boolean {
+    return this.#qemu?.exitCode === null && this.#qemu.signalCode === null;
+  }
+
+  /** Repeats the attempt while it rejects or gives false. Gives up at once if the machine has crashed. */
+  async until<T>(what: string, attempt: () => Promise<T | false>): Promise<T> {
+    let problem: unknown;
+    for (const endMs = Date.now() + patienceMs; Date.now() < endMs; await sleep(5000)) {
+      if (!this.isOn) throw new Error(`the machine went off before ${what}`);
+      try {
+        const result = await attempt();
+        if (result !== false) return result;
+      } catch (error) {
+        problem = error;
+      }
+    }
+    throw new Error(`still not so: ${what}`, { cause: problem });
+  }
+
+  /** Resolves with the console's output up to the reset. */
+  async reboot(): Promise<string> {
+    await this.run('systemctl start --no-block reboot.target');
+    while (this.isOn || existsSync(this.#file('ssh'))) await sleep(500);
+    const output = this.console();
+    await this.boot();
+    return output;
+  }
+
+  async remove(): Promise<void> {
+    if (this.#qemu?.kill('SIGKILL') === true) await once(this.#qemu, 'exit');
+    rmSync(this.#folder, { recursive: true, force: true });
+  }
+}

@@ -1,0 +1,73 @@
+// The faults that hit an operation in its middle. Each has ended when its promise resolves.
+
+import { setTimeout as sleep } from 'node:timers/promises';
+import { ApiError } from '../../../src/api/client/client.ts';
+import { cancelTask, listTasks } from '../../../src/api/client/operations/tasks.ts';
+import type { LabHost } from '../../../src/lab/host.ts';
+import type { ErrorCode } from '../../../src/model/errors.ts';
+import type { SeededRandom } from '../../support/seeded-random.ts';
+import { leaseMs, type Testbed } from './testbed.ts';
+
+interface Fault {
+  /** What an operation may fail with. */
+  readonly errors: readonly ErrorCode[];
+  /** The guest may boot afterwards. */
+  readonly boots?: true;
+  inject(testbed: Testbed, host: LabHost, random: SeededRandom): Promise<void>;
+}
+
+const ofLostHost: readonly ErrorCode[] = [
+  'unreachable',
+  'outcome-unknown',
+  'timeout',
+  'unknown-task',
+  'no-master',
+  'inaccessible',
+  'migration-failed',
+  'not-running',
+  'lock-held',
+];
+
+const table = {
+  power: {
+    errors: ofLostHost,
+    boots: true,
+    async inject(testbed, host, random) {
+      await host.crash();
+      if (random.chance(0.3)) await sleep(leaseMs + 2000);
+      await testbed.revive(host);
+    },
+  },
+  daemon: {
+    errors: ofLostHost,
+    boots: true,
+    async inject(testbed, host) {
+      host.stopDaemon();
+      await sleep(300);
+      await testbed.revive(host);
+    },
+  },
+  cancel: {
+    errors: ['stopped', 'migration-failed'],
+    async inject({ client }) {
+      for (const { id } of (await listTasks(client, { active: 'true' })).tasks) {
+        await cancelTask(client, id).catch((error: unknown) => {
+          const isTooLate = error instanceof ApiError && error.code === 'conflict';
+          if (!isTooLate) throw error;
+        });
+      }
+    },
+  },
+  fill: {
+    errors: ['disk-full', 'no-capacity', 'policy-unsatisfiable', 'migration-failed'],
+    async inject({ hosts }, host, random) {
+      const devices = (random.chance(0.5) ? hosts : [host]).map((one) => one.device());
+      await Promise.all(devices.map((device) => device.fill()));
+      await sleep(1000 + random.below(4000));
+      await Promise.all(devices.map((device) => device.free()));
+    },
+  },
+} satisfies Record<string, Fault>;
+
+export type FaultName = keyof typeof table;
+export const faults: Readonly<Record<FaultName, Fault>> = table;

@@ -1,0 +1,278 @@
+// The operations that sequences draw from. To add one, add a row; the copies that it leaves are found and checked.
+
+import { join } from 'node:path';
+import { createBackup } from '../../../src/api/client/backup/create.ts';
+import { pruneBackups, restoreBackup } from '../../../src/api/client/backup/repository.ts';
+import type { ApiClient } from '../../../src/api/client/client.ts';
+import { hostShutdown, setMaintenance } from '../../../src/api/client/maintenance.ts';
+import { cloneVm } from '../../../src/api/client/operations/clone.ts';
+import { addDisk, removeDisk } from '../../../src/api/client/operations/disk-changes.ts';
+import { moveDisk } from '../../../src/api/client/operations/disk-move.ts';
+import { resizeDisk } from '../../../src/api/client/operations/disk-resize.ts';
+import { migrateVm } from '../../../src/api/client/operations/migration.ts';
+import {
+  createSnapshot,
+  removeSnapshot,
+  revertSnapshot,
+} from '../../../src/api/client/operations/snapshots.ts';
+import { suspendVm } from '../../../src/api/client/operations/suspend.ts';
+import type { VmReply } from '../../../src/api/schema/vm.ts';
+import type { SeededRandom } from '../../support/seeded-random.ts';
+import type { Copies } from './copies.ts';
+import { clientOf, hardDisks, MiB, type Testbed, usualIops, vmName } from './testbed.ts';
+
+export type Power = 'running' | 'off' | 'suspended';
+
+/** What a step begins with. */
+export interface State {
+  readonly vm: VmReply;
+  readonly power: Power;
+  readonly copies: Copies;
+}
+
+export interface Context extends State {
+  readonly testbed: Testbed;
+  /** Of a random host. */
+  readonly client: ApiClient;
+  readonly random: SeededRandom;
+  /** For what the operation creates. */
+  readonly name: string;
+  /** A random one of the VM's snapshots, and of its disks in the built-in store. */
+  readonly snapshot: string;
+  readonly disk: string;
+  readonly follow: <Result>(task: Promise<{ readonly id: string }>) => Promise<Result>;
+}
+
+/** Whether an operation that has succeeded has had its effect, given the VM at the end of the step. */
+export type Effect = (after: VmReply) => boolean;
+
+export interface Operation {
+  readonly weight: number;
+  readonly isPossible?: (state: State) => boolean;
+  /** The guest may boot afterwards. */
+  readonly boots?: true;
+  /** It takes a host away, so no other one may be down. */
+  readonly needsAllHosts?: true;
+  /** Rejects with an `ApiError` if it is refused or fails. */
+  run(context: Context): Promise<Effect | void>;
+}
+
+const runs = ({ power }: State) => power === 'running';
+const isAwake = ({ power }: State) => power !== 'suspended';
+const hasSnapshot = ({ copies }: State) => copies.snapshots.size > 0;
+const pathDisk = (vm: VmReply) => hardDisks(vm).find((disk) => 'path' in disk)?.name;
+const hasNoPath = ({ vm }: State) => pathDisk(vm) === undefined;
+const lists = ({ spec }: VmReply, snapshot: string) =>
+  spec.snapshots?.some(({ name }) => name === snapshot) === true;
+
+function sizeOf(vm: VmReply, name: string): number {
+  const disk = hardDisks(vm).find((one) => one.name === name);
+  return disk !== undefined && 'sizeBytes' in disk ? disk.sizeBytes : Number.POSITIVE_INFINITY;
+}
+
+async function takeSnapshot({ client, follow, name }: Context, memory: boolean): Promise<Effect> {
+  await follow(createSnapshot(client, vmName, { name, memory }));
+  return (after) => lists(after, name);
+}
+
+const table = {
+  snapshot: {
+    weight: 5,
+    isPossible: (state) => isAwake(state) && hasNoPath(state),
+    run: (context) => takeSnapshot(context, false),
+  },
+  memorySnapshot: {
+    weight: 1,
+    isPossible: (state) => runs(state) && hasNoPath(state),
+    run: (context) => takeSnapshot(context, true),
+  },
+  revert: {
+    weight: 3,
+    isPossible: hasSnapshot,
+    boots: true,
+    async run({ client, follow, snapshot }) {
+      await follow(revertSnapshot(client, vmName, snapshot, true));
+    },
+  },
+  removeSnapshot: {
+    weight: 6,
+    isPossible: hasSnapshot,
+    async run({ client, follow, snapshot }) {
+      await follow(removeSnapshot(client, vmName, snapshot));
+      return (after) => !lists(after, snapshot);
+    },
+  },
+  exportSnapshot: {
+    weight: 2,
+    isPossible: hasSnapshot,
+    run: ({ copies, vm, snapshot, client }) => copies.checkSnapshot(vm, snapshot, client),
+  },
+  export: {
+    weight: 4,
+    isPossible: (state) => !runs(state),
+    async run({ copies, client, disk }) {
+      copies.exports.push(await copies.read(client, vmName, [disk]));
+    },
+  },
+  backup: {
+    weight: 8,
+    async run({ client, follow, copies, testbed: { repository } }) {
+      copies.isRepositoryChanged = true;
+      const { id } = await follow<{ id: string }>(createBackup(client, vmName, { repository }));
+      return () => copies.backups.has(id);
+    },
+  },
+  restore: {
+    weight: 2,
+    isPossible: ({ copies }) => copies.backups.size > 0,
+    async run({ client, follow, copies, random, name, testbed: { repository } }) {
+      const [id, instant] = random.pick([...copies.backups]);
+      copies.vms.set(name, instant);
+      await follow(restoreBackup(client, id, { repository, name }));
+    },
+  },
+  prune: {
+    weight: 1,
+    isPossible: ({ copies }) => copies.backups.size > 1,
+    async run({ client, follow, copies, random, testbed: { repository } }) {
+      const id = random.pick([...copies.backups.keys()]);
+      copies.isRepositoryChanged = true;
+      await follow(pruneBackups(client, { repository, backups: [id] }));
+      return () => !copies.backups.has(id);
+    },
+  },
+  clone: {
+    weight: 3,
+    async run({ client, follow, name }) {
+      await follow(cloneVm(client, vmName, { name }));
+    },
+  },
+  cloneSnapshot: {
+    weight: 2,
+    isPossible: hasSnapshot,
+    async run({ client, follow, copies, name, snapshot }) {
+      copies.vms.set(name, copies.snapshots.get(snapshot));
+      await follow(cloneVm(client, vmName, { name, snapshot }));
+    },
+  },
+  suspend: {
+    weight: 2,
+    isPossible: (state) => runs(state) && hasNoPath(state),
+    run: async ({ client, follow }) => void (await follow(suspendVm(client, vmName))),
+  },
+  stop: {
+    weight: 1,
+    isPossible: runs,
+    boots: true,
+    run: async ({ client, random }) =>
+      void (await client.stopVm(vmName, { force: random.chance(0.5) })),
+  },
+  start: {
+    weight: 6,
+    isPossible: (state) => !runs(state),
+    run: async ({ client }) => void (await client.startVm(vmName)),
+  },
+  reboot: {
+    weight: 1,
+    isPossible: runs,
+    boots: true,
+    run: async ({ client }) => void (await client.rebootVm(vmName)),
+  },
+  migrate: {
+    weight: 4,
+    isPossible: runs,
+    async run({ client, follow }) {
+      for (const one of await migrateVm(client, vmName, {})) await follow(Promise.resolve(one));
+    },
+  },
+  /** The end of the step ends the maintenance. */
+  maintenance: {
+    weight: 1,
+    isPossible: runs,
+    needsAllHosts: true,
+    async run({ client, testbed, vm }) {
+      await setMaintenance(client, vm.host as string, { on: true });
+      await testbed.until('the host in maintenance is empty', async () => {
+        const { host, note } = await testbed.client.vm(vmName);
+        const hosts = await testbed.client.hosts();
+        const isOn = hosts.some(({ maintenance }) => maintenance === true);
+        return isOn && host === vm.host ? `the VM is still there: ${note}` : null;
+      });
+    },
+  },
+  /** As for a reboot. The end of the step calls the shutdown off. */
+  drainHost: {
+    weight: 1,
+    isPossible: runs,
+    needsAllHosts: true,
+    run: async ({ testbed, vm }) =>
+      void (await hostShutdown(clientOf([testbed.host(vm.host)])).run()),
+  },
+  addDisk: {
+    weight: 3,
+    isPossible: (state) => isAwake(state) && hardDisks(state.vm).length < 3,
+    async run({ client, follow, testbed }) {
+      const disk = testbed.newDisk();
+      await follow(addDisk(client, vmName, disk));
+      return (after) => hardDisks(after).some(({ serial }) => serial === disk.serial);
+    },
+  },
+  removeDisk: {
+    weight: 2,
+    isPossible: (state) => isAwake(state) && hardDisks(state.vm).length > 1,
+    async run({ client, follow, random, vm }) {
+      const disk = random.pick(hardDisks(vm).slice(1));
+      await follow(removeDisk(client, vmName, disk.name));
+      return (after) => hardDisks(after).every(({ serial }) => serial !== disk.serial);
+    },
+  },
+  growDisk: {
+    weight: 3,
+    isPossible: isAwake,
+    async run({ client, follow, vm, disk }) {
+      await follow(resizeDisk(client, { vm: vmName, disk }, { addBytes: MiB }));
+      return (after) => sizeOf(after, disk) >= sizeOf(vm, disk) + MiB;
+    },
+  },
+  moveToPath: {
+    weight: 3,
+    isPossible: (state) =>
+      isAwake(state) && hasNoPath(state) && !hasSnapshot(state) && hardDisks(state.vm).length > 1,
+    async run({ client, follow, testbed, vm, name }) {
+      const disk = hardDisks(vm).at(-1)?.name as string;
+      const to = join(testbed.folder, `${name}.raw`);
+      await follow(moveDisk(client, { vm: vmName, disk }, { to }));
+    },
+  },
+  moveToStore: {
+    weight: 12,
+    isPossible: (state) => !hasNoPath(state),
+    async run({ client, follow, vm }) {
+      const disk = pathDisk(vm) as string;
+      await follow(moveDisk(client, { vm: vmName, disk }, { to: 'builtin' }));
+      return (after) => pathDisk(after) !== disk;
+    },
+  },
+  setPolicy: {
+    weight: 2,
+    async run({ client, random, disk }) {
+      const policy = { failuresToTolerate: 1, stripes: random.pick([1, 2, 3]) };
+      await client.setDiskPolicy(vmName, disk, policy);
+    },
+  },
+  /** The limit changes at once, and the memory at the next boot. */
+  set: {
+    weight: 2,
+    async run({ client, random, name, disk }) {
+      await client.changeVm(vmName, {
+        addTags: [name],
+        memoryBytes: random.pick([96, 100, 104]) * MiB,
+        disks: { [disk]: { limits: { iops: usualIops + random.below(usualIops) } } },
+      });
+      return ({ spec }) => spec.tags?.includes(name) === true;
+    },
+  },
+} satisfies Record<string, Operation>;
+
+export type OperationName = keyof typeof table;
+export const operations: Readonly<Record<OperationName, Operation>> = table;

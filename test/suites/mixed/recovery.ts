@@ -1,0 +1,142 @@
+// What must hold again after each step: no task is left, the VM runs, and objects, processes and space have returned.
+
+import { readdirSync, statfsSync, statSync } from 'node:fs';
+import { basename } from 'node:path';
+import { hostShutdown, setMaintenance } from '../../../src/api/client/maintenance.ts';
+import { removeSnapshot } from '../../../src/api/client/operations/snapshots.ts';
+import { listTasks } from '../../../src/api/client/operations/tasks.ts';
+import type { VmReply } from '../../../src/api/schema/vm.ts';
+import type { LabHost } from '../../../src/lab/host.ts';
+import { readArguments } from '../../../src/lab/infra/processes.ts';
+import { clientOf, hardDisks, MiB, type Testbed, vmName } from './testbed.ts';
+
+/** Waits until all is well, and returns the VM. Only with `mayBeOff` does it get any help to run again. */
+export async function recover(testbed: Testbed, mayBeOff: boolean): Promise<VmReply> {
+  const { client, guest } = testbed;
+  await testbed.until('the hosts are back', () => hostProblem(testbed));
+  await testbed.until('all tasks have ended', () => taskProblem(testbed));
+  let vm = await client.vm(vmName);
+  let reports = guest.reports;
+  await testbed.until('the VM runs, and nothing is left over', async () => {
+    vm = await client.vm(vmName);
+    if (mayBeOff && vm.power === 'off' && vm.protection.status !== 'protected') {
+      await client.startVm(vmName);
+    }
+    // A removal that was cancelled or short of space waits for its user.
+    const stopped = vm.spec.snapshots?.find((snapshot) => 'stopped' in snapshot);
+    if (stopped) await testbed.follow(removeSnapshot(client, vmName, stopped.name));
+    guest.poll();
+    const problem = vmProblem(vm);
+    if (problem !== null) reports = guest.reports;
+    return (
+      problem ??
+      (guest.reports < reports + 3 ? 'the guest does not write' : null) ??
+      diskProblem(vm, guest.disks) ??
+      (await objectProblem(testbed)) ??
+      processProblem(testbed, vm.host) ??
+      (await taskProblem(testbed))
+    );
+  });
+  return client.vm(vmName);
+}
+
+/** Also ends a maintenance and calls a shutdown off. */
+async function hostProblem(testbed: Testbed): Promise<string | null> {
+  for (const host of testbed.hosts) {
+    const client = clientOf([host]);
+    for (const { name, state, storage, maintenance, drain, diskFill } of await client.hosts()) {
+      if (maintenance) await setMaintenance(client, name, { on: false });
+      if (drain === 'shutdown') await hostShutdown(clientOf([testbed.host(name)])).cancel();
+      const seen = `${state}, ${storage}, ${drain ?? diskFill}`;
+      if (!/^(master|connectedToMaster), reachable, ok$/.test(seen)) {
+        return `${host.name} sees ${name} as ${seen}`;
+      }
+    }
+  }
+  return null;
+}
+
+async function taskProblem({ client }: Testbed): Promise<string | null> {
+  const { tasks, missing } = await listTasks(client, { active: 'true' });
+  const [task] = tasks;
+  return task === undefined ? (missing[0]?.text ?? null) : `${task.title}: ${task.progress.text}`;
+}
+
+function vmProblem({ power, protection, note, spec, migration }: VmReply): string | null {
+  if (power !== 'running') return `it is ${power} and ${protection.status}: ${note}`;
+  if (protection.status !== 'protected') return `it is ${protection.status}`;
+  if (migration !== undefined) return `its migration is ${migration.phase}`;
+  const { snapshots = [], disks } = spec;
+  const unsettled = snapshots.find(({ state }) => state !== 'ready');
+  if (unsettled !== undefined) return `snapshot ${unsettled.name} is ${unsettled.state}`;
+  const orphan = disks.find(
+    (disk) =>
+      'media' in disk &&
+      !snapshots.some(({ id }) => disk.media === 'removed' || id === disk.snapshot),
+  );
+  return orphan === undefined ? null : `it keeps ${orphan.name}`;
+}
+
+function diskProblem(vm: VmReply, written: number): string | null {
+  const wanted = hardDisks(vm).reduce((bits, { serial }) => bits + 2 ** Number(serial), 0);
+  if (written === wanted) return null;
+  return `the guest writes to the disks ${written.toString(2)}, not ${wanted.toString(2)}`;
+}
+
+/** Each object belongs to a complete VM, and follows its policy. */
+async function objectProblem({ client }: Testbed): Promise<string | null> {
+  const [vms, objects] = await Promise.all([client.vms(), client.objects()]);
+  const halfMade = vms.find(({ note }) => /being (created|removed)/.test(note ?? ''));
+  if (halfMade !== undefined) return `${halfMade.name}: ${halfMade.note}`;
+  const wanted = new Set(
+    vms.flatMap(({ name, spec }) => [
+      `${name}/namespace`,
+      ...spec.disks.filter((disk) => 'policy' in disk).map((disk) => `${name}/${disk.name}`),
+    ]),
+  );
+  for (const { vmName: owner, label, problems } of objects) {
+    if (!wanted.delete(`${owner}/${label}`)) return `${owner}/${label} is left over`;
+    if (problems.length > 0) return `${owner}/${label}: ${problems[0]}`;
+  }
+  return wanted.size === 0 ? null : `${[...wanted].join(', ')} is missing`;
+}
+
+function processProblem({ hosts }: Testbed, guestHost: string | null): string | null {
+  for (const host of hosts) {
+    const others = host.processes().filter((pid) => pid !== host.daemon);
+    const names = others.map((pid) => basename(readArguments(pid)[0] ?? '')).sort();
+    const wanted =
+      host.name === guestHost ? `guard, holdfast-linker ${vmName}, qemu-system-x86_64` : '';
+    if (names.join(', ') !== wanted) return `${host.name} has the processes [${names.join(', ')}]`;
+  }
+  return null;
+}
+
+/** On its device, and in deleted files that its daemon keeps open. */
+export function usedBytes(host: LabHost): number {
+  const { blocks, bfree, bsize } = statfsSync(host.device().place);
+  const descriptors = `/proc/${host.daemon}/fd`;
+  return readdirSync(descriptors)
+    .map((name) => statSync(`${descriptors}/${name}`, { throwIfNoEntry: false }))
+    .reduce(
+      (sum, file) => sum + (file?.nlink === 0 ? 512 * file.blocks : 0),
+      (blocks - bfree) * bsize,
+    );
+}
+
+/** Removes the VM. `before` is what each host has used before the guest's first write. */
+export async function expectSpaceBack(testbed: Testbed, before: readonly number[]): Promise<void> {
+  const { client, hosts } = testbed;
+  /** The journal grows. */
+  const slackBytes = 4 * MiB;
+  await client.stopVm(vmName, { force: true });
+  await client.removeVm(vmName);
+  await testbed.until('all space has returned', async () => {
+    for (const { name, devices } of await client.hosts()) {
+      if (devices.some(({ components }) => components > 0)) return `${name} keeps components`;
+    }
+    const more = hosts.map((host, index) => usedBytes(host) - (before[index] ?? 0));
+    if (Math.max(...more) > slackBytes) return `the hosts use ${more.join(', ')} bytes more`;
+    return (await objectProblem(testbed)) ?? processProblem(testbed, null);
+  });
+}

@@ -1,0 +1,56 @@
+// The errors that users must expect. Any other error of an operation is a finding.
+
+import type { ApiError } from '../../../src/api/client/client.ts';
+import { faults } from './faults.ts';
+import type { OperationName } from './operations.ts';
+import type { Step } from './steps.ts';
+
+interface Refusal {
+  /** Absent: any operation. */
+  readonly of?: readonly OperationName[];
+  /** The step's other operation, its fault or its condition. Absent: any other operation. */
+  readonly beside?: readonly (OperationName | Step['fault'] | 'hostDown')[];
+  /** Matches `CODE: MESSAGE`. */
+  readonly error: RegExp;
+}
+
+const refusals: readonly Refusal[] = [
+  // The other operation has come first, and has taken away what this one needs.
+  { beside: ['stop', 'suspend', 'reboot', 'revert'], error: /^not-running/ },
+  { beside: ['suspend'], error: /is (being )?suspended/ },
+  { of: ['export', 'exportSnapshot', 'start'], beside: ['start'], error: /^already-running/ },
+  { beside: ['removeSnapshot', 'revert'], error: /has no snapshot|is being removed/ },
+  { beside: ['removeDisk', 'revert'], error: /has no disk/ },
+  {
+    of: ['snapshot', 'memorySnapshot', 'suspend', 'moveToPath'],
+    beside: ['moveToPath'],
+    error: /at (a|the) path/,
+  },
+  { of: ['moveToPath'], beside: ['snapshot', 'memorySnapshot'], error: /has snapshots/ },
+  { of: ['moveToStore'], beside: ['moveToStore'], error: /already/ },
+  // The table in docs/reference/operations.md refuses or cancels it, and the error names the other operation.
+  { beside: ['stop', 'reboot'], error: /is being (stopped|rebooted)/ },
+  { beside: ['export', 'exportSnapshot'], error: /^(conflict|lock-held).* (served|read)/ },
+  { of: ['export', 'exportSnapshot'], error: /^(conflict|lock-held).* (being|migrating)/ },
+  { of: ['start'], beside: ['moveToPath', 'moveToStore'], error: /being moved/ },
+  { of: ['reboot'], beside: ['memorySnapshot'], error: /is busy/ },
+  {
+    of: ['reboot', 'migrate'],
+    beside: ['migrate', 'maintenance', 'drainHost'],
+    error: /^conflict.* migrat/,
+  },
+  { of: ['restore', 'prune'], beside: ['prune'], error: /^unknown-backup/ },
+];
+
+/** `index` is that of the operation in its step. */
+export function isExpected({ code, message }: ApiError, step: Step, index: number): boolean {
+  const { operations, fault, isHostDown } = step;
+  if (fault !== undefined && faults[fault].errors.some((one) => one === code)) return true;
+  const causes = [operations[1 - index], fault, isHostDown && 'hostDown'];
+  return refusals.some(
+    ({ of, beside, error }) =>
+      (of?.some((name) => name === operations[index]) ?? true) &&
+      (beside?.some((cause) => causes.includes(cause)) ?? operations.length > 1) &&
+      error.test(`${code}: ${message}`),
+  );
+}

@@ -1,0 +1,228 @@
+// Runs one sequence of mixed operations in a lab of its own. See docs/internals/testing.md.
+
+import assert from 'node:assert/strict';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { ApiError } from '../../../src/api/client/client.ts';
+import { suspendVm } from '../../../src/api/client/operations/suspend.ts';
+import type { VmReply } from '../../../src/api/schema/vm.ts';
+import { SeededRandom } from '../../support/seeded-random.ts';
+import type { Findings } from '../crash/findings.ts';
+import { Copies } from './copies.ts';
+import type { Instant } from './disk-content.ts';
+import { faults } from './faults.ts';
+import type { Period } from './guest.ts';
+import { type Context, type Effect, type OperationName, operations } from './operations.ts';
+import { expectSpaceBack, recover, usedBytes } from './recovery.ts';
+import { isExpected } from './refusals.ts';
+import { drawStep, type Step, stepText } from './steps.ts';
+import { clientOf, hardDisks, patienceMs, type Testbed, vmName, withTestbed } from './testbed.ts';
+
+export interface SequenceOptions {
+  readonly seed: number;
+  /** Fixed steps, or how many operations to draw. */
+  readonly steps: readonly Step[] | number;
+  readonly findings: Findings;
+  readonly print: (line: string) => void;
+}
+
+interface Outcome {
+  readonly operation: OperationName;
+  readonly hasSucceeded: boolean;
+  readonly effect?: Effect | void;
+  /** Of the snapshot that the operation was given. */
+  readonly instant: Instant | undefined;
+}
+
+/** How long each operation has last taken, so that a fault or a second operation can aim at its middle. */
+const durationsMs = new Map<OperationName, number>();
+
+/** Adds what it finds to `findings`. It goes on after an unexpected refusal, and ends at any other finding. */
+export async function runSequence(options: SequenceOptions): Promise<void> {
+  const { seed, findings, print } = options;
+  const logs = `build/mixed/seed-${seed}`;
+  const before = findings.violations.length;
+  await withTestbed(logs, async (testbed) => {
+    const sequence = new Sequence(testbed, options);
+    await sequence.run().catch((error: unknown) => sequence.report(String(error)));
+    return findings.violations.length === before;
+  });
+  if (findings.violations.length > before) print(`The logs are in ${logs}.`);
+}
+
+class Sequence {
+  readonly #testbed: Testbed;
+  readonly #options: SequenceOptions;
+  readonly #copies: Copies;
+  #place = 'the start';
+  #names = 0;
+
+  constructor(testbed: Testbed, options: SequenceOptions) {
+    this.#testbed = testbed;
+    this.#options = options;
+    this.#copies = new Copies(testbed, options.findings);
+  }
+
+  report(text: string): void {
+    const { seed, findings, print } = this.#options;
+    findings.violation(`seed ${seed}, ${this.#place}: ${text}`);
+    print(`    FINDING: ${text}`);
+  }
+
+  async run(): Promise<void> {
+    const { seed, steps, print } = this.#options;
+    const testbed = this.#testbed;
+    const copies = this.#copies;
+    const used = testbed.hosts.map(usedBytes);
+    let vm = await recover(testbed, true);
+    testbed.guest.endPeriod();
+    const fixed = typeof steps === 'number' ? [] : steps;
+    let left = typeof steps === 'number' ? steps : steps.flatMap((one) => one.operations).length;
+    for (let index = 0; left > 0; index++) {
+      const random = new SeededRandom(`${seed}/${index}`);
+      const step = fixed[index] ?? drawStep(random, { vm, power: 'running', copies }, left);
+      this.#place = `step ${index + 1} (${stepText(step)})`;
+      print(`${new Date().toISOString().slice(11, 19)} seed ${seed}, ${this.#place}`);
+      vm = await this.#step(step, random);
+      left -= step.operations.length;
+    }
+    this.#place = 'the end';
+    for (const name of copies.snapshots.keys()) await copies.checkSnapshot(vm, name);
+    checkGuest(testbed.guest.endPeriod(), { operations: [] }, []);
+    await expectSpaceBack(testbed, used);
+    assert.deepEqual(testbed.problems(), []);
+  }
+
+  async #step(step: Step, random: SeededRandom): Promise<VmReply> {
+    const testbed = this.#testbed;
+    checkGuest(testbed.guest.endPeriod(), { operations: [] }, []);
+    const before = await this.#prepare(step, random);
+    const outcomes = await this.#act(step, before, random);
+    for (const host of testbed.hosts) await testbed.revive(host);
+    const stops = step.operations.some((name) => name === 'stop' || name === 'suspend');
+    const after = await recover(testbed, stops || before.power === 'off');
+    const period = testbed.guest.endPeriod();
+    checkGuest(period, step, outcomes);
+    const disks = hardDisks(before)
+      .filter(({ serial }) => hardDisks(after).some((disk) => disk.serial === serial))
+      .filter((_, index) => index === 0 || !step.operations.includes('removeDisk'))
+      .map(({ name }) => name);
+    const { minRound, maxRound } = period;
+    await this.#copies.checkNew(after, { minRound, maxRound, disks });
+    // A revert undoes the other operation.
+    for (const { operation, effect } of step.operations.includes('revert') ? [] : outcomes) {
+      assert(effect?.(after) ?? true, `${operation} has succeeded without its effect`);
+    }
+    assert.deepEqual(testbed.problems(), []);
+    return after;
+  }
+
+  async #prepare({ power, isHostDown }: Step, random: SeededRandom): Promise<VmReply> {
+    const testbed = this.#testbed;
+    const { client, hosts } = testbed;
+    const { host } = await client.vm(vmName);
+    if (power === 'off') await client.stopVm(vmName, { force: random.chance(0.5) });
+    if (power === 'suspended') await testbed.follow(suspendVm(client, vmName));
+    if (isHostDown) {
+      const down = random.pick(hosts.filter(({ name }) => name !== host));
+      await down.crash();
+      for (const other of hosts.filter((one) => one !== down)) {
+        await testbed.until(`${other.name} knows that ${down.name} is down`, async () => {
+          const states = (await other.client.hosts()).map(({ state }) => state).sort();
+          return states.join() === 'connectedToMaster,hostDown,master' ? null : states.join();
+        });
+      }
+    }
+    return clientOf([testbed.host(host)]).vm(vmName);
+  }
+
+  /** Runs the step's operations and its fault. */
+  async #act(step: Step, vm: VmReply, random: SeededRandom): Promise<Outcome[]> {
+    const testbed = this.#testbed;
+    const { findings, print } = this.#options;
+    const [first] = step.operations as [OperationName];
+    const middleMs = () => random.next() * 0.7 * (durationsMs.get(first) ?? 500);
+    const startsMs = [0, middleMs()];
+    const faultMs = middleMs();
+    let active = 0;
+    const outcomes = step.operations.map(async (_, index) => {
+      const context = this.#context(step, vm, random.stream(String(index)));
+      await sleep(startsMs[index]);
+      if (++active > 1) findings.count('pairs that overlapped');
+      return this.#operate(step, index, context).finally(() => active--);
+    });
+    const inject = async ({ fault }: Step) => {
+      if (fault === undefined) return;
+      const isOwn = random.chance(0.6) && vm.host !== null;
+      const host = isOwn ? testbed.host(vm.host) : random.pick(testbed.hosts);
+      await sleep(faultMs);
+      print(
+        `    ${fault} at ${host.name} after ${Math.round(faultMs)} ms; the VM's host: ${vm.host}`,
+      );
+      findings.count(`faults ${active > 0 ? 'during' : 'after'} an operation: ${fault}`);
+      await faults[fault].inject(testbed, host, random);
+    };
+    const injected = inject(step);
+    const hang = sleep(1.5 * patienceMs, 'hang', { ref: false });
+    const ended = await Promise.race([Promise.allSettled([injected, ...outcomes]), hang]);
+    assert(ended !== 'hang', 'A request hangs');
+    await injected;
+    return Promise.all(outcomes);
+  }
+
+  #context({ power = 'running' }: Step, vm: VmReply, random: SeededRandom): Context {
+    const testbed = this.#testbed;
+    const copies = this.#copies;
+    const client = clientOf([random.pick(testbed.hosts.filter(({ isPowered }) => isPowered))]);
+    return {
+      testbed,
+      copies,
+      client,
+      random,
+      vm,
+      power,
+      name: `n${++this.#names}`,
+      snapshot: random.pick([...copies.snapshots.keys()]),
+      disk: random.pick(hardDisks(vm).filter((disk) => 'policy' in disk)).name,
+      follow: (task) => testbed.follow(task, client),
+    };
+  }
+
+  async #operate(step: Step, index: number, context: Context): Promise<Outcome> {
+    const { findings, print } = this.#options;
+    const operation = step.operations[index] as OperationName;
+    const instant = this.#copies.snapshots.get(context.snapshot);
+    const beganMs = performance.now();
+    findings.count('operations');
+    try {
+      const effect = await operations[operation].run(context);
+      if (index === 0 && !step.fault) durationsMs.set(operation, performance.now() - beganMs);
+      findings.count(`succeeded: ${operation}`);
+      return { operation, hasSucceeded: true, effect, instant };
+    } catch (error) {
+      if (!(error instanceof ApiError)) throw error;
+      const text = `${operation}: ${error.code}: ${error.message}`;
+      if (isExpected(error, step, index)) print(`    as expected, ${text}`);
+      else this.report(text);
+      findings.count('operations that were refused or failed');
+      return { operation, hasSucceeded: false, instant };
+    }
+  }
+}
+
+/** The guest has read what it wrote, has booted only for a reason, and has gone back only to a snapshot. */
+function checkGuest({ errors, boots, rewinds }: Period, step: Step, outcomes: Outcome[]): void {
+  assert(errors.length === 0, `no-lost-write: ${errors[0]}`);
+  const mayBoot =
+    step.power === 'off' ||
+    step.operations.some((name) => operations[name].boots) ||
+    (step.fault !== undefined && faults[step.fault].boots);
+  assert(boots === 0 || mayBoot, 'The guest was restarted');
+  const reverts = outcomes.filter(({ operation }) => operation === 'revert');
+  for (const round of rewinds) {
+    const fits = ({ instant }: Outcome) =>
+      instant !== undefined && round >= instant.minRound && round <= instant.maxRound;
+    assert(reverts.some(fits), `no-lost-write: the guest has gone back to round ${round}`);
+  }
+  const hasReverted = reverts.some(({ hasSucceeded }) => hasSucceeded);
+  assert(rewinds.length > 0 || !hasReverted, 'The revert has not taken the guest back');
+}

@@ -1,0 +1,182 @@
+// The lab of one sequence: three real daemons, each on a device of its own, and the VM that all operations are about.
+
+import { cpSync, existsSync, mkdirSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { type ApiClient, ApiError, createClient } from '../../../src/api/client/client.ts';
+import { getTask } from '../../../src/api/client/operations/tasks.ts';
+import type { TaskReply } from '../../../src/api/schema/operations/tasks.ts';
+import type { VmReply } from '../../../src/api/schema/vm.ts';
+import { startReaper } from '../../../src/cli/shell/process/reaper.ts';
+import { statePaths } from '../../../src/daemon/config.ts';
+import { LabCluster } from '../../../src/lab/cluster.ts';
+import type { LabHost } from '../../../src/lab/host.ts';
+import { type LabRecord, registerLab, remove } from '../../../src/lab/labs.ts';
+import { Sampler } from '../../../src/lab/observe/sampler.ts';
+import { Tail } from '../../../src/lab/observe/tail.ts';
+import { holdfast } from '../../../src/lab/program.ts';
+import { waitUntil } from '../../../src/lab/waiting.ts';
+import { readScenario } from '../../../src/scenario/read.ts';
+import { unexpectedErrorIn } from '../../../src/simulator/world/unexpected-errors.ts';
+import { buildGuest, GuestWatch } from './guest.ts';
+
+export const MiB = 2 ** 20;
+export const vmName = 'db';
+/** Long, so that a busy machine causes no failover. */
+export const leaseMs = 10_000;
+/** Far beyond what anything needs: it only ends a hang. */
+export const patienceMs = 180_000;
+/** The guest always has a request under way. The limit keeps it from taking a whole core. */
+export const usualIops = 20;
+
+/** The steps never run. They make the lab give each host a file system that can fill up and lose unsynced data. */
+const scenario = readScenario(`{name: Mixed operations, duration: 1s, vms: [],
+  cluster: {hosts: 3, options: {leaseDuration: ${leaseMs}ms, suspectAfter: 4s, failAfter: 6s, componentTimeout: 4s}},
+  steps: [{at: 0s, fillDisk: h1}, {at: 0s, fillDisk: h2}, {at: 0s, fillDisk: h3}]}`);
+
+export const hardDisks = ({ spec }: VmReply) => spec.disks.filter((disk) => !('media' in disk));
+
+export class Testbed {
+  readonly hosts: readonly LabHost[];
+  readonly folder: string;
+  readonly repository: string;
+  /** Asks any host that answers. */
+  readonly client: ApiClient;
+  readonly guest: GuestWatch;
+  readonly #cluster: LabCluster;
+  readonly #signal: AbortSignal;
+  readonly #sampler: Sampler;
+  readonly #logs: readonly Tail[];
+  readonly #problems: string[];
+  #serials = 2;
+
+  constructor(cluster: LabCluster, vm: string, problems: string[], signal: AbortSignal) {
+    const { hosts, lab } = cluster;
+    this.hosts = hosts;
+    this.folder = lab.folder;
+    this.repository = join(lab.folder, 'repository');
+    this.client = clientOf(hosts);
+    this.guest = new GuestWatch(hosts, vm);
+    this.#cluster = cluster;
+    this.#signal = signal;
+    this.#problems = problems;
+    this.#logs = hosts.map(({ log }) => new Tail(log));
+    const names = new Map(hosts.map(({ folder, name }) => [folder, name]));
+    this.#sampler = new Sampler({ hosts: names, vms: [vm] });
+    const timer = setInterval(() => this.#observe(), 400);
+    signal.addEventListener('abort', () => clearInterval(timer));
+  }
+
+  #observe(): void {
+    this.guest.poll();
+    const { doubled } = this.#sampler.sample(Date.now());
+    for (const one of doubled) this.#problems.push(`single-instance: ${JSON.stringify(one)}`);
+  }
+
+  /** Daemons that have exited or logged an unexpected exception, and guests that have run twice. */
+  problems(): readonly string[] {
+    for (const line of this.#logs.flatMap((log) => log.lines())) {
+      // A kill can cut a line.
+      if (!line.includes('Error: ') || line.lastIndexOf('{"level"') !== 0) continue;
+      const { level, message, ...fields } = JSON.parse(line);
+      const error = unexpectedErrorIn(level, message, fields);
+      if (error !== null && !error.includes('ENOSPC')) this.#problems.push(error);
+    }
+    return this.#problems;
+  }
+
+  host(name: string | null): LabHost {
+    return this.#cluster.host(name ?? 'h1');
+  }
+
+  newDisk() {
+    return diskRequest(this.#serials++, 2 * MiB);
+  }
+
+  /** Starts what does not run. A daemon that has crashed several times within a minute would wait before it starts. */
+  async revive(host: LabHost): Promise<void> {
+    if (!host.isPowered) await host.powerOn();
+    if (host.daemon !== null) return;
+    rmSync(statePaths(join(host.folder, 'data')).starts, { force: true });
+    this.#cluster.startDaemon(host);
+  }
+
+  /** Waits until nothing is `missing`. An error of the API counts as something missing. */
+  until(what: string, missing: () => Promise<string | null>): Promise<void> {
+    const tolerantly = () =>
+      missing().catch((error: unknown) => {
+        if (error instanceof ApiError && error.code !== 'internal') return error.message;
+        throw error;
+      });
+    const options = { timeoutMs: patienceMs, signal: this.#signal, everyMs: 400 };
+    return waitUntil(`waiting until ${what}`, tolerantly, options);
+  }
+
+  /** Resolves with the task's result, and rejects with its error. */
+  async follow<Result>(
+    begun: Promise<Pick<TaskReply, 'id'>>,
+    client = this.client,
+  ): Promise<Result> {
+    const { id } = await begun;
+    for (const endMs = Date.now() + patienceMs; ; await sleep(250)) {
+      const { title, progress, endedAt, error, result } = await getTask(client, id);
+      if (error !== null) throw new ApiError(error);
+      if (endedAt !== null) return result as Result;
+      if (Date.now() > endMs) throw new Error(`The task "${title}" hangs: ${progress.text}`);
+    }
+  }
+}
+
+export function clientOf(hosts: readonly LabHost[]): ApiClient {
+  const sockets = hosts.map(({ socket }) => socket);
+  return createClient(sockets, { questionTimeoutMs: 60_000 });
+}
+
+function diskRequest(serial: number, sizeBytes: number) {
+  return { sizeBytes, serial: String(serial), limits: { iops: usualIops } };
+}
+
+/** The VM is still off. Unless `use` resolves with true, the hosts' logs are kept in `logsFolder`. */
+export async function withTestbed(
+  logsFolder: string,
+  use: (testbed: Testbed) => Promise<boolean>,
+): Promise<void> {
+  const hosts = scenario.cluster.hosts.map(({ name }) => name);
+  const lab = registerLab({ kind: 'run', scenario: scenario.name, hosts });
+  const reaper = startReaper(holdfast, ['lab', 'down', lab.id]);
+  const ended = new AbortController();
+  const problems: string[] = [];
+  let vm = '';
+  let hasPassed = false;
+  try {
+    const cluster = await LabCluster.start({
+      lab,
+      scenario,
+      signal: ended.signal,
+      guestIntervalMs: null,
+      accelerator: 'tcg',
+      settings: { hypervisor: { images: { mixed: await buildGuest(lab.folder) } } },
+      say: () => undefined,
+      onDaemonExit: (host, why) => problems.push(`The daemon of ${host} has exited: ${why}`),
+    });
+    const disks = [diskRequest(0, 8 * MiB), diskRequest(1, 2 * MiB)];
+    const request = { name: vmName, memoryBytes: 96 * MiB, boot: 'mixed', disks };
+    ({ id: vm } = await clientOf(cluster.hosts).createVm(request));
+    hasPassed = await use(new Testbed(cluster, vm, problems, ended.signal));
+  } finally {
+    ended.abort();
+    if (!hasPassed) keepLogs(lab, vm, logsFolder);
+    await remove(lab, 60_000);
+    await reaper.dismiss();
+  }
+}
+
+function keepLogs({ folder, hosts }: LabRecord, vm: string, to: string): void {
+  mkdirSync(to, { recursive: true });
+  for (const host of hosts) {
+    for (const log of ['.log', `/run/${vm}/serial.log`, `/run/${vm}/guest.log`]) {
+      const file = join(folder, host + log);
+      if (existsSync(file)) cpSync(file, join(to, host + log.replace(/.*\//, '-')));
+    }
+  }
+}

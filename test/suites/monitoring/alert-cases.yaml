@@ -1,0 +1,333 @@
+# Cases for `promtool test rules`. Each check lists all alerts that fire at that time.
+rule_files: [../../../monitoring/alerts.yaml]
+tests:
+  - name: a healthy cluster
+    interval: 1m
+    input_series:
+      - { series: 'up{job="holdfast",instance="h1"}', values: "1x70" }
+      - { series: 'holdfast_host_up{job="holdfast",instance="h1",host="h1"}', values: "1x70" }
+      - {
+          series: 'holdfast_host_reachable{job="holdfast",instance="h1",host="h1",network="ha"}',
+          values: "1x70",
+        }
+      - { series: 'holdfast_has_master{job="holdfast",instance="h1"}', values: "1x70" }
+      - { series: 'holdfast_is_master{job="holdfast",instance="h1"}', values: "1x70" }
+      - { series: 'holdfast_is_master{job="holdfast",instance="h2"}', values: "0x70" }
+      - { series: 'holdfast_ha_armed{job="holdfast",instance="h1"}', values: "1x70" }
+      - { series: 'holdfast_tolerated_host_failures{job="holdfast",instance="h1"}', values: "1x70" }
+      - {
+          series: 'holdfast_vms_by_protection{job="holdfast",instance="h1",protection="protected"}',
+          values: "5x70",
+        }
+      - { series: 'holdfast_vms{job="holdfast",instance="h1",state="running"}', values: "5x70" }
+      - {
+          series: 'holdfast_vms_by_redundancy{job="holdfast",instance="h1",redundancy="redundant"}',
+          values: "5x70",
+        }
+      - {
+          series: 'holdfast_device_full{job="holdfast",instance="h1",host="h1",device="/a"}',
+          values: "0x70",
+        }
+      - {
+          series: 'holdfast_webhook_events_total{job="holdfast",instance="h1",webhook="chat",outcome="delivered"}',
+          values: "0+1x70",
+        }
+      - {
+          series: 'holdfast_migrations_ended_total{job="holdfast",instance="h1",outcome="completed"}',
+          values: "0+1x70",
+        }
+      - {
+          series: 'holdfast_recovery_duration_seconds_count{job="holdfast",instance="h1"}',
+          values: "0+1x70",
+        }
+      - {
+          series: 'holdfast_recovery_duration_seconds_bucket{job="holdfast",instance="h1",le="60"}',
+          values: "0+1x70",
+        }
+    promql_expr_test:
+      - expr: &firing sum without (alertstate, job, severity) (ALERTS{alertstate="firing"})
+        eval_time: 70m
+        exp_samples: []
+
+  - name: a dead host, whose networks raise no alerts of their own
+    interval: 1m
+    input_series:
+      - { series: 'up{job="holdfast",instance="h3"}', values: "1 0x9" }
+      - { series: 'holdfast_host_up{job="holdfast",instance="h1",host="h3"}', values: "1 0x9" }
+      - {
+          series: 'holdfast_host_reachable{job="holdfast",instance="h1",host="h3",network="ha"}',
+          values: "1 0x9",
+        }
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 1m
+        exp_samples: []
+      - expr: *firing
+        eval_time: 5m
+        exp_samples:
+          - { labels: '{alertname="HoldfastHostDown",host="h3"}', value: 1 }
+          - { labels: '{alertname="HoldfastScrapeFailed",instance="h3"}', value: 1 }
+
+  - name: an isolated host, which finds the others down
+    interval: 1m
+    input_series:
+      - { series: 'holdfast_host_up{job="holdfast",instance="h1",host="h1"}', values: "1x70" }
+      - { series: 'holdfast_host_up{job="holdfast",instance="h1",host="h3"}', values: "0x70" }
+      - { series: 'holdfast_host_up{job="holdfast",instance="h2",host="h1"}', values: "1x70" }
+      - { series: 'holdfast_host_up{job="holdfast",instance="h2",host="h3"}', values: "0x70" }
+      - { series: 'holdfast_host_up{job="holdfast",instance="h3",host="h1"}', values: "0x70" }
+      - { series: 'holdfast_host_up{job="holdfast",instance="h3",host="h3"}', values: "1x70" }
+      - {
+          series: 'holdfast_vms_by_redundancy{job="holdfast",instance="h1",redundancy="inaccessible"}',
+          values: "0x70",
+        }
+      - {
+          series: 'holdfast_vms_by_redundancy{job="holdfast",instance="h3",redundancy="inaccessible"}',
+          values: "5x70",
+        }
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 5m
+        exp_samples:
+          - { labels: '{alertname="HoldfastHostDown",host="h3"}', value: 1 }
+
+  - name: a host that is off for maintenance
+    interval: 1m
+    input_series:
+      - { series: 'holdfast_host_up{job="holdfast",instance="h1",host="h3"}', values: "0x70" }
+      - {
+          series: 'holdfast_host_maintenance{job="holdfast",instance="h1",host="h3"}',
+          values: "1x70",
+        }
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 5m
+        exp_samples: []
+
+  - name: faulty networks
+    interval: 1m
+    input_series:
+      - { series: 'holdfast_host_up{job="holdfast",instance="h1",host="h3"}', values: "1x70" }
+      - {
+          series: 'holdfast_host_reachable{job="holdfast",instance="h1",host="h3",network="ha"}',
+          values: "0x70",
+        }
+      - { series: 'holdfast_is_master{job="holdfast",instance="h1"}', values: "1x70" }
+      - { series: 'holdfast_is_master{job="holdfast",instance="h3"}', values: "1x70" }
+      - {
+          series: 'holdfast_host_quarantined{job="holdfast",instance="h1",host="h2"}',
+          values: "1x70",
+        }
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 6m
+        exp_samples:
+          - { labels: '{alertname="HoldfastHostUnreachable",host="h3",network="ha"}', value: 1 }
+          - { labels: '{alertname="HoldfastSeveralMasters"}', value: 1 }
+          - { labels: '{alertname="HoldfastHostQuarantined",host="h2"}', value: 1 }
+
+  - name: no master
+    interval: 1m
+    input_series:
+      - { series: 'holdfast_has_master{job="holdfast",instance="h1"}', values: "0x70" }
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 2m
+        exp_samples:
+          - { labels: '{alertname="HoldfastNoMaster"}', value: 1 }
+
+  - name: a disarm, which explains why no failure is tolerated
+    interval: 1m
+    input_series:
+      - { series: 'holdfast_ha_armed{job="holdfast",instance="h1"}', values: "0x70" }
+      - { series: 'holdfast_tolerated_host_failures{job="holdfast",instance="h1"}', values: "0x70" }
+      - {
+          series: 'holdfast_vms_by_protection{job="holdfast",instance="h1",protection="protected"}',
+          values: "1x70",
+        }
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 30m
+        exp_samples: []
+      - expr: *firing
+        eval_time: 61m
+        exp_samples:
+          - { labels: '{alertname="HoldfastHaDisarmed"}', value: 1 }
+
+  - name: no spare capacity
+    interval: 1m
+    input_series:
+      - { series: 'holdfast_ha_armed{job="holdfast",instance="h1"}', values: "1x70" }
+      - { series: 'holdfast_tolerated_host_failures{job="holdfast",instance="h1"}', values: "0x70" }
+      - {
+          series: 'holdfast_vms_by_protection{job="holdfast",instance="h1",protection="protected"}',
+          values: "1x70",
+        }
+      - {
+          series: 'holdfast_warning_active{job="holdfast",instance="h1",code="reserve-broken"}',
+          values: "1x70",
+        }
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 16m
+        exp_samples:
+          - { labels: '{alertname="HoldfastNoFailureTolerated"}', value: 1 }
+          - { labels: '{alertname="HoldfastClusterWarning",code="reserve-broken"}', value: 1 }
+
+  - name: an ordinary failover
+    interval: 1m
+    input_series:
+      - {
+          series: 'holdfast_vms_waiting{job="holdfast",instance="h1",reason="lock"}',
+          values: "0 3 0x9",
+        }
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 1m
+        exp_samples: []
+      - expr: *firing
+        eval_time: 4m
+        exp_samples: []
+
+  - name: VMs in trouble
+    interval: 1m
+    input_series:
+      - {
+          series: 'holdfast_vms_waiting{job="holdfast",instance="h1",reason="capacity"}',
+          values: "1x70",
+        }
+      - {
+          series: 'holdfast_vms_by_protection{job="holdfast",instance="h1",protection="error"}',
+          values: "1x70",
+        }
+      - { series: 'holdfast_vms{job="holdfast",instance="h1",state="paused"}', values: "1x70" }
+      - {
+          series: 'holdfast_vms_by_redundancy{job="holdfast",instance="h1",redundancy="inaccessible"}',
+          values: "1x70",
+        }
+      - {
+          series: 'holdfast_vms_by_redundancy{job="holdfast",instance="h1",redundancy="degraded"}',
+          values: "1x70",
+        }
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 31m
+        exp_samples:
+          - { labels: '{alertname="HoldfastVmsWaiting",reason="capacity"}', value: 1 }
+          - { labels: '{alertname="HoldfastVmsInError"}', value: 1 }
+          - { labels: '{alertname="HoldfastVmsPaused"}', value: 1 }
+          - { labels: '{alertname="HoldfastVmsInaccessible"}', value: 1 }
+          - { labels: '{alertname="HoldfastVmsDegraded"}', value: 1 }
+
+  - name: a device that fills up
+    interval: 1m
+    input_series:
+      - {
+          series: 'holdfast_device_near_full{job="holdfast",instance="h1",host="h1",device="/a"}',
+          values: "1x70",
+        }
+      - {
+          series: 'holdfast_device_full{job="holdfast",instance="h1",host="h1",device="/a"}',
+          values: "0x20 1x20",
+        }
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 16m
+        exp_samples:
+          - { labels: '{alertname="HoldfastDeviceNearlyFull",host="h1",device="/a"}', value: 1 }
+      - expr: *firing
+        eval_time: 25m
+        exp_samples:
+          - { labels: '{alertname="HoldfastDeviceFull",host="h1",device="/a"}', value: 1 }
+
+  - name: a device that slows down and fails
+    interval: 1m
+    input_series:
+      - {
+          series: 'holdfast_device_slow{job="holdfast",instance="h1",host="h1",device="/a"}',
+          values: "1x20 0x20",
+        }
+      - {
+          series: 'holdfast_device_failed{job="holdfast",instance="h1",host="h1",device="/a"}',
+          values: "0x20 1x20",
+        }
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 16m
+        exp_samples:
+          - { labels: '{alertname="HoldfastDeviceSlow",host="h1",device="/a"}', value: 1 }
+      - expr: *firing
+        eval_time: 25m
+        exp_samples:
+          - { labels: '{alertname="HoldfastDeviceFailed",host="h1",device="/a"}', value: 1 }
+
+  - name: counters that rise once
+    interval: 1m
+    input_series:
+      - {
+          series: 'holdfast_recovery_duration_seconds_count{job="holdfast",instance="h1"}',
+          values: "0 2x70",
+        }
+      - {
+          series: 'holdfast_recovery_duration_seconds_bucket{job="holdfast",instance="h1",le="60"}',
+          values: "0 1x70",
+        }
+      - {
+          series: 'holdfast_migrations_ended_total{job="holdfast",instance="h1",outcome="failed"}',
+          values: "0 3x70",
+        }
+      - {
+          series: 'holdfast_webhook_events_total{job="holdfast",instance="h1",webhook="chat",outcome="dropped"}',
+          values: "0 1x70",
+        }
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 5m
+        exp_samples:
+          - { labels: '{alertname="HoldfastSlowRecovery"}', value: 1 }
+          - { labels: '{alertname="HoldfastMigrationsFailing"}', value: 1 }
+          - { labels: '{alertname="HoldfastWebhookLosingEvents",webhook="chat"}', value: 1 }
+      - expr: *firing
+        eval_time: 40m
+        exp_samples: []
+
+  - name: a storage that one host, and then no host, can use
+    interval: 1m
+    input_series:
+      - {
+          series: 'holdfast_storage_usable{job="holdfast",storage="fast",host="h1"}',
+          values: "0x20",
+        }
+      - {
+          series: 'holdfast_storage_usable{job="holdfast",storage="fast",host="h2"}',
+          values: "1x9 0x10",
+        }
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 5m
+        exp_samples: []
+      - expr: *firing
+        eval_time: 15m
+        exp_samples:
+          - { labels: '{alertname="HoldfastStorageUnavailable",storage="fast"}', value: 1 }
+
+  - name: a backup that fails on one host and is then missed on another
+    interval: 1m
+    input_series:
+      - {
+          series: 'holdfast_backup_schedule_failed{job="holdfast",instance="h1",vm="web",schedule="nightly"}',
+          values: "0 1x8 stale",
+        }
+      - {
+          series: 'holdfast_backup_schedule_missed{job="holdfast",instance="h2",vm="web",schedule="nightly"}',
+          values: "_x10 1x10",
+        }
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 5m
+        exp_samples:
+          - { labels: '{alertname="HoldfastBackupFailed",vm="web",schedule="nightly"}', value: 1 }
+      - expr: *firing
+        eval_time: 15m
+        exp_samples:
+          - { labels: '{alertname="HoldfastBackupMissed",vm="web",schedule="nightly"}', value: 1 }

@@ -1,0 +1,97 @@
+// Thin disks that exceed the free space, or the largest file of a device. Each host has 64 GiB.
+
+import { expect, it } from 'vitest';
+import { DiskError } from '../../../../src/ports/disk.ts';
+import { defaultThresholds } from '../../../../src/storage/devices/fullness.ts';
+import { Cluster } from '../../../support/cluster.ts';
+
+const GiB = 2 ** 30;
+const pinned = ['host-1', 'host-2', 'host-3'];
+
+async function withRatio(ratio: number, isStrict: boolean, hosts = 3) {
+  const cluster = new Cluster({ hosts, timings: { repairDelayMs: 10_000 } });
+  for (const { virtual } of cluster.machines) {
+    virtual.capacityOptions = {
+      thresholds: { ...defaultThresholds, overcommit: { ratio, isStrict } },
+    };
+  }
+  await cluster.start();
+  const create = (name: string, sizes: number[], more = {}) =>
+    cluster.makeWeb({ name, disks: sizes.map((size) => ({ sizeBytes: size * GiB })), ...more });
+  return { cluster, create, manager: cluster.machine('host-1').manager };
+}
+
+it('a thin disk may exceed the free space up to the ratio, and a thick one may not', async () => {
+  const { create, manager } = await withRatio(3, false);
+  const thick = { policy: { failuresToTolerate: 1, stripes: 1, thick: true } };
+  await expect(create('thick', [70], thick)).rejects.toMatchObject({ code: 'no-capacity' });
+  await create('two', [70, 70]);
+  await expect(create('third', [70])).rejects.toMatchObject({ code: 'no-capacity' });
+  await create('fits', [60]);
+  expect(manager.hosts()[0]?.devices[0]).toMatchObject({
+    provisionedBytes: 200 * GiB,
+    overcommitRatio: 3,
+  });
+});
+
+it('a configured ratio also limits disks that fit into the free space', async () => {
+  const { create } = await withRatio(1.5, true);
+  await create('one', [50]);
+  await expect(create('two', [50])).rejects.toThrow('46 GiB, with capacity.overcommitRatio 1.5');
+  await create('two', [46]);
+});
+
+it('an import is not overcommitted', async () => {
+  const { cluster, manager } = await withRatio(3, false);
+  const request = { name: 'web', memoryBytes: GiB / 8, disks: [{ sizeBytes: 70 * GiB }] };
+  await expect(cluster.wait(manager.importVm(request))).rejects.toMatchObject({
+    code: 'no-capacity',
+  });
+});
+
+it('a recovery is overcommitted only if the original was', async () => {
+  const { cluster, create } = await withRatio(10, false);
+  await create('fitted', [50]);
+  await create('larger', [70]);
+  const { manager, disk } = cluster.machine('host-2');
+  disk.capacityBytes = 40 * GiB;
+  for (const host of ['host-1', 'host-3']) cluster.machine(host).crash();
+  await cluster.run(8000);
+  const recover = (vm: string) =>
+    cluster.wait(manager.recoverVm(vm, { name: `${vm}2`, acceptDataLoss: true }));
+  await expect(recover('fitted')).rejects.toMatchObject({ code: 'no-capacity' });
+  expect((await recover('larger')).disks).toMatchObject([{ state: 'current' }]);
+});
+
+it('a full device is not overcommitted', async () => {
+  const { cluster, create } = await withRatio(1e6, false);
+  for (const { disk } of cluster.machines) disk.capacityBytes = disk.usedBytes * 1.02;
+  await cluster.run(1000);
+  await expect(create('web', [1])).rejects.toMatchObject({ code: 'no-capacity' });
+});
+
+it('an overcommitted disk is rebuilt', async () => {
+  const { cluster, manager } = await withRatio(2, false, 4);
+  for (const { disk } of cluster.machines) disk.capacityBytes = GiB / 32;
+  await cluster.run(1000);
+  await cluster.runWeb({ disks: [{ sizeBytes: (3 * GiB) / 64 }] });
+  cluster.machine('host-2').crash();
+  await cluster.run(5000);
+  await cluster.until(() => manager.objects({ problems: true }).length === 0, 60_000);
+  expect(manager.object('web/disk0').components.map(({ host }) => host)).not.toContain(pinned[1]);
+});
+
+it('a disk that is too large for one file is refused with the policy that stripes it', async () => {
+  const { cluster, create, manager } = await withRatio(1000, false);
+  cluster.machine('host-2').disk.fault = (operation, file) =>
+    operation === 'resize' && file.endsWith('.data')
+      ? new DiskError('failed', 'file too large', { cause: { code: 'EFBIG' } })
+      : null;
+  await expect(create('web', [32 * 1024])).rejects.toMatchObject({
+    message: expect.stringMatching(
+      /disk0 is too large for 1 stripe: .* on host-2 cannot hold 32 TiB/,
+    ),
+    todo: expect.stringContaining('--failures-to-tolerate 1 --stripes 3'),
+  });
+  expect(manager.vms()).toEqual([]);
+});

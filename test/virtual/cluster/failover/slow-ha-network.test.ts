@@ -1,0 +1,39 @@
+// Failover on a congested HA network, where an answer takes more than 300 ms.
+
+import { expect, it } from 'vitest';
+import { hostId } from '../../../../src/model/ids.ts';
+import { Cluster } from '../../../support/cluster.ts';
+
+const MiB = 2 ** 20;
+
+it.each([
+  [100, 'reaches', false],
+  [160, 'reaches', false],
+  [190, 'reaches', false],
+  [160, 'does not reach', true],
+])(
+  'a VM is restarted on a host that is not the master (%d ms each way; the master %s its objects)',
+  async (delayMs, _, isCutOff) => {
+    const cluster = new Cluster({ hosts: 4 });
+    await cluster.start();
+    await cluster.makeWeb({
+      disks: [{ sizeBytes: 4 * MiB }],
+      hosts: ['host-2', 'host-3', 'host-4'].map(hostId),
+      affinity: { hosts: ['host-2', 'host-3'].map(hostId), required: true },
+    });
+    const { manager } = cluster.machine('host-1');
+    await cluster.wait(manager.startVm('web', { on: hostId('host-3') }));
+    await cluster.until(() => manager.vm('web').protection.status === 'protected', 10_000);
+    for (const network of cluster.world.networks('ha')) {
+      Object.assign(network.manners, { minDelayMs: delayMs, maxDelayMs: delayMs + 5 });
+    }
+    if (isCutOff) cluster.world.isolate('storage', 'host-1');
+    await cluster.run(10_000);
+    expect([manager.status().master, cluster.boots('web')]).toEqual(['host-1', 1]);
+    cluster.machine('host-3').crash();
+    await cluster.run(120_000);
+    expect(manager.status().waiting).toEqual([]);
+    expect(cluster.running('web')).toEqual(['host-2']);
+    cluster.assertSafe();
+  },
+);

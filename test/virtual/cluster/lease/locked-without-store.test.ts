@@ -1,0 +1,28 @@
+// A host served a disk of a VM that is off. Its daemon was restarted where its store can not be used, so it can not give the
+// VM's lock back, and it is there all the time.
+
+import { expect, it } from 'vitest';
+import { DiskError } from '../../../../src/ports/disk.ts';
+import { Cluster } from '../../../support/cluster.ts';
+
+const MiB = 2 ** 20;
+const repairDelayMs = 20_000;
+
+it('the disks of the VM are repaired all the same', async () => {
+  const cluster = new Cluster({ hosts: 5, timings: { repairDelayMs } });
+  await cluster.start();
+  await cluster.makeWeb({ disks: [{ sizeBytes: 4 * MiB }] });
+  const server = cluster.machine('host-5');
+  const request = { disk: 'disk0', socket: '/s/web.sock', readOnly: false, onEnded: () => {} };
+  await cluster.wait(server.manager.serveDisk('web', request));
+  server.killDaemon();
+  server.disk.fault = (operation) =>
+    operation === 'sync' ? new DiskError('failed', 'I/O error') : null;
+  await server.boot();
+  cluster.machine('host-2').crash(); // for good
+  await cluster.run(repairDelayMs + 120_000);
+  const { manager } = cluster.machine('host-1');
+  expect(manager.object('web/disk0').problems).toEqual([]);
+  expect(manager.object('web/namespace').problems).toEqual([]);
+  cluster.assertSafe();
+});

@@ -1,0 +1,28 @@
+// A disk is to move to fast devices, and these are full by now. Meanwhile it is still to survive what its policy says.
+
+import { expect, it } from 'vitest';
+import { hostId } from '../../../../src/model/ids.ts';
+import { Cluster } from '../../../support/cluster.ts';
+
+const MiB = 2 ** 20;
+const repairDelayMs = 20_000;
+
+it('a lost copy is made anew on devices like those that the disk is on', async () => {
+  const devices = [{ name: 'nvme', class: 'fast', diskBytes: 1000 * MiB }] as const;
+  const cluster = new Cluster({ hosts: 5, devices, timings: { repairDelayMs } });
+  await cluster.start();
+  await cluster.runWeb({ disks: [{ sizeBytes: 4 * MiB }] });
+  const { manager } = cluster.machine('host-1');
+  const policy = { failuresToTolerate: 1, stripes: 1, deviceClass: 'fast' } as const;
+  await cluster.wait(manager.setDiskPolicy('web', 'disk0', policy));
+  for (const { virtual } of cluster.machines) virtual.device('nvme').disk.isFull = true;
+  await cluster.run(10_000);
+  const isOn = (host: string) =>
+    manager.object('web/disk0').components.some((one) => one.host === hostId(host));
+  expect(isOn('host-2')).toBe(true);
+  cluster.machine('host-2').crash(); // for good
+  await cluster.run(repairDelayMs + 120_000);
+  expect(isOn('host-2')).toBe(false);
+  expect(manager.object('web/disk0').inSync).toHaveLength(2);
+  cluster.assertSafe();
+});

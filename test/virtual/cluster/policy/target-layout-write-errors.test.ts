@@ -1,0 +1,58 @@
+// New trees of disks whose devices do not take what is copied to them.
+
+import { expect, it } from 'vitest';
+import { hostId } from '../../../../src/model/ids.ts';
+import { DiskError } from '../../../../src/ports/disk.ts';
+import { Cluster } from '../../../support/cluster.ts';
+import { mustFire } from '../../../support/must-happen.ts';
+
+const MiB = 2 ** 20;
+
+it('moves a disk to devices that take it where one of them does not', async () => {
+  const devices = [{ name: 'nvme', class: 'fast', diskBytes: 1000 * MiB }] as const;
+  const cluster = new Cluster({ hosts: 4, devices, timings: { repairDelayMs: 20_000 } });
+  await cluster.start();
+  const policy = { failuresToTolerate: 0, stripes: 1 } as const;
+  await cluster.runWeb({ disks: [{ sizeBytes: 8 * MiB }], policy, hosts: [hostId('host-1')] });
+  const { manager } = cluster.machine('host-1');
+  cluster.machine('host-1').virtual.device('nvme').disk.fault = mustFire((kind, file) =>
+    kind === 'write' && file.endsWith('.data') ? new DiskError('failed', 'no') : null,
+  );
+  await cluster.wait(manager.setDiskPolicy('web', 'disk0', { ...policy, deviceClass: 'fast' }));
+  await cluster.run(600_000);
+  expect(manager.object('web/disk0').problems).toEqual([]);
+  cluster.assertSafe();
+}, 300_000);
+
+it.each([false, true])(
+  'repairs a disk beside four whose new devices do not take them: %s',
+  async (isTheirs) => {
+    const devices = [{ name: 'nvme', class: 'fast', diskBytes: 1000 * MiB }] as const;
+    const cluster = new Cluster({ hosts: 5, devices, timings: { repairDelayMs: 20_000 } });
+    await cluster.start();
+    const { manager } = cluster.machine('host-1');
+    const disks = [{ sizeBytes: 8 * MiB }];
+    const names = ['a', 'b', 'c', 'd'];
+    const policy = { failuresToTolerate: 0, stripes: 1 } as const;
+    for (const name of names) {
+      const objectHosts = { disk0: [hostId('host-1')] };
+      await cluster.wait(
+        manager.createVm({ name, memoryBytes: 96 * MiB, disks, policy, objectHosts }),
+      );
+      await cluster.wait(manager.startVm(name, { on: hostId('host-1') }));
+    }
+    await cluster.runWeb({ disks });
+    if (isTheirs)
+      cluster.machine('host-1').virtual.device('nvme').disk.fault = mustFire((kind, file) =>
+        kind === 'write' && file.endsWith('.data') ? new DiskError('failed', 'no') : null,
+      );
+    for (const name of names)
+      await cluster.wait(manager.setDiskPolicy(name, 'disk0', { ...policy, deviceClass: 'fast' }));
+    await cluster.run(10_000);
+    cluster.machine('host-2').crash();
+    await cluster.run(20_000 + 600_000);
+    expect(manager.object('web/disk0').problems).toEqual([]);
+    cluster.assertSafe();
+  },
+  300_000,
+);

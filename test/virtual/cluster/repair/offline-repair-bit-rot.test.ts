@@ -1,0 +1,18 @@
+import { expect, it } from 'vitest';
+import { Cluster } from '../../../support/cluster.ts';
+
+const MiB = 2 ** 20;
+
+it('rot on the disk of a VM that was switched off is reported', async () => {
+  const cluster = new Cluster({ hosts: 3, timings: { scrubIntervalMs: 60_000 } });
+  await cluster.start();
+  await cluster.runWeb({ disks: [{ sizeBytes: 4 * MiB }] });
+  const { manager } = cluster.machine('host-1');
+  await cluster.wait(manager.stopVm('web', { force: true }));
+  await cluster.run(10_000);
+  const { virtual } = cluster.machine('host-2');
+  expect(virtual.disk.corrupt(3)).toHaveLength(3);
+  await cluster.run(200_000);
+  const told = cluster.machine('host-2').manager.events();
+  expect(told.filter(({ type }) => type === 'storage.badBlock')).not.toEqual([]);
+});

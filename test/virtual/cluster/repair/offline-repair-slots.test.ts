@@ -1,0 +1,61 @@
+// Few VMs are repaired at a time while they are off. Two whose disks are lost in the middle of a step must not keep all
+// others from it.
+
+import { expect, it } from 'vitest';
+import { hostId } from '../../../../src/model/ids.ts';
+import { Cluster } from '../../../support/cluster.ts';
+
+const MiB = 2 ** 20;
+const ids = (...n: number[]) => n.map((i) => hostId(`host-${i}`));
+it.each([false, true])(
+  'a VM that is off is repaired beside two others (which are lost meanwhile: %s)',
+  async (strikes) => {
+    const cluster = new Cluster({ hosts: 9 });
+    await cluster.start();
+    const { manager } = cluster.machine('host-1');
+    const disks = [{ sizeBytes: 4 * MiB }];
+    const make = (name: string, on: ReturnType<typeof ids>) =>
+      cluster.wait(
+        manager.createVm({
+          name,
+          memoryBytes: 64 * MiB,
+          disks,
+          hosts: ids(1, 2, 3),
+          objectHosts: { disk0: on },
+        }),
+      );
+    await make('dead-1', ids(5, 6, 7));
+    await make('dead-2', ids(5, 8, 9));
+    await make('well', ids(1, 2, 3));
+    await cluster.run(2000);
+    const victims = new Map<string, string[]>([
+      [String(manager.object('dead-1/disk0').object), ['host-6', 'host-7']],
+      [String(manager.object('dead-2/disk0').object), ['host-8', 'host-9']],
+    ]);
+    const opened = new Set<string>();
+    cluster.world.observe({
+      reached(machine, point) {
+        if (!strikes || machine.name !== 'host-1' || !('object' in point)) return;
+        const object = String(point.object);
+        if (point.at === 'disk.opened') opened.add(object);
+        if (point.at === 'register.accepting' && opened.has(object)) {
+          const gone = victims.get(object);
+          victims.delete(object);
+          if (gone !== undefined)
+            cluster.world.time.after(0.001, () => {
+              for (const host of gone) cluster.machine(host).crash();
+            });
+        }
+      },
+    });
+    const policy = { failuresToTolerate: 2, stripes: 1 };
+    await cluster.wait(manager.setDiskPolicy('dead-1', 'disk0', policy));
+    await cluster.wait(manager.setDiskPolicy('dead-2', 'disk0', policy));
+    await cluster.run(60_000);
+    expect(victims.size).toBe(strikes ? 0 : 2);
+    await cluster.wait(manager.setDiskPolicy('well', 'disk0', policy));
+    await cluster.run(600_000);
+    expect(manager.object('well/disk0').components).toHaveLength(3);
+  },
+  200_000,
+);

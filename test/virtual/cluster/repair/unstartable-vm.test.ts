@@ -1,0 +1,26 @@
+// A protected VM that no host can start at present, and one of whose copies is gone: it shall not lose its last one.
+import { expect, it } from 'vitest';
+import { HoldfastError } from '../../../../src/model/errors.ts';
+import { Cluster } from '../../../support/cluster.ts';
+
+const MiB = 2 ** 20;
+const repairDelayMs = 60_000;
+
+it.each([false, true])(
+  'gets its copy anew (a long delay: %s)',
+  async (isLong) => {
+    const delay = isLong ? 3_600_000 : repairDelayMs;
+    const cluster = new Cluster({ hosts: 5, timings: { repairDelayMs: delay } });
+    await cluster.start();
+    await cluster.runWeb({ disks: [{ sizeBytes: 4 * MiB }] });
+    await cluster.run(5000);
+    for (const { name, virtual } of cluster.machines) {
+      virtual.startFailure = new HoldfastError('guest-failed', `${name} can not`);
+    }
+    cluster.machine('host-1').crash(); // for good
+    await cluster.run(delay + 600_000);
+    const { manager } = cluster.machine('host-2');
+    expect(manager.object('web/disk0').problems).toEqual([]);
+  },
+  300_000,
+);

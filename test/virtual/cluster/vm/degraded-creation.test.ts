@@ -1,0 +1,47 @@
+// A VM that is created while hosts are down gets the rest of its replicas and votes when they return.
+
+import { expect, it } from 'vitest';
+import { Cluster } from '../../../support/cluster.ts';
+import { disks, MiB } from './support.ts';
+
+const request = { name: 'web', memoryBytes: 96 * MiB, disks };
+
+it.each([
+  { down: ['host-3'], witnesses: [], isRunning: true, replicas: 2 },
+  { down: ['host-3'], witnesses: [], isRunning: false, replicas: 2 },
+  { down: ['host-2'], witnesses: ['host-3'], isRunning: true, replicas: 1 },
+  { down: ['host-2', 'host-3'], witnesses: [], isRunning: false, replicas: 1 },
+])('is repaired after $down returns (witnesses: $witnesses, running: $isRunning)', async (row) => {
+  const cluster = new Cluster({ hosts: 3, witnesses: row.witnesses });
+  await cluster.start();
+  for (const host of row.down) cluster.machine(host).crash();
+  await cluster.run(8000);
+  const { manager, name } = cluster.machine('host-1');
+  await expect(cluster.wait(manager.createVm(request))).rejects.toMatchObject({
+    code: 'policy-unsatisfiable',
+    todo: expect.stringContaining('--allow-degraded'),
+  });
+  await cluster.wait(manager.createVm({ ...request, allowDegraded: true }));
+  expect(manager.object('web/disk0').components).toHaveLength(row.replicas);
+  expect(manager.object('web/disk0').voters).toHaveLength(3 - row.down.length);
+  expect(manager.vm('web').redundancy.state).toBe('degraded');
+  if (row.isRunning) await cluster.wait(manager.startVm('web', { on: name }));
+  await cluster.run(20_000);
+
+  for (const host of row.down) await cluster.machine(host).boot();
+  await cluster.until(() => manager.objects({ problems: true }).length === 0, 30_000);
+  await cluster.run(5000);
+  if (!row.isRunning) await cluster.wait(manager.startVm('web', { on: name }));
+  await cluster.run(3000);
+  expect(cluster.boots('web')).toBe(1);
+  cluster.machine('host-1').crash();
+  await cluster.until(() => cluster.running('web').length === 1, 20_000);
+});
+
+it('changes nothing while all hosts are online', async () => {
+  const cluster = new Cluster({ hosts: 3 });
+  await cluster.start();
+  const { manager } = cluster.machine('host-1');
+  await cluster.wait(manager.createVm({ ...request, allowDegraded: true }));
+  expect(manager.objects({ problems: true })).toEqual([]);
+});

@@ -1,0 +1,292 @@
+// A VM that has lost more hosts than its policy tolerates is recovered as a new one, and the original is left as it is.
+
+import { expect, it } from 'vitest';
+import { recoverVmTask } from '../../../../src/manager/tasks/vm-tasks.ts';
+import { HoldfastError } from '../../../../src/model/errors.ts';
+import { DiskError } from '../../../../src/ports/disk.ts';
+import { NbdClient } from '../../../../src/simulator/world/guest/nbd-client.ts';
+import { Cluster, type Machine } from '../../../support/cluster.ts';
+import { MiB, threeHosts } from './support.ts';
+
+const sizeBytes = 7 * MiB + 8192;
+const blockBytes = 4096;
+/** In each stripe, at the edges of chunks, and at the very end. */
+const offsets = [0, MiB - blockBytes, MiB, 2 * MiB + 65_536, 6 * MiB, sizeBytes - blockBytes];
+const program = { receive: (callback: () => void) => callback() };
+const consent = { name: 'web2', acceptDataLoss: true };
+
+async function withDisk<T>(
+  cluster: Cluster,
+  on: Machine,
+  vm: string,
+  use: (client: NbdClient) => Promise<T>,
+): Promise<T> {
+  const socket = `/s/${vm}.sock`;
+  const service = await cluster.wait(
+    on.manager.serveDisk(vm, { disk: 'disk0', socket, readOnly: false, onEnded() {} }),
+  );
+  const client = new NbdClient(cluster.world.time, on.virtual.streams, socket, program);
+  const result = await cluster.wait(use(client));
+  await cluster.run(5000); // until the write-intent bits are cleared
+  client.close();
+  await cluster.wait(service.close());
+  await cluster.run(1000);
+  return result;
+}
+
+function image(mark: number): Uint8Array {
+  const bytes = new Uint8Array(sizeBytes);
+  offsets.forEach((offset, index) => bytes.fill(mark + index, offset, offset + blockBytes));
+  return bytes;
+}
+
+function write(cluster: Cluster, on: Machine, mark: number): Promise<unknown> {
+  const bytes = image(mark);
+  const one = (client: NbdClient, at: number) =>
+    new Promise((done) => client.write(at, bytes.subarray(at, at + blockBytes), true, done));
+  return withDisk(cluster, on, 'web', (client) =>
+    Promise.all(offsets.map((at) => one(client, at))),
+  );
+}
+
+async function holds(
+  cluster: Cluster,
+  on: Machine,
+  vm: string,
+  wanted: Uint8Array,
+): Promise<boolean> {
+  const read = (client: NbdClient) =>
+    new Promise<Uint8Array>((done) => client.read(0, sizeBytes, (data) => done(data.slice())));
+  return Buffer.from(await withDisk(cluster, on, vm, read)).equals(wanted);
+}
+
+/** The replicas are on host-1 and host-2. */
+async function written(stripes: number) {
+  const cluster = await threeHosts();
+  const [one, two, three] = cluster.machines as [Machine, Machine, Machine];
+  await cluster.makeWeb({
+    cpus: 2,
+    disks: [{ sizeBytes, policy: { failuresToTolerate: 1, stripes } }],
+  });
+  await write(cluster, one, 10);
+  return { cluster, one, two, three };
+}
+
+async function lose(cluster: Cluster, ...machines: Machine[]): Promise<void> {
+  for (const machine of machines) machine.crash();
+  await cluster.run(8000);
+}
+
+it.each([1, 3])(
+  'copies a disk of %d stripes without a write to it, and the original can come back',
+  async (stripes) => {
+    const { cluster, one, two, three } = await written(stripes);
+    const { manager } = two;
+    await expect(cluster.wait(manager.recoverVm('web', consent))).rejects.toThrow(
+      'needs no recovery',
+    );
+    await lose(cluster, one, three);
+    const { object } = manager.object('web/disk0');
+    const operations = new Set<string>();
+    two.disk.fault = (operation, file) => {
+      if (file.includes(object)) operations.add(operation);
+      return null;
+    };
+
+    const { refusal, disks } = await cluster.wait(manager.survivors('web'));
+    expect([refusal, disks[0]?.state]).toEqual([null, 'current']);
+    expect(disks[0]?.components.slice(0, 2)).toMatchObject([
+      { host: 'host-2', state: 'current', isSource: true },
+      { host: 'host-1', state: 'unavailable', isSource: false },
+    ]);
+    const unasked = manager.recoverVm('web', { ...consent, acceptDataLoss: false });
+    await expect(cluster.wait(unasked)).rejects.toMatchObject({ code: 'bad-request' });
+    const recovered = await cluster.wait(manager.recoverVm('web', consent));
+    expect(recovered).toMatchObject({
+      vm: { power: 'off', spec: { cpus: 2 } },
+      disks: [{ unreadableBytes: 0 }],
+    });
+    expect(await holds(cluster, two, 'web2', image(10))).toBe(true);
+    expect([...operations].sort()).toEqual(['open', 'read']);
+
+    await one.boot();
+    await three.boot();
+    await cluster.until(() => manager.objects({ problems: true }).length === 0, 60_000);
+    await cluster.run(5000);
+    expect(await holds(cluster, two, 'web', image(10))).toBe(true);
+  },
+);
+
+it.each([
+  ['stale', 'fourth', 3 * MiB],
+  ['incomplete', 'last', sizeBytes - blockBytes],
+])(
+  'says that an old replica is %s if its %s region was written last, and copies it as it was',
+  async (state, _, at) => {
+    const { cluster, one, two, three } = await written(1);
+    const block = image(10).subarray(at, at + blockBytes);
+    await withDisk(
+      cluster,
+      one,
+      'web',
+      (client) => new Promise((done) => client.write(at, block, true, done)),
+    );
+    await lose(cluster, two);
+    await write(cluster, one, 50);
+    await lose(cluster, one);
+    expect((await cluster.wait(three.manager.survivors('web'))).refusal).toContain('any data');
+    await two.boot();
+    await cluster.run(8000);
+    const { disks } = await cluster.wait(three.manager.recoverVm('web', consent));
+    expect(disks[0]?.state).toBe(state);
+    expect(await holds(cluster, three, 'web2', image(10))).toBe(true);
+  },
+);
+
+it('reports corrupt blocks: zeros in general, and as they are in the region written last', async () => {
+  const { cluster, one, two, three } = await written(1);
+  await withDisk(
+    cluster,
+    one,
+    'web',
+    (client) =>
+      new Promise((done) => client.write(4 * MiB, new Uint8Array(blockBytes).fill(1), true, done)),
+  );
+  await lose(cluster, one, three);
+  const replica = two.manager.object('web/disk0').components.find(({ host }) => host === two.name);
+  two.disk.damage(`components/${replica?.component}.data`, MiB + 5);
+  two.disk.damage(`components/${replica?.component}.data`, 4 * MiB);
+  const { disks } = await cluster.wait(two.manager.recoverVm('web', consent));
+  expect(disks[0]).toMatchObject({ unreadableBytes: blockBytes, unverifiedBytes: blockBytes });
+  const wanted = image(10)
+    .fill(0, MiB, MiB + blockBytes)
+    .fill(1, 4 * MiB, 4 * MiB + blockBytes);
+  wanted[4 * MiB] = 0xfe;
+  expect(await holds(cluster, two, 'web2', wanted)).toBe(true);
+});
+
+it('fails and leaves nothing if the original is used during the copy', async () => {
+  const { cluster, one, two, three } = await written(1);
+  await lose(cluster, one, three);
+  const recovery = two.manager.recoverVm('web', consent);
+  recovery.catch(() => undefined);
+  let isCopying = false;
+  two.disk.fault = (operation, file) => {
+    isCopying ||= operation === 'read' && file.endsWith('.data');
+    if (isCopying) two.disk.slowerByMs = 250;
+    return null;
+  };
+  await cluster.until(() => isCopying, 60_000);
+  await one.boot();
+  await cluster.run(1000);
+  await cluster.wait(one.manager.startVm('web', { on: one.name }));
+  await expect(cluster.wait(recovery)).rejects.toThrow('was used while it was being copied');
+  expect(two.manager.vms().map(({ name }) => name)).toEqual(['web']);
+});
+
+it('prefers a complete, stale replica to one whose rebuild was interrupted after a checkpoint', async () => {
+  const cluster = new Cluster({ hosts: 6, timings: { repairDelayMs: 10_000 } });
+  await cluster.start();
+  await cluster.run(1000);
+  const [one, two, three, ...others] = cluster.machines as [
+    Machine,
+    Machine,
+    Machine,
+    ...Machine[],
+  ];
+  await cluster.makeWeb({
+    hosts: cluster.machines.slice(0, 5).map(({ name }) => name),
+    disks: [{ sizeBytes: 32 * MiB, policy: { failuresToTolerate: 2, stripes: 1 } }],
+  });
+  const block = new Uint8Array(blockBytes).fill(7);
+  const fill = async (client: NbdClient) => {
+    for (let at = 30 * MiB; at >= 0; at -= MiB) {
+      await new Promise((done) => client.write(at, block, true, done));
+    }
+  };
+  await withDisk(cluster, one, 'web', fill);
+  const { object } = one.manager.object('web/disk0');
+  let writes = 0;
+  for (const { disk } of others) {
+    disk.fault = (operation, file) => {
+      if (operation === 'write' && file.includes(object) && file.endsWith('.data')) {
+        writes += 1;
+        disk.slowerByMs = 200;
+      }
+      return null;
+    };
+  }
+  two.crash();
+  await cluster.until(() => writes > 0, 60_000);
+  three.crash();
+  await withDisk(
+    cluster,
+    one,
+    'web',
+    (client) => new Promise((done) => client.write(0, block, true, done)),
+  );
+  await lose(cluster, one);
+  await three.boot();
+  await cluster.run(8000);
+  const { disks } = await cluster.wait(three.manager.survivors('web'));
+  expect(disks[0]?.components).toMatchObject([
+    { host: 'host-3', state: 'stale', isSource: true },
+    { state: 'incomplete' },
+    { host: 'host-1', state: 'unavailable' },
+  ]);
+});
+
+it('fails and leaves nothing if a source that the survey found cannot be inspected again', async () => {
+  const { cluster, one, two, three } = await written(1);
+  await lose(cluster, one, three);
+  const { object } = two.manager.object('web/disk0');
+  let inspections = 0;
+  two.disk.fault = (operation, file) => {
+    if (operation !== 'open' || !file.includes(object) || !file.endsWith('.data')) return null;
+    inspections += 1;
+    return inspections === 2 ? new DiskError('failed', 'I/O error') : null;
+  };
+  const recovery = two.manager.recoverVm('web', consent);
+  await expect(cluster.wait(recovery)).rejects.toThrow('Cannot read disk0 on host-2');
+  expect(two.manager.vms().map(({ name }) => name)).toEqual(['web']);
+});
+
+it('is refused while a stripe is only on a host with an older release', async () => {
+  const { cluster, one, two, three } = await written(3);
+  await lose(cluster, one, three);
+  const { object } = two.manager.object('web/disk0');
+  // The inspection of one stripe gets the answer of a release that does not know the message.
+  two.disk.fault = (operation, file) => {
+    if (operation !== 'open' || !file.includes(object) || !file.includes('.s1')) return null;
+    throw new HoldfastError('bad-request', 'host-2 knows no message "salvage.inspect"');
+  };
+  const { refusal, disks } = await cluster.wait(two.manager.survivors('web'));
+  expect([disks[0]?.state, refusal]).toEqual([
+    'partial',
+    expect.stringContaining('upgrade host-2'),
+  ]);
+  await expect(cluster.wait(two.manager.recoverVm('web', consent))).rejects.toThrow(
+    'upgrade host-2',
+  );
+});
+
+it('refuses a VM that runs on the other side of a storage partition', async () => {
+  const { cluster, one, two } = await written(1);
+  await cluster.wait(one.manager.startVm('web', { on: one.name }));
+  cluster.world.partition('storage', [['host-2'], ['host-1', 'host-3']]);
+  await cluster.run(10_000);
+  await expect(cluster.wait(two.manager.recoverVm('web', consent))).rejects.toThrow(
+    'VM web is running on host-1',
+  );
+  expect(two.manager.vms().map(({ name }) => name)).toEqual(['web']);
+});
+
+it('leaves nothing if its task is cancelled', async () => {
+  const { cluster, one, two, three } = await written(1);
+  await lose(cluster, one);
+  await lose(cluster, three);
+  const { id, done } = recoverVmTask(two.manager, null, 'web', consent);
+  await cluster.wait(two.manager.tasks.cancel(id));
+  await expect(cluster.wait(done)).rejects.toThrow('VM web2 was not created: it was cancelled');
+  expect(two.manager.vms().map(({ name }) => name)).toEqual(['web']);
+});

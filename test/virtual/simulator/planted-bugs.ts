@@ -1,0 +1,365 @@
+// Deliberate mistakes in the protocols, as mutation tests for the simulator: each replaces a few characters of one
+// source file in a copy of the compiled program, and the simulator must then report a violated invariant.
+// `make planted-bugs` runs the search for all of them.
+
+import type { InvariantName } from '../../../src/simulator/checkers/violation.ts';
+
+export interface PlantedBug {
+  readonly name: string;
+  /** What the mistake breaks. */
+  readonly why: string;
+  /** Relative to src/. */
+  readonly file: string;
+  /** Must occur exactly once in the file. */
+  readonly find: string;
+  readonly replace: string;
+  /** Only a violation of one of these counts as found. A patch that merely throws proves nothing. */
+  readonly foundBy: readonly InvariantName[];
+  /** So many seeds find it that `make test` can afford the search. */
+  readonly isEasyToFind?: true;
+  /** A file in scenarios/ that is run in place of random ones, because these rarely have the timing. */
+  readonly scenario?: string;
+  /** An end-to-end test that is run in place of the simulator, which lacks this code. It needs root. */
+  readonly test?: string;
+}
+
+const fencing = ['single-instance', 'started-with-lock', 'stopped-before-next-lock'] as const;
+const consensus = ['linearizable-registers', 'commit-has-majority'] as const;
+const durability = ['no-lost-write', 'flushed-is-durable'] as const;
+const lateWrites = ['no-stale-write', 'no-lost-write'] as const;
+
+export const plantedBugs: readonly PlantedBug[] = [
+  {
+    name: 'lease without the voters refusal',
+    why: 'a voter lets others end a lock whose holder it has promised to protect',
+    file: 'storage/lock/voter.ts',
+    find: 'if (holder === null) return 0;\n    const now = clock.now();',
+    replace: 'if (holder !== undefined) return 0;\n    const now = clock.now();',
+    foundBy: fencing,
+    isEasyToFind: true,
+  },
+  {
+    name: 'voter forgets its promises when it restarts',
+    why: 'after a restart it ends locks at once, though it may have promised not to',
+    file: 'storage/lock/voter.ts',
+    find: 'const cautious = Math.max(startedAtMs, inTouchSince(record, from)) + options.longestLeaseMs();',
+    replace: 'const cautious = 0;',
+    foundBy: fencing,
+  },
+  {
+    name: 'paused guest resumed without a majority',
+    why: 'a lapsed lease is taken for one that has just begun',
+    file: 'runner/fencing.ts',
+    find: 'const deadlineMs = this.#deadlineOf(entry);',
+    replace: 'const deadlineMs = this.#deadlineOf(entry) ?? this.#context.clock.now() + 4000;',
+    foundBy: fencing,
+  },
+  {
+    name: 'guard gets a later deadline than the lease has',
+    why: 'where the daemon stands still, nobody stops the guest in time',
+    file: 'runner/fencing.ts',
+    find: 'entry.guest?.extend(deadlineMs);\n    const { onLeaseValid }',
+    replace: 'entry.guest?.extend(deadlineMs + 4000);\n    const { onLeaseValid }',
+    foundBy: fencing,
+  },
+  {
+    name: 'voters changed in one jump',
+    why: 'the old voters may decide on without the new ones',
+    file: 'storage/register/change.ts',
+    find: 'const voting = record.nextVoters === undefined ? this.#voting : votingOf(record);',
+    replace: `if (record.nextVoters !== undefined) {
+      const { nextVoters, ...rest } = record;
+      record = { ...rest, voters: nextVoters };
+    }
+    const voting = this.#voting;`,
+    foundBy: consensus,
+  },
+  {
+    name: 'joint record decided by the old voters alone',
+    why: 'the new voters have heard nothing, and decide alone after the second step',
+    file: 'model/record.ts',
+    find: 'return groupsOf(voting).every((group)',
+    replace: 'return groupsOf(voting).slice(0, 1).every((group)',
+    foundBy: consensus,
+  },
+  {
+    name: 'no safety margin',
+    why: 'clocks that run at different rates end the lease at different times',
+    file: 'storage/lock/heartbeat.ts',
+    find: 'runMs: leaseDurationMs - safetyMarginMs',
+    replace: 'runMs: leaseDurationMs',
+    foundBy: fencing,
+  },
+  {
+    name: 'directory as authority',
+    why: 'a lock is taken in what the directory has of the record, which lags',
+    file: 'storage/lock/locks.ts',
+    find: 'withLockTaken(current, this.#self, wanted.use)',
+    replace: 'withLockTaken(this.#known(vm), this.#self, wanted.use)',
+    foundBy: ['protection-kept', ...consensus],
+  },
+  {
+    name: 'HA starts what is not protected any more',
+    // Random faults cannot expose this mistake in the locking step alone, because the voters check the record first.
+    why: 'neither the voters that are asked about the lock nor the step that takes it look at the record',
+    file: 'storage/lock/record-edits.ts',
+    find: "protectionOf } from '../../model/ha/protection.ts';",
+    replace: `protectionOf as recorded } from '../../model/ha/protection.ts';
+const protectionOf = (record) => recorded(record) && { ...recorded(record), protected: true };`,
+    foundBy: ['ha-starts-protected'],
+  },
+  {
+    name: 'protection reported without commit',
+    why: 'the master says protected before the record does',
+    file: 'ha/master/protector.ts',
+    find: 'await this.#vmAccess.protect(vm, value);',
+    replace: 'void this.#vmAccess.protect(vm, value);',
+    foundBy: ['protection-kept'],
+    isEasyToFind: true,
+  },
+  {
+    name: 'acceptor answers before it is durable',
+    why: 'a loss of power takes back what others count on',
+    file: 'storage/journal/journal.ts',
+    find: 'this.#queue.push({ what: entry, done });',
+    replace: `this.#queue.push({ what: entry, done: (error) => (error === null ? null : done(error)) });
+    this.#clock.defer(() => done(null));`,
+    foundBy: consensus,
+  },
+  {
+    name: 'acceptor does not keep its promise',
+    why: 'it accepts what is older than what it has promised, and an update is lost',
+    file: 'storage/register/acceptor.ts',
+    find: 'this.#change(object, register, { ...register.state, promised: ballot });',
+    replace: 'this.#change(object, register, { ...register.state });',
+    foundBy: consensus,
+  },
+  {
+    name: 'acceptor forgets its promise when it restarts',
+    why: 'two proposers may both believe that they have a majority',
+    file: 'storage/register/acceptor.ts',
+    find: 'register.written = register.state.accepted?.ballot ?? null;',
+    replace: `register.written = register.state.accepted?.ballot ?? null;
+      register.state = { ...register.state, promised: register.written };`,
+    foundBy: consensus,
+  },
+  {
+    name: 'in-sync change after the acknowledgement',
+    why: 'a write is acknowledged before the record says that a silent copy does not count',
+    file: 'storage/disk/in-sync-set.ts',
+    find: 'if (failing.length === 0) return;',
+    replace: `if (failing.length === 0) return;
+      for (const replica of failing) replica.drop();`,
+    foundBy: ['in-sync-before-acknowledge'],
+  },
+  {
+    name: 'take-over that skips the disks epoch',
+    why: 'a component lets an older epoch in again',
+    file: 'storage/component/component.ts',
+    find: 'if (compareFences(fence, header.meta.fence) < 0) {',
+    replace: 'if (fence.epoch < 0) {',
+    foundBy: ['no-stale-write'],
+  },
+  {
+    name: 'resync joins before it is complete',
+    why: 'the record counts a copy that does not hold everything yet',
+    file: 'storage/disk/resync.ts',
+    find: 'mirror.resync(missed, replica, { isWanted: isCurrent, throttle, meter, keepEveryMs }, () => {',
+    replace: `mirror.resync(missed, replica, { isWanted: isCurrent, throttle, meter, keepEveryMs }, () => {});
+      Promise.resolve().then(() => {`,
+    foundBy: durability,
+  },
+  {
+    name: 'returning copy counts without resync',
+    why: 'what it missed is not copied to it',
+    file: 'storage/disk/resync.ts',
+    find: 'missed.addAll(regions);',
+    replace: 'missed.deleteAll(missed);',
+    foundBy: durability,
+    isEasyToFind: true,
+  },
+  {
+    name: 'FLUSH of one copy only',
+    why: 'the others may lose what was flushed',
+    file: 'storage/mirror/mirror.ts',
+    find: 'this.toAll(this.targets(), (replica, landed) => replica.flush(landed), done);',
+    replace:
+      'this.toAll(this.targets().slice(0, 1), (replica, landed) => replica.flush(landed), done);',
+    foundBy: durability,
+  },
+  {
+    name: 'loss of un-synced writes not noticed',
+    why: 'a copy whose machine lost power goes on as if nothing was lost',
+    file: 'storage/mirror/replica.ts',
+    find: 'if (mayHaveLost && !this.isClean) return this.loseWrites();',
+    replace: '',
+    foundBy: durability,
+  },
+  {
+    name: 'a read does not verify its checksum',
+    why: 'what a device makes of the data is passed on as what was written',
+    file: 'storage/component/component.ts',
+    find: 'done(blocks.mismatch(first, whole, adopt), bytes);',
+    replace: 'done(null, bytes);',
+    foundBy: durability,
+  },
+  {
+    name: 'no range locks',
+    why: 'a resync overwrites what a guest writes meanwhile',
+    file: 'storage/mirror/range-locks.ts',
+    find: 'return (a.exclusive || b.exclusive) && a.from < b.to && b.from < a.to;',
+    replace: 'return a.from > b.to && b.from > a.to;',
+    foundBy: durability,
+  },
+  {
+    name: 'write-intent cleared too early',
+    why: 'bits are cleared when a write is acknowledged, whoever else still lacks it',
+    file: 'storage/mirror/mirror.ts',
+    find: `          if (!isRefused) finished();
+          release();`,
+    replace: `          finished();
+            this.dirty.settleQuiet(0);
+            const regions = this.dirty.removeQuiet(this.dirty.quietOnes());
+            for (const replica of this.replicas) replica.clearIntent(regions);
+            release();`,
+    foundBy: durability,
+  },
+  {
+    name: 'nobody remembers how old devices are',
+    why: 'a disk that was put back from an image vouches for what it has forgotten',
+    file: 'storage/devices/generation.ts',
+    find: 'return age <= (known?.[1] ?? beforeThem);',
+    replace: 'return known !== null;',
+    foundBy: [...durability, ...consensus],
+  },
+  {
+    name: 'ids of dropped tombstones are not kept',
+    why: 'a disk that was put back from an image brings a removed VM back',
+    file: 'storage/register/forgotten-ids.ts',
+    find: 'this.#ids.add(object);',
+    replace: 'if (this.#ids.size === 0) return false;',
+    foundBy: consensus,
+  },
+  {
+    name: 'not the newest of what a majority has accepted',
+    why: 'a proposer goes on from the first answer, and a chosen record is lost',
+    file: 'storage/register/quorum.ts',
+    find: 'const all = withKnowledge(promises[0] as Found, promises);',
+    replace: 'const all = withKnowledge(promises.at(-1) as Found, promises);',
+    foundBy: consensus,
+    isEasyToFind: true,
+  },
+  {
+    name: 'hand-over ignores the ticket and the epoch',
+    why: 'a late target takes the lock, although the source has run the guest again',
+    file: 'storage/lock/handover.ts',
+    find: 'if (!isValid || !isLockedBy(current, ticket.from, ticket.epoch)) {',
+    replace: 'if (ticket.serial < 0) {',
+    foundBy: ['no-stale-memory'],
+  },
+  {
+    name: 'hand-over yields the lock of a guest that is not paused',
+    why: "only the state of the source's hypervisor keeps two instances apart",
+    file: 'runner/migration/source-handover.ts',
+    find: "await guest.pause();\n    if (guest.state !== 'paused')",
+    replace: "if (guest.state === 'exited')",
+    foundBy: fencing,
+  },
+  {
+    name: 'hand-over resumes the source without a lease',
+    why: 'a source that has no answer takes the guest back, although the target may have the lock',
+    file: 'runner/migration/source-handover.ts',
+    find: "if (!entry.isLost) this.#reached('migration.revoking');",
+    replace:
+      'if (!entry.isLost) await this.#handover.guest.resume(clock.now() + timings.leaseDurationMs);',
+    foundBy: fencing,
+  },
+  {
+    name: 'hand-over without a flush',
+    why: "the target's flush does not cover what the guest wrote on the source",
+    file: 'storage/mirror/mirror.ts',
+    find: '  checkpoint(done: () => void): void {',
+    replace:
+      '  checkpoint(done: () => void): void {\n    if (this.replicas.length > 0) return done();',
+    foundBy: durability,
+  },
+  {
+    name: 'disarmed HA restarts VMs',
+    why: 'a VM that fails during planned work is started behind the back of the administrator',
+    file: 'ha/failover/disarm.ts',
+    find: 'if (disarm === null) return false;',
+    replace: 'if (disarm === null || createdMs >= 0) return false;',
+    foundBy: ['disarmed-starts-nothing'],
+  },
+  {
+    name: 'required anti-affinity is not checked',
+    why: 'a restart or a migration puts a VM beside one that it must avoid',
+    file: 'ha/placement/rule-check.ts',
+    find: 'if (rival !== undefined) return { name: rival.vm.name, label };',
+    replace: 'if (rival !== undefined && !isHard) return { name: rival.vm.name, label };',
+    foundBy: ['hard-rules-kept'],
+  },
+  {
+    name: 'Ceph take-over without a fence',
+    why: 'a write of the former guest lands after its successor has started',
+    file: 'runner/ceph/image-fence.ts',
+    find: "if (state !== 'idle') return true;",
+    replace: "if (state !== 'idle') return false;",
+    foundBy: lateWrites,
+    scenario: 'ceph-frozen-host-wakes-up.yaml',
+  },
+  {
+    name: 'Ceph take-over does not wait for its fence',
+    why: 'an OSD that does not know the blocklist yet accepts a write of the former guest',
+    file: 'runner/ceph/image-fence.ts',
+    find: 'await Promise.all(\n      names.map(',
+    replace: 'void Promise.allSettled(\n      names.map(',
+    foundBy: lateWrites,
+    scenario: 'ceph-late-write.yaml',
+  },
+  {
+    name: 'Ceph client is recorded after its guest runs',
+    why: 'a successor cannot fence a client that the record does not list',
+    file: 'runner/start/start.ts',
+    find: 'await writers.listOpened(',
+    replace: 'await guest.begin?.();\n    await writers.listOpened(',
+    foundBy: lateWrites,
+    scenario: 'ceph-unrecorded-client.yaml',
+  },
+  {
+    name: 'revert keeps the layer of its snapshot',
+    why: 'the guest reads what it wrote after the snapshot',
+    file: 'runner/snapshots/disk-revert.ts',
+    find: 'await objects.overwrite(layer, header);',
+    replace: 'void header;',
+    foundBy: ['no-lost-write'],
+    scenario: 'snapshots-through-failovers.yaml',
+  },
+  {
+    name: 'layer is dropped without a merge',
+    why: 'the writes between two snapshots are lost with the older one',
+    file: 'runner/snapshots/steps.ts',
+    find: 'await merge.run(this.#chains);',
+    replace: '',
+    foundBy: ['no-lost-write'],
+    scenario: 'snapshots-through-failovers.yaml',
+  },
+  {
+    name: 'view ignores the preserved data',
+    why: 'a backup has what the guest wrote while it was read',
+    file: 'runner/capture/preserved-disk.ts',
+    find: 'if (run.isSet) await file.read(',
+    replace: 'if (run.length < 0) await file.read(',
+    foundBy: ['copy-is-one-instant'],
+    scenario: 'mixed-operations.yaml',
+  },
+  {
+    name: 'backup skips a dirty chunk',
+    why: 'an incremental backup has one chunk as its parent had it',
+    file: 'platform/backup/worker/disk-backup.ts',
+    find: 'if (isDirty || (',
+    replace: 'if ((isDirty && chunk !== dirty.lastIndexOf(true)) || (',
+    foundBy: ['copy-is-one-instant'],
+    test: 'test/e2e/mixed.test.ts',
+  },
+];

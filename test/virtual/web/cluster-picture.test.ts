@@ -1,0 +1,94 @@
+import { expect, test } from 'vitest';
+import { layOut } from '../../../web/src/picture/layout.ts';
+import type { Scene } from '../../../web/src/picture/scene.ts';
+import { hostLabel, networkText } from '../../../web/src/picture/scene-text.ts';
+
+type Grouping = (index: number) => number | null;
+
+function sceneOf(count: number, ha: Grouping, storage: Grouping, vmsPerHost = 1): Scene {
+  const names = Array.from({ length: count }, (_, index) => `h${index + 1}`);
+  const network = (groupOf: Grouping) => ({
+    partitions: [...new Set(names.map((_, at) => groupOf(at)))]
+      .filter((group) => group !== null)
+      .map((group) => names.filter((_, at) => groupOf(at) === group)),
+    brokenLinks: [],
+    unknown: names.filter((_, at) => groupOf(at) === null),
+  });
+  return {
+    viewpoint: 'h1',
+    hosts: names.map((name, at) => ({
+      name,
+      isMaster: at === 0,
+      isWitness: false,
+      inMaintenance: false,
+      state: ha(at) === null ? 'down' : 'up',
+      problem: null,
+      memoryShare: 0,
+    })),
+    vms: names.flatMap((host) =>
+      Array.from({ length: vmsPerHost }, (_, at) => ({
+        name: `${host}-${at}`,
+        host,
+        state: at === vmsPerHost - 1 ? ('paused' as const) : ('running' as const),
+      })),
+    ),
+    waiting: [],
+    ha: network(ha),
+    storage: network(storage),
+  };
+}
+
+const sizes = [2, 3, 7, 16, 64].flatMap((hosts) =>
+  [294, 1100].map((width) => [hosts, width] as const),
+);
+
+test.each(sizes)('%i hosts fit into %i px, and partitions never share a rail', (hosts, width) => {
+  const scene = sceneOf(
+    hosts,
+    (at) => at % 3,
+    (at) => Math.floor(at / 5),
+    200,
+  );
+  const { cards, rails, height } = layOut(scene, width);
+  expect(cards.filter((it) => it.x < 0 || it.x + it.width > width || it.width < 80)).toEqual([]);
+  expect(rails.filter((it) => it.fromX < 0 || it.toX > width || it.y < 0 || it.y > height)).toEqual(
+    [],
+  );
+  for (const rail of rails) {
+    const touching = rails.filter(
+      (it) => it.y === rail.y && it.fromX <= rail.toX && rail.fromX <= it.toX,
+    );
+    expect(touching).toEqual([rail]);
+  }
+  for (const network of ['ha', 'storage'] as const) {
+    for (const [index, group] of scene[network].partitions.entries()) {
+      const own = rails.filter((it) => it.network === network && it.partition === index);
+      expect(own.flatMap(({ taps }) => taps.map(({ host }) => host))).toEqual(group);
+      expect(own.slice(1).map(({ trunk }) => trunk?.fromY)).toEqual(
+        own.slice(0, -1).map(({ y }) => y),
+      );
+    }
+  }
+  for (const { chips, more } of cards) {
+    expect(chips.length + (more?.count ?? 0)).toBe(200);
+    expect(chips[0]?.vm.state).toBe('paused');
+  }
+});
+
+test('the text names each partition, its master, and who is missing', () => {
+  const scene = sceneOf(
+    5,
+    (at) => [0, 0, 0, 1, null][at] ?? null,
+    (at) => [0, 0, 1, 2, null][at] ?? null,
+  );
+  expect(networkText(scene, 'ha')).toBe(
+    'Split into 2 partitions: h1, h2, h3 (master h1); h4 (no master). Not seen: h5.',
+  );
+  expect(scene.hosts.map((host) => hostLabel(scene, host).text)).toEqual([
+    'Connected',
+    'Connected',
+    'Partitioned',
+    'Isolated',
+    'Down',
+  ]);
+});
