@@ -36,6 +36,7 @@ export function createDiskMoving(options: {
       title: `Move ${name}/${disk} to ${destinationText(to)}`,
     }),
     admit: ({ vm }, { disk, to }) => runner.diskMoves.check(vm, disk, to),
+    addsObjectsTo: ({ vm }) => vm,
     async work({ vm }, { disk, to }, task) {
       task.progress('Creating the target');
       await runner.diskMoves.move(vm, { disk, to, assertShared }, task.control);

@@ -58,9 +58,12 @@ export class Move {
     const { id, to } = this;
     const { vm, epoch } = this.operation;
     const { name } = this.source;
+    const onNamed = (named: SpareDisk): void => {
+      this.target = named;
+    };
     const add = (spare: Pick<SpareDisk, 'disk' | 'draft'>) =>
-      storage.spareDisks.add(vm, epoch, { id, role: 'target', ...spare }, (named) => {
-        this.target = named;
+      storage.spareDisks.add(vm, epoch, { id, role: 'target', ...spare }, onNamed, {
+        toleratesOutage: true,
       });
     if ('path' in to) {
       const draft = `${to.path}.holdfast-${vm}-${id}`;

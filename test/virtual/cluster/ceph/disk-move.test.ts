@@ -148,3 +148,13 @@ describe.each([storage, 'builtin'])('a move to %s while the VM is off', (to) => 
     expect(where()).not.toBe(to);
   });
 });
+
+it('moves into the store while a host is down, with a warning', async () => {
+  const { cluster, manager, task, begin, ended, where } = await moving(storage);
+  await ended(task.id);
+  const others = cluster.machines.slice(1).filter((one) => one.manager !== manager);
+  others[0].crash();
+  await cluster.run(8000);
+  const { warning } = await ended((await begin('builtin')).id);
+  expect([warning, where()]).toEqual([expect.stringContaining('A host is down'), 'builtin']);
+});
