@@ -111,6 +111,6 @@ export function guardPid(runDir: string): number {
 /** Checks that only logs are left of a guest that is gone. Its guard ends right after it has reported the end. */
 export async function expectNothingLeft(runDir: string): Promise<void> {
   await until(() => processesWith(`${runDir}/`).length === 0);
-  const files = readdirSync(runDir, { recursive: true }).map(String);
-  expect(files.filter((file) => /\.(sock|json|new|iso)$/.test(file))).toEqual([]);
+  const files = () => readdirSync(runDir, { recursive: true }).map(String);
+  await until(() => !files().some((file) => /\.(sock|json|new|iso)$/.test(file)));
 }

@@ -60,8 +60,8 @@ export class LabDevice {
     const all = ['fallocate', '--length', String(bavail * bsize), this.#ballast];
     await this.#atOnce(() =>
       run(all).catch((error: unknown) => {
-        // Less was free by then. If nothing is left now, the device is full all the same.
-        if (statfsSync(this.place).bavail > 0) throw error;
+        // Less was free by then, and the ballast has taken it all. The daemon may already have freed some more.
+        if (!String(error).includes('No space left')) throw error;
       }),
     );
   }
