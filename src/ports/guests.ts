@@ -13,10 +13,10 @@ import type { Nic } from '../model/vm/nic.ts';
 import type { PathDisk } from '../model/vm/path-disk.ts';
 import type { BootDevice, CdromName } from '../model/vm/vm.ts';
 import type { CopyBeforeWrite } from './capture/copy-before-write.ts';
-import type { GuestFreezer } from './capture/guest-freeze.ts';
 import type { DiskMirror, TargetFiles } from './hypervisor/block-copy.ts';
 import type { DiskHotplug } from './hypervisor/disk-hotplug.ts';
 import type { GuestLayers, LayerFormat } from './hypervisor/disk-layers.ts';
+import type { GuestAgent } from './hypervisor/guest-agent.ts';
 import type { GuestDevices } from './hypervisor/guest-devices.ts';
 import type {
   GuestUsage,
@@ -190,7 +190,7 @@ export interface Guest {
   /** Absent: its disks cannot be moved. */
   readonly mirror?: DiskMirror;
   /** Absent: it has no port for a guest agent. */
-  readonly freezer?: GuestFreezer | undefined;
+  readonly agent?: GuestAgent | undefined;
   /** Absent: it cannot be backed up or cloned while it runs. */
   readonly copyBeforeWrite?: CopyBeforeWrite | undefined;
   /** Absent: it can have no snapshots. */

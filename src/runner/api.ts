@@ -15,7 +15,7 @@ import type { DiskResized, SizeChange } from '../model/storage/disk-resize.ts';
 import type { Offer } from '../model/vm/capabilities.ts';
 import type { Boot, DiskSpec, GuestState, ObjectDisk, VmSnapshot, VmSpec } from '../model/vm/vm.ts';
 import type { DiskProvider } from '../ports/disk-provider.ts';
-import type { ServedDisk } from '../ports/guests.ts';
+import type { Guest, ServedDisk } from '../ports/guests.ts';
 import type { GuestUsage } from '../ports/hypervisor/migration.ts';
 import type { ReadChain } from '../storage/api/salvage.ts';
 import type { ImageWriters } from './ceph/image-writers.ts';
@@ -257,6 +257,8 @@ export interface Runner extends VmRunner, GuestControl {
   /** Sets the fallback for a power-off that this host cannot record. */
   onUnrecorded(record: RecordElsewhere): void;
   isHere(vm: VmId): boolean;
+  /** The VM's guest on this host, for what changes neither its state nor its devices. */
+  guest(vm: VmId): Pick<Guest, 'agent' | 'state'> | null;
   /** What the VM's guest uses of this host; null if there is no guest, or its driver cannot tell. */
   usage(vm: VmId): Promise<GuestUsage | null>;
   /** The I/O of the VM's guest on each disk object that is open here. */

@@ -74,7 +74,7 @@ export async function activityOf(
   defined: readonly DiskSpec[],
   { guests, storages }: Pick<RunnerContext, 'guests' | 'storages'>,
 ): Promise<DiskActivity | null> {
-  if (guest.freezer?.isAgentBusy === true) return null;
+  if (guest.agent?.isAgentBusy === true) return null;
   const isAllServed = defined.every(isObjectDisk);
   if (isAllServed && disks.disks.length === 0) return null;
   const served = disks.activity();

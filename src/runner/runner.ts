@@ -164,6 +164,7 @@ export function createRunner(context: RunnerContext): Runner {
       admission.ruleRefusal = refusal;
     },
     isHere: (vm) => vms.has(vm),
+    guest: (vm) => vms.get(vm)?.guest ?? null,
     usage: async (vm) => (await vms.get(vm)?.guest?.usage?.()) ?? null,
     diskIo: (vm) => vms.get(vm)?.disks?.io() ?? [],
     offer,

@@ -3,8 +3,8 @@
 // agent carries out commands in order, so a thaw also undoes a freeze that was too slow to be waited for.
 
 import { asHoldfastError } from '../../model/errors.ts';
-import type { GuestFreezer } from '../../ports/capture/guest-freeze.ts';
 import { type Clock, pause, type Timer } from '../../ports/clock.ts';
+import type { GuestFreezer } from '../../ports/hypervisor/guest-agent.ts';
 import type { Log } from '../../ports/log.ts';
 import { type AgentReply, AgentSession } from './agent-session.ts';
 

@@ -22,8 +22,7 @@ import type {
   OutgoingRequest,
 } from '../../ports/hypervisor/migration.ts';
 import type { Log } from '../../ports/log.ts';
-import { Freezer } from '../agent/freezer.ts';
-import { GuestAgent } from '../agent/guest-agent.ts';
+import { AgentPort } from '../agent/agent-port.ts';
 import { HeartbeatReader } from '../agent/heartbeat.ts';
 import { BlockMirror } from '../block-copy/block-copy.ts';
 import { LiveFilters } from '../capture/live-filters.ts';
@@ -102,7 +101,7 @@ export class QemuGuest implements Guest {
   readonly hotplug: LiveDisks;
   readonly layers: LiveLayers | undefined;
   readonly copyBeforeWrite: LiveFilters | undefined;
-  readonly freezer: Freezer | undefined;
+  readonly agent: AgentPort | undefined;
   readonly #firstEpoch: Epoch;
   readonly #context: GuestContext;
   readonly #launch: LaunchFile;
@@ -111,8 +110,6 @@ export class QemuGuest implements Guest {
   readonly #watchdog: QemuWatchdog;
   readonly #heartbeat: HeartbeatReader;
   readonly #monitor: Monitor;
-  /** Null if the machine has no port for a guest agent. */
-  readonly #agent: GuestAgent | null;
   readonly #devices: LiveDevices;
   readonly #migration: GuestMigration;
   /** Until then closed ports say nothing about the guest. */
@@ -149,8 +146,7 @@ export class QemuGuest implements Guest {
       onLine: (line) => this.#onHeartbeat(line),
     });
     this.#monitor = this.#createMonitor(context);
-    this.#agent = context.machine.hasAgentPort ? this.#createAgent(context) : null;
-    this.freezer = this.#agent === null ? undefined : this.#createFreezer(context, this.#agent);
+    this.agent = context.machine.hasAgentPort ? this.#createAgent(context) : undefined;
     this.#devices = this.#createDevices(context);
     this.#migration = this.#createMigration(context);
     this.mirror = new BlockMirror({
@@ -281,8 +277,7 @@ export class QemuGuest implements Guest {
     this.#events.setHandler(onEvent);
     if (this.state === 'exited' || this.#isReleased) return;
     this.#heartbeat.start();
-    if (this.freezer?.mayBeFrozen === true) void this.freezer.thaw();
-    else if (this.incoming === null) this.#agent?.start();
+    if (this.incoming === null) this.agent?.start();
   }
 
   async pathActivity(): Promise<DiskActivity | null> {
@@ -427,7 +422,7 @@ export class QemuGuest implements Guest {
     this.#portsKnownAtMs = this.#context.clock.now() + portsReopenMs;
     if (this.#isReleased || this.state === 'exited') return;
     this.#monitor.onHeartbeat();
-    if (this.#events.hasHandler) this.#agent?.start();
+    if (this.#events.hasHandler) this.agent?.start();
     // QEMU announces a migrated guest by itself, but it may have spent its repeats while it waited.
     this.#devices.announce().catch(() => undefined);
   }
@@ -448,8 +443,7 @@ export class QemuGuest implements Guest {
 
   #stopHeartbeats(): void {
     this.#heartbeat.stop();
-    this.#agent?.stop();
-    this.freezer?.disconnect();
+    this.agent?.stop();
   }
 
   async #onPanic(canContinue: boolean): Promise<void> {
@@ -486,7 +480,7 @@ export class QemuGuest implements Guest {
         todo: '',
       });
     }
-    if (this.freezer?.mayBeFrozen !== true) return;
+    if (this.agent?.mayBeFrozen !== true) return;
     const text = `The file systems of VM ${this.name} may be frozen: its guest agent has not confirmed the thaw`;
     throw new HoldfastError('conflict', text, { todo: 'Wait for that, or reset the VM.' });
   }
@@ -608,8 +602,7 @@ export class QemuGuest implements Guest {
           if (this.#launch.record?.watchdogExpired === true) this.#save({ watchdogExpired: false });
           if (this.hasSentHeartbeat) this.#save({ heard: false, mute: false });
           this.#events.emit({ type: 'reset' });
-          this.#agent?.forgetAddresses();
-          this.freezer?.forget();
+          this.agent?.onReset();
         },
         ioError: (node, detail) => {
           const disk =
@@ -626,23 +619,14 @@ export class QemuGuest implements Guest {
     });
   }
 
-  #createAgent({ files, clock }: GuestContext): GuestAgent {
-    return new GuestAgent({
-      path: files.agentSocket,
-      clock,
-      isRunning: () => this.state === 'running',
-      onAnswer: () => this.#onHeartbeat('the guest agent answers'),
-      onAddresses: (addresses) => this.#events.emit({ type: 'addresses', addresses }),
-    });
-  }
-
-  #createFreezer({ files, clock, log }: GuestContext, polling: GuestAgent): Freezer {
-    return new Freezer({
+  #createAgent({ files, clock, log }: GuestContext): AgentPort {
+    return new AgentPort({
       vm: this.name,
       path: files.agentSocket,
       clock,
       log,
-      polling,
+      isRunning: () => this.state === 'running',
+      onAddresses: (addresses) => this.#events.emit({ type: 'addresses', addresses }),
       isPortOpen: () => isAgentPortOpen(this.#requireQmp()),
       isGone: () => this.#isReleased || this.state === 'exited',
       onAnswer: () => this.#onHeartbeat('the guest agent answers'),

@@ -10,19 +10,19 @@ const maxFrozenMs = 10_000;
 /** Runs `work` whether or not the guest could be frozen, and thaws it however that ends. The caller keeps migrations
  * away meanwhile. */
 export async function whileFrozen<Value>(
-  { freezer }: Pick<Guest, 'freezer'>,
+  { agent }: Pick<Guest, 'agent'>,
   { freeze }: FreezeSetting,
   work: () => Promise<Value>,
 ): Promise<ConsistencyReport & { readonly value: Value }> {
   if (freeze === false)
     return crashConsistent(await work(), 'the freeze is turned off for this VM');
-  if (freezer === undefined) return crashConsistent(await work(), 'the guest has no guest agent');
-  const problem = await freezer.freeze(maxFrozenMs);
+  if (agent === undefined) return crashConsistent(await work(), 'the guest has no guest agent');
+  const problem = await agent.freeze(maxFrozenMs);
   const value = await work().catch(async (error: unknown) => {
-    await freezer.thaw();
+    await agent.thaw();
     throw error;
   });
-  const thawProblem = await freezer.thaw();
+  const thawProblem = await agent.thaw();
   if (problem !== null) return crashConsistent(value, problem);
   if (thawProblem !== null) return crashConsistent(value, thawProblem);
   return { value, consistency: 'filesystem', consistencyNote: null };

@@ -5,7 +5,7 @@ import { createServer, type Server, type Socket } from 'node:net';
 import { join } from 'node:path';
 import { setImmediate as turn } from 'node:timers/promises';
 import { afterAll, afterEach, expect, test } from 'vitest';
-import { GuestAgent } from '../../../src/qemu/agent/guest-agent.ts';
+import { AgentPoller } from '../../../src/qemu/agent/agent-poller.ts';
 import { VirtualClock } from '../../support/virtual-clock.ts';
 import { removeFolders, tempFolder, until } from './support.ts';
 
@@ -42,7 +42,7 @@ async function bench() {
     });
   }).listen(path);
   await until(() => existsSync(path));
-  const agent = new GuestAgent({
+  const agent = new AgentPoller({
     path,
     clock,
     isRunning: () => guest.runs,

@@ -80,17 +80,19 @@ async function bench() {
 
 test('thaws the guest after the work, also if that fails', async () => {
   const { guest, freezer, isAsBefore } = await bench();
-  const done = await whileFrozen({ freezer }, {}, async () => guest.isFrozen);
+  const done = await whileFrozen({ agent: freezer }, {}, async () => guest.isFrozen);
   expect(done).toEqual({ value: true, consistency: 'filesystem', consistencyNote: null });
-  await expect(whileFrozen({ freezer }, {}, () => Promise.reject(new Error('no')))).rejects.toThrow(
-    'no',
-  );
+  await expect(
+    whileFrozen({ agent: freezer }, {}, () => Promise.reject(new Error('no'))),
+  ).rejects.toThrow('no');
   expect(isAsBefore()).toBe(true);
 });
 
 test('thaws a guest whose work takes too long, and does not call that consistent', async () => {
   const { guest, freezer, go, isAsBefore } = await bench();
-  const done = await whileFrozen({ freezer }, {}, () => go(13_000).then(() => guest.isFrozen));
+  const done = await whileFrozen({ agent: freezer }, {}, () =>
+    go(13_000).then(() => guest.isFrozen),
+  );
   expect(done).toMatchObject({ value: false, consistencyNote: 'the guest was thawed too early' });
   expect(isAsBefore()).toBe(true);
 });
@@ -98,7 +100,10 @@ test('thaws a guest whose work takes too long, and does not call that consistent
 test('keeps asking an agent that has frozen the guest without an answer', async () => {
   const { guest, freezer, go, isAsBefore } = await bench();
   guest.sticksInFreeze = true;
-  const [done] = await Promise.all([whileFrozen({ freezer }, {}, async () => {}), go(60_000)]);
+  const [done] = await Promise.all([
+    whileFrozen({ agent: freezer }, {}, async () => {}),
+    go(60_000),
+  ]);
   expect(done.consistencyNote).toBe('the guest agent does not answer');
   expect(freezer.mayBeFrozen).toBe(true);
   guest.isStuck = false;
@@ -109,7 +114,7 @@ test('keeps asking an agent that has frozen the guest without an answer', async 
 test('thaws a guest that an earlier daemon has frozen, but not one that somebody else has', async () => {
   const { guest, host, freezer, go, isAsBefore } = await bench();
   guest.isFrozen = true;
-  const done = await whileFrozen({ freezer }, {}, async () => {});
+  const done = await whileFrozen({ agent: freezer }, {}, async () => {});
   expect([done.consistency, guest.isFrozen]).toEqual(['crash', true]);
   host.mayBeFrozen = true;
   await Promise.all([freezer.thaw(), go(1000)]);
@@ -119,21 +124,21 @@ test('thaws a guest that an earlier daemon has frozen, but not one that somebody
 test('says why the agent has refused', async () => {
   const { guest, freezer, isAsBefore } = await bench();
   guest.refusesFreeze = true;
-  const { consistencyNote } = await whileFrozen({ freezer }, {}, async () => {});
+  const { consistencyNote } = await whileFrozen({ agent: freezer }, {}, async () => {});
   expect(consistencyNote).toBe('the guest agent cannot freeze: the hook has failed');
   expect(isAsBefore()).toBe(true);
 });
 
 test('does not freeze a VM that has opted out', async () => {
   const { guest, freezer } = await bench();
-  const done = await whileFrozen({ freezer }, { freeze: false }, async () => guest.isFrozen);
+  const done = await whileFrozen({ agent: freezer }, { freeze: false }, async () => guest.isFrozen);
   expect(done).toMatchObject({ value: false, consistency: 'crash' });
 });
 
 test('waits for the answer to a slow thaw, and calls that consistent', async () => {
   const { thaw, freezer, go, isAsBefore } = await bench();
   thaw.takesMs = 65_000;
-  const done = whileFrozen({ freezer }, {}, async () => {});
+  const done = whileFrozen({ agent: freezer }, {}, async () => {});
   await go(60_000);
   expect(freezer.isAgentBusy).toBe(true);
   await go(20_000);
@@ -143,7 +148,7 @@ test('waits for the answer to a slow thaw, and calls that consistent', async () 
 
 test('soon repeats a thaw that the agent has lost', async () => {
   const { guest, freezer, go, isAsBefore } = await bench();
-  const done = whileFrozen({ freezer }, {}, async () => void (guest.isStuck = true));
+  const done = whileFrozen({ agent: freezer }, {}, async () => void (guest.isStuck = true));
   await go(5000);
   guest.isStuck = false;
   await go(15_000);
@@ -153,7 +158,7 @@ test('soon repeats a thaw that the agent has lost', async () => {
 test('reports once that the agent keeps refusing the thaw', async () => {
   const { thaw, freezer, go } = await bench();
   thaw.isRefused = true;
-  const { consistencyNote } = await whileFrozen({ freezer }, {}, async () => {});
+  const { consistencyNote } = await whileFrozen({ agent: freezer }, {}, async () => {});
   await go(40_000);
   expect(consistencyNote).toBe('the guest agent has refused the thaw: no');
   expect(thaw.failures).toEqual([consistencyNote]);

@@ -24,7 +24,7 @@ const maxStaleLines = 100;
 /** Limit for what is read per question, answers to earlier questions included. */
 const maxHeardBytes = 1024 * 1024;
 
-export interface GuestAgentOptions {
+export interface AgentPollerOptions {
   readonly path: string;
   readonly clock: Clock;
   /** A guest that is not running is not asked, and its silence does not end the connection. */
@@ -34,8 +34,8 @@ export interface GuestAgentOptions {
   readonly onAddresses: (addresses: readonly string[]) => void;
 }
 
-export class GuestAgent {
-  readonly #options: GuestAgentOptions;
+export class AgentPoller {
+  readonly #options: AgentPollerOptions;
   #isOn = false;
   #socket: LineSocket | null = null;
   #timer: Timer | null = null;
@@ -53,7 +53,7 @@ export class GuestAgent {
   /** False once the answer to that question was too long. */
   #tellsAddresses = true;
 
-  constructor(options: GuestAgentOptions) {
+  constructor(options: AgentPollerOptions) {
     this.#options = options;
   }
 

@@ -1,4 +1,4 @@
-// Freezes a guest's file systems through its guest agent. See docs/internals/protocols/capture.md.
+// What a host can ask of a guest's agent. For freezing, see docs/internals/protocols/capture.md.
 
 /** Neither call rejects, and both settle in bounded time. The driver keeps trying to thaw a guest that may be frozen, also
  * one that an earlier daemon has left. */
@@ -13,3 +13,5 @@ export interface GuestFreezer {
   /** Resolves with null if the guest had stayed frozen until this call, or with why that is not certain. */
   thaw(): Promise<string | null>;
 }
+
+export type GuestAgent = GuestFreezer;
