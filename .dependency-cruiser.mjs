@@ -3,7 +3,7 @@
 // The core decides, and imports neither Node nor a package, so the simulator runs it unchanged. Modules that touch the
 // machine are outside of it. Where a module shows others only a part of itself, that part is named. Tests may import anything.
 
-import { machineTests } from './scripts/test-groups.mjs';
+import { machineTests } from './scripts/test-groups.ts';
 
 export const core = ['model', 'ports', 'peer', 'storage', 'runner', 'ha', 'manager', 'host'];
 
@@ -130,7 +130,7 @@ export default {
     {
       name: 'virtual-time-is-virtual',
       comment:
-        'A unit test that meets the real machine belongs in a folder listed in scripts/test-groups.mjs.',
+        'A unit test that meets the real machine belongs in a folder listed in scripts/test-groups.ts.',
       severity: 'error',
       from: { path: test, pathNot: [...machineTests, 'test/e2e/'].map((module) => `^${module}`) },
       to: {

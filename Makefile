@@ -2,23 +2,28 @@
 # All output goes to dist/ (the program), build/ (guest images and tools) and node_modules/.
 
 NODE := node
-# A Node that loads TypeScript.
+# The machine's Node, for one TypeScript program.
+RUN := $(NODE) --require ./scripts/typescript/register.cjs
+# Node 24 where possible. It and every Node that it starts load TypeScript.
 TS_NODE := scripts/node.sh
 VITEST := node_modules/vitest/vitest.mjs run
 # Removes the processes, mounts and temporary files of a test run, however it ends.
 SANDBOX := $(NODE) scripts/sandbox.mjs
 SOURCES := $(shell find src -name '*.ts' -not -name '*.test.ts')
 
-.PHONY: reference build help setup demo check test lint test-unit test-e2e test-debian test-package test-kvm test-long golden planted-bugs
-.PHONY: bench-sim bench-storage bench-failover bench-import soak explore crash-test test-backup test-mixed test-migration test-ceph test-monitoring format clean
-.PHONY: packages packages-debian packages-test node24 guest debian-image package package-root
-.PHONY: bench-backup bench-resize bench-neighbour bench-snapshots bench-api bench-web screenshots
+SUITE :=
+SUITES := $(sort unit e2e debian long $(notdir $(wildcard test/suites/*)))
+BENCHMARKS := $(basename $(notdir $(wildcard bench/*.mjs)))
+
+.PHONY: build help setup demo package check test bench lint format golden reference screenshots clean
+.PHONY: explore soak planted-bugs crash-test packages node24 guest debian-image package-root
 .DELETE_ON_ERROR:
 
 build: dist/.built dist/web/index.html dist/qemu/guard dist/process-guest/process-guest ## compile the program into dist/
 
 help: ## list the targets
 	@sed -n 's/^\([a-z0-9-]*\):.* ## /\1|/p' Makefile | awk -F'|' '{ printf "  %-15s %s\n", $$1, $$2 }'
+	@printf '\n%s\n%s\n' 'Suites (docs/internals/testing.md): $(SUITES)' 'Benchmarks (bench/README.md): $(BENCHMARKS)'
 
 setup: packages-test node_modules/.stamp node24 ## install the Debian and npm packages, and Node 24 if micromamba is there
 
@@ -30,113 +35,87 @@ package: node24 build guest ## build the Debian package into build/package/; NOD
 	@scripts/setup.sh package
 	@packaging/build.sh
 
-check: ## the everyday suite: static checks and most tests on virtual time
-	@$(NODE) scripts/test.mjs check
+check: node_modules/.stamp ## the everyday tests: static checks and most tests on virtual time
+	@$(RUN) scripts/test.ts check
 
-test: ## the whole suite: also the tests on real sockets, daemons and guests
-	@$(NODE) scripts/test.mjs test
+test: $(if $(SUITE),test-$(SUITE),node_modules/.stamp) ## also the tests on real daemons and guests; SUITE=mixed, or `make test-mixed`, runs that suite instead
+	@$(if $(SUITE),:,$(RUN) scripts/test.ts test)
 
-lint: ## the static checks: format, lint, types, import rules, unused code
-	@$(NODE) scripts/test.mjs lint
+bench: bench-$(or $(SUITE),NAME) ## run a benchmark: SUITE=storage, or `make bench-storage`; its options go in ARGS
 
-test-unit: packages-test node24 build guest ## unit tests; ARGS=src/storage
-	@$(SANDBOX) $(TS_NODE) $(VITEST) --project virtual --project 'machine*' $(ARGS)
+lint: node_modules/.stamp ## the static checks: format, lint, types, import rules, unused code
+	@$(RUN) scripts/test.ts lint
 
-test-e2e: packages-test build guest ## end-to-end tests, without Debian guests; ARGS=demo
-	@$(SANDBOX) $(NODE) $(VITEST) --project e2e --exclude='test/e2e/debian*' --exclude=test/e2e/backup.test.ts \
-		$(if $(wildcard build/node24/bin/node),,--exclude=test/e2e/older-node.test.ts) $(ARGS)
-
-test-debian: packages-test build guest debian-image ## end-to-end tests with Debian guests; `make test` has only ARGS=e2e/backup
-	@$(SANDBOX) $(NODE) $(VITEST) --project e2e --maxWorkers=1 $(or $(ARGS),test/e2e/debian test/e2e/backup.test.ts)
-
-test-package: packages-test build guest $(if $(filter npm% checkout%,$(ARGS)),,package-root) ## install the packages and use them; not part of `make test`; ARGS=npm
-	@$(SANDBOX) $(NODE) $(VITEST) --project 'package*' --maxWorkers=1 $(ARGS)
-
-test-kvm: packages-debian package ## the package on KVM, in a machine that is emulated if need be; not part of `make test`
-	@test/suites/kvm/debian-root.sh
-	@$(SANDBOX) $(NODE) $(VITEST) --project kvm --bail 1 --reporter verbose
-
-test-long: node24 node_modules/.stamp ## property tests with more seeds, and every strategy on every patent scenario
-	@SEEDS=200 COMPARE=all $(TS_NODE) $(VITEST) --project virtual .property.test registers.test compare.test
-	@SEEDS=20 $(TS_NODE) $(VITEST) --project machine routes.property.test
+format: node_modules/.stamp ## format the code and sort the imports
+	@$(NODE) node_modules/@biomejs/biome/bin/biome check --write .
 
 golden: node24 node_modules/.stamp ## rewrite the golden logs in scenarios/; read the diff before you commit it
 	@UPDATE_GOLDEN=1 $(TS_NODE) $(VITEST) --project virtual test/virtual/simulator/scenarios.test.ts $(ARGS)
 
-planted-bugs: packages-test node24 build guest ## check that the tests find each planted bug; ARGS="voter margin" selects by name
-	@$(SANDBOX) $(TS_NODE) scripts/planted-bugs.mjs $(ARGS)
-
-bench-sim: build ## measure the speed of the simulator; ARGS="small" for the quick half
-	@$(NODE) --max-semi-space-size=64 bench/sim-speed.mjs $(ARGS)
-
-bench-storage: build $(if $(filter guest,$(ARGS)),guest) ## compare the object store with etcd, qemu-nbd, nbdkit and Ceph; ARGS="set disk --repetitions 9"
-	@scripts/setup.sh bench
-	@$(NODE) bench/storage.mjs $(ARGS)
-
-bench-failover: packages-test build guest ## measure VM downtime when hosts and networks fail; ARGS="crash --failures 10 --qemu"
-	@$(NODE) bench/failover.mjs $(ARGS)
-
-bench-import: packages build ## compare an import with qemu-img into a served disk; ARGS="--sizes 256,1024"
-	@$(NODE) bench/import.mjs $(ARGS)
-
-bench-backup: packages build ## compare backups with qemu-img convert -c; ARGS="--sizes 1024,4096 --encrypt"
-	@$(NODE) bench/backup.mjs $(ARGS)
-
-bench-resize: packages build guest ## measure how long an empty 1 TiB disk takes to grow to 2 TiB
-	@$(NODE) bench/resize.mjs $(ARGS)
-
-bench-neighbour: packages-test build guest ## measure a guest's disk latency beside a greedy one, with and without a limit
-	@$(NODE) bench/neighbour.mjs $(ARGS)
-
-bench-snapshots: packages-test build guest ## measure the pause of a snapshot, and what three cost in IOPS and failover time
-	@$(NODE) bench/snapshots.mjs $(ARGS)
-
-bench-api: packages-test build ## measure how much API clients delay heartbeats; ARGS="--streams 1000 --rate 200"
-	@$(NODE) bench/api.mjs $(ARGS)
-
-bench-web: packages-test node24 build ## measure the frame times of the web UI's list with 10,000 VMs
-	@$(TS_NODE) --no-warnings bench/vm-list.mjs
+reference: node_modules/.stamp node24 ## generate docs/reference from the code
+	@$(TS_NODE) --no-warnings scripts/reference.ts
 
 screenshots: packages-test build guest ## take the README's pictures in the browser test; all are in build/screenshots
 	@SCREENSHOTS=$(CURDIR)/build/screenshots $(SANDBOX) $(NODE) $(VITEST) --project e2e test/e2e/web-ui.test.ts
 	@cp build/screenshots/overview.png build/screenshots/timeline.png docs/images
 
-HOURS := 2
-soak: packages-test build guest ## random faults on real daemons, for hours; HOURS=0.1 SEED=7
-	@$(NODE) scripts/soak.mjs --hours $(HOURS) $(if $(SEED),--seed $(SEED)) $(ARGS)
-
-SEEDS := 1000
-explore: build ## random faults on virtual time; SEEDS=100000, ARGS="--minutes 60 --from 5000"
-	@bin/holdfast sim explore --seeds $(SEEDS) $(ARGS)
-
-ROUNDS := 200
-crash-test: packages-test build ## kill real daemons under load and check for lost data; ROUNDS=200 SEED=7 HOSTS=4
-	@ROUNDS=$(ROUNDS) $(SANDBOX) $(NODE) $(VITEST) --project crash --disable-console-intercept
-
-test-backup: packages-test build guest ## kill the worker and the daemon during backups of a QEMU guest
-	@$(SANDBOX) $(NODE) $(VITEST) --project backup $(ARGS)
-
-OPERATIONS := 300
-test-mixed: packages-test build guest ## random operations and faults on a writing QEMU guest; OPERATIONS=300 SEED=7
-	@OPERATIONS=$(OPERATIONS) $(SANDBOX) $(NODE) $(VITEST) --project mixed --disable-console-intercept
-
-test-migration: packages-test build guest ## each fault at each step of a live migration, on real daemons; ARGS="-t storage"
-	@$(SANDBOX) $(NODE) $(VITEST) --project migration --disable-console-intercept $(ARGS)
-
-test-ceph: packages-test node24 build guest ## faults of a real Ceph, and QEMU guests that migrate on it
-	@$(SANDBOX) $(TS_NODE) $(VITEST) --project ceph $(ARGS)
-
-test-monitoring: packages-test build guest ## Prometheus scrapes three real daemons, and alerts when one dies
-	@$(SANDBOX) $(NODE) $(VITEST) --project monitoring
-
-reference: node_modules/.stamp node24 ## generate docs/reference from the code
-	@$(TS_NODE) --no-warnings scripts/reference.mjs
-
-format: node_modules/.stamp ## format the code and sort the imports
-	@$(NODE) node_modules/@biomejs/biome/bin/biome check --write .
-
 clean: ## remove dist/ and build/
 	rm -rf dist build coverage
+
+# Searches for bugs
+
+explore: build ## random faults on virtual time; SEEDS=100000, ARGS="--minutes 60 --from 5000"
+	@bin/holdfast sim explore --seeds $(or $(SEEDS),1000) $(ARGS)
+
+soak: packages-test build guest ## random faults on real daemons, for hours; HOURS=0.1 SEED=7
+	@$(RUN) scripts/soak.ts $(if $(HOURS),--hours $(HOURS)) $(if $(SEED),--seed $(SEED)) $(ARGS)
+
+planted-bugs: packages-test node24 build guest ## check that the tests find each planted bug; ARGS="voter margin" selects by name
+	@$(SANDBOX) $(TS_NODE) scripts/planted-bugs.ts $(ARGS)
+
+# Suites. One runs the project of its name in vitest.config.ts, unless it sets TESTS. ARGS goes to Vitest.
+
+TEST_NODE := $(NODE)
+TESTS = --project $* --disable-console-intercept
+$(patsubst %,test-%,$(filter-out kvm long,$(SUITES))): test-%: packages-test build guest
+	@$(SANDBOX) $(TEST_NODE) $(VITEST) $(TESTS) $(ARGS)
+
+test-unit test-ceph: node24
+test-unit test-ceph: TEST_NODE := $(TS_NODE)
+test-unit: TESTS = --project virtual --project 'machine*'
+test-e2e: TESTS = --project e2e --exclude='test/e2e/debian*' --exclude=test/e2e/backup.test.ts \
+	$(if $(wildcard build/node24/bin/node),,--exclude=test/e2e/older-node.test.ts)
+test-debian: debian-image
+test-debian: TESTS = --project e2e --maxWorkers=1 $(if $(ARGS),,test/e2e/debian test/e2e/backup.test.ts)
+test-package: $(if $(filter npm% checkout%,$(ARGS)),,package-root)
+test-package: TESTS = --project 'package*' --maxWorkers=1
+crash-test: test-crash
+
+test-kvm: packages-debian package
+	@test/suites/kvm/debian-root.sh
+	@$(SANDBOX) $(NODE) $(VITEST) --project kvm --bail 1 --reporter verbose
+
+test-long: node24 node_modules/.stamp
+	@SEEDS=200 COMPARE=all $(TS_NODE) $(VITEST) --project virtual .property.test registers.test compare.test
+	@SEEDS=20 $(TS_NODE) $(VITEST) --project machine routes.property.test
+
+test-%:
+	$(error SUITE must be one of: $(SUITES))
+
+# Benchmarks
+
+$(BENCHMARKS:%=bench-%): bench-%: build
+	@$(RUN) $(NODE_FLAGS) bench/$*.mjs $(ARGS)
+
+bench-api bench-failover bench-neighbour bench-snapshots bench-web: packages-test
+bench-failover bench-neighbour bench-resize bench-snapshots: guest
+bench-storage: packages-bench $(if $(filter guest,$(ARGS)),guest)
+bench-sim: NODE_FLAGS := --max-semi-space-size=64
+
+bench-%:
+	$(error SUITE must be one of: $(BENCHMARKS))
+
+# What the targets above need
 
 # The clean Debian 12 and 13 into which `make test-package` installs the package.
 package-root: package
@@ -147,11 +126,8 @@ package-root: package
 packages:
 	@scripts/setup.sh demo
 
-packages-debian:
-	@scripts/setup.sh debian
-
-packages-test:
-	@scripts/setup.sh test
+packages-%:
+	@scripts/setup.sh $*
 
 node_modules/.stamp: package-lock.json
 	@echo 'installing npm packages'

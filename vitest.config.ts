@@ -18,7 +18,7 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { defineConfig } from 'vitest/config';
 import { ClosingLine } from './scripts/closing-line.ts';
 import { LongestFirst } from './scripts/longest-first.ts';
-import { machineTests, packageTests } from './scripts/test-groups.mjs';
+import { machineTests, packageTests } from './scripts/test-groups.ts';
 
 const MINUTE_MS = 60_000;
 const unitTests = ['{src,test,web}/**/*.test.ts', '!test/e2e/**', `!${packageTests}**`];

@@ -38,8 +38,10 @@ renameSync(`${target}.new`, target);
 
 /** What Vite does not find: the packages of the simulator's worker, and the licences that noVNC only refers to. */
 function furtherLicenses() {
+  /** @param {string} name @param {string} path */
   const beside = (name, path) =>
     readFileSync(join(fileURLToPath(import.meta.resolve(name)), '../..', path), 'utf8');
+  /** @type {Record<string, [name: string, path: string]>} */
   const sections = {
     'noVNC, whose source is at https://github.com/novnc/noVNC': [
       '@novnc/novnc',

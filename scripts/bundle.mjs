@@ -3,6 +3,8 @@
 //
 // Usage: node scripts/bundle.mjs                      the last step of `make build`, from the compiled files in dist/
 //        node scripts/bundle.mjs --from-sources DIR   the build on first use, from src/; DIR gets a checkout's layout
+//
+// This and build-web.mjs are JavaScript, because an installation from npm runs them without a loader.
 
 import { spawnSync } from 'node:child_process';
 import { cpSync, mkdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
@@ -29,7 +31,10 @@ const separate = (target === undefined ? [] : sources)
   .filter((file) => /(-worker|\/poller)\.ts$/.test(file))
   .map((file) => relative('src', file).slice(0, -'.ts'.length));
 
-/** Keeps `import.meta.url` at each module's place in dist/, from where the module finds other files. */
+/**
+ * Keeps `import.meta.url` at each module's place in dist/, from where the module finds other files.
+ * @type {import('rolldown').Plugin}
+ */
 const originalUrls = {
   name: 'original URLs',
   transform(code, id) {
@@ -41,7 +46,8 @@ const originalUrls = {
 };
 
 /** An `import` of a built-in module evaluates all of its exports. For `node:http` that loads a WebSocket client, which
- * takes a fifth of a command's time. */
+ * takes a fifth of a command's time.
+ * @type {import('rolldown').Plugin} */
 const lazyBuiltIns = {
   name: 'lazy built-ins',
   resolveId: (id, _importer, { kind }) =>
@@ -52,6 +58,7 @@ const lazyBuiltIns = {
   },
 };
 
+/** @type {import('rolldown').InputOptions} */
 const common = {
   platform: 'node',
   external: [native],

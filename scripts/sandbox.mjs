@@ -6,6 +6,8 @@
 // Instead, every process of the run inherits a marker in its environment, and TMPDIR is a folder of the run. As root,
 // the run also gets a mount namespace of its own: the kernel drops its mounts and named network namespaces when its last
 // process exits. This is for tidiness only and is no security boundary.
+//
+// It is JavaScript, because it runs before the command chooses its Node and loader.
 
 import { spawn, spawnSync } from 'node:child_process';
 import { chmodSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
@@ -22,7 +24,10 @@ const marker = `HOLDFAST_TEST_RUN_${basename(folder)}`;
 const labRegistry = join(folder, '.labs');
 const killTimeoutMs = 30_000;
 
-/** Returns the command that runs `command` in a new mount namespace, or `command` itself if that is not permitted. */
+/**
+ * Returns the command that runs `command` in a new mount namespace, or `command` itself if that is not permitted.
+ * @param {string[]} command
+ */
 function withPrivateMounts(command) {
   if (spawnSync('unshare', ['--mount', 'true']).status !== 0) return command;
   const script = `mkdir -p /run/netns && mount -t tmpfs holdfast-test /run/netns &&
@@ -30,7 +35,10 @@ function withPrivateMounts(command) {
   return ['unshare', '--mount', 'sh', '-c', script, labRegistry, ...command];
 }
 
-/** Returns the empty string for a file that is gone or belongs to another user. */
+/**
+ * Returns the empty string for a file that is gone or belongs to another user.
+ * @param {string} path
+ */
 function read(path) {
   try {
     return readFileSync(path, 'latin1');
@@ -58,6 +66,7 @@ const known = new Set();
 /** The pids that carry the marker, and their descendants, which may have been given another environment. */
 function processesOfRun() {
   const all = listProcesses();
+  /** @param {number} pid */
   const isMarked = (pid) => read(`/proc/${pid}/environ`).split('\0').includes(`${marker}=1`);
   const found = new Set(all.filter(({ pid, id }) => known.has(id) || isMarked(pid)));
   for (const { pid, id } of found) {
@@ -67,10 +76,11 @@ function processesOfRun() {
   return [...found].map(({ pid }) => pid);
 }
 
-function signalAll(pids, signal) {
+/** @param {number[]} pids */
+function killAll(pids) {
   for (const pid of pids) {
     try {
-      process.kill(pid, signal);
+      process.kill(pid, 'SIGKILL');
     } catch {
       // It has exited meanwhile.
     }
@@ -100,7 +110,7 @@ async function cleanUp() {
   const deadlineMs = performance.now() + killTimeoutMs;
   let left = processesOfRun();
   while (left.length > 0 && performance.now() < deadlineMs) {
-    signalAll(left, 'SIGKILL');
+    killAll(left);
     await sleep(20);
     left = processesOfRun();
   }
@@ -109,19 +119,24 @@ async function cleanUp() {
   return left;
 }
 
-/** Resolves with an exit status when the command ends, a signal arrives, or the caller dies. */
+/**
+ * Resolves with an exit status when the command ends, a signal arrives, or the caller dies.
+ * @param {string[]} command
+ * @returns {Promise<number>}
+ */
 function run(command) {
   return new Promise((resolve) => {
+    /** @param {NodeJS.Signals} signal */
     const statusOf = (signal) => 128 + constants.signals[signal];
     for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) {
-      process.on(signal, () => resolve(statusOf(signal)));
+      process.on(signal, (received) => resolve(statusOf(received)));
     }
     const caller = process.ppid;
     setInterval(() => process.ppid !== caller && resolve(1), 500);
-    const [program, ...args] = withPrivateMounts(command);
+    const [program = '', ...args] = withPrivateMounts(command);
     const env = { ...process.env, TMPDIR: folder, [marker]: '1' };
     spawn(program, args, { env, stdio: ['ignore', 'inherit', 'inherit'] })
-      .on('exit', (code, signal) => resolve(code ?? statusOf(signal)))
+      .on('exit', (code, signal) => resolve(signal === null ? Number(code) : statusOf(signal)))
       .on('error', (error) => {
         console.error(error.message);
         resolve(127);

@@ -1,9 +1,9 @@
-// The lists in scripts/test-groups.mjs name files that exist. After a rename, a test would otherwise change its group
+// The lists in scripts/test-groups.ts name files that exist. After a rename, a test would otherwise change its group
 // unnoticed.
 
 import { existsSync } from 'node:fs';
 import { expect, test } from 'vitest';
-import { machineTests, olderNodeSample, slowVirtualTests } from '../scripts/test-groups.mjs';
+import { machineTests, olderNodeSample, slowVirtualTests } from '../scripts/test-groups.ts';
 
 test('the test groups name only paths that exist', () => {
   const paths = [...machineTests, ...olderNodeSample, ...slowVirtualTests];

@@ -1,8 +1,8 @@
 // `make planted-bugs`: searches for each planted bug from seed 1, on all cores, and reports the seed and the invariant
-// that found it. Run it with scripts/node.sh, because it imports TypeScript.
+// that found it.
 //
-// Usage: planted-bugs.mjs [--seeds LIMIT] [WORD...]   search for the bugs whose names contain one of the words
-//        planted-bugs.mjs --check                     only verify that the patches apply and use names that exist
+// Usage: planted-bugs.ts [--seeds LIMIT] [WORD...]   search for the bugs whose names contain one of the words
+//        planted-bugs.ts --check                     only verify that the patches apply and use names that exist
 
 import { spawnSync } from 'node:child_process';
 import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -10,14 +10,14 @@ import { availableParallelism, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { linkPackages, plant, searchFor } from '../test/virtual/simulator/planted-bug-search.ts';
-import { plantedBugs } from '../test/virtual/simulator/planted-bugs.ts';
+import { type PlantedBug, plantedBugs } from '../test/virtual/simulator/planted-bugs.ts';
 
 /** Compiler errors that mean a crash at run time: an unknown name, member or import, or a wrong number of arguments.
  * Other errors, such as unused variables, are expected of a deliberate mistake. */
 const crashingErrors = /error TS(1\d{3}|2304|2305|2307|2339|2551|2552|2554|2662|2663|2724|18004):/;
 
 /** Type-checks a copy of the source with all bugs planted at once. Returns whether it is fine. */
-function checkPatches() {
+function checkPatches(): boolean {
   const copy = mkdtempSync(join(tmpdir(), 'hf-planted-'));
   try {
     linkPackages(copy);
@@ -43,16 +43,17 @@ function checkPatches() {
 }
 
 /** Returns whether all of them were found. */
-async function search(bugs, maxSeed) {
+async function search(bugs: readonly PlantedBug[], maxSeed: number): Promise<boolean> {
   const cores = availableParallelism();
   const jobs = Math.max(1, Math.floor(cores / bugs.length));
   const queue = [...bugs];
-  const missed = [];
+  const missed: string[] = [];
   let finished = 0;
   const work = async () => {
     for (let bug = queue.shift(); bug !== undefined; bug = queue.shift()) {
       const { name } = bug;
-      const onProgress = (seed) => console.log(`        ${name}: not found up to seed ${seed}`);
+      const onProgress = (seed: number) =>
+        console.log(`        ${name}: not found up to seed ${seed}`);
       const { found, ignored } = await searchFor(bug, { maxSeed, jobs, onProgress });
       finished += 1;
       const result = found === null ? 'NOT FOUND' : `${found.invariant}, seed ${found.seed}`;

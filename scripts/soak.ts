@@ -1,6 +1,6 @@
 // `make soak`: real daemons and process-guests under random faults, for hours.
 //
-//   node scripts/soak.mjs [--hours 2] [--seed N] [--keep DIR]
+// Usage: make soak [HOURS=2] [SEED=N] [ARGS="--keep DIR"]
 //
 // Each round is one scenario, run by `holdfast lab run`, which checks from outside that no VM runs twice and no
 // acknowledged write is lost. The faults are drawn as in `sim explore`, limited to those that the lab supports. After
@@ -8,19 +8,18 @@
 // At the end all guests must be writing and all hosts connected. Each round takes the next seed, so
 // `make soak SEED=... HOURS=0` repeats a round, though real timing may give another outcome.
 
-import { spawn } from 'node:child_process';
+import { type ChildProcess, spawn } from 'node:child_process';
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { loadavg } from 'node:os';
 import path from 'node:path';
-import { pathToFileURL } from 'node:url';
 import { parseArgs } from 'node:util';
+import { readScenario } from '../src/scenario/read.ts';
+import type { Step } from '../src/scenario/scenario.ts';
+import { writeScenario } from '../src/scenario/write.ts';
+import { drawFaults } from '../src/simulator/explore/draw-faults.ts';
+import { SeededRandom } from '../src/simulator/world/random.ts';
 
 const root = path.join(import.meta.dirname, '..');
-const load = (file) => import(pathToFileURL(path.join(root, 'dist', file)).href);
-const { drawFaults } = await load('simulator/explore/draw-faults.js');
-const { SeededRandom } = await load('simulator/world/random.js');
-const { readScenario } = await load('scenario/read.js');
-const { writeScenario } = await load('scenario/write.js');
 
 const { values } = parseArgs({
   options: {
@@ -43,15 +42,25 @@ const mostEnds = 2;
 
 const anytime = ['partition', 'isolate', 'block', 'heal', 'killGuest', 'hangGuest'];
 
+type Stage = Parameters<typeof drawFaults>[1];
+
+/** Adds to the count of `key`, and returns the new count. */
+function add(counts: Map<string, number>, key: string, amount = 1): number {
+  const count = (counts.get(key) ?? 0) + amount;
+  counts.set(key, count);
+  return count;
+}
+
 /** Keeps the steps that the lab can perform: a host without power has no daemon to stop, for example. */
-function possible(steps, hosts, endMs) {
-  const off = new Set();
-  const stopped = new Set();
-  const full = new Set();
-  const slow = new Set();
-  const done = [];
+function possible(steps: Step[], hosts: string[], endMs: number) {
+  const off = new Set<string>();
+  const stopped = new Set<string>();
+  const full = new Set<string>();
+  const slow = new Set<string>();
+  const done: Step[] = [];
   for (const step of steps) {
-    const { kind, host } = step;
+    const { kind } = step;
+    const host = 'host' in step ? (step.host ?? '') : '';
     const isUp = !off.has(host) && !stopped.has(host);
     if (kind === 'crash' && !off.has(host)) {
       off.add(host);
@@ -68,19 +77,21 @@ function possible(steps, hosts, endMs) {
     else if (kind === 'restartDaemon' ? !isUp : !anytime.includes(kind)) continue;
     done.push(step);
   }
-  const mend = [
+  const mend: Step[] = [
     { atMs: endMs, kind: 'heal', network: 'both' },
-    ...hosts.filter((host) => off.has(host)).map((host) => ({ atMs: endMs, kind: 'boot', host })),
+    ...hosts
+      .filter((host) => off.has(host))
+      .map((host): Step => ({ atMs: endMs, kind: 'boot', host })),
     ...hosts
       .filter((host) => stopped.has(host))
-      .map((host) => ({ atMs: endMs, kind: 'startDaemon', host })),
-    ...[...full].map((host) => ({ atMs: endMs, kind: 'freeDisk', host })),
-    ...[...slow].map((host) => ({ atMs: endMs, kind: 'slowDisk', host, byMs: 0 })),
+      .map((host): Step => ({ atMs: endMs, kind: 'startDaemon', host })),
+    ...[...full].map((host): Step => ({ atMs: endMs, kind: 'freeDisk', host })),
+    ...[...slow].map((host): Step => ({ atMs: endMs, kind: 'slowDisk', host, byMs: 0 })),
   ];
   return { done, mend };
 }
 
-function drawBatch(random, stage) {
+function drawBatch(random: SeededRandom, stage: Stage) {
   const names = stage.hosts.map(({ name }) => name);
   for (let attempt = 0; ; attempt += 1) {
     const steps = drawFaults(random.stream(`attempt ${attempt}`), stage);
@@ -90,10 +101,10 @@ function drawBatch(random, stage) {
   }
 }
 
-function draw(seed) {
+function draw(seed: number) {
   const random = new SeededRandom(`soak ${seed}`);
   const hosts = random.pick([5, 6]);
-  const networks = random.pick(['separate', 'separate', 'separate', 'shared']);
+  const networks = random.pick(['separate', 'separate', 'separate', 'shared'] as const);
   const batchMs = faultsMs + calmMs;
   const checked = Array.from({ length: batches }, (_, index) => (index + 1) * (batchMs / 1000));
   const group = Array.from({ length: hosts }, (_, index) => `h${index + 1}`);
@@ -123,20 +134,19 @@ ${checked
   const drawn = Array.from({ length: batches }, (_, index) =>
     drawBatch(random.stream(`batch ${index}`), stage),
   );
-  const ends = new Map();
-  const counts = new Map();
-  const count = (map, key) => map.set(key, (map.get(key) ?? 0) + 1).get(key);
-  const isBearable = ({ kind, vm }) =>
-    !['killGuest', 'hangGuest'].includes(kind) || count(ends, vm) <= mostEnds;
+  const ends = new Map<string, number>();
+  const counts = new Map<string, number>();
+  const isBearable = (step: Step) =>
+    (step.kind !== 'killGuest' && step.kind !== 'hangGuest') || add(ends, step.vm) <= mostEnds;
   const steps = drawn.flatMap(({ done, mend }, index) => {
     const faults = done.filter(isBearable);
-    for (const { kind } of faults) count(counts, kind);
+    for (const { kind } of faults) add(counts, kind);
     return [...faults, ...mend].map((step) => ({ ...step, atMs: step.atMs + index * batchMs }));
   });
   return { text: writeScenario({ ...quiet, steps }), counts };
 }
 
-let lab = null;
+let lab: ChildProcess | null = null;
 let isInterrupted = false;
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) {
   process.once(signal, () => {
@@ -146,7 +156,7 @@ for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) {
   });
 }
 
-async function play(seed) {
+async function play(seed: number) {
   // A new folder, so that the findings of earlier runs are kept.
   const folder = path.join(values.keep, `${seed}-${new Date().toISOString().replace(/\W/g, '')}`);
   mkdirSync(folder, { recursive: true });
@@ -167,12 +177,11 @@ async function play(seed) {
   return { ok: status === 0, story, counts, folder };
 }
 
-const total = new Map();
-const add = (what, count) => total.set(what, (total.get(what) ?? 0) + count);
+const total = new Map<string, number>();
 const endAtMs = Date.now() + Number(values.hours) * 3_600_000;
-const found = [];
+const found: number[] = [];
 console.log(`seed ${firstSeed}`);
-const isTime = (seed) => seed === firstSeed || Date.now() < endAtMs;
+const isTime = (seed: number) => seed === firstSeed || Date.now() < endAtMs;
 for (let seed = firstSeed; isTime(seed) && !isInterrupted; seed += 1) {
   const { ok, story, counts, folder } = await play(seed);
   if (isInterrupted && !story.includes('BROKEN:')) break;
@@ -180,11 +189,11 @@ for (let seed = firstSeed; isTime(seed) && !isInterrupted; seed += 1) {
   const looks = /sampled (\d+) times/.exec(story)?.[1] ?? '?';
   const faults = [...counts].map(([kind, count]) => `${kind} ${count}`).join(', ');
   console.log(
-    `${seed}: ${ok ? 'ok' : 'FOUND'}; ${faults}; ${restarts} restarts; ${looks} samples a second, load ${loadavg()[0].toFixed(1)}`,
+    `${seed}: ${ok ? 'ok' : 'FOUND'}; ${faults}; ${restarts} restarts; ${looks} samples a second, load ${loadavg()[0]?.toFixed(1)}`,
   );
-  add('rounds', 1);
-  add('restarts', restarts);
-  for (const [kind, count] of counts) add(kind, count);
+  add(total, 'rounds', 1);
+  add(total, 'restarts', restarts);
+  for (const [kind, count] of counts) add(total, kind, count);
   if (ok) continue;
   found.push(seed);
   for (const line of story.split('\n')) {

@@ -1,11 +1,11 @@
 // Runs the test suites: set-up, static checks and tests. A failed step stops only the steps that need it. The last line
 // is the total, `N passed, N failed`, in which a step without a test runner counts as one test.
 //
-// Usage: node scripts/test.mjs [test | check | lint]
+// Usage: make test | check | lint
 //
 //   test   The whole suite, except for the tests that boot all of Debian (`make test-debian`).
 //   check  The static checks and the tests on virtual time. It leaves to `test` the slowest of those (see
-//          test-groups.mjs), all tests that use the real machine, and the fault exploration.
+//          test-groups.ts), all tests that use the real machine, and the fault exploration.
 //   lint   The static checks alone.
 //
 // After the set-up, steps run in three lanes side by side. The lanes `daemons` and `machine` mostly wait, for guests to
@@ -14,52 +14,64 @@
 import { spawn } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { resolve as absolute } from 'node:path';
-import { olderNodeEndToEnd, olderNodeSample, slowVirtualTests } from './test-groups.mjs';
+import { olderNodeEndToEnd, olderNodeSample, slowVirtualTests } from './test-groups.ts';
 
 const MINUTE_MS = 60_000;
+/** The machine's own, which may be older than `tsNode`. */
 const node = process.execPath;
 const tsNode = 'scripts/node.sh';
 const exploreTest = 'test/e2e/explore.test.ts';
 const backupTest = 'test/e2e/backup.test.ts';
 
-/**
- * @typedef {object} Step
- * @property {string} name
- * @property {'set-up' | 'check' | 'tests'} kind  `tests` end with a count of their own.
- * @property {string[]} command
- * @property {string[]} needs  Names of the set-up steps that must have succeeded.
- * @property {boolean} [isLive]  Output is shown as it comes, not when the step ends.
- * @property {boolean} [isLowPriority]
- */
+interface Step {
+  readonly name: string;
+  /** `tests` end with a count of their own. */
+  readonly kind: 'set-up' | 'check' | 'tests';
+  readonly command: readonly string[];
+  /** Names of the set-up steps that must have succeeded. */
+  readonly needs: readonly string[];
+  /** Output is shown as it comes, not when the step ends. */
+  readonly isLive?: boolean;
+  readonly isLowPriority?: boolean;
+}
 
-/** @returns {Step} */
-function setUp(name, target, needs = []) {
+interface Outcome {
+  readonly ok: boolean;
+  readonly output: string;
+}
+
+function setUp(name: string, target: string, needs: string[] = []): Step {
   const command = ['make', '--no-print-directory', '--silent', target];
   return { name, kind: 'set-up', command, needs };
 }
 
-/** @returns {Step} */
-function check(name, ...command) {
-  return { name, kind: 'check', command, needs: ['npm packages'] };
+function check(name: string, ...command: string[]): Step {
+  return { name, kind: 'check', command, needs: [] };
 }
 
-/** @returns {Step} */
-function tests(name, runtime, project, options, needs = []) {
+function tests(
+  name: string,
+  runtime: string,
+  project: string,
+  options: string[],
+  needs: string[] = [],
+): Step {
   const vitest = [runtime, 'node_modules/vitest/vitest.mjs', 'run', '--project', project];
   return {
     name,
     kind: 'tests',
     command: [node, 'scripts/sandbox.mjs', ...vitest, ...options],
-    needs: ['npm packages', ...(runtime === tsNode ? ['Node'] : []), ...needs],
+    needs: [...(runtime === tsNode ? ['Node'] : []), ...needs],
   };
 }
 
-const tool = (name, program, ...args) => check(name, tsNode, `node_modules/${program}`, ...args);
-const excluding = (patterns) => patterns.map((pattern) => `--exclude=${pattern}`);
-const live = (step) => ({ ...step, isLive: true });
-const lowPriority = (step) => ({ ...step, isLowPriority: true });
+const tool = (name: string, program: string, ...args: string[]) =>
+  check(name, tsNode, `node_modules/${program}`, ...args);
+const excluding = (patterns: string[]) => patterns.map((pattern) => `--exclude=${pattern}`);
+const live = (step: Step): Step => ({ ...step, isLive: true });
+const lowPriority = (step: Step): Step => ({ ...step, isLowPriority: true });
 
-const nodeSetUp = [setUp('npm packages', 'node_modules/.stamp'), setUp('Node', 'node24')];
+const nodeSetUp = setUp('Node', 'node24');
 const built = ['build', 'guest image'];
 
 const cruiser = 'dependency-cruiser/bin/dependency-cruise.mjs';
@@ -68,18 +80,18 @@ const staticChecks = [
   check('lock file', 'npm', 'ci', '--dry-run', '--loglevel=error'),
   tool('format', '@biomejs/biome/bin/biome', 'ci', '--colors=off', '--reporter=summary', '.'),
   tool('lint', 'oxlint/bin/oxlint', '--format=unix'),
-  tool('types', 'typescript-native/bin/tsc', '-p', 'tsconfig.build.json', '--noEmit'),
+  tool('types', 'typescript-native/bin/tsc', '-p', 'tsconfig.check.json'),
   tool('types of the web UI', 'typescript-native/bin/tsc', '-p', 'web'),
   tool('import rules', cruiser, 'src', 'test'),
   tool('import rules of the web UI', cruiser, '--config', 'web/.dependency-cruiser.mjs', 'web/src'),
   tool('unused code', 'knip/bin/knip.js', '--no-progress', '--no-config-hints'),
-  check('planted bugs apply', tsNode, 'scripts/planted-bugs.mjs', '--check'),
+  check('planted bugs apply', tsNode, 'scripts/planted-bugs.ts', '--check'),
 ];
 
-const virtualTests = (...options) =>
+const virtualTests = (...options: string[]) =>
   tests('unit tests on virtual time', tsNode, 'virtual', ['--maxWorkers=100%', ...options]);
 
-function allLanes() {
+function allLanes(): Step[][] {
   const hasOlderNode =
     Number.parseInt(process.versions.node, 10) < 24 && existsSync('build/node24/bin/node');
   const elsewhere = [
@@ -100,38 +112,34 @@ function allLanes() {
     tests('fault exploration', tsNode, 'e2e', [exploreTest], ['build']),
   ];
   if (hasOlderNode) {
-    const onOlderNode = (what, ...rest) =>
-      tests(`${what} on Node ${process.version}`, node, ...rest);
+    const on = `on Node ${process.version}`;
     machine.push(
-      onOlderNode('files and sockets', 'unit', olderNodeSample, ['build']),
-      onOlderNode('end-to-end tests', 'e2e', olderNodeEndToEnd, built),
+      tests(`files and sockets ${on}`, node, 'unit', olderNodeSample, ['build']),
+      tests(`end-to-end tests ${on}`, node, 'e2e', olderNodeEndToEnd, built),
     );
   }
   return [daemons, machine, compute.map(lowPriority)];
 }
 
-/**
- * The lanes are chosen after the set-up, which may or may not provide Node 24.
- * @type {Record<string, { first: (Step | Step[])[], lanes: () => Step[][] }>}
- */
-const suites = {
+/** The lanes are chosen after the set-up, which may or may not provide Node 24. */
+const suites: Record<string, { first: (Step | Step[])[]; lanes: () => Step[][] }> = {
   test: {
     first: [
       setUp('Debian packages', 'packages-test'),
-      [...nodeSetUp, setUp('guest image', 'guest', ['Debian packages'])],
-      setUp('build', 'build', ['npm packages', 'Debian packages']),
+      [nodeSetUp, setUp('guest image', 'guest', ['Debian packages'])],
+      setUp('build', 'build', ['Debian packages']),
     ],
     lanes: allLanes,
   },
   check: {
-    first: nodeSetUp,
+    first: [nodeSetUp],
     lanes: () => [staticChecks, [live(virtualTests(...excluding(slowVirtualTests)))]],
   },
-  lint: { first: nodeSetUp, lanes: () => [staticChecks] },
+  lint: { first: [nodeSetUp], lanes: () => [staticChecks] },
 };
 
 /** For each running step, the function that stops it. */
-const running = new Set();
+const running = new Set<() => void>();
 let isInterrupted = false;
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) {
   process.on(signal, () => {
@@ -142,12 +150,8 @@ for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) {
 // Ctrl-C also ends the reader of a pipe. The steps must still be waited for, while they clean up.
 process.stdout.on('error', () => undefined);
 
-/**
- * @param {Step} step
- * @returns {Promise<{ ok: boolean, output: string }>}
- */
-function run({ kind, command, isLive, isLowPriority }) {
-  const [program, ...args] = isLowPriority ? ['nice', '-n', '19', ...command] : command;
+function run({ kind, command, isLive, isLowPriority }: Step): Promise<Outcome> {
+  const [program = '', ...args] = isLowPriority ? ['nice', '-n', '19', ...command] : command;
   // The sandbox ends the processes of tests. They stay in this session, because Linux's autogroup scheduling applies
   // `nice` only within one. Any other step gets a process group, so that one signal reaches all of it.
   const detached = kind !== 'tests';
@@ -168,7 +172,7 @@ function run({ kind, command, isLive, isLowPriority }) {
   };
   running.add(stop);
   let output = '';
-  const collect = (text) => {
+  const collect = (text: string) => {
     output += text;
     if (isLive) process.stdout.write(text);
   };
@@ -189,7 +193,7 @@ function run({ kind, command, isLive, isLowPriority }) {
 }
 
 /** Reads a test runner's closing line. A run that crashed or found no tests counts as one failure. */
-function countTests({ ok, output }) {
+function countTests({ ok, output }: Outcome) {
   const lines = [...output.matchAll(/^(\d+) passed, (\d+) failed(?:, (\d+) skipped)?$/gm)];
   const [, passed = 0, failed = 0, skipped = 0] = (lines.at(-1) ?? []).map((n) => Number(n ?? 0));
   const isBroken = failed === 0 && (!ok || passed === 0);
@@ -198,12 +202,11 @@ function countTests({ ok, output }) {
 
 const total = { passed: 0, failed: 0, skipped: 0 };
 /** The number of failures of each failed step, by name. */
-const failures = new Map();
+const failures = new Map<string, number>();
 /** The test runners' headings of failed tests. They are repeated at the end, where a shortened log still has them. */
-const failedTests = new Set();
+const failedTests = new Set<string>();
 
-/** @param {Step} step */
-async function perform(step) {
+async function perform(step: Step): Promise<void> {
   const { name, kind, needs, isLive } = step;
   const missing = needs.filter((need) => failures.has(need));
   if (missing.length > 0) {
@@ -232,14 +235,14 @@ async function perform(step) {
   console.log(`${failed > 0 ? 'FAIL' : 'ok  '}  ${name} (${seconds} s)`);
 }
 
-/** @param {(Step | Step[])[]} steps  The steps of an inner list run side by side. */
-async function inOrder(steps) {
+/** The steps of an inner list run side by side. */
+async function inOrder(steps: (Step | Step[])[]): Promise<void> {
   for (const step of steps) if (!isInterrupted) await Promise.all([step].flat().map(perform));
 }
 
 const suite = suites[process.argv[2] ?? 'test'];
 if (suite === undefined) {
-  console.error(`usage: node scripts/test.mjs [${Object.keys(suites).join(' | ')}]`);
+  console.error(`usage: scripts/test.ts [${Object.keys(suites).join(' | ')}]`);
   process.exit(2);
 }
 await inOrder(suite.first);

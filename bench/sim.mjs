@@ -1,6 +1,6 @@
 // How fast virtual time runs, on one core: `make bench-sim`, or
 //
-//   node bench/sim-speed.mjs [small|large|all] [--dist DIR] [--hosts N] [--vms N] [--seconds S]
+//   node bench/sim.mjs [small|large|all] [--dist DIR] [--hosts N] [--vms N] [--seconds S]
 //
 // `make` gives node --max-semi-space-size=64: nearly all that an event makes is garbage a millisecond of
 // virtual time later, and in a young generation of 16 MiB too much of it is copied before that.

@@ -1,4 +1,4 @@
-// Sorts the unit tests into groups, for vitest.config.ts, scripts/test.mjs and the import rules.
+// Sorts the unit tests into groups, for vitest.config.ts, scripts/test.ts and the import rules.
 
 /** Tests that install the packages. Only `make test-package` runs them. */
 export const packageTests = 'test/suites/package/';

@@ -1,4 +1,4 @@
-// Writes docs/reference from the code. Run it as `make reference`: it needs a Node that runs TypeScript.
+// `make reference`: writes docs/reference from the code.
 
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
