@@ -146,19 +146,14 @@ dist/.built: $(SOURCES) src/platform/disk/block-crc.c tsconfig.json tsconfig.bui
 dist/web/index.html: $(shell find web scenarios -type f -not -name '*.log') $(SOURCES) scripts/build-web.mjs node_modules/.stamp
 	@$(NODE) scripts/build-web.mjs
 
+dist/qemu/guard: $(wildcard native/guard/* native/launcher/*)
+dist/process-guest/process-guest: $(wildcard native/process-guest/* guest/counter.*)
 # Renamed into place, because the old binary may be running.
-# src/qemu/guard must hold no TypeScript: it would be compiled into a directory at this path.
-dist/qemu/guard: src/qemu/guard/guard.c $(wildcard src/qemu/guard/*.h) | packages
+dist/qemu/guard dist/process-guest/process-guest: | packages
 	@mkdir -p $(@D)
-	@gcc -O2 -Wall -Wextra -Werror -o $@.new $<
-	@mv $@.new $@
+	@gcc -O2 -Wall -Wextra -Werror -pthread -o $@.$$$$ $(filter %.c,$^) && mv $@.$$$$ $@
 
-dist/process-guest/process-guest: src/process-guest/guest.c $(wildcard src/process-guest/*.h) guest/counter.h | packages
-	@mkdir -p $(@D)
-	@gcc -O2 -Wall -Wextra -Werror -pthread -o $@.new $<
-	@mv $@.new $@
-
-guest: build/guest/VERSION ## build the test guest from Debian's kernel and guest/init.c
+guest: build/guest/VERSION ## build the test guest from Debian's kernel and guest/*.c
 build/guest/VERSION: $(wildcard guest/*.[ch]) guest/build.sh guest/cpio.mjs | packages
 	@guest/build.sh
 

@@ -18,6 +18,7 @@ export async function cachedProgram() {
     sources: [
       ...['package.json', 'tsconfig.json', 'scripts/bundle.mjs', 'bin/cache.mjs'],
       ...filesIn(root, 'src', { recursive: true }),
+      ...filesIn(root, 'native', { recursive: true }),
       ...filesIn(root, 'guest'),
       'scripts/build-web.mjs',
       ...filesIn(root, 'web', { recursive: true }),

@@ -3,7 +3,7 @@
 #
 # The kernel is Debian's cloud kernel, fetched as a package and only unpacked: nothing is installed
 # and no root is needed. Around it goes an initramfs with the drivers that a QEMU guest needs and one
-# program, guest/init.c. The unpacked kernel is kept in build/kernel, so that a change of init.c
+# program, from guest/*.c. The unpacked kernel is kept in build/kernel, so that a change of the program
 # needs no network. VERSION says what the guest was made from; while it still holds, nothing is done.
 # Remove build/kernel to take the archive's newest kernel. With WERROR set to nothing, the compiler may warn.
 set -eu
@@ -104,7 +104,7 @@ fi
 new=$build/guest.new
 rm -rf "$new"
 mkdir -p "$new"
-gcc -static -Os -s -std=gnu11 -Wall -Wextra ${WERROR--Werror} -o "$new/init" guest/init.c
+gcc -static -Os -s -std=gnu11 -Wall -Wextra ${WERROR--Werror} -o "$new/init" guest/*.c
 set -- dev/ proc/ sys/ modules/ modules/base/ modules/net/ modules/cdrom/ init="$new/init"
 for file in "$kernel"/*/*.ko; do
     set -- "$@" "modules/${file#"$kernel"/}=$file"

@@ -102,6 +102,6 @@ if (target !== undefined) {
     writeFileSync(file, `import '${bundled}';\n`);
   }
   // The program takes the sources of its guard and guests along: an upgrade replaces the installation's while it runs.
-  const others = [...sources.filter((file) => !file.endsWith('.ts')), ...filesIn(root, 'guest')];
+  const others = [...filesIn(root, 'native', { recursive: true }), ...filesIn(root, 'guest')];
   for (const file of ['package.json', ...others]) cpSync(join(root, file), join(target, file));
 }

@@ -61,7 +61,7 @@ function resolves({ file, anchor }: Link): boolean {
 
 /** Paths into the repository, in prose and in code. Of a pattern, only the directory before its `*` is returned. */
 function pathsOf(page: string): string[] {
-  const path = /(?<![\w./-])((?:src|test|scenarios|scripts|bench|guest|docs)\/[\w./*-]*)/g;
+  const path = /(?<![\w./-])((?:src|test|scenarios|scripts|bench|native|guest|docs)\/[\w./*-]*)/g;
   return captures(read(page), path).map((text) => text.replace(/[^/]*\*.*|\.+$/, ''));
 }
 

@@ -1,5 +1,5 @@
 // Gives the daemon precedence over its guests for memory and CPU: a host whose daemon is killed or starved loses its
-// leases, and with them all its VMs. Each guard takes the precedence from its guest again (src/qemu/guard/guard.c).
+// leases, and with them all its VMs. Each guard takes the precedence from its guest again (native/guard/guard.c).
 // Both steps need a privilege, and the daemon runs without them too.
 
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';

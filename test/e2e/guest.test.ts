@@ -55,7 +55,7 @@ async function boot(options: Partial<LoneGuestOptions> = {}): Promise<LoneGuest>
   return guest;
 }
 
-/** Where the guest puts the block of a number: see `block_offset` in guest/init.c. */
+/** Where the guest puts the block of a number: see `block_offset` in guest/counter.c. */
 function blockOffset(number: number, areaBlocks: number): number {
   const mask = (1n << 64n) - 1n;
   let x = (BigInt(number) + 0x9e3779b97f4a7c15n) & mask;

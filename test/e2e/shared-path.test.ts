@@ -40,7 +40,7 @@ function makeFile(): void {
 const numberRead = (host: string) =>
   Number(/^holdfast: read (\d+)/m.exec(cluster.said(host, id))?.[1]);
 
-/** The last number in the file, flushed or not (guest/counter.h: two pages that take turns). */
+/** The last number in the file, flushed or not (guest/counter.c: two pages that take turns). */
 function numberHeld(): number {
   const pages = readFileSync(path).subarray(0, 2 * 4096);
   return Math.max(...[0, 4096].map((page) => Number(pages.readBigUInt64LE(page + 16))));

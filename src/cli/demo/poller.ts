@@ -6,7 +6,7 @@
 import { get } from 'node:http';
 import { json } from 'node:stream/consumers';
 
-/** What a guest's service says (guest/http.h), and when it arrived. */
+/** What a guest's service says (guest/http.c), and when it arrived. */
 export interface Answer {
   readonly url: string;
   /** In ms since 1970. */

@@ -1,4 +1,4 @@
-// The files through which steps control process guests (src/process-guest/control.h). Each host has a folder of them.
+// The files through which steps control process guests (native/process-guest/control.c). Each host has a folder of them.
 
 import { mkdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';

@@ -1,5 +1,5 @@
 // UEFI firmware from Debian's OVMF, and the TPM. The variables are a flash device on the NBD export of the object
-// `efivars`. The guard initialises them, and runs swtpm on the export of the object `tpm` (src/qemu/guard/tpm.h).
+// `efivars`. The guard initialises them, and runs swtpm on the export of the object `tpm` (native/launcher/tpm.c).
 
 import { existsSync } from 'node:fs';
 import { delimiter, join } from 'node:path';

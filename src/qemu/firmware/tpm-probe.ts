@@ -1,4 +1,4 @@
-// Starts swtpm as a guest's guard does (src/qemu/guard/tpm.h): with an inherited control socket, in a folder `tpm`, and
+// Starts swtpm as a guest's guard does (native/launcher/tpm.c): with an inherited control socket, in a folder `tpm`, and
 // in the jail. A security policy can forbid each of these although swtpm is installed.
 
 import { spawn } from 'node:child_process';

@@ -1,5 +1,5 @@
 // Builds the command of a jailed guest: the guard's options, which list all that the guest may use of the host, and
-// QEMU's arguments, which name these things as they appear in the jail (src/qemu/guard/jail.h).
+// QEMU's arguments, which name these things as they appear in the jail (native/launcher/jail.c).
 
 import { existsSync, realpathSync } from 'node:fs';
 import { basename, delimiter, dirname, join, resolve } from 'node:path';

@@ -1,5 +1,5 @@
 // The sockets of a jailed guest's disks. The guest reaches them through hard links in its own directory, which its
-// guard's linker renews whenever a daemon creates a socket again (src/qemu/guard/linker.h).
+// guard's linker renews whenever a daemon creates a socket again (native/launcher/linker.c).
 
 import { lchown, link, rename, rm, stat } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';

@@ -1,5 +1,5 @@
 // Opens a chain of layers without a guest, in a qemu-storage-daemon. It dies with the daemon, and is jailed like a guest
-// (src/qemu/guard/tool.h): a layer's header could name a file of the host.
+// (native/launcher/tool.c): a layer's header could name a file of the host.
 
 import { type ChildProcess, spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';

@@ -96,12 +96,15 @@ describe('the cache', () => {
 });
 
 describe('an artifact', () => {
-  const source = (status: number) => `int main(void) { return ${status}; }\n`;
+  function writeGuard(status: number): void {
+    write('native/guard/guard.c', 'extern int status; int main(void) { return status; }');
+    write('native/launcher/launcher.c', `int status = ${status};`);
+  }
 
   it('is built once, and again when its sources change', async () => {
     const said: string[] = [];
     for (const status of [3, 3, 4]) {
-      write('src/qemu/guard/guard.c', source(status));
+      writeGuard(status);
       const guard = locate('guard', root);
       await guard.ensure((line) => said.push(line));
       expect(spawnSync(join(guard.folder, 'guard')).status).toBe(status);
@@ -111,7 +114,7 @@ describe('an artifact', () => {
   });
 
   it('is taken from beside the program if it is there', async () => {
-    write('src/qemu/guard/guard.c', source(0));
+    writeGuard(0);
     write('dist/qemu/guard', '');
     const guard = locate('guard', root);
     await guard.ensure(() => {});
@@ -124,7 +127,7 @@ describe('an artifact', () => {
   });
 
   it('names the command that installs the compiler, and is built once that has run', async () => {
-    write('src/qemu/guard/guard.c', source(0));
+    writeGuard(0);
     const guard = locate('guard', root);
     const path = process.env['PATH'];
     vi.stubEnv('PATH', root);

@@ -1,6 +1,5 @@
 // The driver for labs, with real processes: it does what the one for QEMU does.
 
-import { execFileSync } from 'node:child_process';
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -24,17 +23,14 @@ import {
   typed,
   untilItCounts,
 } from '../../support/guests.ts';
-import { compileGuard, stateOf, tempFolder, until } from '../qemu/support.ts';
+import { compileGuard, compileProcessGuest, stateOf, tempFolder, until } from '../qemu/support.ts';
 
-const source = new URL('../../../src/process-guest/guest.c', import.meta.url).pathname;
 const programs = { guardPath: '', guestPath: '' };
 
 beforeAll(() => {
   needGuestImage();
   programs.guardPath = compileGuard();
-  programs.guestPath = join(tempFolder(), 'process-guest');
-  const flags = ['-O2', '-Wall', '-Wextra', '-Werror', '-static', '-pthread'];
-  execFileSync(process.env['CC'] ?? 'gcc', [...flags, '-o', programs.guestPath, source]);
+  programs.guestPath = compileProcessGuest();
 });
 
 const open: OpenDriver = (runDir: string, other: Partial<GuestDriverOptions> = {}) =>

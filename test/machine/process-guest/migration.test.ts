@@ -1,8 +1,6 @@
 // The driver's part of live migration, with process guests. test/machine/qemu/migration.test.ts has what depends on QEMU.
 
-import { execFileSync } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, expect, test, vi } from 'vitest';
 import { epoch } from '../../../src/model/ids.ts';
 import { createProcessDriver } from '../../../src/process-guest/driver.ts';
@@ -22,7 +20,14 @@ import {
   typed,
   untilItCounts,
 } from '../../support/guests.ts';
-import { cleanUp, compileGuard, removeFolders, tempFolder, until } from '../qemu/support.ts';
+import {
+  cleanUp,
+  compileGuard,
+  compileProcessGuest,
+  removeFolders,
+  tempFolder,
+  until,
+} from '../qemu/support.ts';
 
 const programs = { guardPath: '', guestPath: '' };
 const bootImages = { counter: { kernel, append: 'holdfast.interval_ms=10' } };
@@ -30,9 +35,7 @@ const slow = { bandwidthBytesPerSecond: 64 * 1024 };
 
 beforeAll(() => {
   programs.guardPath = compileGuard();
-  programs.guestPath = join(tempFolder(), 'process-guest');
-  const source = new URL('../../../src/process-guest/guest.c', import.meta.url).pathname;
-  execFileSync(process.env['CC'] ?? 'gcc', ['-pthread', '-o', programs.guestPath, source]);
+  programs.guestPath = compileProcessGuest();
 });
 afterEach(cleanUp);
 afterAll(removeFolders);

@@ -2,14 +2,14 @@
 // conditions, and the certainty that no process outlives a test, whatever became of it.
 
 import { type ChildProcess, execFileSync, spawn, spawnSync } from 'node:child_process';
-import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
+import { copyFileSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { connect, type Socket } from 'node:net';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { basename, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { LineReader } from '../../../src/qemu/lines.ts';
 
-const source = new URL('../../../src/qemu/guard/guard.c', import.meta.url).pathname;
+const root = join(import.meta.dirname, '../../..');
 
 /** Folders of this run; every process that carries one of their names in its arguments is ours. */
 const folders: string[] = [];
@@ -21,19 +21,16 @@ export function tempFolder(): string {
   return folder;
 }
 
-export function compileGuard(): string {
-  const path = join(tempFolder(), 'guard');
-  execFileSync(process.env['CC'] ?? 'gcc', [
-    '-O2',
-    '-Wall',
-    '-Wextra',
-    '-Werror',
-    '-o',
-    path,
-    source,
-  ]);
+/** Brings a program up to date, and returns a copy in a folder of this run. */
+function compile(target: string): string {
+  const path = join(tempFolder(), basename(target));
+  execFileSync('make', ['--assume-old=packages', target], { cwd: root });
+  copyFileSync(join(root, target), path);
   return path;
 }
+
+export const compileGuard = (): string => compile('dist/qemu/guard');
+export const compileProcessGuest = (): string => compile('dist/process-guest/process-guest');
 
 /** Waits until the condition holds, and returns what it found; the test's own time limit bounds it. */
 export async function until<T>(what: () => T | Promise<T>): Promise<NonNullable<T>> {

@@ -15,7 +15,7 @@ const repository = '/mnt/backups';
 const machine = new KvmMachine();
 const { api } = machine;
 
-/** See guest/http.h. */
+/** See guest/http.c. */
 interface Answer {
   readonly counter: number;
   readonly counterAtBoot: number;

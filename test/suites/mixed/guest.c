@@ -9,9 +9,20 @@
  *   wrote ROUND DISKS ROUND   the round is durable on these disks, a bit for each serial number
  *   verify bad ...            a block does not hold what was written
  */
-#define main counter_main
-#include "../../../guest/init.c"
-#undef main
+#define _GNU_SOURCE
+#include <dirent.h>
+#include <fcntl.h>
+#include <stdbool.h>
+#include <stdint.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/ioctl.h>
+#include <sys/mount.h>
+#include <unistd.h>
+
+#include "../../../guest/devices.h"
+#include "../../../guest/kernel.h"
 
 /* From linux/fs.h, which conflicts with sys/mount.h. */
 #define BLKDISCARD _IO(0x12, 119)

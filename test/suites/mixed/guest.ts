@@ -1,6 +1,6 @@
 // Builds guest.c, and follows what it reports on the consoles of all hosts.
 
-import { readFileSync, writeFileSync } from 'node:fs';
+import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { LabHost } from '../../../src/lab/host.ts';
 import { Tail } from '../../../src/lab/observe/tail.ts';
@@ -13,7 +13,19 @@ const root = join(import.meta.dirname, '../../..');
 export async function buildGuest(folder: string) {
   const program = join(folder, 'mixed');
   const initrd = join(folder, 'initrd');
-  await run(['gcc', '-static', '-O1', '-s', '-o', program, join(import.meta.dirname, 'guest.c')]);
+  const shared = readdirSync(join(root, 'guest'))
+    .filter((name) => name.endsWith('.c') && name !== 'init.c')
+    .map((name) => join(root, 'guest', name));
+  await run([
+    'gcc',
+    '-static',
+    '-O1',
+    '-s',
+    '-o',
+    program,
+    join(import.meta.dirname, 'guest.c'),
+    ...shared,
+  ]);
   await run([process.execPath, join(root, 'guest/cpio.mjs'), initrd, `mixed=${program}`]);
   const archives = [join(root, 'build/guest/initrd'), initrd].map((file) => readFileSync(file));
   writeFileSync(initrd, Buffer.concat(archives));

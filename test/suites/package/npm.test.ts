@@ -116,7 +116,7 @@ describe('the tarball', { timeout: timeoutMs }, () => {
 
   it('holds no tests and nothing that the checkout has built', () => {
     const files = sh(folder, 'tar', '-tzf', tarball).trim().split('\n');
-    expect(files).toContain('package/src/qemu/guard/guard.c');
+    expect(files).toContain('package/native/guard/guard.c');
     const unwanted = /^package\/(test|bench|dist|build)\/|\.test\.|\.log$/;
     expect(files.filter((file) => unwanted.test(file))).toEqual([]);
   });

@@ -2,7 +2,17 @@
  * Disks of the process-guest that are RBD images. Like QEMU it has a Ceph client of its own for each, and waits for as
  * long as Ceph is away. librbd is loaded only if there is such a disk, so the build needs no Ceph.
  */
+#define _GNU_SOURCE
 #include <dlfcn.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <stdbool.h>
+#include <stdint.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "rbd.h"
 
 static struct {
 	int (*rados_create)(void **cluster, const char *user);
@@ -18,9 +28,6 @@ static struct {
 	int (*rbd_flush)(void *image);
 } ceph;
 
-/* The values of `--rbd`, after the disk's name. */
-enum { RBD_CONF, RBD_KEY_FILE, RBD_USER, RBD_POOL, RBD_IMAGE, RBD_VALUES };
-
 static void rbd_must(bool worked, const char *disk, const char *step, const char *why)
 {
 	if (worked)
@@ -29,8 +36,7 @@ static void rbd_must(bool worked, const char *disk, const char *step, const char
 	_exit(1);
 }
 
-/* Returns the open image, or exits. */
-static void *rbd_attach(const char *disk, char **values, off_t *bytes)
+void *rbd_attach(const char *disk, char **values, off_t *bytes)
 {
 #define LOAD(name) rbd_must((ceph.name = dlsym(library, #name)) != NULL, disk, "loading librbd", #name)
 #define STEP(step, call) do { int result = (call); rbd_must(result >= 0, disk, step, strerror(-result)); } while (0)
@@ -65,11 +71,15 @@ static void *rbd_attach(const char *disk, char **values, off_t *bytes)
 #undef STEP
 }
 
-/* Returns the error (0: none). */
-static int rbd_once(void *image, struct disk *disk, enum command command, off_t offset)
+int rbd_once(void *image, struct disk *disk, enum command command, off_t offset)
 {
 	ssize_t result = command == DISK_FLUSH ? ceph.rbd_flush(image) :
 			 command == DISK_READ  ? ceph.rbd_read(image, offset, PAGE_BYTES, disk->page) :
 						 ceph.rbd_write(image, offset, PAGE_BYTES, disk->page);
 	return result < 0 ? (int)-result : 0;
+}
+
+void rbd_detach(void *image)
+{
+	ceph.rbd_close(image);
 }

@@ -9,6 +9,20 @@
  *
  * It is a process of its own because files can block, which the guard must not. It is not paused with the guest.
  */
+#define _GNU_SOURCE
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <signal.h>
+#include <stdbool.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "jail.h"
+#include "linker.h"
 
 /* Atomically makes `to` a link to the socket `from`, and gives it to the user. The link is checked where the guest
  * cannot replace it. */
@@ -43,8 +57,7 @@ static bool import_socket(const struct grant *grant, uid_t uid)
 	return link_socket(grant->value, in_jail(path, grant->name), uid);
 }
 
-/* For the guest's process: these sockets must be there when its program starts. */
-static void import_first_sockets(void)
+void import_first_sockets(void)
 {
 	FOR_EACH_GRANT(grant)
 		if (grant->kind == IMPORT)
@@ -78,7 +91,7 @@ static int watch_directory_of(const char *path)
 	return fd;
 }
 
-__attribute__((noreturn)) static void link_sockets_forever(uid_t uid)
+void link_sockets_forever(uid_t uid)
 {
 	char path[PATH_MAX];
 	sigset_t created;

@@ -2,10 +2,21 @@
  * Fills blank UEFI variables from the firmware's template, before QEMU reads them. The first block says whether they
  * are blank, so it is written last: an interrupted attempt is repeated at the next start.
  */
+#define _GNU_SOURCE
+#include <errno.h>
+#include <fcntl.h>
+#include <stdbool.h>
+#include <stdint.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
 
-static struct {
-	const char *socket, *template; /* NULL: there is nothing to do */
-} efivars;
+#include "efivars.h"
+#include "nbd-client.h"
+
+struct efivars efivars;
 
 static void firmware_must(bool worked, const char *action)
 {
@@ -15,7 +26,7 @@ static void firmware_must(bool worked, const char *action)
 	_exit(1);
 }
 
-static void initialise_efivars(void)
+void initialise_efivars(void)
 {
 	struct nbd nbd = { .path = efivars.socket, .fd = -1 };
 	unsigned char first[BLOCK_BYTES];

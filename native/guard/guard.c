@@ -16,9 +16,7 @@
  *   answered once the guest has stopped, a kill once no process of it is left.
  * - The guest dies with the guard (PR_SET_PDEATHSIG), even while it is stopped.
  *
- * jail.h confines the guest, and linker.h passes sockets to and from a jailed guest. efivars.h initialises
- * the UEFI variables, and tpm.h runs the TPM. All of these run in children of the guard. tool.h lends the jail to
- * programs that read a VM's disks.
+ * The jail, the firmware and the TPM are the work of ../launcher/, which runs in children of the guard.
  *
  * The protocol is described in docs/internals/protocols/guard.md, the reasons in docs/internals/decisions/0002.
  */
@@ -43,29 +41,19 @@
 #include <sys/signalfd.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
-#include <sys/syscall.h>
 #include <sys/timerfd.h>
 #include <sys/un.h>
 #include <sys/wait.h>
 #include <time.h>
 #include <unistd.h>
 
-#include "jail.h"
-#include "linker.h"
-#include "pass-file.h"
-#include "nbd-client.h"
-#include "efivars.h"
-#include "tpm-state.h"
-#include "tpm.h"
-#include "tool.h"
+#include "../launcher/launcher.h"
+#include "../launcher/process.h"
 
 #define MAX_CLIENTS 16
 #define IN_BYTES 256
 #define OUT_BYTES 4096
 #define LINE_BYTES 512
-#define WORD_BYTES 128
-#define MAX_NUMBER INT64_C(9007199254740991) /* what a JavaScript number holds exactly */
-#define MAX_PID 4194304 /* PID_MAX_LIMIT */
 
 /* ---- what is known of the guest ------------------------------------------------------------- */
 
@@ -92,8 +80,6 @@ static struct {
 
 static int listener = -1, timer = -1, signals = -1, exec_pipe = -1, log_file = -1;
 static pid_t linker; /* 0: there is none, or it has been reaped */
-static char *own_arguments;
-static size_t own_argument_bytes;
 static bool ending; /* SIGTERM: leave once the guest is gone */
 
 /* ---- clients -------------------------------------------------------------------------------- */
@@ -264,7 +250,7 @@ static void watch(void)
 		}
 		if (info.si_pid == linker)
 			linker = 0;
-		else if (tpm.socket != NULL)
+		else if (guest_has_tpm())
 			signal_guest(SIGKILL); /* its TPM has died */
 		while (waitid(P_PID, (id_t)info.si_pid, &info, WEXITED) < 0 && errno == EINTR)
 			;
@@ -338,16 +324,6 @@ static bool set_deadline(int64_t deadline_ms)
 }
 
 /* ---- commands ------------------------------------------------------------------------------- */
-
-static bool number_of(const char *text, int64_t *value)
-{
-	char *end;
-	if (text == NULL || *text < '0' || *text > '9')
-		return false;
-	errno = 0;
-	*value = strtoll(text, &end, 10);
-	return errno == 0 && *end == '\0' && *value >= 0 && *value <= MAX_NUMBER;
-}
 
 static void command_status(struct client *client)
 {
@@ -505,17 +481,6 @@ static void client_accept(void)
 
 /* ---- start ---------------------------------------------------------------------------------- */
 
-__attribute__((format(printf, 1, 2), noreturn)) static void refuse(const char *format, ...)
-{
-	va_list arguments;
-	va_start(arguments, format);
-	fprintf(stderr, "guard: ");
-	vfprintf(stderr, format, arguments);
-	fprintf(stderr, "\n");
-	va_end(arguments);
-	exit(1);
-}
-
 static bool is_word(const char *text)
 {
 	size_t bytes = text == NULL ? 0 : strlen(text);
@@ -523,12 +488,6 @@ static bool is_word(const char *text)
 		if ((unsigned char)text[i] <= ' ' || text[i] == 0x7f)
 			return false;
 	return bytes > 0 && bytes <= WORD_BYTES;
-}
-
-static void read_first_uid(const char *text)
-{
-	if (!number_of(text, &jail.first_uid) || jail.first_uid == 0 || jail.first_uid > (int64_t)UINT32_MAX - MAX_PID)
-		refuse("the first uid must be a number from 1 to %u", UINT32_MAX - MAX_PID);
 }
 
 static char **read_arguments(int count, char **values)
@@ -544,18 +503,12 @@ static char **read_arguments(int count, char **values)
 		else if (strcmp(key, "--epoch") == 0) epoch = value;
 		else if (strcmp(key, "--deadline-ms") == 0) deadline = value;
 		else if (strcmp(key, "--log") == 0) guest.log_path = value;
-		else if (strcmp(key, "--jail") == 0) read_first_uid(value);
-		else if (strcmp(key, "--efivars") == 0) efivars.socket = value;
-		else if (strcmp(key, "--efivars-template") == 0) efivars.template = value;
-		else if (!read_tpm_option(key, value) && !read_jail_option(key, value)) refuse("unknown option %s", key);
+		else if (!read_launch_option(key, value)) refuse("unknown option %s", key);
 	}
 	if (at + 1 >= count || guest.socket_path == NULL || guest.log_path == NULL)
 		refuse("usage: guard --socket PATH --vm ID --name NAME --epoch N --deadline-ms MS --log FILE"
 		       " -- COMMAND...");
-	if (jail.first_uid == 0 ? jail.home != NULL || jail.grant_count > 0 : jail.home == NULL)
-		refuse("the options of a jail need --jail and --home");
-	if ((tpm.socket == NULL) != (tpm.directory == NULL))
-		refuse("a TPM needs a socket and a directory");
+	check_launch_options();
 	if (!is_word(guest.vm) || !is_word(guest.name))
 		refuse("--vm and --name must be words of at most %d bytes", WORD_BYTES);
 	if (!number_of(epoch, &guest.epoch))
@@ -611,91 +564,6 @@ static void open_kernel_events(void)
 		refuse("cannot make a signal or timer descriptor: %s", strerror(errno));
 }
 
-/* Closes all descriptors but 0 to 2. */
-static void close_files(void)
-{
-#ifdef SYS_close_range
-	if (syscall(SYS_close_range, 3U, ~0U, 0U) == 0)
-		return;
-#endif
-	for (long fd = 3, end = sysconf(_SC_OPEN_MAX); fd < end && fd < 1048576; fd++)
-		close((int)fd);
-}
-
-static void die_with(pid_t parent)
-{
-	prctl(PR_SET_PDEATHSIG, SIGKILL);
-	if (getppid() != parent) /* the guard died before it could have been noticed */
-		_exit(127);
-}
-
-/* Lowering the score needs CAP_SYS_RESOURCE. */
-static void set_oom_score(const char *score)
-{
-	int fd = open("/proc/self/oom_score_adj", O_WRONLY | O_CLOEXEC);
-	if (fd < 0)
-		return;
-	ssize_t ignored = write(fd, score, strlen(score));
-	(void)ignored;
-	close(fd);
-}
-
-/* The daemon's precedence over guests is inherited, and must not reach a guest. A disadvantage stays. */
-static void become_ordinary(void)
-{
-	char sign = '\0';
-	int fd = open("/proc/self/oom_score_adj", O_RDONLY | O_CLOEXEC), policy = sched_getscheduler(0);
-	if (read(fd, &sign, 1) == 1 && sign == '-')
-		set_oom_score("0");
-	close(fd);
-	if (policy == SCHED_FIFO || policy == SCHED_RR)
-		(void)sched_setscheduler(0, SCHED_OTHER, &(struct sched_param){ 0 });
-	if (getpriority(PRIO_PROCESS, 0) < 0)
-		(void)setpriority(PRIO_PROCESS, 0, 0);
-}
-
-/* Opening a disk can block for long, so the guest counts as started before that: its report pipe is closed here. */
-__attribute__((noreturn)) static void become_jailed_guest(char **arguments, pid_t parent)
-{
-	close_files();
-	initialise_efivars();
-	import_first_sockets();
-	enter_jail();
-	die_with(parent);
-	start_tpm(parent);
-	execvp(arguments[0], arguments);
-	must(false, "start", arguments[0]);
-	_exit(127);
-}
-
-__attribute__((noreturn)) static void become_guest(char **arguments, pid_t parent, int report)
-{
-	sigset_t none;
-	int nothing = open("/dev/null", O_RDWR | O_CLOEXEC);
-	die_with(parent);
-	setsid();
-	dup2(nothing, 0);
-	dup2(log_file, 1);
-	dup2(log_file, 2);
-	signal(SIGHUP, SIG_DFL);
-	signal(SIGPIPE, SIG_DFL);
-	sigemptyset(&none);
-	sigprocmask(SIG_SETMASK, &none, NULL);
-	/* No core dumps: the kernel reports the end of a process only when its core, with all of its memory, is written.
-	 * The limit is 1, because with 0 a program that takes cores would still be given one (core(5)). */
-	setrlimit(RLIMIT_CORE, &(struct rlimit){ 1, 1 });
-	become_ordinary();
-	if (jail.first_uid != 0)
-		become_jailed_guest(arguments, parent);
-	initialise_efivars();
-	start_tpm(parent);
-	execvp(arguments[0], arguments);
-	int error = errno;
-	if (write(report, &error, sizeof error) < 0)
-		_exit(126);
-	_exit(127);
-}
-
 static void start_guest(char **arguments)
 {
 	int ends[2];
@@ -712,18 +580,8 @@ static void start_guest(char **arguments)
 		refuse("cannot fork: %s", strerror(errno));
 	}
 	if (guest.pid == 0)
-		become_guest(arguments, self, ends[1]);
+		become_guest(arguments, self, log_file, ends[1]);
 	close(ends[1]);
-}
-
-/* A child replaces its arguments with a title, so that it is not taken for the guard. */
-static void set_title(const char *name)
-{
-	char title[WORD_BYTES + 32];
-	snprintf(title, sizeof title, "%s %s", name, guest.name);
-	memset(own_arguments, 0, own_argument_bytes);
-	snprintf(own_arguments, own_argument_bytes, "%s", title);
-	prctl(PR_SET_NAME, name);
 }
 
 static void start_linker(void)
@@ -734,32 +592,8 @@ static void start_linker(void)
 		unlink(guest.socket_path);
 		refuse("cannot fork: %s", strerror(errno));
 	}
-	if (linker > 0)
-		return;
-	die_with(self);
-	/* Nothing would start it again, and the guest's disks could not reconnect. */
-	signal(SIGTERM, SIG_IGN);
-	signal(SIGINT, SIG_IGN);
-	signal(SIGHUP, SIG_IGN);
-	set_title("holdfast-linker");
-	int nothing = open("/dev/null", O_RDWR);
-	for (int fd = 0; fd < 3; fd++)
-		dup2(nothing, fd);
-	close_files();
-	set_oom_score("-1000");
-	link_sockets_forever(uid_of(guest.pid));
-}
-
-/* Exits with 0 if guests can be jailed here, also the one with the highest uid. */
-__attribute__((noreturn)) static void check_jail(const char *first_uid)
-{
-	read_first_uid(first_uid);
-	read_jail_option("--share", "/usr");
-	if (access("/dev/kvm", R_OK | W_OK) == 0)
-		read_jail_option("--device", "/dev/kvm");
-	jail.first_uid += MAX_PID - 1 - getpid();
-	enter_jail();
-	_exit(0);
+	if (linker == 0)
+		become_linker(self, guest.pid);
 }
 
 /* Called after the fork, so that the guest does not inherit any of it. All of it helps, none of it is required. */
@@ -806,33 +640,8 @@ static void read_signals(void)
 	watch();
 }
 
-int main(int count, char **values)
+__attribute__((noreturn)) static void serve(const char *program)
 {
-	for (struct client *client = clients; client < clients + MAX_CLIENTS; client++)
-		client->fd = -1;
-	if (count == 3 && strcmp(values[1], "--check-jail") == 0)
-		check_jail(values[2]);
-	if (count == 5 && strcmp(values[1], "--pass-file") == 0)
-		return pass_file(values[2], values[3], values[4]);
-	if (count >= 5 && count <= 7 && strcmp(values[1], "--pass-tap") == 0)
-		return pass_tap(values[2], values[3], values[4], count > 5 ? atoi(values[5]) : 1, count > 6 ? values[6] : NULL);
-	if (count > 1 && strcmp(values[1], "--tool") == 0)
-		run_tool(values + 2);
-	char **arguments = read_arguments(count, values);
-	own_arguments = values[0];
-	own_argument_bytes = (size_t)(strchr(values[count - 1], '\0') - values[0]);
-	close_files(); /* no file of the daemon may stay open in the guest */
-	/* Fails for the leader of a process group, which a shell's foreground job is: it may stay there. */
-	(void)setsid();
-	prctl(PR_SET_NAME, "holdfast-guard");
-	open_log();
-	open_kernel_events();
-	open_socket();
-	start_guest(arguments);
-	if (jail.first_uid != 0)
-		start_linker();
-	become_urgent();
-
 	for (;;) {
 		struct pollfd fds[MAX_CLIENTS + 4] = {
 			{ .fd = timer, .events = POLLIN },
@@ -858,7 +667,7 @@ int main(int count, char **values)
 		if (fds[1].revents != 0)
 			read_signals();
 		if (fds[2].revents != 0)
-			started(arguments[0]);
+			started(program);
 		for (int i = 0; i < MAX_CLIENTS; i++) {
 			struct client *client = &clients[i];
 			if (client->fd < 0 || client->fd != fds[4 + i].fd)
@@ -881,4 +690,25 @@ int main(int count, char **values)
 			exit(0);
 		}
 	}
+}
+
+int main(int count, char **values)
+{
+	for (struct client *client = clients; client < clients + MAX_CLIENTS; client++)
+		client->fd = -1;
+	run_subcommand(count, values);
+	char **arguments = read_arguments(count, values);
+	prepare_titles(count, values, guest.name);
+	close_files(); /* no file of the daemon may stay open in the guest */
+	/* Fails for the leader of a process group, which a shell's foreground job is: it may stay there. */
+	(void)setsid();
+	prctl(PR_SET_NAME, "holdfast-guard");
+	open_log();
+	open_kernel_events();
+	open_socket();
+	start_guest(arguments);
+	if (guest_is_jailed())
+		start_linker();
+	become_urgent();
+	serve(arguments[0]);
 }

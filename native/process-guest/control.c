@@ -6,8 +6,19 @@
  *   ID.load   "THREADS PERCENT BYTES": that many threads are each busy for that share of the time, and that much memory
  *             is resident.
  */
+#define _GNU_SOURCE
 #include <libgen.h>
+#include <limits.h>
+#include <pthread.h>
+#include <stdatomic.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
 #include <sys/mman.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "control.h"
 
 #define CONTROL_PERIOD_US 100000L
 
@@ -58,8 +69,7 @@ static void *control_follow(void *unused)
 	return unused;
 }
 
-/* Call before the first socket is opened. */
-static void control_begin(int argc, char **argv)
+void control_begin(int argc, char **argv)
 {
 	static const char key[] = "holdfast.control=";
 	char console_path[PATH_MAX] = "", fail_path[PATH_MAX];

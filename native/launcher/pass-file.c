@@ -5,6 +5,19 @@
  * `guard --pass-tap MONITOR ID NAME [QUEUES [VHOST-DEVICE]]` creates a tap, and makes it the network back end ID of that
  * QEMU.
  */
+#define _GNU_SOURCE
+#include <errno.h>
+#include <fcntl.h>
+#include <stdbool.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <sys/un.h>
+
+#include "jail.h"
+#include "pass-file.h"
+
 #define MAX_QUEUES 16
 
 /* Sends a QMP command, with a descriptor unless `file` is negative. Returns whether QEMU has accepted it. */
@@ -52,7 +65,7 @@ static bool name_descriptor(FILE *monitor, const char *kind, int queue, int file
 	return execute_qmp(monitor, command, file);
 }
 
-static int pass_tap(const char *socket_path, const char *id, const char *name, int queues, const char *vhost)
+int pass_tap(const char *socket_path, const char *id, const char *name, int queues, const char *vhost)
 {
 	char taps[MAX_QUEUES * 16] = "", vhosts[sizeof taps] = "", more[sizeof taps + 32] = "", add[1024];
 	errno = ERANGE;
@@ -75,7 +88,7 @@ static int pass_tap(const char *socket_path, const char *id, const char *name, i
 	return 0;
 }
 
-static int pass_file(const char *socket_path, const char *set, const char *path)
+int pass_file(const char *socket_path, const char *set, const char *path)
 {
 	char add[128];
 	snprintf(add, sizeof add, "{\"execute\":\"add-fd\",\"arguments\":{\"fdset-id\":%d}}\n", atoi(set));

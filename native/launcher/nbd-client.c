@@ -2,20 +2,20 @@
  * A blocking NBD client for the objects that hold the state of the firmware and the TPM. Like QEMU's, it waits and
  * reconnects while the daemon is away, and then repeats its request. It never runs in the guard's own process.
  */
+#define _GNU_SOURCE
 #include <endian.h>
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <sys/un.h>
+#include <unistd.h>
 
-#define NBD_READ 0
-#define NBD_DURABLE_WRITE (1 << 16 | 1) /* NBD_CMD_WRITE with NBD_CMD_FLAG_FUA */
+#include "nbd-client.h"
+
 #define NBD_SHUTTING_DOWN 108
-#define BLOCK_BYTES 4096
 
-struct nbd {
-	const char *path;
-	int fd; /* -1: not connected */
-	uint64_t size;
-};
-
-static bool read_all(int fd, void *buffer, size_t bytes)
+bool read_all(int fd, void *buffer, size_t bytes)
 {
 	for (char *at = buffer; bytes > 0;) {
 		ssize_t done = read(fd, at, bytes);
@@ -29,7 +29,7 @@ static bool read_all(int fd, void *buffer, size_t bytes)
 	return true;
 }
 
-static bool send_all(int fd, const void *buffer, size_t bytes)
+bool send_all(int fd, const void *buffer, size_t bytes)
 {
 	for (const char *at = buffer; bytes > 0;) {
 		ssize_t done = send(fd, at, bytes, MSG_NOSIGNAL);
@@ -43,12 +43,12 @@ static bool send_all(int fd, const void *buffer, size_t bytes)
 	return true;
 }
 
-static bool is_zero(const unsigned char *bytes, size_t count)
+bool is_zero(const unsigned char *bytes, size_t count)
 {
 	return bytes[0] == 0 && memcmp(bytes, bytes + 1, count - 1) == 0;
 }
 
-static void nbd_close(struct nbd *nbd)
+void nbd_close(struct nbd *nbd)
 {
 	close(nbd->fd);
 	nbd->fd = -1;
@@ -75,8 +75,7 @@ static void nbd_connect(struct nbd *nbd)
 	}
 }
 
-/* Returns false, with errno, if the server answers with an error. */
-static bool nbd_request(struct nbd *nbd, uint32_t command, uint64_t offset, void *buffer, size_t bytes)
+bool nbd_request(struct nbd *nbd, uint32_t command, uint64_t offset, void *buffer, size_t bytes)
 {
 	struct __attribute__((packed)) {
 		uint32_t magic, command;

@@ -4,9 +4,18 @@
  * the same jail. It inherits its sockets, numbered from 3 on in the order of their options. It never connects again, so
  * it cannot reach a later export at the same path.
  */
+#define _GNU_SOURCE
+#include <errno.h>
+#include <string.h>
+#include <sys/resource.h>
+#include <sys/socket.h>
+#include <sys/stat.h>
+#include <sys/un.h>
+#include <unistd.h>
 
-static void become_ordinary(void);
-static void read_first_uid(const char *text);
+#include "jail.h"
+#include "process.h"
+#include "tool.h"
 
 static int unix_socket(const char *path, struct sockaddr_un *address)
 {
@@ -36,7 +45,7 @@ static void listen_at(const char *path)
 	umask(mask);
 }
 
-__attribute__((noreturn)) static void run_tool(char **values)
+void run_tool(char **values)
 {
 	pid_t daemon = getppid();
 	die_with(daemon);

@@ -5,6 +5,18 @@
  * Slot 1 is written first. Until then the start of the object may hold imported state, in either of swtpm's formats.
  * The layout is described in docs/internals/guest-hardware.md.
  */
+#define _GNU_SOURCE
+#include <endian.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <stddef.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "tpm-state.h"
 
 #define TPM_STATE_FILE "tpm2-00.permall"
 #define SLOT_MAGIC "HFTPM001"
@@ -20,7 +32,7 @@ struct slot {
 	unsigned char state[SLOT_BYTES - 24];
 };
 
-static void tpm_must(bool worked, const char *action)
+void tpm_must(bool worked, const char *action)
 {
 	if (worked)
 		return;
@@ -64,7 +76,7 @@ static bool read_slot(struct nbd *nbd, int index, struct slot *slot)
 	return slot->checksum == slot_checksum(slot);
 }
 
-static uint32_t u32_at(const unsigned char *bytes)
+uint32_t u32_at(const unsigned char *bytes)
 {
 	uint32_t value;
 	memcpy(&value, bytes, sizeof value);
@@ -102,8 +114,7 @@ static struct slot *read_tpm_state(struct nbd *nbd)
 	return slots[newest];
 }
 
-/* Writes swtpm's file, in the current directory. */
-static void restore_tpm_state(struct nbd *nbd)
+void restore_tpm_state(struct nbd *nbd)
 {
 	struct slot *slot = read_tpm_state(nbd);
 	if (slot->length > 0) {
@@ -114,8 +125,7 @@ static void restore_tpm_state(struct nbd *nbd)
 	free(slot);
 }
 
-/* Returns when the object durably holds what swtpm's file does. */
-static void save_tpm_state(struct nbd *nbd)
+void save_tpm_state(struct nbd *nbd)
 {
 	static struct slot *saved, *next;
 	struct stat file;

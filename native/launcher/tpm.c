@@ -7,6 +7,24 @@
  * All three processes are in the guest's jail and process group, so they are paused and killed with it. The control
  * relay is a child of the guard and the parent of the other two. If any of them dies, the guard kills the guest.
  */
+#define _GNU_SOURCE
+#include <endian.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <poll.h>
+#include <sched.h>
+#include <signal.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <sys/stat.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+
+#include "jail.h"
+#include "process.h"
+#include "tpm.h"
+#include "tpm-state.h"
 
 /* Where QEMU inherits the control channel. */
 #define TPM_FD 1000
@@ -14,11 +32,7 @@
 #define TPM_HEADER_BYTES 10
 #define TPM_CONTROL_SHUTDOWN 3
 
-static struct {
-	const char *socket; /* NULL: the guest has no TPM */
-	const char *directory;
-	bool is_incoming; /* its state arrives with the migration */
-} tpm;
+struct tpm tpm;
 
 static volatile sig_atomic_t tpm_may_exit;
 
@@ -27,12 +41,7 @@ union one_descriptor {
 	char bytes[CMSG_SPACE(sizeof(int))];
 };
 
-static void close_files(void);
-static void die_with(pid_t parent);
-static void set_title(const char *name);
-
-/* Returns false if this is no option of the TPM. Values are copied, because `set_title` overwrites the arguments. */
-static bool read_tpm_option(const char *key, const char *value)
+bool read_tpm_option(const char *key, const char *value)
 {
 	if (strcmp(key, "--tpm-directory") == 0)
 		return (tpm.directory = strdup(value)) != NULL;
@@ -185,8 +194,7 @@ __attribute__((noreturn)) static void run_tpm(int qemu)
 	}
 }
 
-/* For the guest's process, in its jail. */
-static void start_tpm(pid_t guard)
+void start_tpm(pid_t guard)
 {
 	int ends[2];
 	if (tpm.socket == NULL)

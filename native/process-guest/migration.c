@@ -5,32 +5,30 @@
  *
  * Everything here is guarded by `lock`.
  */
+#define _GNU_SOURCE
+#include <limits.h>
+#include <pthread.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#include "../../guest/counter.h"
+#include "machine.h"
+#include "migration.h"
+#include "sockets.h"
 
 #define MEMORY_BYTES (4L * 1024 * 1024)
 #define PIECE_BYTES 4096
 
-/* What follows the filler. */
-struct carried {
-	uint64_t flushed; /* 0: the guest is still booting, and boots again on the target */
-	bool counts;      /* false: it was started without a disk */
-	bool hangs, button_pressed;
-};
+struct migration migration = { .status = "none", .fd = -1, .bytes_per_second = LONG_MAX };
 
-static struct {
-	const char *status;    /* as in query-migrate */
-	const char *run_state; /* as in query-status; NULL while the processor may run */
-	bool stands;           /* the counting thread has stopped */
-	int fd;
-	long sent_bytes, bytes_per_second;
-	struct carried carried;
-} migration = { .status = "none", .fd = -1, .bytes_per_second = LONG_MAX };
-
-static bool migration_is(const char *status)
+bool migration_is(const char *status)
 {
 	return strcmp(migration.status, status) == 0;
 }
 
-static void migration_set(const char *status)
+void migration_set(const char *status)
 {
 	char data[64];
 	migration.status = status;
@@ -39,8 +37,7 @@ static void migration_set(const char *status)
 	pthread_cond_broadcast(&changed);
 }
 
-/* For the counting thread: returns when the processor may run. */
-static void stop_point(void)
+void stop_point(void)
 {
 	if (migration.run_state == NULL)
 		return;
@@ -99,7 +96,7 @@ static void *send_guest(void *argument)
 	return argument;
 }
 
-static bool migration_start(const char *path)
+bool migration_start(const char *path)
 {
 	pthread_t sender;
 	if (migration.fd >= 0 || migration.run_state != NULL || (migration.fd = connect_to(path)) < 0)
@@ -112,7 +109,7 @@ static bool migration_start(const char *path)
 	return true;
 }
 
-static void migration_cancel(void)
+void migration_cancel(void)
 {
 	if (migration.fd < 0)
 		return;
@@ -120,7 +117,7 @@ static void migration_cancel(void)
 	migration_set("cancelling");
 }
 
-static const char *migration_info(void)
+const char *migration_info(void)
 {
 	static char info[256];
 	double mbps = migration.bytes_per_second > INT_MAX ? 0 : migration.bytes_per_second * 8 / 1e6;
@@ -130,8 +127,7 @@ static const char *migration_info(void)
 	return info;
 }
 
-/* For the counting thread, without the lock. Returns after `cont`; like QEMU it exits if the stream ends early. */
-static void receive_guest(int listener)
+void receive_guest(int listener)
 {
 	static char piece[PIECE_BYTES];
 	struct carried carried;

@@ -6,6 +6,9 @@
  * Everything here may block, so none of it runs in the guard's own process. A failure is written to standard error,
  * which is the guest's log. The reasons are in docs/internals/decisions/0016-guests-are-jailed.md.
  */
+#define _GNU_SOURCE
+#include <errno.h>
+#include <fcntl.h>
 #include <grp.h>
 #include <limits.h>
 #include <linux/audit.h>
@@ -14,41 +17,43 @@
 #include <linux/if.h>
 #include <linux/if_tun.h>
 #include <linux/seccomp.h>
+#include <sched.h>
 #include <stddef.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
 #include <sys/ioctl.h>
 #include <sys/mount.h>
+#include <sys/prctl.h>
+#include <sys/socket.h>
+#include <sys/stat.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+
+#include "jail.h"
+#include "process.h"
 
 /* The exit status if a step has failed for lack of a privilege, or of support in the kernel. */
 #define NOT_PERMITTED 3
 /* The new root is built on top of /proc. That is a mount point even in a chroot, so it can always be made private. */
 #define NEW_ROOT "/proc"
+#define MAX_PID 4194304 /* PID_MAX_LIMIT */
 
-enum grant_kind {
-	SHARE, DEVICE, BOOT_FILE, OPEN_RW, OPEN_RO, OPEN_LOG, OPEN_DEVICE, TAP, TAP_QUEUE,
-	IMPORT, IMPORT_LATER, EXPORT, GRANT_KINDS
-};
 static const char *const grant_options[GRANT_KINDS] = {
 	"--share", "--device", "--boot-file", "--open-rw", "--open-ro", "--open-log", "--open-device", "--tap", "--tap-queue",
 	"--import", "--import-later", "--export",
 };
 
-/* Something of the host that the guest may use. */
-struct grant {
-	enum grant_kind kind;
-	char *name; /* NAME of the options that take NAME=PATH */
-	char *value;
-};
+struct jail jail;
+struct grant *grants;
 
-static struct {
-	int64_t first_uid; /* 0: the guest is not jailed */
-	char *home;        /* the guest sees HOME/jail at HOME */
-	bool has_network, has_low_ports;
-	size_t grant_count;
-} jail;
-static struct grant *grants;
+void read_first_uid(const char *text)
+{
+	if (!number_of(text, &jail.first_uid) || jail.first_uid == 0 || jail.first_uid > (int64_t)UINT32_MAX - MAX_PID)
+		refuse("the first uid must be a number from 1 to %u", UINT32_MAX - MAX_PID);
+}
 
-/* Returns false if this is no option of the jail. Values are copied, because the linker overwrites its arguments. */
-static bool read_jail_option(const char *key, const char *value)
+bool read_jail_option(const char *key, const char *value)
 {
 	if (strcmp(key, "--home") == 0)
 		return (jail.home = strdup(value)) != NULL;
@@ -71,9 +76,7 @@ static bool read_jail_option(const char *key, const char *value)
 	return false;
 }
 
-#define FOR_EACH_GRANT(grant) for (struct grant *grant = grants; grant != grants + jail.grant_count; grant++)
-
-static void must(bool worked, const char *action, const char *subject)
+void must(bool worked, const char *action, const char *subject)
 {
 	if (worked)
 		return;
@@ -82,8 +85,7 @@ static void must(bool worked, const char *action, const char *subject)
 	_exit(error == EPERM || error == EACCES || error == EINVAL || error == ENOSYS ? NOT_PERMITTED : 1);
 }
 
-/* Writes FIRST/SECOND into a buffer of PATH_MAX bytes. */
-static char *joined(char *path, const char *first, const char *second)
+char *joined(char *path, const char *first, const char *second)
 {
 	if (snprintf(path, PATH_MAX, "%s/%s", first, second) >= PATH_MAX) {
 		errno = ENAMETOOLONG;
@@ -94,15 +96,14 @@ static char *joined(char *path, const char *first, const char *second)
 
 /* ---- descriptors ---------------------------------------------------------------------------- */
 
-static int open_device(const char *path)
+int open_device(const char *path)
 {
 	int fd = open(path, O_RDWR);
 	must(fd >= 0, "open", path);
 	return fd;
 }
 
-/* The first call creates the tap. With `is_multiqueue`, each further one adds a queue to it. */
-static int open_tap(const char *name, bool is_multiqueue)
+int open_tap(const char *name, bool is_multiqueue)
 {
 	struct ifreq request = { .ifr_flags = IFF_TAP | IFF_NO_PI | IFF_VNET_HDR | (is_multiqueue ? IFF_MULTI_QUEUE : 0) };
 	snprintf(request.ifr_name, sizeof request.ifr_name, "%s", name);
@@ -279,8 +280,7 @@ static void change_user(uid_t uid)
 	must(prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) == 0, "drop", "the capabilities");
 }
 
-/* Allows Unix sockets only. io_uring could create others, and so could the system calls of i386 and x32. */
-static void forbid_network(void)
+void forbid_network(void)
 {
 	struct sock_filter steps[] = {
 		BPF_STMT(BPF_LD | BPF_W | BPF_ABS, offsetof(struct seccomp_data, arch)),
@@ -298,13 +298,12 @@ static void forbid_network(void)
 	must(prctl(PR_SET_SECCOMP, SECCOMP_MODE_FILTER, &filter) == 0, "install", "a seccomp filter");
 }
 
-static uid_t uid_of(pid_t guest)
+uid_t uid_of(pid_t guest)
 {
 	return (uid_t)(jail.first_uid + guest);
 }
 
-/* Clears the parent-death signal, as every change of user does. */
-static void enter_jail(void)
+void enter_jail(void)
 {
 	uid_t uid = uid_of(getpid());
 	open_descriptors();
@@ -312,4 +311,15 @@ static void enter_jail(void)
 	change_user(uid);
 	if (!jail.has_network)
 		forbid_network();
+}
+
+void check_jail(const char *first_uid)
+{
+	read_first_uid(first_uid);
+	read_jail_option("--share", "/usr");
+	if (access("/dev/kvm", R_OK | W_OK) == 0)
+		read_jail_option("--device", "/dev/kvm");
+	jail.first_uid += MAX_PID - 1 - getpid();
+	enter_jail();
+	_exit(0);
 }

@@ -1,0 +1,120 @@
+/*
+ * The launcher: all that a guest needs besides its deadline. jail.c confines it, linker.c passes sockets to and from the
+ * jail, efivars.c initialises the UEFI variables, and tpm.c runs the TPM. tool.c and pass-file.c work without a guard.
+ *
+ * It is linked into the guard's executable, so that an upgrade cannot pair a guard with another release's launcher.
+ */
+#define _GNU_SOURCE
+#include <errno.h>
+#include <fcntl.h>
+#include <signal.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/resource.h>
+#include <unistd.h>
+
+#include "efivars.h"
+#include "jail.h"
+#include "launcher.h"
+#include "linker.h"
+#include "pass-file.h"
+#include "process.h"
+#include "tool.h"
+#include "tpm.h"
+
+void run_subcommand(int count, char **values)
+{
+	if (count == 3 && strcmp(values[1], "--check-jail") == 0)
+		check_jail(values[2]);
+	if (count == 5 && strcmp(values[1], "--pass-file") == 0)
+		exit(pass_file(values[2], values[3], values[4]));
+	if (count >= 5 && count <= 7 && strcmp(values[1], "--pass-tap") == 0)
+		exit(pass_tap(values[2], values[3], values[4], count > 5 ? atoi(values[5]) : 1, count > 6 ? values[6] : NULL));
+	if (count > 1 && strcmp(values[1], "--tool") == 0)
+		run_tool(values + 2);
+}
+
+bool read_launch_option(const char *key, const char *value)
+{
+	if (strcmp(key, "--jail") == 0) read_first_uid(value);
+	else if (strcmp(key, "--efivars") == 0) efivars.socket = value;
+	else if (strcmp(key, "--efivars-template") == 0) efivars.template = value;
+	else return read_tpm_option(key, value) || read_jail_option(key, value);
+	return true;
+}
+
+void check_launch_options(void)
+{
+	if (jail.first_uid == 0 ? jail.home != NULL || jail.grant_count > 0 : jail.home == NULL)
+		refuse("the options of a jail need --jail and --home");
+	if ((tpm.socket == NULL) != (tpm.directory == NULL))
+		refuse("a TPM needs a socket and a directory");
+}
+
+bool guest_is_jailed(void)
+{
+	return jail.first_uid != 0;
+}
+
+bool guest_has_tpm(void)
+{
+	return tpm.socket != NULL;
+}
+
+/* Opening a disk can block for long, so the guest counts as started before that: its report pipe is closed here. */
+__attribute__((noreturn)) static void become_jailed_guest(char **arguments, pid_t parent)
+{
+	close_files();
+	initialise_efivars();
+	import_first_sockets();
+	enter_jail();
+	die_with(parent);
+	start_tpm(parent);
+	execvp(arguments[0], arguments);
+	must(false, "start", arguments[0]);
+	_exit(127);
+}
+
+void become_guest(char **arguments, pid_t parent, int log_file, int report)
+{
+	sigset_t none;
+	int nothing = open("/dev/null", O_RDWR | O_CLOEXEC);
+	die_with(parent);
+	setsid();
+	dup2(nothing, 0);
+	dup2(log_file, 1);
+	dup2(log_file, 2);
+	signal(SIGHUP, SIG_DFL);
+	signal(SIGPIPE, SIG_DFL);
+	sigemptyset(&none);
+	sigprocmask(SIG_SETMASK, &none, NULL);
+	/* No core dumps: the kernel reports the end of a process only when its core, with all of its memory, is written.
+	 * The limit is 1, because with 0 a program that takes cores would still be given one (core(5)). */
+	setrlimit(RLIMIT_CORE, &(struct rlimit){ 1, 1 });
+	become_ordinary();
+	if (jail.first_uid != 0)
+		become_jailed_guest(arguments, parent);
+	initialise_efivars();
+	start_tpm(parent);
+	execvp(arguments[0], arguments);
+	int error = errno;
+	if (write(report, &error, sizeof error) < 0)
+		_exit(126);
+	_exit(127);
+}
+
+void become_linker(pid_t parent, pid_t guest)
+{
+	die_with(parent);
+	/* Nothing would start it again, and the guest's disks could not reconnect. */
+	signal(SIGTERM, SIG_IGN);
+	signal(SIGINT, SIG_IGN);
+	signal(SIGHUP, SIG_IGN);
+	set_title("holdfast-linker");
+	int nothing = open("/dev/null", O_RDWR);
+	for (int fd = 0; fd < 3; fd++)
+		dup2(nothing, fd);
+	close_files();
+	set_oom_score("-1000");
+	link_sockets_forever(uid_of(guest));
+}
