@@ -2,31 +2,31 @@
 
 import type { FastifySchema } from 'fastify';
 import type { TSchema } from 'typebox';
-import { ClusterEventSchema, HostInfoSchema } from '../../src/api/schema/cluster.ts';
-import { CloudInit, NicReply, NicRequest } from '../../src/api/schema/devices.ts';
-import {
-  ComponentSchema,
-  ObjectInfoSchema,
-  ObjectViewSchema,
-} from '../../src/api/schema/object.ts';
-import {
-  ApiTokenSchema,
-  IssuedTokenSchema,
-  RevokedTokenSchema,
-  UserChangeSchema,
-} from '../../src/api/schema/operations/access.ts';
-import { TaskSchema } from '../../src/api/schema/operations/tasks.ts';
-import { compileCheck, problemsText } from '../../src/api/schema/problems.ts';
-import { PolicyInfoSchema } from '../../src/api/schema/storage.ts';
-import { UpgradeStatusSchema } from '../../src/api/schema/upgrade.ts';
-import { VmDetailSchema, VmInfoSchema, VmSpecSchema } from '../../src/api/schema/vm.ts';
-import { StoragePolicySchema, VmRequestSchema } from '../../src/api/schema/vm-request.ts';
 import { addRemoteAccess, type RemoteOptions } from '../../src/api/server/access/remote-access.ts';
 import { roleFor } from '../../src/api/server/access/route-roles.ts';
 import { createApp } from '../../src/api/server/app.ts';
 import { type Route, routesOf } from '../../src/api/server/openapi/route-list.ts';
 import { type ApiOptions, addRoutes } from '../../src/api/server/server.ts';
 import { defaultSocket } from '../../src/cli/shell/context.ts';
+import {
+  ApiTokenSchema,
+  IssuedTokenSchema,
+  RevokedTokenSchema,
+  UserChangeSchema,
+} from '../../src/schema/access/access.ts';
+import { ClusterEventSchema, HostInfoSchema } from '../../src/schema/cluster/cluster.ts';
+import { UpgradeStatusSchema } from '../../src/schema/cluster/upgrade.ts';
+import { compileCheck, problemsText } from '../../src/schema/problems.ts';
+import {
+  ComponentSchema,
+  ObjectInfoSchema,
+  ObjectViewSchema,
+} from '../../src/schema/storage/object.ts';
+import { PolicyInfoSchema } from '../../src/schema/storage/storage.ts';
+import { TaskSchema } from '../../src/schema/tasks.ts';
+import { CloudInit, NicReply, NicRequest } from '../../src/schema/vm/devices.ts';
+import { VmDetailSchema, VmInfoSchema, VmSpecSchema } from '../../src/schema/vm/vm.ts';
+import { StoragePolicySchema, VmRequestSchema } from '../../src/schema/vm/vm-request.ts';
 import { keysOf, keyTable, type NamedTypes, nameOf, type Schema, valueTypes } from './keys.ts';
 import { block, code, link, page, table } from './markdown.ts';
 

@@ -1,11 +1,11 @@
 // docs/reference/events.md and errors.md.
 
-import { ErrorSchema } from '../../src/api/schema/common.ts';
-import { HistoryEventSchema } from '../../src/api/schema/operations/history.ts';
 import { httpStatus } from '../../src/api/server/error-replies.ts';
 import { cliErrorCodes, exitStatus } from '../../src/cli/shell/failure.ts';
 import { type ErrorCode, errorCatalogue } from '../../src/model/errors.ts';
 import { eventTypes } from '../../src/model/events.ts';
+import { ErrorSchema } from '../../src/schema/common.ts';
+import { HistoryEventSchema } from '../../src/schema/monitoring/history.ts';
 import { keysOf, keyTable } from './keys.ts';
 import { block, code, page, table } from './markdown.ts';
 

@@ -1,8 +1,8 @@
-// Flattens a schema into one row per key: path, type, default and meaning (see src/api/schema/common.ts).
+// Flattens a schema into one row per key: path, type, default and meaning (see src/schema/common.ts).
 
-import type { KeyNotes } from '../../src/api/schema/common.ts';
 import { hostNameRule, labelRule, vmNameRule } from '../../src/model/names.ts';
 import { durationSyntax, sizeSyntax } from '../../src/model/quantities.ts';
+import type { KeyNotes } from '../../src/schema/common.ts';
 import { code, link, table } from './markdown.ts';
 
 export interface Schema extends KeyNotes {

@@ -1,7 +1,6 @@
 // The schema of a host's configuration file: its check, its type and the text of docs/reference/configuration.md.
 
 import Type, { type Static, type TString } from 'typebox';
-import { currentKeys, field, formerName, optional } from '../api/schema/common.ts';
 import { addressSyntax, defaultPorts } from '../model/address.ts';
 import { defaultDeviceClass, deviceClasses } from '../model/device.ts';
 import {
@@ -16,6 +15,7 @@ import { hostNameRule, labelRule } from '../model/names.ts';
 import { durationSyntax, formatDuration, sizeSyntax } from '../model/quantities.ts';
 import { logLevels } from '../platform/log.ts';
 import { defaultFirstUid, firstUidRange, uidCount } from '../qemu/jail/uids.ts';
+import { currentKeys, field, formerName, optional } from '../schema/common.ts';
 import { defaultOvercommitRatio } from '../storage/devices/fullness.ts';
 
 const text = (expected: string) => Type.String({ description: expected, minLength: 1 });

@@ -1,8 +1,6 @@
 // Evaluates a scenario's checks against a lab: guests as the kernel shows them, and hosts through their API. Timing is
 // noisy on real machines, so a restart fails its check only if it takes more than three times its limit.
 
-import type { ClusterReply } from '../api/schema/cluster.ts';
-import type { VmReply } from '../api/schema/vm.ts';
 import type { CheckResult } from '../scenario/scenario.ts';
 import {
   type CheckOf,
@@ -16,6 +14,8 @@ import {
   statesVerdict,
   type Verdict,
 } from '../scenario/verdicts.ts';
+import type { ClusterReply } from '../schema/cluster/cluster.ts';
+import type { VmReply } from '../schema/vm/vm.ts';
 import type { LabHost } from './host.ts';
 import { type Instances, stateOf } from './observe/instances.ts';
 import type { RunRecord } from './observe/record.ts';

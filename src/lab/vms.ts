@@ -2,9 +2,9 @@
 // should be, and have acknowledged some writes: without a write, none could be found lost.
 
 import type { ApiClient } from '../api/client/client.ts';
-import type { VmReply } from '../api/schema/vm.ts';
 import { scenarioCeph } from '../scenario/ceph/step-kinds.ts';
 import { haRulesOf, objectDisksOf, type Scenario, type ScenarioVm } from '../scenario/scenario.ts';
+import type { VmReply } from '../schema/vm/vm.ts';
 import type { LabCluster } from './cluster.ts';
 import { sharedDisks } from './infra/shared-storage.ts';
 import type { Watch, WatchedVm } from './observe/watch.ts';

@@ -6,7 +6,7 @@ import { cpSync, mkdirSync, readFileSync, renameSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { type ApiClient, createClient } from '../../src/api/client/client.ts';
-import type { ObjectReply } from '../../src/api/schema/storage.ts';
+import type { ObjectReply } from '../../src/schema/storage/storage.ts';
 import type { GenerationFile } from '../../src/storage/devices/generation.ts';
 import { difference } from '../suites/crash/copies.ts';
 import { DiskLoad } from '../suites/crash/disk-load.ts';

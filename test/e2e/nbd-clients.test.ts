@@ -6,7 +6,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { type ApiClient, createClient } from '../../src/api/client/client.ts';
-import type { ObjectReply } from '../../src/api/schema/storage.ts';
+import type { ObjectReply } from '../../src/schema/storage/storage.ts';
 import { difference } from '../suites/crash/copies.ts';
 import { DiskServices, type Service, Tools } from './support/disk-service.ts';
 import { RealCluster, until } from './support/real-cluster.ts';

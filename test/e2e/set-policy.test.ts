@@ -3,7 +3,7 @@
 // acknowledged is missing, whichever host serves it then, and nothing is left of what it was made of before.
 
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import type { ObjectReply } from '../../src/api/schema/storage.ts';
+import type { ObjectReply } from '../../src/schema/storage/storage.ts';
 import { difference, unnamedFiles } from '../suites/crash/copies.ts';
 import { Daemons } from '../suites/crash/daemons.ts';
 import { DiskLoad } from '../suites/crash/disk-load.ts';

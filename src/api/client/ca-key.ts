@@ -1,6 +1,6 @@
 // The client call that copies the key of the cluster CA to more hosts.
 
-import type { CaKeyShareReply } from '../schema/ca-key.ts';
+import type { CaKeyShareReply } from '../../schema/cluster/ca-key.ts';
 import type { ApiClient } from './client.ts';
 
 /** Without hosts, the daemon chooses them. */

@@ -1,6 +1,6 @@
 // The client call that gives a host a new key and certificate.
 
-import type { RotatedCertificateReply } from '../schema/certificate.ts';
+import type { RotatedCertificateReply } from '../../schema/cluster/certificate.ts';
 import type { ApiClient } from './client.ts';
 
 export function rotateCertificate(

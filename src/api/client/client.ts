@@ -12,9 +12,9 @@ import type {
   HostReply,
   RecoveryReply,
   TokenReply,
-} from '../schema/cluster.ts';
-import type { ErrorReply } from '../schema/common.ts';
-import type { ServeRequestBody } from '../schema/disk.ts';
+} from '../../schema/cluster/cluster.ts';
+import type { ErrorReply } from '../../schema/common.ts';
+import type { ServeRequestBody } from '../../schema/storage/disk.ts';
 import type {
   MetadataChangesBody,
   MetadataOutcomeReply,
@@ -22,10 +22,10 @@ import type {
   ObjectReply,
   PolicyReply,
   PolicyRequestBody,
-} from '../schema/storage.ts';
-import type { VmDetailReply, VmReply } from '../schema/vm.ts';
-import type { VmChangeBody } from '../schema/vm-change.ts';
-import type { VmRequestBody } from '../schema/vm-request.ts';
+} from '../../schema/storage/storage.ts';
+import type { VmDetailReply, VmReply } from '../../schema/vm/vm.ts';
+import type { VmChangeBody } from '../../schema/vm/vm-change.ts';
+import type { VmRequestBody } from '../../schema/vm/vm-request.ts';
 import { type FollowOptions, readEvents } from './event-reader.ts';
 import { request } from './remote/transport.ts';
 import { followService, type ServeOptions } from './serve-client.ts';

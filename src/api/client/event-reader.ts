@@ -5,7 +5,7 @@
 import type { IncomingMessage } from 'node:http';
 import { setTimeout as delay } from 'node:timers/promises';
 import { HoldfastError } from '../../model/errors.ts';
-import type { EventReply } from '../schema/cluster.ts';
+import type { EventReply } from '../../schema/cluster/cluster.ts';
 import { request } from './remote/transport.ts';
 
 const retryMs = 200;

@@ -2,10 +2,10 @@
 
 import type { IncomingMessage } from 'node:http';
 import { createInterface } from 'node:readline';
-import type { ErrorReply } from '../schema/common.ts';
-import type { VmReply } from '../schema/vm.ts';
-import type { ImportBegun, ImportEnded } from '../schema/vm-change.ts';
-import type { VmRequestBody } from '../schema/vm-request.ts';
+import type { ErrorReply } from '../../schema/common.ts';
+import type { VmReply } from '../../schema/vm/vm.ts';
+import type { ImportBegun, ImportEnded } from '../../schema/vm/vm-change.ts';
+import type { VmRequestBody } from '../../schema/vm/vm-request.ts';
 import { ApiError, createClient } from './client.ts';
 import { withTunnels } from './remote/import-tunnel.ts';
 import { isRemote, request } from './remote/transport.ts';

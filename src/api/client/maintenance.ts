@@ -6,7 +6,7 @@ import type {
   MaintenanceReply,
   MaintenanceRequestBody,
   StopVerdictReply,
-} from '../schema/operations/maintenance.ts';
+} from '../../schema/cluster/maintenance.ts';
 import type { ApiClient } from './client.ts';
 
 const maintenancePath = (host: string): string =>

@@ -1,6 +1,6 @@
 // Client call for the plan of VM definitions.
 
-import type { PlanRequestBody, VmPlanReply } from '../schema/plan.ts';
+import type { PlanRequestBody, VmPlanReply } from '../../schema/vm/plan.ts';
 import { type ApiClient, ApiError } from './client.ts';
 
 export async function planVms(

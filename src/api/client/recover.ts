@@ -1,6 +1,10 @@
 // Client calls for the recovery of an inaccessible VM.
 
-import type { RecoveredVmReply, RecoveryRequestBody, SurvivorsReply } from '../schema/recover.ts';
+import type {
+  RecoveredVmReply,
+  RecoveryRequestBody,
+  SurvivorsReply,
+} from '../../schema/vm/recover.ts';
 import type { ApiClient } from './client.ts';
 
 const vmPath = (nameOrId: string): string => `/v1/vms/${encodeURIComponent(nameOrId)}`;

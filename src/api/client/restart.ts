@@ -1,6 +1,6 @@
 // The client call that prepares a restart of the daemon.
 
-import type { RestartPreparationReply } from '../schema/restart.ts';
+import type { RestartPreparationReply } from '../../schema/cluster/restart.ts';
 import { type ApiClient, ApiError } from './client.ts';
 
 export async function prepareRestart(

@@ -4,8 +4,8 @@
 import type { IncomingMessage } from 'node:http';
 import { createInterface } from 'node:readline';
 import { errorCatalogue } from '../../model/errors.ts';
-import type { ErrorReply } from '../schema/common.ts';
-import type { ServeEndReply, ServeReply, ServeRequestBody } from '../schema/disk.ts';
+import type { ErrorReply } from '../../schema/common.ts';
+import type { ServeEndReply, ServeReply, ServeRequestBody } from '../../schema/storage/disk.ts';
 import { request } from './remote/transport.ts';
 
 /** A live host sends a keep-alive every 5 s. */

@@ -1,6 +1,6 @@
 // Client calls for the cluster's feature level.
 
-import type { UpgradeReply } from '../schema/upgrade.ts';
+import type { UpgradeReply } from '../../schema/cluster/upgrade.ts';
 import { type ApiClient, ApiError } from './client.ts';
 
 export function upgradeStatus(client: ApiClient): Promise<UpgradeReply> {

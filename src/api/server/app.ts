@@ -12,8 +12,8 @@ import fastify, {
 import type { TSchema } from 'typebox';
 import { HoldfastError } from '../../model/errors.ts';
 import type { Log } from '../../ports/log.ts';
-import type { ErrorReply } from '../schema/common.ts';
-import { compileCheck, problemsText } from '../schema/problems.ts';
+import type { ErrorReply } from '../../schema/common.ts';
+import { compileCheck, problemsText } from '../../schema/problems.ts';
 import { addConventions } from './conventions/conventions.ts';
 import type { Convention } from './conventions/headers.ts';
 import { errorReply } from './error-replies.ts';

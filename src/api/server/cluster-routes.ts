@@ -7,8 +7,11 @@ import {
   type CaKeyShareReply,
   CaKeyShareRequestSchema,
   CaKeyShareSchema,
-} from '../schema/ca-key.ts';
-import { type RotatedCertificateReply, RotatedCertificateSchema } from '../schema/certificate.ts';
+} from '../../schema/cluster/ca-key.ts';
+import {
+  type RotatedCertificateReply,
+  RotatedCertificateSchema,
+} from '../../schema/cluster/certificate.ts';
 import {
   type ClusterReply,
   ClusterStatusSchema,
@@ -21,14 +24,14 @@ import {
   type TokenReply,
   TokenSchema,
   VmRecoverySchema,
-} from '../schema/cluster.ts';
-import { NothingSchema } from '../schema/common.ts';
+} from '../../schema/cluster/cluster.ts';
 import {
   type RestartPreparationReply,
   RestartPreparationSchema,
   RestartRequestSchema,
-} from '../schema/restart.ts';
-import { type UpgradeReply, UpgradeStatusSchema } from '../schema/upgrade.ts';
+} from '../../schema/cluster/restart.ts';
+import { type UpgradeReply, UpgradeStatusSchema } from '../../schema/cluster/upgrade.ts';
+import { NothingSchema } from '../../schema/common.ts';
 import type { App } from './app.ts';
 import { replyAfterTask } from './tasks/task-replies.ts';
 

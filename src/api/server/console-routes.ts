@@ -18,8 +18,8 @@ import {
   type LogReply,
   LogReplySchema,
   vncProtocol,
-} from '../schema/console.ts';
-import { VmParamsSchema } from '../schema/vm-request.ts';
+} from '../../schema/vm/console.ts';
+import { VmParamsSchema } from '../../schema/vm/vm-request.ts';
 import type { App } from './app.ts';
 import { addConsoleSockets } from './browser/console-sockets.ts';
 import { assertUpgrade, routeUpgrades, splice, switchProtocol } from './console-upgrade.ts';

@@ -6,8 +6,8 @@ import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import { HoldfastError } from '../../model/errors.ts';
-import { vncProtocol } from '../schema/console.ts';
-import { nbdProtocol } from '../schema/operations/access.ts';
+import { nbdProtocol } from '../../schema/access/access.ts';
+import { vncProtocol } from '../../schema/vm/console.ts';
 import type { App } from './app.ts';
 
 export const webSocketProtocol = 'websocket';

@@ -15,12 +15,12 @@ import {
   type ServeReply,
   ServeReplySchema,
   ServeRequestSchema,
-} from '../schema/disk.ts';
-import { ObjectInfoSchema } from '../schema/object.ts';
-import { DiskMoveRequestSchema } from '../schema/operations/disk-move.ts';
-import { DiskResizeRequestSchema } from '../schema/operations/disk-resize.ts';
-import { TaskSchema } from '../schema/operations/tasks.ts';
-import type { ObjectReply } from '../schema/storage.ts';
+} from '../../schema/storage/disk.ts';
+import { DiskMoveRequestSchema } from '../../schema/storage/disk-move.ts';
+import { DiskResizeRequestSchema } from '../../schema/storage/disk-resize.ts';
+import { ObjectInfoSchema } from '../../schema/storage/object.ts';
+import type { ObjectReply } from '../../schema/storage/storage.ts';
+import { TaskSchema } from '../../schema/tasks.ts';
 import { tokenOf } from './access/callers.ts';
 import type { App } from './app.ts';
 import { addCloneRoute } from './operations/clone-route.ts';

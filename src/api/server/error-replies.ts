@@ -2,7 +2,7 @@
 
 import type { FastifyError } from 'fastify';
 import { type ErrorCode, errorCatalogue, HoldfastError } from '../../model/errors.ts';
-import type { ErrorReply } from '../schema/common.ts';
+import type { ErrorReply } from '../../schema/common.ts';
 
 const statuses: Partial<Record<ErrorCode, number>> = {
   'unknown-vm': 404,

@@ -4,7 +4,7 @@
 
 import type { ServerResponse } from 'node:http';
 import type { Manager } from '../../manager/api.ts';
-import { ClusterEventSchema, type EventReply } from '../schema/cluster.ts';
+import { ClusterEventSchema, type EventReply } from '../../schema/cluster/cluster.ts';
 import type { App } from './app.ts';
 
 const heartbeatMs = 5000;

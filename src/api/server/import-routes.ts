@@ -7,11 +7,15 @@ import type { Manager } from '../../manager/api.ts';
 import { importVmTask } from '../../manager/tasks/vm-tasks.ts';
 import type { VmImport } from '../../manager/vm/import.ts';
 import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
-import { NothingSchema } from '../schema/common.ts';
-import { DiskParamsSchema } from '../schema/disk.ts';
-import { nbdProtocol } from '../schema/operations/access.ts';
-import { type ImportBegun, ImportBegunSchema, type ImportEnded } from '../schema/vm-change.ts';
-import { DiskRequestSchema, VmParamsSchema, VmRequestSchema } from '../schema/vm-request.ts';
+import { nbdProtocol } from '../../schema/access/access.ts';
+import { NothingSchema } from '../../schema/common.ts';
+import { DiskParamsSchema } from '../../schema/storage/disk.ts';
+import {
+  type ImportBegun,
+  ImportBegunSchema,
+  type ImportEnded,
+} from '../../schema/vm/vm-change.ts';
+import { DiskRequestSchema, VmParamsSchema, VmRequestSchema } from '../../schema/vm/vm-request.ts';
 import { tokenOf } from './access/callers.ts';
 import type { App } from './app.ts';
 import { assertUpgrade, splice, switchProtocol } from './console-upgrade.ts';

@@ -1,7 +1,7 @@
 // The route that compares VM definitions with the cluster.
 
 import type { Manager } from '../../manager/api.ts';
-import { PlanRequestSchema, type VmPlanReply, VmPlanSchema } from '../schema/plan.ts';
+import { PlanRequestSchema, type VmPlanReply, VmPlanSchema } from '../../schema/vm/plan.ts';
 import type { App } from './app.ts';
 import { toRequest } from './vm-routes.ts';
 

@@ -8,8 +8,8 @@ import {
   RecoveryRequestSchema,
   type SurvivorsReply,
   VmSurvivorsSchema,
-} from '../schema/recover.ts';
-import { VmParamsSchema as params } from '../schema/vm-request.ts';
+} from '../../schema/vm/recover.ts';
+import { VmParamsSchema as params } from '../../schema/vm/vm-request.ts';
 import type { App } from './app.ts';
 import { replyAfterTask } from './tasks/task-replies.ts';
 

@@ -8,10 +8,14 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { FakeManager, silentLog } from '../../../test/machine/cli/fake-manager.ts';
 import { errorCatalogue, HoldfastError } from '../../model/errors.ts';
 import { limits } from '../../model/limits.ts';
+import {
+  ClusterStatusSchema,
+  HostInfoSchema,
+  VmRecoverySchema,
+} from '../../schema/cluster/cluster.ts';
+import { compileCheck } from '../../schema/problems.ts';
+import { VmDetailSchema, VmInfoSchema } from '../../schema/vm/vm.ts';
 import { ApiError, createClient } from '../client/client.ts';
-import { ClusterStatusSchema, HostInfoSchema, VmRecoverySchema } from '../schema/cluster.ts';
-import { compileCheck } from '../schema/problems.ts';
-import { VmDetailSchema, VmInfoSchema } from '../schema/vm.ts';
 import { type ApiServer, serveApi } from './server.ts';
 
 let folder: string;

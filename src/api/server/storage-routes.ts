@@ -1,8 +1,8 @@
 // Routes for storage objects, VM metadata and storage policies.
 
 import type { Manager, MetadataRequest } from '../../manager/api.ts';
-import { NothingSchema } from '../schema/common.ts';
-import { ObjectInfoSchema } from '../schema/object.ts';
+import { NothingSchema } from '../../schema/common.ts';
+import { ObjectInfoSchema } from '../../schema/storage/object.ts';
 import {
   MetadataChangesSchema,
   type MetadataOutcomeReply,
@@ -17,7 +17,7 @@ import {
   PolicyParamsSchema,
   type PolicyReply,
   PolicyRequestSchema,
-} from '../schema/storage.ts';
+} from '../../schema/storage/storage.ts';
 import type { App } from './app.ts';
 
 /** Enough for thousands of VMs in one call. Parsing that much blocks this host's guest I/O for 0.1 s. */

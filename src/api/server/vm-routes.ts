@@ -5,10 +5,15 @@ import type { Manager, VmRequest } from '../../manager/api.ts';
 import { createVmTask, vmActionTask } from '../../manager/tasks/vm-tasks.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import { hostId } from '../../model/ids.ts';
-import { NothingSchema } from '../schema/common.ts';
-import { VmListQuerySchema } from '../schema/hardware/machine.ts';
-import { type VmDetailReply, VmDetailSchema, VmInfoSchema, type VmReply } from '../schema/vm.ts';
-import { CdromRequestSchema, VmChangeSchema } from '../schema/vm-change.ts';
+import { NothingSchema } from '../../schema/common.ts';
+import { VmListQuerySchema } from '../../schema/vm/machine.ts';
+import {
+  type VmDetailReply,
+  VmDetailSchema,
+  VmInfoSchema,
+  type VmReply,
+} from '../../schema/vm/vm.ts';
+import { CdromRequestSchema, VmChangeSchema } from '../../schema/vm/vm-change.ts';
 import {
   BootRequestSchema,
   RequiredRequestSchema,
@@ -17,7 +22,7 @@ import {
   VmParamsSchema,
   type VmRequestBody,
   VmRequestSchema,
-} from '../schema/vm-request.ts';
+} from '../../schema/vm/vm-request.ts';
 import type { App } from './app.ts';
 import { conditionOf, tagged, withIdempotency } from './conventions/vm-conditions.ts';
 import { addSuspendRoutes } from './operations/suspend-routes.ts';

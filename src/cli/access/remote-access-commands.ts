@@ -2,8 +2,8 @@
 
 import { type Command, InvalidArgumentError } from '@commander-js/extra-typings';
 import { accessCalls } from '../../api/client/remote/access.ts';
-import type { RemoteAccessReply } from '../../api/schema/operations/access.ts';
 import { defaultHttpsPort } from '../../model/settings/access.ts';
+import type { RemoteAccessReply } from '../../schema/access/access.ts';
 import type { OpenSession } from '../shell/command.ts';
 import { AlreadyReported } from '../shell/failure.ts';
 import { examples, note } from '../shell/help.ts';

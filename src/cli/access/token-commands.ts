@@ -2,8 +2,8 @@
 
 import { Command, Option } from '@commander-js/extra-typings';
 import { accessCalls } from '../../api/client/remote/access.ts';
-import type { ApiTokenReply } from '../../api/schema/operations/access.ts';
 import { accessLimits, roles } from '../../model/settings/access.ts';
+import type { ApiTokenReply } from '../../schema/access/access.ts';
 import type { OpenSession } from '../shell/command.ts';
 import { examples, note } from '../shell/help.ts';
 import type { Io } from '../shell/io.ts';

@@ -2,8 +2,8 @@
 
 import { Argument, Command, Option } from '@commander-js/extra-typings';
 import { accessCalls } from '../../api/client/remote/access.ts';
-import type { UserReply } from '../../api/schema/operations/access.ts';
 import { roles } from '../../model/settings/access.ts';
+import type { UserReply } from '../../schema/access/access.ts';
 import type { OpenSession } from '../shell/command.ts';
 import { UsageError } from '../shell/failure.ts';
 import { examples, note } from '../shell/help.ts';

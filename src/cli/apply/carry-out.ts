@@ -3,8 +3,8 @@
 
 import { type ApiClient, ApiError } from '../../api/client/client.ts';
 import { resizeDisk } from '../../api/client/operations/disk-resize.ts';
-import type { VmPlanReply } from '../../api/schema/plan.ts';
-import type { VmReply } from '../../api/schema/vm.ts';
+import type { VmPlanReply } from '../../schema/vm/plan.ts';
+import type { VmReply } from '../../schema/vm/vm.ts';
 import type { Session } from '../shell/session.ts';
 import { defined } from '../shell/settings.ts';
 import { pendingLines, warnOfLag } from '../tables/vm-devices.ts';

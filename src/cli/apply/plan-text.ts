@@ -1,10 +1,10 @@
 // The plan of `apply` as text, with the keys and values of the VM file.
 
-import type { VmPlanReply } from '../../api/schema/plan.ts';
 import { policyText, type StoragePolicy } from '../../model/policy.ts';
 import { formatSize } from '../../model/quantities.ts';
 import { cpusOf } from '../../model/vm/machine-settings.ts';
 import type { HostAffinity } from '../../model/vm/vm.ts';
+import type { VmPlanReply } from '../../schema/vm/plan.ts';
 import type { ImportPlan } from '../images/import.ts';
 import type { Io } from '../shell/io.ts';
 import { inline } from '../shell/terminal.ts';

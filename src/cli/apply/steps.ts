@@ -2,9 +2,9 @@
 
 import { type ApiClient, ApiError } from '../../api/client/client.ts';
 import { planVms } from '../../api/client/plan.ts';
-import type { VmPlanReply } from '../../api/schema/plan.ts';
-import type { VmReply } from '../../api/schema/vm.ts';
 import { HoldfastError } from '../../model/errors.ts';
+import type { VmPlanReply } from '../../schema/vm/plan.ts';
+import type { VmReply } from '../../schema/vm/vm.ts';
 import type { ImportPlan, VmSource } from '../images/import.ts';
 import { planCreation } from '../vm/vm-create.ts';
 

@@ -3,8 +3,8 @@
 import type { Command } from '@commander-js/extra-typings';
 import { createBackup } from '../../api/client/backup/create.ts';
 import { ApiError } from '../../api/client/client.ts';
-import type { CreatedBackupReply } from '../../api/schema/backup/create.ts';
 import { roundSize } from '../../model/quantities.ts';
+import type { CreatedBackupReply } from '../../schema/backup/create.ts';
 import type { OpenSession } from '../shell/command.ts';
 import { examples, note } from '../shell/help.ts';
 import { inline } from '../shell/terminal.ts';

@@ -8,13 +8,13 @@ import {
   verifyBackups,
 } from '../../api/client/backup/repository.ts';
 import { type ApiClient, ApiError } from '../../api/client/client.ts';
+import { backupIdPattern } from '../../model/backup/backup.ts';
 import type {
   PruneTaskResult,
   RestoreTaskResult,
   VerifyTaskResult,
-} from '../../api/schema/backup/results.ts';
-import type { TaskReply } from '../../api/schema/operations/tasks.ts';
-import { backupIdPattern } from '../../model/backup/backup.ts';
+} from '../../schema/backup/results.ts';
+import type { TaskReply } from '../../schema/tasks.ts';
 import { wholeNumber } from '../shell/arguments.ts';
 import type { OpenSession } from '../shell/command.ts';
 import { confirm, isInteractive } from '../shell/confirm.ts';

@@ -1,8 +1,8 @@
 // Backups, and the results of `backup verify` and `backup prune`, as text.
 
-import type { BackupListReply, BackupReply } from '../../api/schema/backup/backups.ts';
-import type { PruneTaskResult, VerifyTaskResult } from '../../api/schema/backup/results.ts';
 import { roundSize } from '../../model/quantities.ts';
+import type { BackupListReply, BackupReply } from '../../schema/backup/backups.ts';
+import type { PruneTaskResult, VerifyTaskResult } from '../../schema/backup/results.ts';
 import type { Io } from '../shell/io.ts';
 import { columns } from '../shell/tables.ts';
 import { inline } from '../shell/terminal.ts';

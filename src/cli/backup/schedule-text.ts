@@ -1,7 +1,7 @@
 // Backup schedules as text.
 
-import type { BackupScheduleReply } from '../../api/schema/backup/schedules.ts';
 import { utcText } from '../../model/calendar/local-time.ts';
+import type { BackupScheduleReply } from '../../schema/backup/schedules.ts';
 import type { Io } from '../shell/io.ts';
 import { columns } from '../shell/tables.ts';
 import { inline } from '../shell/terminal.ts';

@@ -2,8 +2,8 @@
 
 import { type Command, InvalidArgumentError, Option } from '@commander-js/extra-typings';
 import { admissionStatus, setAdmission } from '../../api/client/operations/capacity.ts';
-import type { AdmissionReply } from '../../api/schema/operations/capacity.ts';
 import { reserveText } from '../../model/ha/capacity.ts';
+import type { AdmissionReply } from '../../schema/cluster/capacity.ts';
 import type { OpenSession } from '../shell/command.ts';
 import { examples, note } from '../shell/help.ts';
 import type { Io } from '../shell/io.ts';

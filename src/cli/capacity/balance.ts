@@ -7,7 +7,7 @@ import {
   setAutoBalancing,
 } from '../../api/client/operations/capacity.ts';
 import { diskBalance, setAutoDiskBalancing } from '../../api/client/operations/disk-balance.ts';
-import type { BalancePlanReply } from '../../api/schema/operations/capacity.ts';
+import type { BalancePlanReply } from '../../schema/cluster/capacity.ts';
 import { applyDiskPlan, diskPlanText } from '../disk/balance-disks.ts';
 import type { OpenSession } from '../shell/command.ts';
 import { examples, note } from '../shell/help.ts';

@@ -2,7 +2,7 @@
 
 import { type Command, Option } from '@commander-js/extra-typings';
 import { whatIf } from '../../api/client/operations/capacity.ts';
-import type { WhatIfReply } from '../../api/schema/operations/capacity.ts';
+import type { WhatIfReply } from '../../schema/cluster/capacity.ts';
 import type { OpenSession } from '../shell/command.ts';
 import { AlreadyReported, UsageError } from '../shell/failure.ts';
 import { examples, note } from '../shell/help.ts';

@@ -1,10 +1,7 @@
 // `holdfast vm recover --from STORAGE`: rebuilds VMs from the metadata of their RBD images.
 
 import { recoverFromStorage } from '../../api/client/operations/storages.ts';
-import type {
-  StorageRecoveryBody,
-  StorageRecoveryReply,
-} from '../../api/schema/operations/storages.ts';
+import type { StorageRecoveryBody, StorageRecoveryReply } from '../../schema/storage/ceph.ts';
 import { AlreadyReported } from '../shell/failure.ts';
 import type { Io } from '../shell/io.ts';
 import type { Session } from '../shell/session.ts';

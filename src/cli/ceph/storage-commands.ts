@@ -9,8 +9,8 @@ import {
   setDefaultStorage,
   showStorage,
 } from '../../api/client/operations/storages.ts';
-import type { StorageSavedReply } from '../../api/schema/operations/storages.ts';
 import { withoutClientPrefix } from '../../model/storage/ceph-conf.ts';
+import type { StorageSavedReply } from '../../schema/storage/ceph.ts';
 import { plainName } from '../shell/arguments.ts';
 import type { OpenSession } from '../shell/command.ts';
 import { UsageError } from '../shell/failure.ts';

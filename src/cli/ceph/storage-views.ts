@@ -1,12 +1,12 @@
 // Storages as text.
 
-import type { ClusterReply } from '../../api/schema/cluster.ts';
+import { roundSize } from '../../model/quantities.ts';
+import type { ClusterReply } from '../../schema/cluster/cluster.ts';
 import type {
   StorageReply,
   StorageSavedReply,
   StorageWriteReply,
-} from '../../api/schema/operations/storages.ts';
-import { roundSize } from '../../model/quantities.ts';
+} from '../../schema/storage/ceph.ts';
 import type { Io } from '../shell/io.ts';
 import { columns, pairs } from '../shell/tables.ts';
 import { inline } from '../shell/terminal.ts';

@@ -3,7 +3,7 @@
 import { type Command, Option } from '@commander-js/extra-typings';
 import { ApiError } from '../../api/client/client.ts';
 import { cloneVm } from '../../api/client/operations/clone.ts';
-import type { CloneResult } from '../../api/schema/operations/clone.ts';
+import type { CloneResult } from '../../schema/vm/clone.ts';
 import type { OpenSession } from '../shell/command.ts';
 import { examples, note } from '../shell/help.ts';
 import { vmName } from '../shell/names.ts';

@@ -1,9 +1,9 @@
 // `holdfast cluster ...`: the group, and its status.
 
 import { Command, InvalidArgumentError } from '@commander-js/extra-typings';
-import type { ClusterReply } from '../../api/schema/cluster.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import { warningCodes } from '../../model/warnings.ts';
+import type { ClusterReply } from '../../schema/cluster/cluster.ts';
 import { addRemoteAccess } from '../access/remote-access-commands.ts';
 import { addAdmission } from '../capacity/admission.ts';
 import { addBalance } from '../capacity/balance.ts';

@@ -2,9 +2,9 @@
 
 import { Argument, Command, InvalidArgumentError } from '@commander-js/extra-typings';
 import { armHa, disarmHa, haStatus, setTimingProfile } from '../../api/client/operations/ha.ts';
-import type { HaChangeReply, HaStatusReply } from '../../api/schema/operations/ha.ts';
 import { maxDisarmMs } from '../../model/ha/disarm.ts';
 import { timingProfiles } from '../../model/settings/timing-profile.ts';
+import type { HaChangeReply, HaStatusReply } from '../../schema/cluster/ha.ts';
 import type { OpenSession } from '../shell/command.ts';
 import { examples, note } from '../shell/help.ts';
 import type { Io } from '../shell/io.ts';

@@ -2,7 +2,7 @@
 
 import { Command } from '@commander-js/extra-typings';
 import { finishUpgrade, upgradeStatus } from '../../api/client/upgrade.ts';
-import type { UpgradeReply } from '../../api/schema/upgrade.ts';
+import type { UpgradeReply } from '../../schema/cluster/upgrade.ts';
 import type { OpenSession } from '../shell/command.ts';
 import { examples, note } from '../shell/help.ts';
 import type { Io } from '../shell/io.ts';

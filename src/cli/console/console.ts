@@ -1,7 +1,7 @@
 // `holdfast vm console|logs|screenshot|vnc`.
 
 import { type Command, Option } from '@commander-js/extra-typings';
-import { defaultLogLines, maxLogLines } from '../../api/schema/console.ts';
+import { defaultLogLines, maxLogLines } from '../../schema/vm/console.ts';
 import { attachConsole } from '../console/attach.ts';
 import { defaultEscapeKey, parseEscapeKey } from '../console/escape-key.ts';
 import { printLog } from '../console/logs.ts';

@@ -4,7 +4,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { ApiError } from '../../api/client/client.ts';
 import type { ConsoleClient, LogRequest } from '../../api/client/console.ts';
-import type { LogReply } from '../../api/schema/console.ts';
+import type { LogReply } from '../../schema/vm/console.ts';
 
 const retryMs = 500;
 /** Errors that end when a host is back or upgraded. */

@@ -1,7 +1,7 @@
 // `holdfast vm logs`: prints a VM's log as plain text, or as one JSON object for each chunk.
 
 import { ConsoleClient, type LogRequest } from '../../api/client/console.ts';
-import type { LogReply } from '../../api/schema/console.ts';
+import type { LogReply } from '../../schema/vm/console.ts';
 import { recordText } from '../shell/formats.ts';
 import type { Session } from '../shell/session.ts';
 import { followLog } from './follow.ts';

@@ -4,7 +4,6 @@
 
 import { createHash, randomInt } from 'node:crypto';
 import { createServer } from 'node:net';
-import type { NicRequestBody } from '../../api/schema/devices.ts';
 import {
   guestBridge,
   makeGuestNetwork,
@@ -21,6 +20,7 @@ import {
 import { relayHttps } from '../../lab/infra/relay.ts';
 import { run } from '../../lab/program.ts';
 import type { IpConfig } from '../../model/vm/cloud-init.ts';
+import type { NicRequestBody } from '../../schema/vm/devices.ts';
 import type { Reporter } from './reporter.ts';
 
 export const hostPorts = { storage: 7440, ha: 7441 } as const;

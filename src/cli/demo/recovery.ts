@@ -2,8 +2,8 @@
 // and the guests' own reports give the result.
 
 import { createClient } from '../../api/client/client.ts';
-import type { EventReply, RecoveryReply } from '../../api/schema/cluster.ts';
 import { waitUntil } from '../../lab/waiting.ts';
+import type { EventReply, RecoveryReply } from '../../schema/cluster/cluster.ts';
 import type { DemoCluster, DemoHost } from './cluster.ts';
 import type { GuestReports } from './guest-reports.ts';
 import type { Answer } from './poller.ts';

@@ -1,7 +1,7 @@
 // The demo's progress output: one line per step, then a timeline that counts from the failure. With --json it goes to
 // standard error, because standard output carries the result.
 
-import type { EventReply } from '../../api/schema/cluster.ts';
+import type { EventReply } from '../../schema/cluster/cluster.ts';
 import type { Io } from '../shell/io.ts';
 
 export interface Reporter {

@@ -1,7 +1,7 @@
 // Computes the demo's result from what was seen before and after the failure. All functions are pure.
 
-import type { EventReply, RecoveryReply } from '../../api/schema/cluster.ts';
 import type { Recovery } from '../../model/ha/recovery.ts';
+import type { EventReply, RecoveryReply } from '../../schema/cluster/cluster.ts';
 import type { Observation } from './observer.ts';
 
 /** Limit for the time from the kill to the start of the guest's process on the other host, with default timings. */

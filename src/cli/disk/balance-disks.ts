@@ -2,9 +2,9 @@
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import { beginDiskBalance, diskBalance } from '../../api/client/operations/disk-balance.ts';
-import type { DiskBalanceReply } from '../../api/schema/operations/disk-balance.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import { roundSize } from '../../model/quantities.ts';
+import type { DiskBalanceReply } from '../../schema/storage/disk-balance.ts';
 import type { Io } from '../shell/io.ts';
 import type { Session } from '../shell/session.ts';
 import { columns } from '../shell/tables.ts';

@@ -3,9 +3,9 @@
 import type { Command } from '@commander-js/extra-typings';
 import { type ApiClient, ApiError } from '../../api/client/client.ts';
 import { addDisk, removeDisk } from '../../api/client/operations/disk-changes.ts';
-import type { TaskReply } from '../../api/schema/operations/tasks.ts';
 import { limits } from '../../model/limits.ts';
 import { roundSize } from '../../model/quantities.ts';
+import type { TaskReply } from '../../schema/tasks.ts';
 import { addWithImage, type DiskSource, planImport } from '../images/import.ts';
 import type { OpenSession } from '../shell/command.ts';
 import { confirm, isInteractive } from '../shell/confirm.ts';

@@ -2,9 +2,9 @@
 
 import type { ApiClient } from '../../api/client/client.ts';
 import { historyPage } from '../../api/client/operations/history.ts';
-import type { EventReply } from '../../api/schema/cluster.ts';
-import type { HistoryEventReply, HistoryGapReply } from '../../api/schema/operations/history.ts';
 import { type EventFilter, eventKey, maxPageEvents } from '../../model/monitoring/history.ts';
+import type { EventReply } from '../../schema/cluster/cluster.ts';
+import type { HistoryEventReply, HistoryGapReply } from '../../schema/monitoring/history.ts';
 import { recordText } from '../shell/formats.ts';
 import type { Session } from '../shell/session.ts';
 import { inline } from '../shell/terminal.ts';

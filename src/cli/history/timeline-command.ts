@@ -2,7 +2,7 @@
 
 import type { Command } from '@commander-js/extra-typings';
 import { vmTimeline } from '../../api/client/operations/history.ts';
-import type { TimelineEntryReply, VmTimelineReply } from '../../api/schema/operations/history.ts';
+import type { TimelineEntryReply, VmTimelineReply } from '../../schema/monitoring/history.ts';
 import type { OpenSession } from '../shell/command.ts';
 import { examples } from '../shell/help.ts';
 import type { Io } from '../shell/io.ts';

@@ -2,9 +2,9 @@
 
 import { type Command, InvalidArgumentError, Option } from '@commander-js/extra-typings';
 import { prepareRestart } from '../../api/client/restart.ts';
-import type { RestartPreparationReply } from '../../api/schema/restart.ts';
 import { limits } from '../../model/limits.ts';
 import { formatDuration, parseDuration } from '../../model/quantities.ts';
+import type { RestartPreparationReply } from '../../schema/cluster/restart.ts';
 import type { OpenSession } from '../shell/command.ts';
 import { findContext } from '../shell/context.ts';
 import { AlreadyReported, UsageError } from '../shell/failure.ts';

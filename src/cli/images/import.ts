@@ -3,12 +3,12 @@
 
 import { type ApiClient, ApiError } from '../../api/client/client.ts';
 import { importDisk, importVm, type WriteDisks } from '../../api/client/import.ts';
-import type { VmReply } from '../../api/schema/vm.ts';
-import type { VmRequestBody } from '../../api/schema/vm-request.ts';
 import { limits } from '../../model/limits.ts';
 import { formatSize, roundSize } from '../../model/quantities.ts';
 import { efivarsName, tpmName } from '../../model/vm/firmware.ts';
 import { type CdromName, cdromNames } from '../../model/vm/vm.ts';
+import type { VmReply } from '../../schema/vm/vm.ts';
+import type { VmRequestBody } from '../../schema/vm/vm-request.ts';
 import { UsageError } from '../shell/failure.ts';
 import type { Session } from '../shell/session.ts';
 import { inspectEfivars, inspectTpmState } from './firmware-state.ts';

@@ -3,11 +3,11 @@
 import { resolve } from 'node:path';
 import { type Command, InvalidArgumentError, Option } from '@commander-js/extra-typings';
 import { upgradeStatus } from '../../api/client/upgrade.ts';
-import { vmRequestProblem } from '../../api/schema/vm-request-check.ts';
 import { type Destination } from '../../import/cpu.ts';
 import { isSpecialTarget, type Mapping } from '../../import/mappings.ts';
 import { OfflineCheck } from '../../manager/vm/offline-check.ts';
 import { diskBuses } from '../../model/vm/disk-settings.ts';
+import { vmRequestProblem } from '../../schema/vm/vm-request-check.ts';
 import type { ImportPlan, VmSource } from '../images/import.ts';
 import { plainName } from '../shell/arguments.ts';
 import type { OpenSession } from '../shell/command.ts';

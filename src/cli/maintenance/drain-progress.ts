@@ -1,7 +1,7 @@
 // Shows the progress of a host that is being emptied on standard error: one line that is rewritten on a terminal, and
 // otherwise a line for each change.
 
-import type { MaintenanceReply } from '../../api/schema/operations/maintenance.ts';
+import type { MaintenanceReply } from '../../schema/cluster/maintenance.ts';
 import type { Session } from '../shell/session.ts';
 import { eraseToEnd, lineStart } from '../shell/terminal.ts';
 

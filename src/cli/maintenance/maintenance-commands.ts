@@ -4,10 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { Command } from '@commander-js/extra-typings';
 import type { ApiClient } from '../../api/client/client.ts';
 import { maintenanceStatus, okToStop, setMaintenance } from '../../api/client/maintenance.ts';
-import type {
-  MaintenanceReply,
-  StopVerdictReply,
-} from '../../api/schema/operations/maintenance.ts';
+import type { MaintenanceReply, StopVerdictReply } from '../../schema/cluster/maintenance.ts';
 import type { OpenSession } from '../shell/command.ts';
 import { AlreadyReported, UsageError } from '../shell/failure.ts';
 import { examples, note } from '../shell/help.ts';

@@ -3,12 +3,12 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type Command, InvalidArgumentError, Option } from '@commander-js/extra-typings';
 import { clusterShutdown, hostShutdown } from '../../api/client/maintenance.ts';
+import { formatDuration } from '../../model/quantities.ts';
 import {
   type ClusterShutdownReply,
   type HostShutdownReply,
   shutdownTimeoutRange,
-} from '../../api/schema/operations/maintenance.ts';
-import { formatDuration } from '../../model/quantities.ts';
+} from '../../schema/cluster/maintenance.ts';
 import type { OpenSession } from '../shell/command.ts';
 import { confirm, isInteractive } from '../shell/confirm.ts';
 import { findContext } from '../shell/context.ts';

@@ -4,9 +4,9 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type ApiClient, ApiError } from '../../api/client/client.ts';
 import { getMigration } from '../../api/client/operations/migration.ts';
-import type { MigrationReply } from '../../api/schema/operations/migration.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import { hasEnded } from '../../model/ha/migration.ts';
+import type { MigrationReply } from '../../schema/vm/migration.ts';
 import type { Session } from '../shell/session.ts';
 import { eraseToEnd, lineStart } from '../shell/terminal.ts';
 import { partDone, phaseText } from '../tables/migration.ts';

@@ -7,16 +7,13 @@ import {
   listMigrations,
   migrateVm,
 } from '../../api/client/operations/migration.ts';
-import type {
-  MigrationReply,
-  MigrationRequestBody,
-} from '../../api/schema/operations/migration.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import {
   maxBandwidthBytesPerSecond,
   minBandwidthBytesPerSecond,
 } from '../../model/ha/migration.ts';
 import { readSize } from '../../model/quantities.ts';
+import type { MigrationReply, MigrationRequestBody } from '../../schema/vm/migration.ts';
 import type { OpenSession } from '../shell/command.ts';
 import { Interrupted } from '../shell/failure.ts';
 import { examples, note } from '../shell/help.ts';

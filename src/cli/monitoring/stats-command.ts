@@ -1,8 +1,8 @@
 // `holdfast vm stats`: the recent load of a VM.
 
 import type { Command } from '@commander-js/extra-typings';
-import type { VmStatsReply } from '../../api/schema/browser/stats.ts';
 import { roundSize } from '../../model/quantities.ts';
+import type { VmStatsReply } from '../../schema/monitoring/stats.ts';
 import type { OpenSession } from '../shell/command.ts';
 import { examples, note } from '../shell/help.ts';
 import { guestMemoryText } from '../tables/machine.ts';

@@ -8,7 +8,7 @@ import {
   removeWebhook,
   testWebhook,
 } from '../../api/client/operations/webhooks.ts';
-import type { WebhookRemovalReply, WebhookReply } from '../../api/schema/operations/webhooks.ts';
+import type { WebhookRemovalReply, WebhookReply } from '../../schema/monitoring/webhooks.ts';
 import { plainName } from '../shell/arguments.ts';
 import type { OpenSession } from '../shell/command.ts';
 import { AlreadyReported, UsageError } from '../shell/failure.ts';

@@ -2,8 +2,8 @@
 
 import type { Command } from '@commander-js/extra-typings';
 import { ApiError } from '../../api/client/client.ts';
-import type { VmReply } from '../../api/schema/vm.ts';
 import { printable } from '../../model/text/printable.ts';
+import type { VmReply } from '../../schema/vm/vm.ts';
 import type { OpenSession } from '../shell/command.ts';
 import { AlreadyReported, printVmFailure } from '../shell/failure.ts';
 import { examples, note } from '../shell/help.ts';

@@ -3,9 +3,9 @@
 import type { Command } from '@commander-js/extra-typings';
 import { type ApiClient, ApiError } from '../../api/client/client.ts';
 import { resumeVm, suspendVm } from '../../api/client/operations/suspend.ts';
-import type { TaskReply } from '../../api/schema/operations/tasks.ts';
-import type { VmReply } from '../../api/schema/vm.ts';
 import { printable } from '../../model/text/printable.ts';
+import type { TaskReply } from '../../schema/tasks.ts';
+import type { VmReply } from '../../schema/vm/vm.ts';
 import type { OpenSession } from '../shell/command.ts';
 import { examples, note } from '../shell/help.ts';
 import type { Session } from '../shell/session.ts';

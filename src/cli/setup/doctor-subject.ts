@@ -3,7 +3,6 @@
 import { dirname, resolve } from 'node:path';
 import { createClient } from '../../api/client/client.ts';
 import { listStorages } from '../../api/client/operations/storages.ts';
-import type { ClusterReply } from '../../api/schema/cluster.ts';
 import { type HostConfig, readConfig } from '../../daemon/config.ts';
 import { type Finding, findingsOf, type Subject } from '../../daemon/doctor/finding.ts';
 import {
@@ -13,6 +12,7 @@ import {
   type HostSearch,
 } from '../../daemon/setup/default-host.ts';
 import { serviceState, systemdRuns } from '../../daemon/setup/service.ts';
+import type { ClusterReply } from '../../schema/cluster/cluster.ts';
 import { builtInGuestSettings } from '../shell/built-in-guest.ts';
 import { findContext } from '../shell/context.ts';
 import { UsageError } from '../shell/failure.ts';

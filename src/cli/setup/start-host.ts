@@ -2,10 +2,10 @@
 
 import { setTimeout as pause } from 'node:timers/promises';
 import { type ApiClient, createClient } from '../../api/client/client.ts';
-import type { HostReply } from '../../api/schema/cluster.ts';
 import { readConfig } from '../../daemon/config.ts';
 import { lastServiceError, serviceState, startService } from '../../daemon/setup/service.ts';
 import { HoldfastError } from '../../model/errors.ts';
+import type { HostReply } from '../../schema/cluster/cluster.ts';
 import type { Session } from '../shell/session.ts';
 
 const pollMs = 250;

@@ -4,7 +4,7 @@
 import { existsSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { type Static, Type } from 'typebox';
-import { closed, field, optional } from '../../api/schema/common.ts';
+import { closed, field, optional } from '../../schema/common.ts';
 import { YamlFile } from '../../yaml/documents.ts';
 import { resolvePath } from '../../yaml/paths.ts';
 import { readBySchema } from '../../yaml/schema.ts';

@@ -2,8 +2,8 @@
 // scripts the kind of failure.
 
 import { ApiError } from '../../api/client/client.ts';
-import type { ErrorReply } from '../../api/schema/common.ts';
 import { HoldfastError } from '../../model/errors.ts';
+import type { ErrorReply } from '../../schema/common.ts';
 import { InvalidFile } from '../../yaml/problems.ts';
 import { type OutputFormat, recordText } from './formats.ts';
 import type { Io } from './io.ts';

@@ -8,8 +8,8 @@ import {
   removeSnapshot,
   revertSnapshot,
 } from '../../api/client/operations/snapshots.ts';
-import type { TaskReply } from '../../api/schema/operations/tasks.ts';
 import { maxSnapshots } from '../../model/snapshots/snapshot.ts';
+import type { TaskReply } from '../../schema/tasks.ts';
 import type { OpenSession } from '../shell/command.ts';
 import { confirm, isInteractive } from '../shell/confirm.ts';
 import { Interrupted } from '../shell/failure.ts';

@@ -1,8 +1,8 @@
 // Snapshots as text.
 
-import type { SnapshotReply } from '../../api/schema/operations/snapshots.ts';
-import type { VmReply } from '../../api/schema/vm.ts';
 import { disksAddedSince } from '../../model/snapshots/snapshot.ts';
+import type { SnapshotReply } from '../../schema/vm/snapshots.ts';
+import type { VmReply } from '../../schema/vm/vm.ts';
 import type { Io } from '../shell/io.ts';
 import { columns } from '../shell/tables.ts';
 import { inline } from '../shell/terminal.ts';

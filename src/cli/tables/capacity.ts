@@ -1,8 +1,8 @@
 // The load of a host and the cluster's tolerance, as parts of other views. An older daemon sends neither.
 
-import type { ClusterReply, HostReply } from '../../api/schema/cluster.ts';
 import { reserveText } from '../../model/ha/capacity.ts';
 import { roundSize } from '../../model/quantities.ts';
+import type { ClusterReply, HostReply } from '../../schema/cluster/cluster.ts';
 import type { Io } from '../shell/io.ts';
 
 export function loadCells({ load, cpus, memoryBytes }: HostReply): [string, string] {

@@ -1,11 +1,11 @@
 // The disks of VMs, for `disk list`: each VM's definition joined with the state of its objects and storages.
 
-import type { StorageReply } from '../../api/schema/operations/storages.ts';
-import type { ObjectReply } from '../../api/schema/storage.ts';
-import type { VmReply } from '../../api/schema/vm.ts';
 import { roundSize } from '../../model/quantities.ts';
 import { optionalObjects } from '../../model/snapshots/dependence.ts';
 import { type VmSpec } from '../../model/vm/vm.ts';
+import type { StorageReply } from '../../schema/storage/ceph.ts';
+import type { ObjectReply } from '../../schema/storage/storage.ts';
+import type { VmReply } from '../../schema/vm/vm.ts';
 import type { Io } from '../shell/io.ts';
 import { columns } from '../shell/tables.ts';
 import { failures } from './policy.ts';

@@ -1,7 +1,7 @@
 // The answers of `vm why` and `host why` as text. The sentences are the daemon's; this only lays them out.
 
-import type { HostExplanationReply, VmExplanationReply } from '../../api/schema/operations/why.ts';
 import { roughDuration } from '../../model/text/rough-duration.ts';
+import type { HostExplanationReply, VmExplanationReply } from '../../schema/monitoring/why.ts';
 import type { Io } from '../shell/io.ts';
 import { pairs } from '../shell/tables.ts';
 import { inline } from '../shell/terminal.ts';

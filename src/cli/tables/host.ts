@@ -1,9 +1,9 @@
 // Hosts and the cluster's status as text.
 
-import type { ClusterReply, HostReply } from '../../api/schema/cluster.ts';
 import { offeredModels } from '../../model/cpu/cpu.ts';
 import { blackHoleText } from '../../model/link-health.ts';
 import { roundSize } from '../../model/quantities.ts';
+import type { ClusterReply, HostReply } from '../../schema/cluster/cluster.ts';
 import { storageRows } from '../ceph/storage-views.ts';
 import type { Io } from '../shell/io.ts';
 import { columns, pairs } from '../shell/tables.ts';

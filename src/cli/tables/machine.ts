@@ -1,10 +1,10 @@
 // A VM's machine settings, labels and disk settings, as text for people.
 
-import type { VmStatsReply } from '../../api/schema/browser/stats.ts';
-import type { VmReply } from '../../api/schema/vm.ts';
 import { formatSize, roundSize } from '../../model/quantities.ts';
 import { type DiskLimits, type DiskSettings, limitKeys } from '../../model/vm/disk-settings.ts';
 import { machineSettingsOf, uuidOf } from '../../model/vm/machine-settings.ts';
+import type { VmStatsReply } from '../../schema/monitoring/stats.ts';
+import type { VmReply } from '../../schema/vm/vm.ts';
 import { isBandwidth, limitName } from '../values/machine-options.ts';
 
 type Spec = VmReply['spec'];

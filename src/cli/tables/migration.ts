@@ -1,7 +1,7 @@
 // Live migrations as text.
 
-import type { MigrationReply } from '../../api/schema/operations/migration.ts';
 import { roundSize } from '../../model/quantities.ts';
+import type { MigrationReply } from '../../schema/vm/migration.ts';
 import type { Io } from '../shell/io.ts';
 import { columns } from '../shell/tables.ts';
 

@@ -1,7 +1,7 @@
 // Storage objects as text: a table of their health, and the layout of one as a tree.
 
-import type { ObjectReply } from '../../api/schema/storage.ts';
 import { roundSize } from '../../model/quantities.ts';
+import type { ObjectReply } from '../../schema/storage/storage.ts';
 import type { Io } from '../shell/io.ts';
 import { columns, pairs } from '../shell/tables.ts';
 import { failures } from './policy.ts';

@@ -1,6 +1,6 @@
 // Storage policies as text.
 
-import type { PolicyReply } from '../../api/schema/storage.ts';
+import type { PolicyReply } from '../../schema/storage/storage.ts';
 import type { Io } from '../shell/io.ts';
 import { columns } from '../shell/tables.ts';
 

@@ -1,7 +1,7 @@
 // What survives of a VM, and what a recovery has copied, as text.
 
-import type { RecoveredVmReply, SurvivorsReply } from '../../api/schema/recover.ts';
 import { roundSize } from '../../model/quantities.ts';
+import type { RecoveredVmReply, SurvivorsReply } from '../../schema/vm/recover.ts';
 import type { Io } from '../shell/io.ts';
 import { columns } from '../shell/tables.ts';
 

@@ -1,7 +1,7 @@
 // A VM's network cards, hardware, cloud-init settings and pending changes, as text for people.
 
-import type { VmReply } from '../../api/schema/vm.ts';
 import { formatSize } from '../../model/quantities.ts';
+import type { VmReply } from '../../schema/vm/vm.ts';
 import type { Session } from '../shell/session.ts';
 import { inline } from '../shell/terminal.ts';
 import { machineRows, machineStartSettings } from './machine.ts';

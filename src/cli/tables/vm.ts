@@ -1,8 +1,8 @@
 // VMs as text, for `vm list` and `vm show`.
 
-import type { VmDetailReply, VmReply } from '../../api/schema/vm.ts';
 import { roundSize } from '../../model/quantities.ts';
 import { type HostAffinity, separateLabels } from '../../model/vm/vm.ts';
+import type { VmDetailReply, VmReply } from '../../schema/vm/vm.ts';
 import type { Io } from '../shell/io.ts';
 import { columns, pairs } from '../shell/tables.ts';
 import { snapshotRows } from '../snapshots/snapshot-text.ts';

@@ -1,6 +1,6 @@
 // The warnings of the cluster status as text.
 
-import type { WarningReply } from '../../api/schema/cluster.ts';
+import type { WarningReply } from '../../schema/cluster/cluster.ts';
 import type { Io } from '../shell/io.ts';
 import { inline } from '../shell/terminal.ts';
 

@@ -1,7 +1,7 @@
 // Tasks as text.
 
-import type { TaskPageReply, TaskReply } from '../../api/schema/operations/tasks.ts';
 import { roughDuration } from '../../model/text/rough-duration.ts';
+import type { TaskPageReply, TaskReply } from '../../schema/tasks.ts';
 import type { Io } from '../shell/io.ts';
 import { columns, pairs } from '../shell/tables.ts';
 import { inline } from '../shell/terminal.ts';

@@ -3,9 +3,9 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type ApiClient, ApiError } from '../../api/client/client.ts';
 import { getTask } from '../../api/client/operations/tasks.ts';
-import type { TaskReply } from '../../api/schema/operations/tasks.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import { hasTaskEnded, taskLimits } from '../../model/operations/task.ts';
+import type { TaskReply } from '../../schema/tasks.ts';
 import type { Session } from '../shell/session.ts';
 import { eraseToEnd, inline, lineStart } from '../shell/terminal.ts';
 import { progressText } from './task-text.ts';

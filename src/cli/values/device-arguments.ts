@@ -1,10 +1,10 @@
 // The values of `--nic`, `--ip` and `--boot-order`.
 
 import { InvalidArgumentError } from '@commander-js/extra-typings';
-import type { NicRequestBody } from '../../api/schema/devices.ts';
 import type { IpConfig } from '../../model/vm/cloud-init.ts';
 import { maxNicQueues, nicModels } from '../../model/vm/nic.ts';
 import { type BootDevice, bootDevices } from '../../model/vm/vm.ts';
+import type { NicRequestBody } from '../../schema/vm/devices.ts';
 import { wholeNumber } from '../shell/arguments.ts';
 import { oneOf, Settings } from '../shell/settings.ts';
 import { yesOrNo } from '../values/quantity-arguments.ts';

@@ -4,9 +4,9 @@
 import { execFile } from 'node:child_process';
 import { constants } from 'node:fs';
 import { open } from 'node:fs/promises';
-import type { VmRequestBody } from '../../api/schema/vm-request.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import { formatProblem, signatureBytes } from '../../model/vm/image-signature.ts';
+import type { VmRequestBody } from '../../schema/vm/vm-request.ts';
 import { UsageError } from '../shell/failure.ts';
 
 /**

@@ -3,8 +3,6 @@
 // reported too.
 
 import type { ApiClient } from '../../api/client/client.ts';
-import type { HostReply } from '../../api/schema/cluster.ts';
-import type { VmReply } from '../../api/schema/vm.ts';
 import { betterCpu } from '../../model/cpu/baseline.ts';
 import { guestCpuOf } from '../../model/cpu/cpu.ts';
 import { footprintBytes } from '../../model/ha/footprint.ts';
@@ -12,6 +10,8 @@ import { imageProblem } from '../../model/storage/problem.ts';
 import { printable } from '../../model/text/printable.ts';
 import { type Offer, unmetRequirement, unmetText } from '../../model/vm/capabilities.ts';
 import { requirementsOf, type VmSpec } from '../../model/vm/vm.ts';
+import type { HostReply } from '../../schema/cluster/cluster.ts';
+import type { VmReply } from '../../schema/vm/vm.ts';
 import type { Session } from '../shell/session.ts';
 
 export async function warnIfOneHost(

@@ -1,8 +1,8 @@
 // `holdfast vm metadata get|set`: keys that other programs store in a VM's namespace object.
 
 import { Command, InvalidArgumentError } from '@commander-js/extra-typings';
-import type { MetadataOutcomeReply, MetadataValuesReply } from '../../api/schema/storage.ts';
 import { inexactNumber } from '../../model/text/exact-json.ts';
+import type { MetadataOutcomeReply, MetadataValuesReply } from '../../schema/storage/storage.ts';
 import { wholeNumber } from '../shell/arguments.ts';
 import type { OpenSession } from '../shell/command.ts';
 import { AlreadyReported } from '../shell/failure.ts';

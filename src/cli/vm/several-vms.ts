@@ -2,11 +2,11 @@
 // before the first is created. A later failure, such as a full device, leaves the VMs that were created complete.
 
 import { type ApiClient, ApiError } from '../../api/client/client.ts';
-import type { VmReply } from '../../api/schema/vm.ts';
-import type { VmRequestBody } from '../../api/schema/vm-request.ts';
 import { type ErrorCode, HoldfastError } from '../../model/errors.ts';
 import { foldName } from '../../model/names.ts';
 import { defaultPolicyName } from '../../model/policy.ts';
+import type { VmReply } from '../../schema/vm/vm.ts';
+import type { VmRequestBody } from '../../schema/vm/vm-request.ts';
 import type { ImportPlan, VmSource } from '../images/import.ts';
 import { describeError, FileError, Interrupted, UsageError } from '../shell/failure.ts';
 

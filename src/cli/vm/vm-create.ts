@@ -2,12 +2,12 @@
 
 import { type Command, Option } from '@commander-js/extra-typings';
 import type { ApiClient } from '../../api/client/client.ts';
-import type { CloudInitBody, NicRequestBody } from '../../api/schema/devices.ts';
-import type { VmReply } from '../../api/schema/vm.ts';
 import { limits } from '../../model/limits.ts';
 import type { IpConfig } from '../../model/vm/cloud-init.ts';
 import type { MachineRequest } from '../../model/vm/machine-settings.ts';
 import { type BootDevice, type RestartPriority, restartPriorities } from '../../model/vm/vm.ts';
+import type { CloudInitBody, NicRequestBody } from '../../schema/vm/devices.ts';
+import type { VmReply } from '../../schema/vm/vm.ts';
 import {
   createWithImages,
   type DiskSource,

@@ -1,25 +1,25 @@
 // The schema of the VM file: the keys of the API's request, with sizes as text and with paths of local files.
 
 import { type Static, Type } from 'typebox';
-import { closed, field, formerName, type KeyNotes, optional } from '../../api/schema/common.ts';
-import { cloudInit } from '../../api/schema/devices.ts';
+import { limits } from '../../model/limits.ts';
+import { defaultPolicy } from '../../model/policy.ts';
+import { sizeSyntax } from '../../model/quantities.ts';
+import { closed, field, formerName, type KeyNotes, optional } from '../../schema/common.ts';
+import { cloudInit } from '../../schema/vm/devices.ts';
 import {
   Iops,
   limitsMeaning,
   limitsSchema,
   machineSettings,
   vmLabels,
-} from '../../api/schema/hardware/machine.ts';
+} from '../../schema/vm/machine.ts';
 import {
   bootMeaning,
   diskKeys,
   Policy,
   policyKeys,
   VmRequestSchema,
-} from '../../api/schema/vm-request.ts';
-import { limits } from '../../model/limits.ts';
-import { defaultPolicy } from '../../model/policy.ts';
-import { sizeSyntax } from '../../model/quantities.ts';
+} from '../../schema/vm/vm-request.ts';
 import { imageFormats } from '../images/qemu-img.ts';
 
 const notesOf = (schema: object): KeyNotes => schema;

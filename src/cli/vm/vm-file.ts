@@ -3,14 +3,14 @@
 
 import { existsSync } from 'node:fs';
 import { dirname } from 'node:path';
-import type { CloudInitBody } from '../../api/schema/devices.ts';
-import type { VmRequestBody } from '../../api/schema/vm-request.ts';
 import { OfflineCheck } from '../../manager/vm/offline-check.ts';
 import { limits } from '../../model/limits.ts';
 import { foldName } from '../../model/names.ts';
 import { defaultPolicy } from '../../model/policy.ts';
 import { bandwidthKeys, bandwidthRange, type DiskLimits } from '../../model/vm/disk-settings.ts';
 import { diskFormats } from '../../model/vm/path-disk.ts';
+import type { CloudInitBody } from '../../schema/vm/devices.ts';
+import type { VmRequestBody } from '../../schema/vm/vm-request.ts';
 import { YamlFile } from '../../yaml/documents.ts';
 import { resolvePath, withHome } from '../../yaml/paths.ts';
 import type { Place } from '../../yaml/place.ts';

@@ -1,10 +1,10 @@
 // `holdfast vm set`: changes to an existing VM.
 
 import { type Command, Option } from '@commander-js/extra-typings';
-import type { NicRequestBody } from '../../api/schema/devices.ts';
-import type { VmChangeBody } from '../../api/schema/vm-change.ts';
 import { limits } from '../../model/limits.ts';
 import { firmwareKinds } from '../../model/vm/firmware.ts';
+import type { NicRequestBody } from '../../schema/vm/devices.ts';
+import type { VmChangeBody } from '../../schema/vm/vm-change.ts';
 import { wholeNumber } from '../shell/arguments.ts';
 import type { OpenSession } from '../shell/command.ts';
 import { UsageError } from '../shell/failure.ts';

@@ -2,10 +2,10 @@
 
 import { Command, Option } from '@commander-js/extra-typings';
 import type { ApiClient } from '../../api/client/client.ts';
-import type { VmStatsReply } from '../../api/schema/browser/stats.ts';
-import type { VmReply } from '../../api/schema/vm.ts';
 import { roundSize } from '../../model/quantities.ts';
 import { cdromNames } from '../../model/vm/vm.ts';
+import type { VmStatsReply } from '../../schema/monitoring/stats.ts';
+import type { VmReply } from '../../schema/vm/vm.ts';
 import { addClone } from '../clone/clone-command.ts';
 import { addConsoleCommands } from '../console/console.ts';
 import { addTimeline } from '../history/timeline-command.ts';

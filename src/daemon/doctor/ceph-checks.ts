@@ -2,8 +2,8 @@
 // a storage needs none of it.
 
 import { devNull } from 'node:os';
-import type { StorageReply } from '../../api/schema/operations/storages.ts';
 import { qemuFeatures } from '../../qemu/qemu-features.ts';
+import type { StorageReply } from '../../schema/storage/ceph.ts';
 import { isInstalled } from '../artifacts/prerequisites.ts';
 import { type Finding, findingsOf, installFix, type Subject } from './finding.ts';
 

@@ -1,8 +1,8 @@
 // What `holdfast doctor` reports, and what its checks know of the host.
 
-import type { ClusterReply } from '../../api/schema/cluster.ts';
-import type { StorageReply } from '../../api/schema/operations/storages.ts';
 import { installCommand } from '../../model/debian-packages.ts';
+import type { ClusterReply } from '../../schema/cluster/cluster.ts';
+import type { StorageReply } from '../../schema/storage/ceph.ts';
 import type { HostConfig } from '../config.ts';
 
 export type CheckName =

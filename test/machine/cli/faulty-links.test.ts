@@ -1,9 +1,9 @@
 // `host list` and `host show` name the fault of a host's storage link.
 
 import { expect, it } from 'vitest';
-import type { HostReply } from '../../../src/api/schema/cluster.ts';
 import type { Io } from '../../../src/cli/shell/io.ts';
 import { hostTable, hostText } from '../../../src/cli/tables/host.ts';
+import type { HostReply } from '../../../src/schema/cluster/cluster.ts';
 
 const io = { style: (_style: unknown, text: string) => text } as Io;
 

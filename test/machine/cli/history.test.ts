@@ -6,10 +6,10 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it, onTestFinished } from 'vitest';
 import { createClient } from '../../../src/api/client/client.ts';
-import { HistoryPageSchema, VmTimelineSchema } from '../../../src/api/schema/operations/history.ts';
-import { compileCheck } from '../../../src/api/schema/problems.ts';
 import { type ApiServer, serveApi } from '../../../src/api/server/server.ts';
 import type { ClusterEvent } from '../../../src/model/events.ts';
+import { HistoryPageSchema, VmTimelineSchema } from '../../../src/schema/monitoring/history.ts';
+import { compileCheck } from '../../../src/schema/problems.ts';
 import { FakeManager, silentLog } from './fake-manager.ts';
 import { runCaptured } from './run-cli.ts';
 

@@ -4,7 +4,7 @@
 import { createHash } from 'node:crypto';
 import { closeSync, openSync, readdirSync, readSync } from 'node:fs';
 import { join } from 'node:path';
-import type { ObjectReply } from '../../../src/api/schema/storage.ts';
+import type { ObjectReply } from '../../../src/schema/storage/storage.ts';
 
 const stripeBytes = 1024 * 1024;
 

@@ -8,7 +8,7 @@
 
 import { copyFileSync, mkdtempSync } from 'node:fs';
 import { join } from 'node:path';
-import type { ObjectReply } from '../../../src/api/schema/storage.ts';
+import type { ObjectReply } from '../../../src/schema/storage/storage.ts';
 import { SeededRandom } from '../../support/seeded-random.ts';
 import { difference, layoutOf, unnamedFiles } from './copies.ts';
 import { CounterLoad } from './counter-load.ts';

@@ -6,7 +6,7 @@ import { createBackup } from '../../../src/api/client/backup/create.ts';
 import { restoreBackup } from '../../../src/api/client/backup/repository.ts';
 import { migrateVm } from '../../../src/api/client/operations/migration.ts';
 import { getTask } from '../../../src/api/client/operations/tasks.ts';
-import type { CreatedBackupReply } from '../../../src/api/schema/backup/create.ts';
+import type { CreatedBackupReply } from '../../../src/schema/backup/create.ts';
 import { KvmMachine } from './kvm-machine.ts';
 
 const MiB = 2 ** 20;

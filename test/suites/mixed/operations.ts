@@ -16,7 +16,7 @@ import {
   revertSnapshot,
 } from '../../../src/api/client/operations/snapshots.ts';
 import { suspendVm } from '../../../src/api/client/operations/suspend.ts';
-import type { VmReply } from '../../../src/api/schema/vm.ts';
+import type { VmReply } from '../../../src/schema/vm/vm.ts';
 import type { SeededRandom } from '../../support/seeded-random.ts';
 import type { Copies } from './copies.ts';
 import { clientOf, hardDisks, MiB, type Testbed, usualIops, vmName } from './testbed.ts';

@@ -5,9 +5,9 @@ import { basename } from 'node:path';
 import { hostShutdown, setMaintenance } from '../../../src/api/client/maintenance.ts';
 import { removeSnapshot } from '../../../src/api/client/operations/snapshots.ts';
 import { listTasks } from '../../../src/api/client/operations/tasks.ts';
-import type { VmReply } from '../../../src/api/schema/vm.ts';
 import type { LabHost } from '../../../src/lab/host.ts';
 import { readArguments } from '../../../src/lab/infra/processes.ts';
+import type { VmReply } from '../../../src/schema/vm/vm.ts';
 import { clientOf, hardDisks, MiB, type Testbed, vmName } from './testbed.ts';
 
 /** Waits until all is well, and returns the VM. Only with `mayBeOff` does it get any help to run again. */

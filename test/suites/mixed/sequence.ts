@@ -4,7 +4,7 @@ import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { ApiError } from '../../../src/api/client/client.ts';
 import { suspendVm } from '../../../src/api/client/operations/suspend.ts';
-import type { VmReply } from '../../../src/api/schema/vm.ts';
+import type { VmReply } from '../../../src/schema/vm/vm.ts';
 import { SeededRandom } from '../../support/seeded-random.ts';
 import type { Findings } from '../crash/findings.ts';
 import { Copies } from './copies.ts';

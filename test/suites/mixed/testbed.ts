@@ -5,8 +5,6 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type ApiClient, ApiError, createClient } from '../../../src/api/client/client.ts';
 import { getTask } from '../../../src/api/client/operations/tasks.ts';
-import type { TaskReply } from '../../../src/api/schema/operations/tasks.ts';
-import type { VmReply } from '../../../src/api/schema/vm.ts';
 import { startReaper } from '../../../src/cli/shell/process/reaper.ts';
 import { statePaths } from '../../../src/daemon/config.ts';
 import { LabCluster } from '../../../src/lab/cluster.ts';
@@ -17,6 +15,8 @@ import { Tail } from '../../../src/lab/observe/tail.ts';
 import { holdfast } from '../../../src/lab/program.ts';
 import { waitUntil } from '../../../src/lab/waiting.ts';
 import { readScenario } from '../../../src/scenario/read.ts';
+import type { TaskReply } from '../../../src/schema/tasks.ts';
+import type { VmReply } from '../../../src/schema/vm/vm.ts';
 import { unexpectedErrorIn } from '../../../src/simulator/world/unexpected-errors.ts';
 import { buildGuest, GuestWatch } from './guest.ts';
 

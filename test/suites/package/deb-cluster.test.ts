@@ -4,7 +4,7 @@
 import { copyFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import type { VmReply } from '../../../src/api/schema/vm.ts';
+import type { VmReply } from '../../../src/schema/vm/vm.ts';
 import { stateOf, until } from '../../e2e/support/real-cluster.ts';
 import { type Container, Containers } from './support/containers.ts';
 import { eventually, here, packageFile, testedRelease } from './support/machine.ts';

@@ -1,8 +1,8 @@
 // Requests to the API of the host that served the page. Every failure is an `ApiError`.
 
 import { signal } from '@preact/signals';
-import { csrfHeader } from '../../../src/api/schema/browser/protocol.ts';
-import type { ErrorReply } from '../../../src/api/schema/common.ts';
+import type { ErrorReply } from '../../../src/schema/common.ts';
+import { csrfHeader } from '../../../src/schema/protocol.ts';
 
 export class ApiError extends Error {
   /** The HTTP status; 0 if the host did not answer. */

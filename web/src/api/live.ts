@@ -1,11 +1,8 @@
 // The live state of the cluster. Events say that something has changed; the state itself is then read from the API.
 
 import { signal } from '@preact/signals';
-import type { ClusterReply } from '../../../src/api/schema/cluster.ts';
-import type {
-  HistoryEventReply,
-  HistoryGapReply,
-} from '../../../src/api/schema/operations/history.ts';
+import type { ClusterReply } from '../../../src/schema/cluster/cluster.ts';
+import type { HistoryEventReply, HistoryGapReply } from '../../../src/schema/monitoring/history.ts';
 import { api, doubtedSessions, ownChanges } from './client.ts';
 import { readEventStream } from './event-stream.ts';
 import { startRefresher } from './refresher.ts';

@@ -1,7 +1,7 @@
 // A reply of the API that a component shows, kept up to date while the component is mounted.
 
 import { useEffect, useRef, useState } from 'preact/hooks';
-import type { HistoryEventReply } from '../../../src/api/schema/operations/history.ts';
+import type { HistoryEventReply } from '../../../src/schema/monitoring/history.ts';
 import { type ApiError, api, asApiError } from './client.ts';
 import { onEvent } from './live.ts';
 import { type Refresher, startRefresher } from './refresher.ts';

@@ -1,11 +1,11 @@
 // Who is logged in, and what that role may do. The server decides; this only explains beforehand.
 
 import { signal } from '@preact/signals';
-import { loginFragment } from '../../../src/api/schema/browser/protocol.ts';
 import type {
   BrowserLoginRequest,
   BrowserSessionReply,
-} from '../../../src/api/schema/browser/session.ts';
+} from '../../../src/schema/access/browser-session.ts';
+import { loginFragment } from '../../../src/schema/protocol.ts';
 import { type ApiError, api, asApiError, csrfToken, doubtedSessions } from './client.ts';
 
 export type Role = BrowserSessionReply['role'];

@@ -1,6 +1,6 @@
 // Follows a task that this page has begun, and reports its end.
 
-import type { TaskReply } from '../../../src/api/schema/operations/tasks.ts';
+import type { TaskReply } from '../../../src/schema/tasks.ts';
 import { ApiError, api, ownChanges, path } from './client.ts';
 
 const pollMs = 700;

@@ -1,7 +1,7 @@
 // Says when the page has lost its host, or when that host sees only part of the cluster, and links to the other hosts.
 
 import { useLocation } from 'preact-iso';
-import type { ClusterReply } from '../../../src/api/schema/cluster.ts';
+import type { ClusterReply } from '../../../src/schema/cluster/cluster.ts';
 import { cluster, gaps, lostAt } from '../api/live.ts';
 import { session } from '../api/session.ts';
 import { Notice } from '../components/states.tsx';

@@ -1,6 +1,6 @@
 // A task's state or progress, and the button that cancels it.
 
-import type { TaskReply } from '../../../src/api/schema/operations/tasks.ts';
+import type { TaskReply } from '../../../src/schema/tasks.ts';
 import { api, path } from '../api/client.ts';
 import { Badge, type Tone } from './badge.tsx';
 import { Button } from './button.tsx';

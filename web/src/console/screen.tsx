@@ -3,7 +3,7 @@
 import Rfb from '@novnc/novnc';
 import { MonitorOff } from 'lucide-preact';
 import { useEffect, useRef, useState } from 'preact/hooks';
-import type { VmReply } from '../../../src/api/schema/vm.ts';
+import type { VmReply } from '../../../src/schema/vm/vm.ts';
 import { path } from '../api/client.ts';
 import { Button } from '../components/button.tsx';
 import { Card } from '../components/card.tsx';

@@ -4,10 +4,7 @@ import '@xterm/xterm/css/xterm.css';
 import { FitAddon } from '@xterm/addon-fit';
 import { Terminal } from '@xterm/xterm';
 import { useEffect, useRef, useState } from 'preact/hooks';
-import {
-  maxWebSocketMessageBytes,
-  type SerialStatus,
-} from '../../../src/api/schema/browser/protocol.ts';
+import { maxWebSocketMessageBytes, type SerialStatus } from '../../../src/schema/protocol.ts';
 import { path } from '../api/client.ts';
 import { Card } from '../components/card.tsx';
 

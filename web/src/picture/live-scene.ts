@@ -1,9 +1,9 @@
 // The scene of a real cluster, as the answering host sees it.
 
-import type { ClusterReply, HostReply } from '../../../src/api/schema/cluster.ts';
-import type { ClusterNetworksReply } from '../../../src/api/schema/operations/why.ts';
-import type { VmReply } from '../../../src/api/schema/vm.ts';
 import { footprintBytes } from '../../../src/model/ha/footprint.ts';
+import type { ClusterReply, HostReply } from '../../../src/schema/cluster/cluster.ts';
+import type { ClusterNetworksReply } from '../../../src/schema/monitoring/why.ts';
+import type { VmReply } from '../../../src/schema/vm/vm.ts';
 import type { Scene, SceneHost, SceneVm } from './scene.ts';
 
 /** The memory of the VMs on each host, with QEMU's own. */

@@ -1,6 +1,6 @@
 // Puts the parts of an outage or a migration on a linear time axis.
 
-import type { TimelineEntryReply } from '../../../src/api/schema/operations/history.ts';
+import type { TimelineEntryReply } from '../../../src/schema/monitoring/history.ts';
 
 type Part = TimelineEntryReply['parts'][number];
 

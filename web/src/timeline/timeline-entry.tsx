@@ -1,7 +1,7 @@
 // One outage or migration: its parts drawn to scale, and the evidence on which HA restarted the VM.
 
 import { useEffect, useMemo, useState } from 'preact/hooks';
-import type { TimelineEntryReply } from '../../../src/api/schema/operations/history.ts';
+import type { TimelineEntryReply } from '../../../src/schema/monitoring/history.ts';
 import { path } from '../api/client.ts';
 import { lostAt } from '../api/live.ts';
 import { Badge, type Tone } from '../components/badge.tsx';

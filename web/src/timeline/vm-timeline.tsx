@@ -2,7 +2,7 @@
 
 import { History } from 'lucide-preact';
 import { useState } from 'preact/hooks';
-import type { VmTimelineReply } from '../../../src/api/schema/operations/history.ts';
+import type { VmTimelineReply } from '../../../src/schema/monitoring/history.ts';
 import { path } from '../api/client.ts';
 import { type Resource, useResource } from '../api/resource.ts';
 import { Button } from '../components/button.tsx';

@@ -1,7 +1,7 @@
 // Creates a VM with images on its disks. The host removes the VM if the import's connection closes early.
 
-import type { ImportBegun, ImportEnded } from '../../../src/api/schema/vm-change.ts';
-import type { VmRequestBody } from '../../../src/api/schema/vm-request.ts';
+import type { ImportBegun, ImportEnded } from '../../../src/schema/vm/vm-change.ts';
+import type { VmRequestBody } from '../../../src/schema/vm/vm-request.ts';
 import { ApiError, api, path, send } from '../api/client.ts';
 import type { Image, Part } from './image.ts';
 

@@ -1,7 +1,7 @@
 // The client call that backs up a VM.
 
-import type { BackupRequestBody } from '../../schema/backup/create.ts';
-import type { TaskReply } from '../../schema/operations/tasks.ts';
+import type { BackupRequestBody } from '../../../schema/backup/create.ts';
+import type { TaskReply } from '../../../schema/tasks.ts';
 import type { ApiClient } from '../client.ts';
 
 export function createBackup(

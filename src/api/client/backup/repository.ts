@@ -6,8 +6,8 @@ import type {
   PruneRequestBody,
   RestoreRequestBody,
   VerifyRequestBody,
-} from '../../schema/backup/backups.ts';
-import type { TaskReply } from '../../schema/operations/tasks.ts';
+} from '../../../schema/backup/backups.ts';
+import type { TaskReply } from '../../../schema/tasks.ts';
 import type { ApiClient } from '../client.ts';
 
 /** Sent as a command, because a share may take longer than a question may. */

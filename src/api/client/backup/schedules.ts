@@ -1,6 +1,6 @@
 // The client calls for backup schedules.
 
-import type { BackupScheduleBody, BackupScheduleReply } from '../../schema/backup/schedules.ts';
+import type { BackupScheduleBody, BackupScheduleReply } from '../../../schema/backup/schedules.ts';
 import type { ApiClient } from '../client.ts';
 
 const pathOf = (vm: string, name: string): string =>

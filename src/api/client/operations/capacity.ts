@@ -1,6 +1,5 @@
 // Client calls for what-if, admission control, balancing and the load of hosts.
 
-import type { HostReply } from '../../schema/cluster.ts';
 import type {
   AdmissionBody,
   AdmissionReply,
@@ -8,7 +7,8 @@ import type {
   BalancePlanReply,
   WhatIfBody,
   WhatIfReply,
-} from '../../schema/operations/capacity.ts';
+} from '../../../schema/cluster/capacity.ts';
+import type { HostReply } from '../../../schema/cluster/cluster.ts';
 import type { ApiClient } from '../client.ts';
 
 export function whatIf(client: ApiClient, body: WhatIfBody): Promise<WhatIfReply> {

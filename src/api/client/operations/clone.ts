@@ -1,7 +1,7 @@
 // The client call that clones a VM.
 
-import type { CloneRequestBody } from '../../schema/operations/clone.ts';
-import type { TaskReply } from '../../schema/operations/tasks.ts';
+import type { TaskReply } from '../../../schema/tasks.ts';
+import type { CloneRequestBody } from '../../../schema/vm/clone.ts';
 import type { ApiClient } from '../client.ts';
 
 /** The task's result is a `CloneResult`. */

@@ -3,7 +3,7 @@
 import type {
   AutoDiskBalancingReply,
   DiskBalanceReply,
-} from '../../schema/operations/disk-balance.ts';
+} from '../../../schema/storage/disk-balance.ts';
 import type { ApiClient } from '../client.ts';
 
 const path = '/v1/cluster/balance/disks';

@@ -1,7 +1,7 @@
 // The client calls that add and remove disks. See `importDisk` for a disk with content.
 
-import type { TaskReply } from '../../schema/operations/tasks.ts';
-import type { VmRequestBody } from '../../schema/vm-request.ts';
+import type { TaskReply } from '../../../schema/tasks.ts';
+import type { VmRequestBody } from '../../../schema/vm/vm-request.ts';
 import type { ApiClient } from '../client.ts';
 
 export function addDisk(

@@ -1,7 +1,7 @@
 // The client call that moves a disk.
 
-import type { DiskMoveRequestBody } from '../../schema/operations/disk-move.ts';
-import type { TaskReply } from '../../schema/operations/tasks.ts';
+import type { DiskMoveRequestBody } from '../../../schema/storage/disk-move.ts';
+import type { TaskReply } from '../../../schema/tasks.ts';
 import type { ApiClient } from '../client.ts';
 
 export function moveDisk(

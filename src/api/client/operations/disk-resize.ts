@@ -1,7 +1,7 @@
 // The client call that grows a disk.
 
-import type { DiskResizeRequestBody } from '../../schema/operations/disk-resize.ts';
-import type { TaskReply } from '../../schema/operations/tasks.ts';
+import type { DiskResizeRequestBody } from '../../../schema/storage/disk-resize.ts';
+import type { TaskReply } from '../../../schema/tasks.ts';
 import type { ApiClient } from '../client.ts';
 
 export function resizeDisk(

@@ -1,7 +1,7 @@
 // Client calls that disarm and arm HA, and set its timing profile.
 
 import type { TimingProfile } from '../../../model/settings/timing-profile.ts';
-import type { HaChangeReply, HaStatusReply } from '../../schema/operations/ha.ts';
+import type { HaChangeReply, HaStatusReply } from '../../../schema/cluster/ha.ts';
 import type { ApiClient } from '../client.ts';
 
 export function haStatus(client: ApiClient): Promise<HaStatusReply> {

@@ -6,7 +6,7 @@ import type {
   HistoryGapReply,
   HistoryPageReply,
   VmTimelineReply,
-} from '../../schema/operations/history.ts';
+} from '../../../schema/monitoring/history.ts';
 import type { ApiClient } from '../client.ts';
 import { type FollowOptions, followLines } from '../event-reader.ts';
 

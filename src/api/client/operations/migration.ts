@@ -1,6 +1,6 @@
 // Client calls for live migrations.
 
-import type { MigrationReply, MigrationRequestBody } from '../../schema/operations/migration.ts';
+import type { MigrationReply, MigrationRequestBody } from '../../../schema/vm/migration.ts';
 import type { ApiClient } from '../client.ts';
 
 const migratePath = (nameOrId: string): string => `/v1/vms/${encodeURIComponent(nameOrId)}/migrate`;

@@ -1,7 +1,7 @@
 // The client calls for a VM's snapshots. Each change is a task, whose result is `{snapshot}`.
 
-import type { SnapshotReply, SnapshotRequestBody } from '../../schema/operations/snapshots.ts';
-import type { TaskReply } from '../../schema/operations/tasks.ts';
+import type { TaskReply } from '../../../schema/tasks.ts';
+import type { SnapshotReply, SnapshotRequestBody } from '../../../schema/vm/snapshots.ts';
 import type { ApiClient } from '../client.ts';
 
 function pathOf(vm: string, snapshot?: string): string {

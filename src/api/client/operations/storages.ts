@@ -8,7 +8,7 @@ import type {
   StorageRequestBody,
   StorageSavedReply,
   StorageWriteReply,
-} from '../../schema/operations/storages.ts';
+} from '../../../schema/storage/ceph.ts';
 import type { ApiClient } from '../client.ts';
 
 const pathOf = (name: string): string => `/v1/storages/${encodeURIComponent(name)}`;

@@ -1,6 +1,6 @@
 // The client calls that suspend and resume a VM.
 
-import type { TaskReply } from '../../schema/operations/tasks.ts';
+import type { TaskReply } from '../../../schema/tasks.ts';
 import type { ApiClient } from '../client.ts';
 
 export function suspendVm(client: ApiClient, vm: string): Promise<TaskReply> {

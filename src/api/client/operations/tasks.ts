@@ -1,6 +1,6 @@
 // Client calls for tasks.
 
-import type { TaskPageReply, TaskQuery, TaskReply } from '../../schema/operations/tasks.ts';
+import type { TaskPageReply, TaskQuery, TaskReply } from '../../../schema/tasks.ts';
 import type { ApiClient } from '../client.ts';
 
 const taskPath = (id: string): string => `/v1/tasks/${encodeURIComponent(id)}`;

@@ -6,7 +6,7 @@ import type {
   WebhookReply,
   WebhookRequestBody,
   WebhookTestReply,
-} from '../../schema/operations/webhooks.ts';
+} from '../../../schema/monitoring/webhooks.ts';
 import type { ApiClient } from '../client.ts';
 
 const pathOf = (name: string): string => `/v1/webhooks/${encodeURIComponent(name)}`;

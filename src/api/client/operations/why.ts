@@ -1,6 +1,6 @@
 // Client calls that explain the state of a VM or of a host.
 
-import type { HostExplanationReply, VmExplanationReply } from '../../schema/operations/why.ts';
+import type { HostExplanationReply, VmExplanationReply } from '../../../schema/monitoring/why.ts';
 import type { ApiClient } from '../client.ts';
 
 export function whyVm(client: ApiClient, nameOrId: string): Promise<VmExplanationReply> {

@@ -1,7 +1,6 @@
 // Client calls for users, tokens, logins and the HTTPS port.
 
 import type { Role } from '../../../model/settings/access.ts';
-import type { LoginLinkReply, LoginLinkRequest } from '../../schema/browser/session.ts';
 import type {
   ApiTokenReply,
   IssuedTokenReply,
@@ -12,7 +11,8 @@ import type {
   UserChangeReply,
   UserReply,
   UserRequestBody,
-} from '../../schema/operations/access.ts';
+} from '../../../schema/access/access.ts';
+import type { LoginLinkReply, LoginLinkRequest } from '../../../schema/access/browser-session.ts';
 import type { ApiClient } from '../client.ts';
 
 export interface AccessCalls {

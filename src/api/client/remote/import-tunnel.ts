@@ -5,8 +5,8 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { createServer, type Server, type Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { nbdProtocol } from '../../schema/operations/access.ts';
-import type { ImportBegun } from '../../schema/vm-change.ts';
+import { nbdProtocol } from '../../../schema/access/access.ts';
+import type { ImportBegun } from '../../../schema/vm/vm-change.ts';
 import { request } from './transport.ts';
 
 /** The sockets exist until `use` settles, in a directory that only this user can enter. */

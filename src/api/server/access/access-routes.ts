@@ -28,7 +28,7 @@ import {
   type UserReply,
   UserRequestSchema,
   UserSchema,
-} from '../../schema/operations/access.ts';
+} from '../../../schema/access/access.ts';
 import type { App } from '../app.ts';
 import { callerOf, setToken, sourceOf } from './callers.ts';
 import type { ListenerStatus } from './https-listener.ts';

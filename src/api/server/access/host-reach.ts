@@ -1,6 +1,6 @@
 // Finds what in a request's body reaches a host itself rather than a VM. That needs `admin`, whatever the route needs.
 
-import type { NicRequestBody } from '../../schema/devices.ts';
+import type { NicRequestBody } from '../../../schema/vm/devices.ts';
 
 /** The keys of VM requests, changes, plans and disk moves that matter here. */
 interface Body {

@@ -1,9 +1,9 @@
 // The route that backs up a VM.
 
 import type { Manager } from '../../../manager/api.ts';
-import { BackupRequestSchema, CreatedBackupSchema } from '../../schema/backup/create.ts';
-import { TaskSchema } from '../../schema/operations/tasks.ts';
-import { VmParamsSchema } from '../../schema/vm-request.ts';
+import { BackupRequestSchema, CreatedBackupSchema } from '../../../schema/backup/create.ts';
+import { TaskSchema } from '../../../schema/tasks.ts';
+import { VmParamsSchema } from '../../../schema/vm/vm-request.ts';
 import { tokenOf } from '../access/callers.ts';
 import type { App } from '../app.ts';
 

@@ -12,10 +12,10 @@ import {
   PruneRequestSchema,
   RestoreRequestSchema,
   VerifyRequestSchema,
-} from '../../schema/backup/backups.ts';
-import { TaskSchema } from '../../schema/operations/tasks.ts';
-import { type Check, compileCheck, problemsText } from '../../schema/problems.ts';
-import { VmRequestSchema } from '../../schema/vm-request.ts';
+} from '../../../schema/backup/backups.ts';
+import { type Check, compileCheck, problemsText } from '../../../schema/problems.ts';
+import { TaskSchema } from '../../../schema/tasks.ts';
+import { VmRequestSchema } from '../../../schema/vm/vm-request.ts';
 import { tokenOf } from '../access/callers.ts';
 import type { App } from '../app.ts';
 

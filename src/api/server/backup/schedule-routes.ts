@@ -7,8 +7,8 @@ import {
   type BackupScheduleReply,
   BackupScheduleRequestSchema,
   BackupScheduleSchema,
-} from '../../schema/backup/schedules.ts';
-import { NothingSchema } from '../../schema/common.ts';
+} from '../../../schema/backup/schedules.ts';
+import { NothingSchema } from '../../../schema/common.ts';
 import type { App } from '../app.ts';
 
 export function addScheduleRoutes(app: App, manager: Manager): void {

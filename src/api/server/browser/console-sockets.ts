@@ -8,14 +8,14 @@ import type { Consoles } from '../../../manager/console/consoles.ts';
 import { chunkBytes } from '../../../manager/console/rpc.ts';
 import { HoldfastError } from '../../../model/errors.ts';
 import type { ConsoleChannel } from '../../../ports/hypervisor/consoles.ts';
+import { closed } from '../../../schema/common.ts';
 import {
   closeCodeBase,
   maxWebSocketMessageBytes,
   type SerialStatus,
-} from '../../schema/browser/protocol.ts';
-import { closed } from '../../schema/common.ts';
-import { defaultLogLines, LogQuerySchema } from '../../schema/console.ts';
-import { VmParamsSchema } from '../../schema/vm-request.ts';
+} from '../../../schema/protocol.ts';
+import { defaultLogLines, LogQuerySchema } from '../../../schema/vm/console.ts';
+import { VmParamsSchema } from '../../../schema/vm/vm-request.ts';
 import { tokenOf } from '../access/callers.ts';
 import type { App } from '../app.ts';
 import { assertUpgrade, webSocketProtocol } from '../console-upgrade.ts';

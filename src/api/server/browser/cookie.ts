@@ -4,7 +4,7 @@
 import { createHash, timingSafeEqual } from 'node:crypto';
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { HoldfastError } from '../../../model/errors.ts';
-import { csrfHeader } from '../../schema/browser/protocol.ts';
+import { csrfHeader } from '../../../schema/protocol.ts';
 
 /** The prefix makes browsers refuse a cookie of this name from a sibling domain, or over plain HTTP. */
 export const sessionCookieName = '__Host-holdfast';

@@ -5,7 +5,7 @@ import type { FastifyRequest } from 'fastify';
 import type { Access } from '../../../manager/access/access.ts';
 import type { IssuedToken, TokenInfo } from '../../../manager/access/tokens.ts';
 import { HoldfastError } from '../../../model/errors.ts';
-import { loginFragment } from '../../schema/browser/protocol.ts';
+import { type RevokedTokenReply, RevokedTokenSchema } from '../../../schema/access/access.ts';
 import {
   type BrowserLoginRequest,
   BrowserLoginRequestSchema,
@@ -14,8 +14,8 @@ import {
   type LoginLinkReply,
   LoginLinkRequestSchema,
   LoginLinkSchema,
-} from '../../schema/browser/session.ts';
-import { type RevokedTokenReply, RevokedTokenSchema } from '../../schema/operations/access.ts';
+} from '../../../schema/access/browser-session.ts';
+import { loginFragment } from '../../../schema/protocol.ts';
 import { callerOf, isLocal, setToken, sourceOf, tokenOf } from '../access/callers.ts';
 import type { ListenerStatus } from '../access/https-listener.ts';
 import type { App } from '../app.ts';

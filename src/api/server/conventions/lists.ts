@@ -5,7 +5,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { FastifyReply, FastifyRequest, RouteOptions } from 'fastify';
 import { type TObject, Type } from 'typebox';
 import { nameKey } from '../../../manager/name-order.ts';
-import { pageQuery } from '../../schema/operations/paging.ts';
+import { pageQuery } from '../../../schema/paging.ts';
 import { visibleJson } from '../access/viewer-replies.ts';
 import { type PageQuery, pageOf, timeKey } from './paging.ts';
 

@@ -5,8 +5,8 @@ import {
   VmStatsQuerySchema,
   type VmStatsReply,
   VmStatsSchema,
-} from '../../schema/browser/stats.ts';
-import { VmParamsSchema } from '../../schema/vm-request.ts';
+} from '../../../schema/monitoring/stats.ts';
+import { VmParamsSchema } from '../../../schema/vm/vm-request.ts';
 import type { App } from '../app.ts';
 
 export function addStatsRoute(app: App, manager: Manager): void {

@@ -3,7 +3,7 @@
 import type { Manager } from '../../../manager/api.ts';
 import { HoldfastError } from '../../../model/errors.ts';
 import { maxWebhookUrlLength } from '../../../model/monitoring/webhook.ts';
-import { NothingSchema } from '../../schema/common.ts';
+import { NothingSchema } from '../../../schema/common.ts';
 import {
   type WebhookCreationReply,
   WebhookCreationSchema,
@@ -15,7 +15,7 @@ import {
   WebhookSchema,
   type WebhookTestReply,
   WebhookTestSchema,
-} from '../../schema/operations/webhooks.ts';
+} from '../../../schema/monitoring/webhooks.ts';
 import type { App } from '../app.ts';
 
 export function addWebhookRoutes(app: App, manager: Manager): void {

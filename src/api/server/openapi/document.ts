@@ -6,7 +6,7 @@ import swagger from '@fastify/swagger';
 import fastify, { type FastifySchema } from 'fastify';
 import type { TObject } from 'typebox';
 import { version } from '../../../model/version.ts';
-import { csrfHeader } from '../../schema/browser/protocol.ts';
+import { csrfHeader } from '../../../schema/protocol.ts';
 import { roleFor } from '../access/route-roles.ts';
 import { sessionCookieName } from '../browser/cookie.ts';
 import { idempotencyKeyPattern } from '../conventions/headers.ts';

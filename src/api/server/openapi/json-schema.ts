@@ -1,16 +1,20 @@
 // Turns the API's schemas into the plain JSON Schema of the OpenAPI document.
 
 import type { TObject } from 'typebox';
-import { ClusterEventSchema, ClusterStatusSchema, HostInfoSchema } from '../../schema/cluster.ts';
-import { ErrorSchema, type KeyNotes } from '../../schema/common.ts';
-import { ObjectInfoSchema, ObjectViewSchema } from '../../schema/object.ts';
-import { ApiTokenSchema, UserSchema } from '../../schema/operations/access.ts';
-import { HistoryEventSchema } from '../../schema/operations/history.ts';
-import { MigrationSchema } from '../../schema/operations/migration.ts';
-import { TaskSchema } from '../../schema/operations/tasks.ts';
-import { PolicyInfoSchema } from '../../schema/storage.ts';
-import { VmDetailSchema, VmInfoSchema, VmSpecSchema } from '../../schema/vm.ts';
-import { VmRequestSchema } from '../../schema/vm-request.ts';
+import { ApiTokenSchema, UserSchema } from '../../../schema/access/access.ts';
+import {
+  ClusterEventSchema,
+  ClusterStatusSchema,
+  HostInfoSchema,
+} from '../../../schema/cluster/cluster.ts';
+import { ErrorSchema, type KeyNotes } from '../../../schema/common.ts';
+import { HistoryEventSchema } from '../../../schema/monitoring/history.ts';
+import { ObjectInfoSchema, ObjectViewSchema } from '../../../schema/storage/object.ts';
+import { PolicyInfoSchema } from '../../../schema/storage/storage.ts';
+import { TaskSchema } from '../../../schema/tasks.ts';
+import { MigrationSchema } from '../../../schema/vm/migration.ts';
+import { VmDetailSchema, VmInfoSchema, VmSpecSchema } from '../../../schema/vm/vm.ts';
+import { VmRequestSchema } from '../../../schema/vm/vm-request.ts';
 
 export type JsonSchema = Readonly<Record<string, unknown>>;
 

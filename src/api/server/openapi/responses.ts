@@ -2,8 +2,8 @@
 
 import type { FastifySchema } from 'fastify';
 import { type ErrorCode, errorCatalogue } from '../../../model/errors.ts';
-import { ErrorSchema } from '../../schema/common.ts';
-import { TaskSchema } from '../../schema/operations/tasks.ts';
+import { ErrorSchema } from '../../../schema/common.ts';
+import { TaskSchema } from '../../../schema/tasks.ts';
 import type { Requirement } from '../access/route-roles.ts';
 import { httpStatus } from '../error-replies.ts';
 import { type JsonSchema, jsonSchema } from './json-schema.ts';

@@ -14,7 +14,7 @@ import {
   type WhatIfReply,
   WhatIfRequestSchema,
   WhatIfSchema,
-} from '../../schema/operations/capacity.ts';
+} from '../../../schema/cluster/capacity.ts';
 import type { App } from '../app.ts';
 
 export function addCapacityRoutes(app: App, manager: Manager): void {

@@ -1,9 +1,9 @@
 // The route that clones a VM.
 
 import type { Manager } from '../../../manager/api.ts';
-import { CloneRequestSchema } from '../../schema/operations/clone.ts';
-import { TaskSchema } from '../../schema/operations/tasks.ts';
-import { VmParamsSchema } from '../../schema/vm-request.ts';
+import { TaskSchema } from '../../../schema/tasks.ts';
+import { CloneRequestSchema } from '../../../schema/vm/clone.ts';
+import { VmParamsSchema } from '../../../schema/vm/vm-request.ts';
 import { tokenOf } from '../access/callers.ts';
 import type { App } from '../app.ts';
 

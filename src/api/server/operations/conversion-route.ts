@@ -6,7 +6,7 @@ import {
   type ConversionReply,
   ConversionRequestSchema,
   ConversionSchema,
-} from '../../schema/operations/conversion.ts';
+} from '../../../schema/vm/conversion.ts';
 import type { App } from '../app.ts';
 
 export function addConversionRoute(app: App, manager: Manager): void {

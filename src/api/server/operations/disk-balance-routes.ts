@@ -2,13 +2,13 @@
 
 import type { Manager } from '../../../manager/api.ts';
 import { diskBalanceTask } from '../../../manager/tasks/cluster-tasks.ts';
-import { NothingSchema } from '../../schema/common.ts';
+import { NothingSchema } from '../../../schema/common.ts';
 import {
   type AutoDiskBalancingReply,
   AutoDiskBalancingSchema,
   type DiskBalanceReply,
   DiskBalanceSchema,
-} from '../../schema/operations/disk-balance.ts';
+} from '../../../schema/storage/disk-balance.ts';
 import type { App } from '../app.ts';
 import { namingTask } from '../tasks/task-replies.ts';
 

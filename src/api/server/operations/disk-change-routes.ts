@@ -1,9 +1,9 @@
 // Routes that add a disk to a VM or remove one. A disk with content is an import (`import-routes.ts`).
 
 import type { Manager } from '../../../manager/api.ts';
-import { DiskParamsSchema } from '../../schema/disk.ts';
-import { TaskSchema } from '../../schema/operations/tasks.ts';
-import { DiskRequestSchema, VmParamsSchema } from '../../schema/vm-request.ts';
+import { DiskParamsSchema } from '../../../schema/storage/disk.ts';
+import { TaskSchema } from '../../../schema/tasks.ts';
+import { DiskRequestSchema, VmParamsSchema } from '../../../schema/vm/vm-request.ts';
 import { tokenOf } from '../access/callers.ts';
 import type { App } from '../app.ts';
 

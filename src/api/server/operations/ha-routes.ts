@@ -1,7 +1,6 @@
 // Routes that disarm and arm HA, and set its timing profile.
 
 import type { Manager } from '../../../manager/api.ts';
-import { NothingSchema } from '../../schema/common.ts';
 import {
   DisarmRequestSchema,
   type HaChangeReply,
@@ -9,7 +8,8 @@ import {
   type HaStatusReply,
   HaStatusSchema,
   TimingRequestSchema,
-} from '../../schema/operations/ha.ts';
+} from '../../../schema/cluster/ha.ts';
+import { NothingSchema } from '../../../schema/common.ts';
 import type { App } from '../app.ts';
 
 export function addHaRoutes(app: App, manager: Manager): void {

@@ -2,7 +2,7 @@
 
 import type { Manager } from '../../../manager/api.ts';
 import type { EventFilter } from '../../../model/monitoring/history.ts';
-import { closed, VmNameOrId } from '../../schema/common.ts';
+import { closed, VmNameOrId } from '../../../schema/common.ts';
 import {
   HistoryEventSchema,
   type HistoryPageReply,
@@ -11,7 +11,7 @@ import {
   HistoryStreamQuerySchema,
   type VmTimelineReply,
   VmTimelineSchema,
-} from '../../schema/operations/history.ts';
+} from '../../../schema/monitoring/history.ts';
 import type { App } from '../app.ts';
 import type { EventStreams } from '../event-stream.ts';
 

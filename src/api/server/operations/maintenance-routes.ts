@@ -6,7 +6,7 @@ import {
   hostShutdownTask,
   maintenanceTask,
 } from '../../../manager/tasks/cluster-tasks.ts';
-import { HostParamsSchema } from '../../schema/cluster.ts';
+import { HostParamsSchema } from '../../../schema/cluster/cluster.ts';
 import {
   type ClusterShutdownReply,
   ClusterShutdownRequestSchema,
@@ -20,7 +20,7 @@ import {
   StopQuerySchema,
   type StopVerdictReply,
   StopVerdictSchema,
-} from '../../schema/operations/maintenance.ts';
+} from '../../../schema/cluster/maintenance.ts';
 import type { App } from '../app.ts';
 import { namingTask, replyAfterTask } from '../tasks/task-replies.ts';
 

@@ -2,14 +2,14 @@
 
 import type { Manager } from '../../../manager/api.ts';
 import { hostId } from '../../../model/ids.ts';
-import { NothingSchema } from '../../schema/common.ts';
+import { NothingSchema } from '../../../schema/common.ts';
 import {
   MigrationParamsSchema,
   type MigrationReply,
   MigrationRequestSchema,
   MigrationSchema,
-} from '../../schema/operations/migration.ts';
-import { VmParamsSchema as params } from '../../schema/vm-request.ts';
+} from '../../../schema/vm/migration.ts';
+import { VmParamsSchema as params } from '../../../schema/vm/vm-request.ts';
 import type { App } from '../app.ts';
 
 export function addMigrationRoutes(app: App, manager: Manager): void {

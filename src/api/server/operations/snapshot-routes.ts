@@ -4,14 +4,14 @@ import type { FastifyReply } from 'fastify';
 import { Type } from 'typebox';
 import type { Manager } from '../../../manager/api.ts';
 import type { Task } from '../../../model/operations/task.ts';
+import { TaskSchema } from '../../../schema/tasks.ts';
 import {
   RevertRequestSchema,
   SnapshotParamsSchema,
   SnapshotRequestSchema,
   SnapshotSchema,
-} from '../../schema/operations/snapshots.ts';
-import { TaskSchema } from '../../schema/operations/tasks.ts';
-import { VmParamsSchema } from '../../schema/vm-request.ts';
+} from '../../../schema/vm/snapshots.ts';
+import { VmParamsSchema } from '../../../schema/vm/vm-request.ts';
 import { tokenOf } from '../access/callers.ts';
 import type { App } from '../app.ts';
 

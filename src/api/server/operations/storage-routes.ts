@@ -1,7 +1,7 @@
 // Routes that manage named storages, and recover VMs from one.
 
 import type { Manager } from '../../../manager/api.ts';
-import { NothingSchema } from '../../schema/common.ts';
+import { NothingSchema } from '../../../schema/common.ts';
 import {
   StorageParamsSchema as params,
   StorageChangeSchema,
@@ -15,8 +15,8 @@ import {
   StorageSchema,
   type StorageWriteReply,
   StorageWriteSchema,
-} from '../../schema/operations/storages.ts';
-import { vmRequestProblem } from '../../schema/vm-request-check.ts';
+} from '../../../schema/storage/ceph.ts';
+import { vmRequestProblem } from '../../../schema/vm/vm-request-check.ts';
 import type { App } from '../app.ts';
 
 const checks =

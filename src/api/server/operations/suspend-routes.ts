@@ -3,9 +3,9 @@
 import type { Manager } from '../../../manager/api.ts';
 import { vmActionTask } from '../../../manager/tasks/vm-tasks.ts';
 import { hostId } from '../../../model/ids.ts';
-import { NothingSchema } from '../../schema/common.ts';
-import { TaskSchema } from '../../schema/operations/tasks.ts';
-import { StartRequestSchema, VmParamsSchema } from '../../schema/vm-request.ts';
+import { NothingSchema } from '../../../schema/common.ts';
+import { TaskSchema } from '../../../schema/tasks.ts';
+import { StartRequestSchema, VmParamsSchema } from '../../../schema/vm/vm-request.ts';
 import { tokenOf } from '../access/callers.ts';
 import type { App } from '../app.ts';
 import { replyWithTask } from '../tasks/task-replies.ts';

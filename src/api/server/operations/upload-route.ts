@@ -5,8 +5,8 @@ import { connect } from 'node:net';
 import { errorCodes } from 'fastify';
 import { Type } from 'typebox';
 import { HoldfastError } from '../../../model/errors.ts';
-import { closed, field } from '../../schema/common.ts';
-import { DiskParamsSchema } from '../../schema/disk.ts';
+import { closed, field } from '../../../schema/common.ts';
+import { DiskParamsSchema } from '../../../schema/storage/disk.ts';
 import type { App } from '../app.ts';
 
 const url = '/v1/imports/:vm/disks/:disk';

@@ -1,7 +1,7 @@
 // Routes that explain the state of a VM, of a host or of the networks.
 
 import type { Manager } from '../../../manager/api.ts';
-import { HostParamsSchema } from '../../schema/cluster.ts';
+import { HostParamsSchema } from '../../../schema/cluster/cluster.ts';
 import {
   type ClusterNetworksReply,
   ClusterNetworksSchema,
@@ -9,8 +9,8 @@ import {
   HostExplanationSchema,
   type VmExplanationReply,
   VmExplanationSchema,
-} from '../../schema/operations/why.ts';
-import { VmParamsSchema } from '../../schema/vm-request.ts';
+} from '../../../schema/monitoring/why.ts';
+import { VmParamsSchema } from '../../../schema/vm/vm-request.ts';
 import type { App } from '../app.ts';
 
 export function addWhyRoutes(app: App, manager: Manager): void {

@@ -4,7 +4,7 @@ import type { Manager } from '../../../manager/api.ts';
 import { HoldfastError } from '../../../model/errors.ts';
 import { hasTaskEnded, type Task } from '../../../model/operations/task.ts';
 import { includesRole } from '../../../model/settings/access.ts';
-import { NothingSchema } from '../../schema/common.ts';
+import { NothingSchema } from '../../../schema/common.ts';
 import {
   type TaskPageReply,
   TaskPageSchema,
@@ -13,7 +13,7 @@ import {
   TaskQuerySchema,
   type TaskReply,
   TaskSchema,
-} from '../../schema/operations/tasks.ts';
+} from '../../../schema/tasks.ts';
 import { callerOf } from '../access/callers.ts';
 import type { App } from '../app.ts';
 import { pageOf, timeKey } from '../conventions/paging.ts';

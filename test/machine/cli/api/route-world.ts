@@ -2,13 +2,13 @@
 // something for each route to act on.
 
 import { onTestFinished } from 'vitest';
-import { csrfHeader } from '../../../../src/api/schema/browser/protocol.ts';
 import { addRemoteAccess } from '../../../../src/api/server/access/remote-access.ts';
 import type { App } from '../../../../src/api/server/app.ts';
 import { csrfTokenOf, sessionCookieName } from '../../../../src/api/server/browser/cookie.ts';
 import { type Access, createAccess } from '../../../../src/manager/access/access.ts';
 import { hasTaskEnded } from '../../../../src/model/operations/task.ts';
 import { createSecrets } from '../../../../src/platform/secrets.ts';
+import { csrfHeader } from '../../../../src/schema/protocol.ts';
 import { cephDefinition } from '../../../../src/simulator/world/ceph/ceph.ts';
 import { Cluster } from '../../../support/cluster.ts';
 import { SeededRandom } from '../../../support/seeded-random.ts';

@@ -2,9 +2,9 @@
 
 import { cpSync } from 'node:fs';
 import { expect, test } from 'vitest';
-import { compileCheck, problemsText } from '../../../../src/api/schema/problems.ts';
-import { VmRequestSchema } from '../../../../src/api/schema/vm-request.ts';
 import { planRestore } from '../../../../src/manager/backup/repository/restore-plan.ts';
+import { compileCheck, problemsText } from '../../../../src/schema/problems.ts';
+import { VmRequestSchema } from '../../../../src/schema/vm/vm-request.ts';
 import { temporaryFolder } from '../fixture.ts';
 import { call, MiB, Site } from './fixture.ts';
 

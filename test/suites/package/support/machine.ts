@@ -2,7 +2,7 @@
 
 import { execFile } from 'node:child_process';
 import { join } from 'node:path';
-import type { HostReply } from '../../../../src/api/schema/cluster.ts';
+import type { HostReply } from '../../../../src/schema/cluster/cluster.ts';
 import type { Ran } from '../../../e2e/support/real-cluster.ts';
 
 const build = join(import.meta.dirname, '../../../../build');

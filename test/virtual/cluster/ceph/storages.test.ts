@@ -1,9 +1,9 @@
 // Adding and changing storages, adopting images, and recovering VMs from their images' metadata.
 
 import { expect, it } from 'vitest';
-import { vmRequestProblem } from '../../../../src/api/schema/vm-request-check.ts';
 import type { StorageRecoveryRequest } from '../../../../src/manager/ceph/api.ts';
 import { HoldfastError } from '../../../../src/model/errors.ts';
+import { vmRequestProblem } from '../../../../src/schema/vm/vm-request-check.ts';
 import { cephDefinition } from '../../../../src/simulator/world/ceph/ceph.ts';
 import { Cluster } from '../../../support/cluster.ts';
 

@@ -3,15 +3,15 @@
 
 import { readFileSync } from 'node:fs';
 import { expect } from 'vitest';
-import {
-  HostExplanationSchema,
-  VmExplanationSchema,
-} from '../../../../src/api/schema/operations/why.ts';
-import { compileCheck } from '../../../../src/api/schema/problems.ts';
 import type { Manager, VmRequest } from '../../../../src/manager/api.ts';
 import { hostId } from '../../../../src/model/ids.ts';
 import type { Finding } from '../../../../src/model/monitoring/explanation.ts';
 import { parseSize } from '../../../../src/model/quantities.ts';
+import {
+  HostExplanationSchema,
+  VmExplanationSchema,
+} from '../../../../src/schema/monitoring/why.ts';
+import { compileCheck } from '../../../../src/schema/problems.ts';
 import { Cluster } from '../../../support/cluster.ts';
 
 export const MiB = 2 ** 20;

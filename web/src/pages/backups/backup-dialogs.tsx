@@ -1,13 +1,10 @@
 // The dialogs that make, restore and prune backups, and choose a repository. Each closes once its task has begun.
 
 import { useState } from 'preact/hooks';
-import type { BackupReply } from '../../../../src/api/schema/backup/backups.ts';
-import type {
-  PruneTaskResult,
-  RestoreTaskResult,
-} from '../../../../src/api/schema/backup/results.ts';
-import type { TaskReply } from '../../../../src/api/schema/operations/tasks.ts';
-import type { VmReply } from '../../../../src/api/schema/vm.ts';
+import type { BackupReply } from '../../../../src/schema/backup/backups.ts';
+import type { PruneTaskResult, RestoreTaskResult } from '../../../../src/schema/backup/results.ts';
+import type { TaskReply } from '../../../../src/schema/tasks.ts';
+import type { VmReply } from '../../../../src/schema/vm/vm.ts';
 import { api, path } from '../../api/client.ts';
 import { resultOf } from '../../api/task.ts';
 import { confirm, Dialog } from '../../components/dialog.tsx';

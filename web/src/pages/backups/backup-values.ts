@@ -3,7 +3,7 @@
 import type {
   BackupScheduleBody,
   BackupScheduleReply,
-} from '../../../../src/api/schema/backup/schedules.ts';
+} from '../../../../src/schema/backup/schedules.ts';
 
 /** An empty key file: not encrypted. */
 export interface RepositoryForm {

@@ -3,9 +3,9 @@
 import './backups.css';
 import { Archive } from 'lucide-preact';
 import { useState } from 'preact/hooks';
-import type { BackupScheduleReply } from '../../../../src/api/schema/backup/schedules.ts';
-import type { TaskPageReply } from '../../../../src/api/schema/operations/tasks.ts';
-import type { VmReply } from '../../../../src/api/schema/vm.ts';
+import type { BackupScheduleReply } from '../../../../src/schema/backup/schedules.ts';
+import type { TaskPageReply } from '../../../../src/schema/tasks.ts';
+import type { VmReply } from '../../../../src/schema/vm/vm.ts';
 import { path } from '../../api/client.ts';
 import { useResource } from '../../api/resource.ts';
 import { Button } from '../../components/button.tsx';

@@ -1,7 +1,7 @@
 // The repository that the backup pages show. A cluster has no list of repositories, so the browser remembers the last.
 
 import { signal } from '@preact/signals';
-import type { BackupScheduleReply } from '../../../../src/api/schema/backup/schedules.ts';
+import type { BackupScheduleReply } from '../../../../src/schema/backup/schedules.ts';
 import { type RepositoryForm, repositoryFormOf } from './backup-values.ts';
 
 const storageKey = 'holdfast-repository';

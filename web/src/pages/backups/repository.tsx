@@ -11,10 +11,10 @@ import {
 } from 'lucide-preact';
 import type { ComponentChildren } from 'preact';
 import { useState } from 'preact/hooks';
-import type { BackupListReply, BackupReply } from '../../../../src/api/schema/backup/backups.ts';
-import type { VerifyTaskResult } from '../../../../src/api/schema/backup/results.ts';
-import type { TaskReply } from '../../../../src/api/schema/operations/tasks.ts';
-import type { VmReply } from '../../../../src/api/schema/vm.ts';
+import type { BackupListReply, BackupReply } from '../../../../src/schema/backup/backups.ts';
+import type { VerifyTaskResult } from '../../../../src/schema/backup/results.ts';
+import type { TaskReply } from '../../../../src/schema/tasks.ts';
+import type { VmReply } from '../../../../src/schema/vm/vm.ts';
 import { api } from '../../api/client.ts';
 import { useResource } from '../../api/resource.ts';
 import { refusal } from '../../api/session.ts';

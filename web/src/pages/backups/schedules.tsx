@@ -2,8 +2,8 @@
 
 import { CalendarClock, Pencil, Play, Plus, Trash2 } from 'lucide-preact';
 import { useState } from 'preact/hooks';
-import type { BackupScheduleReply as Schedule } from '../../../../src/api/schema/backup/schedules.ts';
-import type { VmReply } from '../../../../src/api/schema/vm.ts';
+import type { BackupScheduleReply as Schedule } from '../../../../src/schema/backup/schedules.ts';
+import type { VmReply } from '../../../../src/schema/vm/vm.ts';
 import { api, path } from '../../api/client.ts';
 import { Badge, type Tone } from '../../components/badge.tsx';
 import { Button } from '../../components/button.tsx';

@@ -4,7 +4,7 @@ import { useEffect, useState } from 'preact/hooks';
 import type {
   HistoryEventReply,
   HistoryPageReply,
-} from '../../../../src/api/schema/operations/history.ts';
+} from '../../../../src/schema/monitoring/history.ts';
 import { type ApiError, api, asApiError } from '../../api/client.ts';
 import { onEvent } from '../../api/live.ts';
 import { type Feed, type FeedFilter, matches, withEvents, withFirstPage } from './feed-merge.ts';

@@ -1,7 +1,7 @@
 // Events, one to a row.
 
-import type { HistoryEventReply } from '../../../../src/api/schema/operations/history.ts';
 import { eventKey } from '../../../../src/model/monitoring/history.ts';
+import type { HistoryEventReply } from '../../../../src/schema/monitoring/history.ts';
 import { path } from '../../api/client.ts';
 import { Badge, type Tone } from '../../components/badge.tsx';
 import { Sentence } from '../../components/states.tsx';

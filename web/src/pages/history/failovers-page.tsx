@@ -8,7 +8,7 @@ import type {
   HistoryPageReply,
   TimelineEntryReply,
   VmTimelineReply,
-} from '../../../../src/api/schema/operations/history.ts';
+} from '../../../../src/schema/monitoring/history.ts';
 import { type ApiError, api, asApiError, path } from '../../api/client.ts';
 import { onEvent } from '../../api/live.ts';
 import { startRefresher } from '../../api/refresher.ts';

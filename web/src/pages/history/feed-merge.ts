@@ -1,10 +1,10 @@
 // Merges pages of the history with live events, which overlap and arrive out of order.
 
+import { eventKey, isOfType } from '../../../../src/model/monitoring/history.ts';
 import type {
   HistoryEventReply,
   HistoryPageReply,
-} from '../../../../src/api/schema/operations/history.ts';
-import { eventKey, isOfType } from '../../../../src/model/monitoring/history.ts';
+} from '../../../../src/schema/monitoring/history.ts';
 
 /** As in `GET /v1/history`, with one value each. An empty value matches all. */
 export type FeedFilter = Readonly<Record<'type' | 'host' | 'vm' | 'until', string>>;

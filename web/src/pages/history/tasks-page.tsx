@@ -2,7 +2,7 @@
 
 import { ListChecks } from 'lucide-preact';
 import { useState } from 'preact/hooks';
-import type { TaskPageReply, TaskReply } from '../../../../src/api/schema/operations/tasks.ts';
+import type { TaskPageReply, TaskReply } from '../../../../src/schema/tasks.ts';
 import { path } from '../../api/client.ts';
 import { useResource } from '../../api/resource.ts';
 import { Button } from '../../components/button.tsx';

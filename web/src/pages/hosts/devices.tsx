@@ -1,7 +1,7 @@
 // The storage devices of one host or of all.
 
 import { HardDrive } from 'lucide-preact';
-import type { HostReply } from '../../../../src/api/schema/cluster.ts';
+import type { HostReply } from '../../../../src/schema/cluster/cluster.ts';
 import { path } from '../../api/client.ts';
 import { Badge } from '../../components/badge.tsx';
 import { EmptyState } from '../../components/states.tsx';

@@ -1,6 +1,6 @@
 // The answer of `host why`: each finding with its evidence, what happens next, and what a person can do.
 
-import type { HostExplanationReply } from '../../../../src/api/schema/operations/why.ts';
+import type { HostExplanationReply } from '../../../../src/schema/monitoring/why.ts';
 import { Notice, Sentence } from '../../components/states.tsx';
 import { formatTime } from '../../format.ts';
 

@@ -2,9 +2,9 @@
 
 import { ScrollText, Server } from 'lucide-preact';
 import { useRoute } from 'preact-iso';
-import type { HostReply } from '../../../../src/api/schema/cluster.ts';
-import type { HostExplanationReply } from '../../../../src/api/schema/operations/why.ts';
-import type { VmReply } from '../../../../src/api/schema/vm.ts';
+import type { HostReply } from '../../../../src/schema/cluster/cluster.ts';
+import type { HostExplanationReply } from '../../../../src/schema/monitoring/why.ts';
+import type { VmReply } from '../../../../src/schema/vm/vm.ts';
 import { path } from '../../api/client.ts';
 import { cluster } from '../../api/live.ts';
 import { useResource } from '../../api/resource.ts';

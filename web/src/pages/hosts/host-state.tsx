@@ -1,6 +1,6 @@
 // A host's state in vSphere's words.
 
-import type { HostReply } from '../../../../src/api/schema/cluster.ts';
+import type { HostReply } from '../../../../src/schema/cluster/cluster.ts';
 import { Badge, type Tone } from '../../components/badge.tsx';
 
 const states: Readonly<Record<HostReply['state'], readonly [string, Tone]>> = {

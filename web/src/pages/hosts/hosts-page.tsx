@@ -1,8 +1,8 @@
 // The hosts of the cluster, their devices, and what their failure would cost.
 
 import { useLocation } from 'preact-iso';
-import type { HostReply } from '../../../../src/api/schema/cluster.ts';
-import type { VmReply } from '../../../../src/api/schema/vm.ts';
+import type { HostReply } from '../../../../src/schema/cluster/cluster.ts';
+import type { VmReply } from '../../../../src/schema/vm/vm.ts';
 import { path } from '../../api/client.ts';
 import { cluster } from '../../api/live.ts';
 import { useResource } from '../../api/resource.ts';

@@ -2,11 +2,11 @@
 
 import { Wrench } from 'lucide-preact';
 import { useState } from 'preact/hooks';
-import type { HostReply } from '../../../../src/api/schema/cluster.ts';
+import type { HostReply } from '../../../../src/schema/cluster/cluster.ts';
 import type {
   MaintenanceReply,
   StopVerdictReply,
-} from '../../../../src/api/schema/operations/maintenance.ts';
+} from '../../../../src/schema/cluster/maintenance.ts';
 import { api, path } from '../../api/client.ts';
 import { useResource } from '../../api/resource.ts';
 import { Badge } from '../../components/badge.tsx';

@@ -1,8 +1,8 @@
 // What would become of the VMs if hosts failed now. It only asks, and changes nothing.
 
 import { useEffect, useState } from 'preact/hooks';
-import type { ClusterReply } from '../../../../src/api/schema/cluster.ts';
-import type { WhatIfBody, WhatIfReply } from '../../../../src/api/schema/operations/capacity.ts';
+import type { WhatIfBody, WhatIfReply } from '../../../../src/schema/cluster/capacity.ts';
+import type { ClusterReply } from '../../../../src/schema/cluster/cluster.ts';
 import { type ApiError, api, asApiError, path } from '../../api/client.ts';
 import { cluster } from '../../api/live.ts';
 import { Badge } from '../../components/badge.tsx';

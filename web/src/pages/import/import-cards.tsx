@@ -1,6 +1,6 @@
 // The parts of the import form: the network cards, the files, and what is left out.
 
-import type { ConversionReply } from '../../../../src/api/schema/operations/conversion.ts';
+import type { ConversionReply } from '../../../../src/schema/vm/conversion.ts';
 import { Badge } from '../../components/badge.tsx';
 import { Card } from '../../components/card.tsx';
 import { binder, CheckField, SelectField, TextField } from '../../components/fields.tsx';

@@ -2,7 +2,7 @@
 
 import { useEffect, useMemo, useState } from 'preact/hooks';
 import { useLocation } from 'preact-iso';
-import type { ConversionReply } from '../../../../src/api/schema/operations/conversion.ts';
+import type { ConversionReply } from '../../../../src/schema/vm/conversion.ts';
 import { type ApiError, api, asApiError, path } from '../../api/client.ts';
 import { Button } from '../../components/button.tsx';
 import { Card, Facts } from '../../components/card.tsx';

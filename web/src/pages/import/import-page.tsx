@@ -3,7 +3,7 @@
 import '../vms/vms.css';
 import { Lock } from 'lucide-preact';
 import { useRef, useState } from 'preact/hooks';
-import type { ConversionReply } from '../../../../src/api/schema/operations/conversion.ts';
+import type { ConversionReply } from '../../../../src/schema/vm/conversion.ts';
 import { type ApiError, asApiError } from '../../api/client.ts';
 import { refusal } from '../../api/session.ts';
 import { Card } from '../../components/card.tsx';

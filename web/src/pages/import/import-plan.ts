@@ -1,7 +1,7 @@
 // From a converted definition and the user's choices to the request that creates the VM.
 
-import type { ConversionReply } from '../../../../src/api/schema/operations/conversion.ts';
-import type { VmRequestBody } from '../../../../src/api/schema/vm-request.ts';
+import type { ConversionReply } from '../../../../src/schema/vm/conversion.ts';
+import type { VmRequestBody } from '../../../../src/schema/vm/vm-request.ts';
 import { formatBytes } from '../../format.ts';
 import { openEfivars, openTpmState } from '../../upload/firmware-state.ts';
 import { type Image, openImage, openIso, rawImage } from '../../upload/image.ts';

@@ -1,8 +1,8 @@
 // What the connected hosts have, and how much of it the VMs take.
 
-import type { ClusterReply, HostReply } from '../../../../src/api/schema/cluster.ts';
-import type { AdmissionReply } from '../../../../src/api/schema/operations/capacity.ts';
-import type { VmReply } from '../../../../src/api/schema/vm.ts';
+import type { AdmissionReply } from '../../../../src/schema/cluster/capacity.ts';
+import type { ClusterReply, HostReply } from '../../../../src/schema/cluster/cluster.ts';
+import type { VmReply } from '../../../../src/schema/vm/vm.ts';
 import { useResource } from '../../api/resource.ts';
 import { Card, Facts } from '../../components/card.tsx';
 import { Progress } from '../../components/progress.tsx';

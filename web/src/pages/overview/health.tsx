@@ -10,7 +10,7 @@ import {
   TriangleAlert,
 } from 'lucide-preact';
 import { useState } from 'preact/hooks';
-import type { ClusterReply, WarningReply } from '../../../../src/api/schema/cluster.ts';
+import type { ClusterReply, WarningReply } from '../../../../src/schema/cluster/cluster.ts';
 import type { Tone } from '../../components/badge.tsx';
 import { Button } from '../../components/button.tsx';
 import { Card } from '../../components/card.tsx';

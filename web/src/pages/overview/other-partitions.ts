@@ -1,6 +1,6 @@
 // The master keeps a VM that runs in another HA partition on its wait list, in case that VM fails. It is not down.
 
-import type { ClusterReply, WarningReply } from '../../../../src/api/schema/cluster.ts';
+import type { ClusterReply, WarningReply } from '../../../../src/schema/cluster/cluster.ts';
 import { fewNames } from '../../picture/scene-text.ts';
 
 /** The host that the master sees renewing the VM's lock from another partition, going by its reason to wait. */

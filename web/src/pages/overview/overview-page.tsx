@@ -1,10 +1,10 @@
 // The first page: whether the cluster is healthy, what it looks like, and what needs attention.
 
 import { useMemo } from 'preact/hooks';
-import type { ClusterReply } from '../../../../src/api/schema/cluster.ts';
-import type { HistoryPageReply } from '../../../../src/api/schema/operations/history.ts';
-import type { ClusterNetworksReply } from '../../../../src/api/schema/operations/why.ts';
-import type { VmReply } from '../../../../src/api/schema/vm.ts';
+import type { ClusterReply } from '../../../../src/schema/cluster/cluster.ts';
+import type { HistoryPageReply } from '../../../../src/schema/monitoring/history.ts';
+import type { ClusterNetworksReply } from '../../../../src/schema/monitoring/why.ts';
+import type { VmReply } from '../../../../src/schema/vm/vm.ts';
 import { cluster } from '../../api/live.ts';
 import { useResource } from '../../api/resource.ts';
 import { Card } from '../../components/card.tsx';

@@ -1,6 +1,6 @@
 // The cluster's timing profile, and the switch between the two.
 
-import type { HaChangeReply } from '../../../../src/api/schema/operations/ha.ts';
+import type { HaChangeReply } from '../../../../src/schema/cluster/ha.ts';
 import { api } from '../../api/client.ts';
 import { Button } from '../../components/button.tsx';
 import { confirm } from '../../components/dialog.tsx';

@@ -2,7 +2,7 @@
 
 import { Box, Copy, HardDrive, Layers, type LucideIcon, Scale, Vote } from 'lucide-preact';
 import type { ComponentChildren } from 'preact';
-import type { ObjectReply } from '../../../../src/api/schema/storage.ts';
+import type { ObjectReply } from '../../../../src/schema/storage/storage.ts';
 import { path } from '../../api/client.ts';
 import { Badge, type Tone } from '../../components/badge.tsx';
 import { Progress } from '../../components/progress.tsx';

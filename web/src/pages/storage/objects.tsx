@@ -3,7 +3,7 @@
 import { Box, ChevronRight } from 'lucide-preact';
 import { useMemo, useState } from 'preact/hooks';
 import { useLocation } from 'preact-iso';
-import type { ObjectReply } from '../../../../src/api/schema/storage.ts';
+import type { ObjectReply } from '../../../../src/schema/storage/storage.ts';
 import { path } from '../../api/client.ts';
 import { useResource } from '../../api/resource.ts';
 import { Badge } from '../../components/badge.tsx';

@@ -5,7 +5,7 @@ import type {
   StorageReply,
   StorageSavedReply,
   StorageWriteReply,
-} from '../../../../src/api/schema/operations/storages.ts';
+} from '../../../../src/schema/storage/ceph.ts';
 import { api, path } from '../../api/client.ts';
 import { useResource } from '../../api/resource.ts';
 import { Badge } from '../../components/badge.tsx';

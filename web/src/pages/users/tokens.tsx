@@ -7,7 +7,7 @@ import type {
   IssuedTokenReply,
   RevokedTokenReply,
   UserReply,
-} from '../../../../src/api/schema/operations/access.ts';
+} from '../../../../src/schema/access/access.ts';
 import { api, path } from '../../api/client.ts';
 import { useResource } from '../../api/resource.ts';
 import { type Role, session } from '../../api/session.ts';

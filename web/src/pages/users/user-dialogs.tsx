@@ -1,8 +1,8 @@
 // The dialogs that create a user, and change a role or a password.
 
 import { useState } from 'preact/hooks';
-import type { UserChangeReply, UserReply } from '../../../../src/api/schema/operations/access.ts';
 import { accessLimits } from '../../../../src/model/settings/access.ts';
+import type { UserChangeReply, UserReply } from '../../../../src/schema/access/access.ts';
 import { api, path } from '../../api/client.ts';
 import type { Role } from '../../api/session.ts';
 import { Dialog } from '../../components/dialog.tsx';

@@ -3,7 +3,7 @@
 import { KeyRound, Plus, Shield, Trash2 } from 'lucide-preact';
 import type { ComponentChildren } from 'preact';
 import { useState } from 'preact/hooks';
-import type { UserChangeReply, UserReply } from '../../../../src/api/schema/operations/access.ts';
+import type { UserChangeReply, UserReply } from '../../../../src/schema/access/access.ts';
 import { api, path } from '../../api/client.ts';
 import { useResource } from '../../api/resource.ts';
 import { session } from '../../api/session.ts';

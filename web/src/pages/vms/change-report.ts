@@ -1,7 +1,7 @@
 // Says what has become of a change of a VM.
 
-import type { TaskReply } from '../../../../src/api/schema/operations/tasks.ts';
-import type { VmReply } from '../../../../src/api/schema/vm.ts';
+import type { TaskReply } from '../../../../src/schema/tasks.ts';
+import type { VmReply } from '../../../../src/schema/vm/vm.ts';
 import { resultOf } from '../../api/task.ts';
 import { toast, toastError } from '../../components/toast.tsx';
 

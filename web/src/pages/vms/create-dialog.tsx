@@ -2,7 +2,7 @@
 
 import { useEffect, useMemo, useState } from 'preact/hooks';
 import { useLocation } from 'preact-iso';
-import type { VmRequestBody } from '../../../../src/api/schema/vm-request.ts';
+import type { VmRequestBody } from '../../../../src/schema/vm/vm-request.ts';
 import { api, path } from '../../api/client.ts';
 import { Dialog } from '../../components/dialog.tsx';
 import { CheckField, optionsFrom, SelectField, TextField } from '../../components/fields.tsx';

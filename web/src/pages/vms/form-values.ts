@@ -1,8 +1,8 @@
 // Between the texts of a VM's form and the API. A change keeps whatever the form does not show.
 
-import type { VmReply } from '../../../../src/api/schema/vm.ts';
-import type { VmChangeBody } from '../../../../src/api/schema/vm-change.ts';
-import type { VmRequestBody } from '../../../../src/api/schema/vm-request.ts';
+import type { VmReply } from '../../../../src/schema/vm/vm.ts';
+import type { VmChangeBody } from '../../../../src/schema/vm/vm-change.ts';
+import type { VmRequestBody } from '../../../../src/schema/vm/vm-request.ts';
 
 type Spec = VmReply['spec'];
 type Nic = NonNullable<Spec['nics']>[number];

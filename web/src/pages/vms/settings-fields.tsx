@@ -1,6 +1,6 @@
 // The settings that both the creation and the editing of a VM offer.
 
-import type { VmReply } from '../../../../src/api/schema/vm.ts';
+import type { VmReply } from '../../../../src/schema/vm/vm.ts';
 import { cluster } from '../../api/live.ts';
 import { binder, CheckField, SelectField, TextField } from '../../components/fields.tsx';
 import { type Card, type CloudInitForm, type Rules, userNetwork } from './form-values.ts';

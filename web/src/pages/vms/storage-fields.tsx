@@ -1,6 +1,6 @@
 // The choice of where new disks are created.
 
-import type { StorageReply } from '../../../../src/api/schema/operations/storages.ts';
+import type { StorageReply } from '../../../../src/schema/storage/ceph.ts';
 import { useResource } from '../../api/resource.ts';
 import { SelectField } from '../../components/fields.tsx';
 

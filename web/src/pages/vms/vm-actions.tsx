@@ -14,8 +14,8 @@ import {
 } from 'lucide-preact';
 import { useState } from 'preact/hooks';
 import { useLocation } from 'preact-iso';
-import type { TaskReply } from '../../../../src/api/schema/operations/tasks.ts';
-import type { VmReply } from '../../../../src/api/schema/vm.ts';
+import type { TaskReply } from '../../../../src/schema/tasks.ts';
+import type { VmReply } from '../../../../src/schema/vm/vm.ts';
 import { api, path } from '../../api/client.ts';
 import { resultOf } from '../../api/task.ts';
 import { Button } from '../../components/button.tsx';

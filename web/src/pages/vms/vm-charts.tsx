@@ -3,7 +3,7 @@
 import 'uplot/dist/uPlot.min.css';
 import { useEffect, useRef } from 'preact/hooks';
 import UPlot from 'uplot';
-import type { VmStatsReply } from '../../../../src/api/schema/browser/stats.ts';
+import type { VmStatsReply } from '../../../../src/schema/monitoring/stats.ts';
 import { path } from '../../api/client.ts';
 import { useResource } from '../../api/resource.ts';
 import { isDark } from '../../app/theme.ts';

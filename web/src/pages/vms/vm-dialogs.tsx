@@ -2,7 +2,7 @@
 
 import { useEffect, useState } from 'preact/hooks';
 import { useLocation } from 'preact-iso';
-import type { VmReply } from '../../../../src/api/schema/vm.ts';
+import type { VmReply } from '../../../../src/schema/vm/vm.ts';
 import { ApiError, api, path, send } from '../../api/client.ts';
 import { cluster } from '../../api/live.ts';
 import { Dialog } from '../../components/dialog.tsx';

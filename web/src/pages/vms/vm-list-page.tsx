@@ -4,7 +4,7 @@ import './vms.css';
 import { Import, Monitor, Plus, SearchX } from 'lucide-preact';
 import { useMemo, useState } from 'preact/hooks';
 import { ErrorBoundary, lazy, useLocation } from 'preact-iso';
-import type { VmReply } from '../../../../src/api/schema/vm.ts';
+import type { VmReply } from '../../../../src/schema/vm/vm.ts';
 import { path } from '../../api/client.ts';
 import { useResource } from '../../api/resource.ts';
 import { Button } from '../../components/button.tsx';

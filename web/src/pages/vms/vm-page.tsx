@@ -3,7 +3,7 @@
 import './vms.css';
 import { Lock } from 'lucide-preact';
 import { ErrorBoundary, lazy, useRoute } from 'preact-iso';
-import type { VmDetailReply } from '../../../../src/api/schema/vm.ts';
+import type { VmDetailReply } from '../../../../src/schema/vm/vm.ts';
 import { path } from '../../api/client.ts';
 import { useResource } from '../../api/resource.ts';
 import { refusal } from '../../api/session.ts';

@@ -1,7 +1,7 @@
 // A VM's state, protection and redundancy, each in a word.
 
 import { Fragment } from 'preact';
-import type { VmReply } from '../../../../src/api/schema/vm.ts';
+import type { VmReply } from '../../../../src/schema/vm/vm.ts';
 import { Badge, type Tone } from '../../components/badge.tsx';
 import { hostInOtherPartition } from '../overview/other-partitions.ts';
 

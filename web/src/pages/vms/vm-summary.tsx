@@ -1,9 +1,9 @@
 // A VM's summary: why it is in its state, its charts, and its definition.
 
 import { lazy } from 'preact-iso';
-import type { MigrationReply } from '../../../../src/api/schema/operations/migration.ts';
-import type { VmExplanationReply } from '../../../../src/api/schema/operations/why.ts';
-import type { VmReply } from '../../../../src/api/schema/vm.ts';
+import type { VmExplanationReply } from '../../../../src/schema/monitoring/why.ts';
+import type { MigrationReply } from '../../../../src/schema/vm/migration.ts';
+import type { VmReply } from '../../../../src/schema/vm/vm.ts';
 import { api, path } from '../../api/client.ts';
 import { useResource } from '../../api/resource.ts';
 import { Button } from '../../components/button.tsx';

@@ -1,7 +1,7 @@
 // The progress of a VM's tasks.
 
-import type { TaskPageReply } from '../../../../src/api/schema/operations/tasks.ts';
-import type { VmReply } from '../../../../src/api/schema/vm.ts';
+import type { TaskPageReply } from '../../../../src/schema/tasks.ts';
+import type { VmReply } from '../../../../src/schema/vm/vm.ts';
 import { path } from '../../api/client.ts';
 import { useResource } from '../../api/resource.ts';
 import { Card } from '../../components/card.tsx';

@@ -1,9 +1,9 @@
 // The dialog that clones a VM, a template or a snapshot. It closes once the task has begun.
 
 import { useState } from 'preact/hooks';
-import type { CloneResult } from '../../../../../src/api/schema/operations/clone.ts';
-import type { TaskReply } from '../../../../../src/api/schema/operations/tasks.ts';
-import type { VmReply } from '../../../../../src/api/schema/vm.ts';
+import type { TaskReply } from '../../../../../src/schema/tasks.ts';
+import type { CloneResult } from '../../../../../src/schema/vm/clone.ts';
+import type { VmReply } from '../../../../../src/schema/vm/vm.ts';
 import { api, path } from '../../../api/client.ts';
 import { resultOf } from '../../../api/task.ts';
 import { Dialog } from '../../../components/dialog.tsx';

@@ -1,6 +1,6 @@
 // The form that clones a VM, and its request.
 
-import type { CloneRequestBody } from '../../../../../src/api/schema/operations/clone.ts';
+import type { CloneRequestBody } from '../../../../../src/schema/vm/clone.ts';
 import { type CloudInitForm, cloudInitRequest, noCloudInit } from '../form-values.ts';
 
 export interface CloneForm {

@@ -1,6 +1,6 @@
 // The fields of a VM's CPU model and flags. Each model says which hosts lack it.
 
-import type { HostReply } from '../../../../../src/api/schema/cluster.ts';
+import type { HostReply } from '../../../../../src/schema/cluster/cluster.ts';
 import { useResource } from '../../../api/resource.ts';
 import { binder, type Option, SelectField, TextField } from '../../../components/fields.tsx';
 import type { Machine } from './machine-values.ts';

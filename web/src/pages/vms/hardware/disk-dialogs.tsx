@@ -1,8 +1,8 @@
 // The dialogs that add, grow, move, change and remove a disk. Each closes once its task has begun.
 
 import { useState } from 'preact/hooks';
-import type { TaskReply } from '../../../../../src/api/schema/operations/tasks.ts';
-import type { VmReply } from '../../../../../src/api/schema/vm.ts';
+import type { TaskReply } from '../../../../../src/schema/tasks.ts';
+import type { VmReply } from '../../../../../src/schema/vm/vm.ts';
 import { api, path } from '../../../api/client.ts';
 import { refusal } from '../../../api/session.ts';
 import { confirm, Dialog } from '../../../components/dialog.tsx';

@@ -1,7 +1,7 @@
 // Between the API and the texts that show and change a disk.
 
-import type { VmReply } from '../../../../../src/api/schema/vm.ts';
-import type { VmChangeBody } from '../../../../../src/api/schema/vm-change.ts';
+import type { VmReply } from '../../../../../src/schema/vm/vm.ts';
+import type { VmChangeBody } from '../../../../../src/schema/vm/vm-change.ts';
 import { formatBytes, plural } from '../../../format.ts';
 
 export type Disk = VmReply['spec']['disks'][number];

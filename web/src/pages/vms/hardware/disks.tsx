@@ -3,7 +3,7 @@
 import { ArrowRightLeft, Maximize2, Pencil, Plus, Trash2 } from 'lucide-preact';
 import type { ComponentType } from 'preact';
 import { useState } from 'preact/hooks';
-import type { VmReply } from '../../../../../src/api/schema/vm.ts';
+import type { VmReply } from '../../../../../src/schema/vm/vm.ts';
 import { api, path } from '../../../api/client.ts';
 import { Badge } from '../../../components/badge.tsx';
 import { Button } from '../../../components/button.tsx';

@@ -2,7 +2,7 @@
 
 import { Pencil } from 'lucide-preact';
 import { useState } from 'preact/hooks';
-import type { VmReply } from '../../../../../src/api/schema/vm.ts';
+import type { VmReply } from '../../../../../src/schema/vm/vm.ts';
 import { Button } from '../../../components/button.tsx';
 import { Card, Facts } from '../../../components/card.tsx';
 import { Notice } from '../../../components/states.tsx';

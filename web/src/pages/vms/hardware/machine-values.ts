@@ -1,7 +1,7 @@
 // Between the API and the form of a VM's firmware, machine settings, tags and description.
 
-import type { VmReply } from '../../../../../src/api/schema/vm.ts';
-import type { VmChangeBody } from '../../../../../src/api/schema/vm-change.ts';
+import type { VmReply } from '../../../../../src/schema/vm/vm.ts';
+import type { VmChangeBody } from '../../../../../src/schema/vm/vm-change.ts';
 
 type Spec = Partial<VmReply['spec']>;
 

@@ -2,7 +2,7 @@
 
 import { Plus, Trash2 } from 'lucide-preact';
 import { useState } from 'preact/hooks';
-import type { VmReply } from '../../../../../src/api/schema/vm.ts';
+import type { VmReply } from '../../../../../src/schema/vm/vm.ts';
 import { api, path } from '../../../api/client.ts';
 import { refusal } from '../../../api/session.ts';
 import { Button } from '../../../components/button.tsx';

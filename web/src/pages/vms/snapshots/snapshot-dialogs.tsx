@@ -1,10 +1,10 @@
 // The dialogs that take, revert to and remove a snapshot. Each closes once its task has begun.
 
 import { useState } from 'preact/hooks';
-import type { SnapshotReply } from '../../../../../src/api/schema/operations/snapshots.ts';
-import type { TaskReply } from '../../../../../src/api/schema/operations/tasks.ts';
-import type { VmReply } from '../../../../../src/api/schema/vm.ts';
 import { disksAddedSince } from '../../../../../src/model/snapshots/snapshot.ts';
+import type { TaskReply } from '../../../../../src/schema/tasks.ts';
+import type { SnapshotReply } from '../../../../../src/schema/vm/snapshots.ts';
+import type { VmReply } from '../../../../../src/schema/vm/vm.ts';
 import { api, path } from '../../../api/client.ts';
 import { confirm, Dialog } from '../../../components/dialog.tsx';
 import { binder, CheckField, TextField } from '../../../components/fields.tsx';

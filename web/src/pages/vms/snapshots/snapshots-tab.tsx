@@ -2,8 +2,8 @@
 
 import { Camera, Copy, History, Trash2 } from 'lucide-preact';
 import { useState } from 'preact/hooks';
-import type { SnapshotReply } from '../../../../../src/api/schema/operations/snapshots.ts';
-import type { VmReply } from '../../../../../src/api/schema/vm.ts';
+import type { SnapshotReply } from '../../../../../src/schema/vm/snapshots.ts';
+import type { VmReply } from '../../../../../src/schema/vm/vm.ts';
 import { Badge } from '../../../components/badge.tsx';
 import { Button } from '../../../components/button.tsx';
 import { Card } from '../../../components/card.tsx';

@@ -1,0 +1,136 @@
+// Schemas of users, tokens, logins and the HTTPS port.
+
+import { type Static, Type } from 'typebox';
+import { accessLimits, defaultHttpsPort, roles } from '../../model/settings/access.ts';
+import {
+  between,
+  boolean,
+  closed,
+  type DeepReadonly,
+  Flag,
+  field,
+  integer,
+  nullable,
+  optional,
+  text,
+  textOrNull,
+  texts,
+  VmName,
+} from '../common.ts';
+
+/** The protocol that a client names in its `Upgrade` header to reach a disk of an import. */
+export const nbdProtocol = 'nbd';
+
+const Role = Type.Enum([...roles], { description: 'viewer, operator or admin' });
+const UserNameOrId = Type.String({
+  minLength: 1,
+  maxLength: 128,
+  description: 'the name or the id of a user',
+});
+const newPassword = text(
+  `The new password, of ${accessLimits.minPasswordLength} to ${accessLimits.maxPasswordLength} characters.`,
+);
+
+const saved = {
+  durableOn: texts('Hosts that have saved the change.'),
+  pendingOn: texts('Hosts that have not. They act as before until they are reached again.'),
+};
+
+const user = {
+  id: text('Id of the user.'),
+  name: text('Name of the user.'),
+  role: field(Role, 'What the user may do.'),
+  createdAt: integer('When the user was created, in milliseconds since 1970.'),
+  duplicate: boolean('Another user, created in another partition, has the same name.'),
+};
+
+const token = {
+  id: text('Id of the token. It is not secret.'),
+  name: text('What the token is for, or where the login came from.'),
+  kind: field(Type.Enum(['login', 'api']), 'The token of a login also ends with its password.'),
+  user: text('Name of its user.'),
+  userId: text('Id of its user.'),
+  role: field(Role, "The lower of the token's role and its user's."),
+  createdAt: integer('When it was created, in milliseconds since 1970.'),
+  expiresAt: integer('When it expires.'),
+};
+
+export const UserSchema = closed(user);
+export const UserChangeSchema = closed({ ...user, ...saved });
+export const UserParamsSchema = closed({ user: UserNameOrId });
+export const UserRequestSchema = closed({
+  name: field(VmName, 'Name of the user.'),
+  role: user.role,
+  password: newPassword,
+});
+export const RoleRequestSchema = closed({ role: user.role });
+export const PasswordRequestSchema = closed({ password: newPassword });
+export const OwnPasswordRequestSchema = closed({
+  currentPassword: text('The present password.'),
+  password: newPassword,
+});
+export const LoginRequestSchema = closed({
+  user: field(UserNameOrId, 'Name of the user.'),
+  password: text('The password.'),
+});
+
+export const ApiTokenSchema = closed(token);
+export const RevokedTokenSchema = closed({ ...token, ...saved });
+export const IssuedTokenSchema = closed({
+  ...token,
+  ...saved,
+  token: text('The secret, for `Authorization: Bearer TOKEN`. It is not shown again.'),
+});
+export const TokenParamsSchema = closed({ id: Type.String({ description: 'the id of a token' }) });
+export const TokenRequestSchema = closed({
+  name: field(VmName, 'What the token is for.'),
+  user: optional(UserNameOrId, 'Its user. Only an admin may name another.', 'the caller'),
+  role: optional(Role, 'The highest role that it grants.', "its user's"),
+  lifetimeMs: optional(
+    between(1000, accessLimits.maxTokenLifetimeMs),
+    'Time until it expires, at most 366 days.',
+    '30 days',
+  ),
+});
+
+const remoteAccess = {
+  enabled: boolean('Whether the hosts serve the API over HTTPS.'),
+  port: field(nullable(Type.Integer()), 'Their port, unless `api.listen` names another.'),
+  host: text('The host that answered. The following fields describe it.'),
+  url: textOrNull('Where it listens.'),
+  fingerprint: textOrNull('SHA-256 of the last certificate in its chain, normally the CA.'),
+  certificateFingerprint: textOrNull('SHA-256 of its own certificate, which a browser shows.'),
+  problem: textOrNull(
+    'Why it does not listen although it should, or still uses its old certificate.',
+  ),
+};
+export const RemoteAccessSchema = closed(remoteAccess);
+export const RemoteAccessChangeSchema = closed({ ...remoteAccess, ...saved });
+export const RemoteAccessRequestSchema = closed({
+  enabled: field(Flag, 'Whether to serve the API over HTTPS.'),
+  port: optional(between(1, 65_535, 'a port'), 'The port.', `unchanged, or ${defaultHttpsPort}`),
+});
+
+export const AuditSchema = closed({
+  user: textOrNull('Null for the API socket, and for a login under an unknown name.'),
+  userId: textOrNull('Id of that user, once authenticated.'),
+  tokenId: textOrNull('Id of the token that was used.'),
+  source: text("The client's IP address, or `socket`."),
+  method: text('HTTP method.'),
+  path: text('Path of the request.'),
+  fields: field(
+    Type.Record(Type.String(), Type.Union([Type.String(), Type.Number(), Type.Boolean()])),
+    'Some fields of the body or query, such as `name` and `role`.',
+  ),
+  result: text('`ok`, an error code, or `opened` when a stream begins.'),
+});
+
+export type UserReply = DeepReadonly<Static<typeof UserSchema>>;
+export type UserChangeReply = DeepReadonly<Static<typeof UserChangeSchema>>;
+export type UserRequestBody = Static<typeof UserRequestSchema>;
+export type ApiTokenReply = DeepReadonly<Static<typeof ApiTokenSchema>>;
+export type RevokedTokenReply = DeepReadonly<Static<typeof RevokedTokenSchema>>;
+export type IssuedTokenReply = DeepReadonly<Static<typeof IssuedTokenSchema>>;
+export type TokenRequestBody = Static<typeof TokenRequestSchema>;
+export type RemoteAccessReply = DeepReadonly<Static<typeof RemoteAccessSchema>>;
+export type RemoteAccessChangeReply = DeepReadonly<Static<typeof RemoteAccessChangeSchema>>;

@@ -1,0 +1,140 @@
+// Schemas of backups and of the requests about a repository.
+
+import { type Static, Type } from 'typebox';
+import { backupIdPattern } from '../../model/backup/backup.ts';
+import { consistencies } from '../../model/capture/capture.ts';
+import { limits } from '../../model/limits.ts';
+import {
+  between,
+  boolean,
+  closed,
+  type DeepReadonly,
+  Flag,
+  field,
+  integer,
+  number,
+  optional,
+  text,
+  textOrNull,
+  VmName,
+  VmNameOrId,
+} from '../common.ts';
+
+const HostPath = Type.String({
+  pattern: '^/[^\\x00-\\x1f]*$',
+  maxLength: limits.maxPathLength,
+  description: 'an absolute path',
+});
+
+const BackupId = Type.String({
+  pattern: backupIdPattern,
+  description: 'the id of a backup, such as 20270131-020000-5f3a9c1e',
+});
+
+const BackupIds = Type.Array(BackupId, {
+  minItems: 1,
+  maxItems: 1000,
+  description: 'a list of 1 to 1000 backup ids',
+});
+
+/** The keys of every request that names a repository. */
+export const repositoryKeys = {
+  repository: field(HostPath, 'The directory of the repository, on the hosts.'),
+  keyFile: optional(HostPath, 'The file with its key, on the hosts.', 'not encrypted'),
+};
+
+const Count = between(1, 10_000);
+
+export const RetentionSchema = closed({
+  last: optional(Count, 'Keep this many of the newest backups.'),
+  daily: optional(Count, 'Keep the newest backup of this many days (UTC).'),
+  weekly: optional(Count, 'Keep the newest backup of this many weeks, which begin on Monday.'),
+  monthly: optional(Count, 'Keep the newest backup of this many months.'),
+});
+
+export const BackupSchema = closed({
+  id: text('Id of the backup.'),
+  vm: text('Id that the VM had.'),
+  vmName: text('Name that the VM had.'),
+  cluster: text('Name of its cluster.'),
+  createdAt: number('The instant that it shows, in milliseconds since 1970.'),
+  consistency: field(
+    Type.Enum([...consistencies]),
+    '`filesystem`: the guest agent had frozen the file systems. `crash`: as after a power cut. `offline`: the VM was off.',
+  ),
+  schedule: textOrNull('The schedule that has made it, and may prune it.'),
+  disks: field(
+    Type.Array(closed({ name: text('Name of the disk.'), sizeBytes: integer('Its size.') })),
+    'The disks, with the UEFI variables and the TPM state.',
+  ),
+  readBytes: integer('What was read from the disks.'),
+  storedBytes: integer('What it added to the repository.'),
+  incremental: boolean('Only changed blocks were read.'),
+  damaged: boolean('The last verification or restore found damage.'),
+});
+
+const vmFilter = optional(VmNameOrId, 'Only backups of this VM, by the name or id that it had.');
+
+export const BackupQuerySchema = closed({ ...repositoryKeys, vm: vmFilter });
+
+export const BackupListSchema = closed({
+  repository: field(
+    closed({ id: text('Id of the repository.'), encrypted: boolean('It needs a key.') }),
+    'The repository.',
+  ),
+  backups: field(Type.Array(BackupSchema), 'The oldest first.'),
+  unreadable: field(
+    Type.Array(closed({ id: text('Id of the backup.'), text: text('Why.') })),
+    'Backups whose manifest cannot be read.',
+  ),
+});
+
+export const BackupParamsSchema = closed({ backup: field(BackupId, 'Id of the backup.') });
+
+export const VerifyRequestSchema = closed({
+  ...repositoryKeys,
+  vm: vmFilter,
+  backups: optional(BackupIds, 'Only these backups.', 'all'),
+});
+
+export const PruneRequestSchema = closed({
+  ...repositoryKeys,
+  vm: vmFilter,
+  keep: optional(RetentionSchema, 'Remove all backups of each VM but these.'),
+  backups: optional(BackupIds, 'Remove these backups. It excludes `keep` and `vm`.'),
+  dryRun: optional(Flag, 'Only say what would be removed.', '`false`'),
+});
+
+const StorageName = Type.String({ minLength: 1, maxLength: 128, description: 'a name' });
+
+export const RestoreRequestSchema = closed({
+  ...repositoryKeys,
+  name: optional(VmName, 'Name of the new VM.', 'the name that the VM had'),
+  storage: optional(
+    StorageName,
+    'The storage of all disks: `builtin` or the name of a Ceph storage.',
+    'where each disk was; the default storage if that does not exist',
+  ),
+  policy: optional(
+    StorageName,
+    'The storage policy of what goes into the built-in store.',
+    'the policy that each disk had',
+  ),
+  identity: optional(
+    Type.Enum(['keep', 'new'], { description: 'keep or new' }),
+    'Whether the VM keeps its MAC addresses and UUID.',
+    'keep, unless another VM has one of them',
+  ),
+  bridge: optional(
+    Type.String({ minLength: 1, maxLength: 15, description: 'the name of a bridge' }),
+    'Connect all bridged network cards to this bridge.',
+  ),
+  allowDegraded: optional(Flag, 'Create the VM even if too few hosts are up.', '`false`'),
+});
+
+export type BackupReply = DeepReadonly<Static<typeof BackupSchema>>;
+export type BackupQuery = DeepReadonly<Static<typeof BackupQuerySchema>>;
+export type BackupListReply = DeepReadonly<Static<typeof BackupListSchema>>;
+export type VerifyRequestBody = DeepReadonly<Static<typeof VerifyRequestSchema>>;
+export type PruneRequestBody = DeepReadonly<Static<typeof PruneRequestSchema>>;
+export type RestoreRequestBody = DeepReadonly<Static<typeof RestoreRequestSchema>>;

@@ -1,0 +1,74 @@
+// Schemas of backup schedules.
+
+import { type Static, Type } from 'typebox';
+import { scheduleStates } from '../../model/backup/schedule.ts';
+import { calendarSyntax, maxCalendarLength } from '../../model/calendar/calendar.ts';
+import {
+  closed,
+  type DeepReadonly,
+  field,
+  Name,
+  nullable,
+  number,
+  optional,
+  text,
+  textOrNull,
+  VmNameOrId,
+} from '../common.ts';
+import { RetentionSchema, repositoryKeys } from './backups.ts';
+
+const Calendar = Type.String({
+  pattern: '^[ -~]+$',
+  maxLength: maxCalendarLength,
+  description: calendarSyntax,
+});
+
+const settings = {
+  calendar: field(Calendar, "When to back up, in systemd's notation. The default zone is UTC."),
+  ...repositoryKeys,
+  keep: optional(RetentionSchema, 'Which of its backups the schedule keeps.', 'all'),
+};
+
+const run = {
+  host: text('The host that makes the backup.'),
+  startedAt: number('Milliseconds since 1970.'),
+};
+
+export const BackupScheduleRequestSchema = closed(settings);
+
+export const BackupScheduleSchema = closed({
+  vm: text('Id of the VM.'),
+  vmName: text('Name of the VM.'),
+  name: text('Name of the schedule.'),
+  ...settings,
+  repositoryId: text('A run fails unless it finds this repository at the path.'),
+  state: field(
+    Type.Enum(scheduleStates),
+    '`new`: it has not run yet. `missed`: a run has been due for more than an hour.',
+  ),
+  nextAt: number('When the next run is due, in milliseconds since 1970.'),
+  running: field(nullable(closed(run)), 'The run that is under way.'),
+  last: field(
+    nullable(
+      closed({
+        ...run,
+        backup: textOrNull('Id of the backup; null if it has failed.'),
+        error: textOrNull('Why the backup has failed, or else the pruning.'),
+      }),
+    ),
+    'The last run that has ended.',
+  ),
+  lastSuccessAt: field(nullable(Type.Number()), 'When the last run that made a backup began.'),
+});
+
+export const BackupScheduleQuerySchema = closed({
+  vm: optional(VmNameOrId, 'Only the schedules of this VM.'),
+});
+
+export const BackupScheduleParamsSchema = closed({
+  vm: field(VmNameOrId, 'Name or id of the VM.'),
+  schedule: field(Name, 'Name of the schedule.'),
+});
+
+export type BackupScheduleBody = DeepReadonly<Static<typeof BackupScheduleRequestSchema>>;
+export type BackupScheduleReply = DeepReadonly<Static<typeof BackupScheduleSchema>>;

@@ -1,0 +1,143 @@
+// Schemas of what-if, admission control and balancing.
+
+import { type Static, Type } from 'typebox';
+import { lossCauses } from '../../model/ha/capacity.ts';
+import {
+  between,
+  boolean,
+  closed,
+  type DeepReadonly,
+  Flag,
+  field,
+  HostName,
+  integer,
+  nullable,
+  number,
+  optional,
+  text,
+  textOrNull,
+  texts,
+  VmNameOrId,
+} from '../common.ts';
+
+const names = (what: string) =>
+  Type.Array(Type.String({ minLength: 1, maxLength: 128, description: `the name of a ${what}` }), {
+    maxItems: 256,
+    description: `a list of up to 256 ${what}s`,
+  });
+
+export const WhatIfRequestSchema = closed({
+  hosts: optional(names('host'), 'Hosts that fail at once.'),
+  sites: optional(names('site'), 'Sites whose hosts fail with them.'),
+  pairs: optional(Flag, 'Check each pair of hosts. Excludes `hosts` and `sites`.', '`false`'),
+});
+
+const LostVm = closed({
+  vm: text('Id of the VM.'),
+  name: text('Name of the VM.'),
+  host: textOrNull('Where it runs now. A VM on a surviving host can lose its storage.'),
+  isProtected: boolean('Whether HA would try to restart it.'),
+  cause: field(Type.Enum([...lossCauses]), 'Why it would be down.'),
+  text: text('The same as a sentence.'),
+});
+
+export const WhatIfSchema = closed({
+  isDisarmed: boolean('HA is disarmed. The outcomes assume that it is armed.'),
+  failures: field(
+    Type.Array(
+      closed({
+        hosts: texts('The hosts that fail at once.'),
+        site: textOrNull('The site that they make up, if they were chosen by it.'),
+        restarted: integer('Number of VMs that HA would restart.'),
+        lostCount: integer('Number of VMs that would be down.'),
+        lost: field(
+          Type.Array(LostVm),
+          'These VMs, protected ones first. At most 10, unless the request names hosts or sites.',
+        ),
+      }),
+    ),
+    'The outcome of each failure.',
+  ),
+});
+
+export const ToleranceSchema = closed({
+  hostFailures: integer('All protected VMs survive the failure of any this many hosts.'),
+  isExact: boolean('False: it may be more, but there are too many combinations to check.'),
+  limit: textOrNull('Why one more is not tolerated.'),
+});
+
+const action = Type.Enum(['warn', 'refuse'], { description: 'warn or refuse' });
+
+export const AdmissionRequestSchema = closed({
+  hostFailures: optional(
+    between(0, 63),
+    'Number of host failures to keep memory for; 0 turns admission control off.',
+    'unchanged, or 1',
+  ),
+  action: optional(action, 'What becomes of a start that would use it.', 'unchanged, or `warn`'),
+});
+
+export const AdmissionSchema = closed({
+  reserve: field(
+    nullable(
+      closed({
+        hostFailures: integer('Number of host failures to keep memory for.'),
+        action: field(action, 'What becomes of a start that would use it.'),
+      }),
+    ),
+    'Null if admission control is off.',
+  ),
+  problem: textOrNull('How the reserve is broken.'),
+});
+
+export const HostLoadSchema = closed({
+  cpus: number('CPUs that its guests keep busy.'),
+  memoryBytes: number('Resident memory of its guests.'),
+});
+
+export const BalancePlanSchema = closed({
+  isAutomatic: boolean('Whether automatic balancing of VMs is on.'),
+  hosts: field(
+    Type.Array(
+      closed({
+        host: text('Name of the host.'),
+        cpuPercent: integer('Share of its CPUs that guests use.'),
+        memoryPercent: integer('Share of its memory that guests use.'),
+        cpuPercentAfter: integer('The share of CPUs after the moves.'),
+        memoryPercentAfter: integer('The share of memory after the moves.'),
+      }),
+    ),
+    'The hosts that reported their load.',
+  ),
+  moves: field(
+    Type.Array(
+      closed({
+        vm: text('Id of the VM.'),
+        name: text('Name of the VM.'),
+        companions: texts('Names of the VMs that move together with it.'),
+        from: text('Its host.'),
+        to: text('The better host.'),
+        reason: field(Type.Enum(['cpu', 'memory', 'locality']), 'What the move improves.'),
+        text: text('The same as a sentence.'),
+      }),
+    ),
+    'The migrations, in the order in which to carry them out.',
+  ),
+  notes: texts('What the moves leave unbalanced or unknown.'),
+});
+
+export const BalancingMoveRequestSchema = closed({
+  vm: field(VmNameOrId, 'The VM.'),
+  to: field(HostName, 'Its target.'),
+});
+
+export const AutoBalancingSchema = closed({
+  vms: field(Flag, 'Whether the master balances VMs by itself.'),
+});
+
+export type WhatIfBody = DeepReadonly<Static<typeof WhatIfRequestSchema>>;
+export type WhatIfReply = DeepReadonly<Static<typeof WhatIfSchema>>;
+export type AdmissionBody = DeepReadonly<Static<typeof AdmissionRequestSchema>>;
+export type AdmissionReply = DeepReadonly<Static<typeof AdmissionSchema>>;
+export type BalancePlanReply = DeepReadonly<Static<typeof BalancePlanSchema>>;
+export type AutoBalancingReply = DeepReadonly<Static<typeof AutoBalancingSchema>>;

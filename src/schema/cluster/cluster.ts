@@ -1,0 +1,199 @@
+// Schemas of hosts, the cluster's status, failover timelines and events.
+
+import { type Static, Type } from 'typebox';
+import { AuditSchema } from '../access/access.ts';
+import {
+  closed,
+  type DeepReadonly,
+  DeviceClass,
+  field,
+  integer,
+  nullable,
+  number,
+  optional,
+  QueryFlag,
+  text,
+  textOrNull,
+} from '../common.ts';
+import { StorageSchema } from '../storage/ceph.ts';
+import { CapabilitiesReply } from '../vm/devices.ts';
+import { MigrationSchema } from '../vm/migration.ts';
+import { HostLoadSchema, ToleranceSchema } from './capacity.ts';
+
+export const HostParamsSchema = closed({
+  host: Type.String({ minLength: 1, maxLength: 128, description: 'the name of a host' }),
+});
+
+export const HostQuerySchema = Type.Object({
+  load: optional(QueryFlag, 'Ask the hosts for their load.', '`false`'),
+});
+
+export const HostRemovalSchema = closed({
+  force: optional(QueryFlag, 'Remove the host even if data may be lost with it.', '`false`'),
+});
+
+const Fullness = Type.Enum(['ok', 'nearFull', 'full']);
+
+const Device = closed({
+  store: textOrNull('Id of the device.'),
+  name: text('`main`, or the path of a data device.'),
+  class: field(DeviceClass, 'Device class.'),
+  problem: textOrNull('Why it is not used.'),
+  totalBytes: number('Capacity.'),
+  freeBytes: number('Free space.'),
+  fill: field(Fullness, 'A `full` device takes no new objects.'),
+  latencyMs: field(nullable(Type.Number()), 'Duration of a small write.'),
+  probeMs: field(nullable(Type.Number()), 'Duration of a test write, corrected for load.'),
+  slow: field(Type.Boolean(), 'It is much slower than the other devices of its class.'),
+  components: integer('Number of components on it.'),
+  provisionedBytes: number('What its components may grow to.'),
+  overcommitRatio: field(
+    nullable(Type.Number()),
+    'The multiple of its capacity up to which it takes thin disks that exceed its free space; null if it takes none.',
+  ),
+});
+
+const Quarantine = closed({
+  cause: field(Type.Enum(['flapping', 'mtu']), 'The fault of its storage link.'),
+  reason: text('What was observed.'),
+  remainingMs: number('Time until the quarantine ends, unless the fault is seen again.'),
+});
+
+export const HostInfoSchema = closed({
+  name: text('Name of the host.'),
+  version: textOrNull('Its release of Holdfast.'),
+  state: field(
+    Type.Enum([
+      'unknown',
+      'initializationError',
+      'election',
+      'master',
+      'connectedToMaster',
+      'networkPartitionedFromMaster',
+      'networkIsolated',
+      'hostDown',
+    ]),
+    'Its HA state.',
+  ),
+  storage: field(Type.Enum(['reachable', 'unreachable', 'failed']), 'The state of its store.'),
+  problem: textOrNull('What is wrong with it.'),
+  maintenance: optional(Type.Boolean(), 'It was put in maintenance.'),
+  drain: optional(
+    nullable(Type.Enum(['maintenance', 'shutdown', 'clusterShutdown', 'clusterStart'])),
+    'Why it takes no VMs, by its own report; null if it takes them, or is down.',
+  ),
+  quarantine: optional(nullable(Quarantine), 'Why VMs avoid it; null if they do not.'),
+  blackHoles: optional(
+    Type.Array(Type.String()),
+    'Hosts to or from which the storage network drops its large frames.',
+  ),
+  site: textOrNull('Its failure domain.'),
+  capabilities: field(nullable(CapabilitiesReply), 'What it offers to guests.'),
+  vms: integer('Number of VMs on it.'),
+  cpus: integer('CPUs for guests.'),
+  memoryBytes: number('Memory for guests.'),
+  load: optional(
+    nullable(HostLoadSchema),
+    'Its load over the last minute; null if unknown. Only with `?load=true`.',
+  ),
+  diskTotalBytes: number('Capacity of its devices.'),
+  diskFreeBytes: number('Free space on its devices.'),
+  diskFill: field(Fullness, '`full`: none of its devices takes new objects.'),
+  devices: field(Type.Array(Device), 'Its devices, the main one first.'),
+});
+
+const Warning = closed({
+  code: text('The kind of warning. Scripts should branch on this; later releases add codes.'),
+  text: text('What is wrong. The wording may change between releases.'),
+  fix: text('What to do, with the command.'),
+});
+
+export const ClusterStatusSchema = closed({
+  cluster: text('Name of the cluster.'),
+  answeredBy: text('The host whose view this is.'),
+  master: textOrNull('The HA master.'),
+  timingProfile: Type.Optional(
+    text('The timing profile, such as `fast`. Absent if it is `default`.'),
+  ),
+  accelerator: text('Accelerator of the answering host, such as `kvm` or `tcg`.'),
+  hosts: field(Type.Array(HostInfoSchema), 'All hosts.'),
+  vms: field(
+    closed({
+      total: integer('All VMs.'),
+      running: integer('VMs that run.'),
+      protected: integer('VMs that HA would restart.'),
+      degraded: integer('VMs that survive fewer failures than their policies say.'),
+    }),
+    'Numbers of VMs.',
+  ),
+  waiting: field(
+    Type.Array(
+      closed({
+        vm: text('Id of the VM.'),
+        name: text('Name of the VM.'),
+        reason: field(
+          Type.Enum(['storage', 'capacity', 'lock', 'dependency', 'retry', 'disarmed']),
+          'What it waits for.',
+        ),
+        text: text('The same as a sentence.'),
+      }),
+    ),
+    'Protected VMs that HA cannot restart yet.',
+  ),
+  migrations: field(Type.Array(MigrationSchema), 'The queued and running migrations.'),
+  storages: optional(
+    Type.Array(
+      closed({ name: StorageSchema.properties.name, state: StorageSchema.properties.state }),
+    ),
+    'The Ceph storages; absent if there are none.',
+  ),
+  tolerance: optional(
+    ToleranceSchema,
+    'How many simultaneous host failures the cluster tolerates now.',
+  ),
+  warnings: field(Type.Array(Warning), 'What needs attention; empty if the cluster is healthy.'),
+});
+
+const step = (meaning: string) => field(nullable(Type.Number()), meaning);
+
+export const VmRecoverySchema = closed({
+  vm: text('Id of the VM.'),
+  name: text('Name of the VM.'),
+  from: textOrNull('Host that it ran on.'),
+  to: textOrNull('Host that it was restarted on.'),
+  recovery: field(
+    closed({
+      failedAtMs: number('The last heartbeat of the failed host.'),
+      detectedAtMs: step('The master detected the failure.'),
+      lockFreeAtMs: step("The VM's lock was free."),
+      accessibleAtMs: step('Its objects were accessible.'),
+      placedAtMs: step('A host was chosen.'),
+      startedAtMs: step('The guest was started.'),
+      guestReadyAtMs: step('The guest sent its first heartbeat.'),
+    }),
+    'When each step was reached, in milliseconds since the failure; null if not yet.',
+  ),
+});
+
+export const ClusterEventSchema = closed({
+  at: number('Milliseconds since 1970, by the clock of `host`.'),
+  host: text('Host that observed the event.'),
+  type: text('The event type.'),
+  vm: optional(Type.String(), 'Id of the VM that it concerns.'),
+  vmName: optional(Type.String(), 'Name of that VM.'),
+  audit: optional(AuditSchema, 'The request, in `audit.*` events.'),
+  text: text('What happened. The wording may change between releases.'),
+  details: optional(
+    Type.Record(Type.String(), Type.Unknown()),
+    'Facts for programs. The keys depend on the type, and later releases add more.',
+  ),
+});
+
+export const TokenSchema = closed({ token: text('For `holdfast host join`.') });
+
+export type HostReply = DeepReadonly<Static<typeof HostInfoSchema>>;
+export type ClusterReply = DeepReadonly<Static<typeof ClusterStatusSchema>>;
+export type WarningReply = DeepReadonly<Static<typeof Warning>>;
+export type RecoveryReply = DeepReadonly<Static<typeof VmRecoverySchema>>;
+export type EventReply = DeepReadonly<Static<typeof ClusterEventSchema>>;
+export type TokenReply = DeepReadonly<Static<typeof TokenSchema>>;

@@ -1,0 +1,40 @@
+// Schemas for preparing a restart of the daemon.
+
+import { type Static, Type } from 'typebox';
+import { limits } from '../../model/limits.ts';
+import {
+  between,
+  closed,
+  type DeepReadonly,
+  field,
+  integer,
+  optional,
+  text,
+  textOrNull,
+} from '../common.ts';
+
+export const RestartRequestSchema = closed({
+  forMs: optional(
+    between(limits.minRestartMs, limits.maxRestartMs, 'a number of milliseconds'),
+    'How long the guests may run without the daemon, from now on.',
+    String(limits.defaultRestartMs),
+  ),
+});
+
+export const RestartPreparationSchema = closed({
+  host: text('The host that answered.'),
+  forMs: integer('How long its guests may run without the daemon.'),
+  leaseMs: integer('If the host fails, HA restarts its VMs only this long after the request.'),
+  vms: field(
+    Type.Array(
+      closed({
+        vm: text('Id of the VM.'),
+        name: text('Name of the VM.'),
+        problem: textOrNull('Why it did not get the longer lease; null if it did.'),
+      }),
+    ),
+    'The VMs of this host.',
+  ),
+});
+
+export type RestartPreparationReply = DeepReadonly<Static<typeof RestartPreparationSchema>>;

@@ -1,0 +1,38 @@
+// Schema of the state of a rolling upgrade.
+
+import { type Static, Type } from 'typebox';
+import {
+  boolean,
+  closed,
+  type DeepReadonly,
+  field,
+  integer,
+  nullable,
+  text,
+  textOrNull,
+} from '../common.ts';
+
+export const UpgradeStatusSchema = closed({
+  state: field(
+    Type.Enum(['waiting', 'ready', 'finishing', 'complete']),
+    '`waiting` for a host; `ready` to finish; `finishing` until every host has recorded the level; `complete`.',
+  ),
+  level: integer("The cluster's feature level."),
+  supportedLevel: integer('The highest level that the answering host supports.'),
+  hosts: field(
+    Type.Array(
+      closed({
+        name: text('Name of the host.'),
+        reachable: boolean('Whether it answers.'),
+        version: textOrNull('Its release of Holdfast.'),
+        supportedLevel: field(nullable(Type.Integer()), 'The highest level that it supports.'),
+        level: field(nullable(Type.Integer()), 'The level that it has recorded.'),
+        blocker: textOrNull('Why it holds up the upgrade.'),
+      }),
+    ),
+    'All hosts.',
+  ),
+  nextStep: textOrNull('What the operator should do next.'),
+});
+
+export type UpgradeReply = DeepReadonly<Static<typeof UpgradeStatusSchema>>;

@@ -1,0 +1,101 @@
+// Building blocks of the API's schemas, which also serve the VM file and the host configuration.
+//
+// A schema has two texts. `description` completes "expected ..." in a validation error. `meaning`, set by `field` or
+// `optional`, explains the key in docs/reference, which is generated from the schemas.
+
+import { type Static, type TObject, type TProperties, type TSchema, Type } from 'typebox';
+import { deviceClasses } from '../model/device.ts';
+import { hostNameRule, labelRule, type NameRule, vmNameRule } from '../model/names.ts';
+
+export type DeepReadonly<T> = T extends readonly (infer Item)[]
+  ? readonly DeepReadonly<Item>[]
+  : T extends object
+    ? { readonly [Key in keyof T]: DeepReadonly<T[Key]> }
+    : T;
+
+/** An unknown key is refused, never dropped: a mistyped `protcted: false` must not create a protected VM. */
+export const closed = <Properties extends TProperties>(
+  properties: Properties,
+): TObject<Properties> => Type.Object(properties, { additionalProperties: false });
+
+export const nullable = <Schema extends TSchema>(schema: Schema) =>
+  Type.Union([schema, Type.Null()]);
+
+/** What the reference says about a key. */
+export interface KeyNotes {
+  readonly meaning?: string;
+  readonly defaultText?: string;
+  /** The key is a former name of this one. It is accepted, and not suggested. */
+  readonly aliasOf?: string;
+}
+
+function annotate<Schema extends TSchema>(schema: Schema, notes: KeyNotes): Schema {
+  // TypeBox marks schemas with properties that are not enumerable, which a spread would lose.
+  const copy = Object.defineProperties({}, Object.getOwnPropertyDescriptors(schema));
+  return Object.assign(copy, notes) as Schema;
+}
+
+export function field<Schema extends TSchema>(
+  schema: Schema,
+  meaning: string,
+  defaultText = '',
+): Schema {
+  return annotate(schema, { meaning, defaultText });
+}
+
+export function optional<Schema extends TSchema>(
+  schema: Schema,
+  meaning: string,
+  defaultText = '',
+) {
+  return Type.Optional(field(schema, meaning, defaultText));
+}
+
+export function formerName<Schema extends TSchema>(aliasOf: string, schema: Schema): Schema {
+  return annotate(schema, { aliasOf });
+}
+
+/** The keys of an object schema that an error may suggest. */
+export function currentKeys(properties: object): string[] {
+  const entries = Object.entries(properties as Readonly<Record<string, KeyNotes>>);
+  return entries.filter(([, schema]) => schema.aliasOf === undefined).map(([key]) => key);
+}
+
+export const text = (meaning: string) => field(Type.String(), meaning);
+export const textOrNull = (meaning: string) => field(nullable(Type.String()), meaning);
+export const texts = (meaning: string) => field(Type.Array(Type.String()), meaning);
+export const integer = (meaning: string) => field(Type.Integer(), meaning);
+export const number = (meaning: string) => field(Type.Number(), meaning);
+export const boolean = (meaning: string) => field(Type.Boolean(), meaning);
+
+export const between = (minimum: number, maximum: number, what = 'a whole number') =>
+  Type.Integer({ minimum, maximum, description: `${what} from ${minimum} to ${maximum}` });
+
+export const Flag = Type.Boolean({ description: 'true or false' });
+/** A flag in a query string. */
+export const QueryFlag = Type.Enum(['true', 'false'], { description: 'true or false' });
+
+const nameOf = ({ pattern, syntax }: NameRule) => Type.String({ pattern, description: syntax });
+
+export const Name = nameOf(labelRule);
+export const VmName = nameOf(vmNameRule);
+export const HostName = nameOf(hostNameRule);
+
+export const VmNameOrId = Type.String({
+  minLength: 1,
+  maxLength: 128,
+  description: 'the name or the id of a VM',
+});
+
+export const DeviceClass = Type.Enum([...deviceClasses], {
+  description: deviceClasses.join(' or '),
+});
+
+export const NothingSchema = closed({});
+
+export const ErrorSchema = closed({
+  code: text('The error code. Scripts should branch on this.'),
+  message: text('What happened. The wording may change between releases.'),
+  todo: text('A hint on what to do; empty if there is none.'),
+});
+export type ErrorReply = DeepReadonly<Static<typeof ErrorSchema>>;

@@ -1,0 +1,126 @@
+// Schemas of the cluster's history: pages of events, and the timelines of VMs.
+
+import { type Static, Type } from 'typebox';
+import {
+  defaultPageEvents,
+  gapReasons,
+  maxPageEvents,
+  timelineOutcomes,
+  timelinePartNames,
+} from '../../model/monitoring/history.ts';
+import { ClusterEventSchema } from '../cluster/cluster.ts';
+import {
+  boolean,
+  closed,
+  type DeepReadonly,
+  field,
+  integer,
+  nullable,
+  number,
+  optional,
+  text,
+  textOrNull,
+  texts,
+} from '../common.ts';
+import { RestartReasonSchema } from '../vm/vm.ts';
+
+/** Every host compares each name with each event that it reads. */
+const maxNames = 64;
+const List = Type.String({
+  pattern: `^[^,]+(,[^,]+){0,${maxNames - 1}}$`,
+  maxLength: 4096,
+  description: `at most ${maxNames} names, separated by commas`,
+});
+const Time = Type.String({ pattern: '^\\d{1,15}$', description: 'milliseconds since 1970' });
+const numberOrNull = (meaning: string) => field(nullable(Type.Number()), meaning);
+
+const filters = {
+  vm: optional(List, 'Only events of these VMs, by name or id, separated by commas.'),
+  host: optional(List, 'Only events that these hosts observed.'),
+  type: optional(List, 'Only these types, or groups of types such as `failover`.'),
+};
+
+export const HistoryStreamQuerySchema = closed(filters);
+
+export const HistoryQuerySchema = closed({
+  since: optional(Time, 'Only events from this time on, in milliseconds since 1970.'),
+  until: optional(Time, 'Only events before this time.'),
+  ...filters,
+  order: optional(
+    Type.Enum(['asc', 'desc'], { description: 'asc or desc' }),
+    '`asc`: the oldest first.',
+    '`desc`',
+  ),
+  limit: optional(
+    Type.String({
+      pattern: `^([1-9]\\d{0,2}|${maxPageEvents})$`,
+      description: `a whole number from 1 to ${maxPageEvents}`,
+    }),
+    'The most events on the page. A page may have fewer, or none, without being the last.',
+    `\`${defaultPageEvents}\``,
+  ),
+  cursor: optional(
+    Type.String({ maxLength: 256, description: 'a cursor' }),
+    '`next` of the previous page, from any host. Keep the other parameters.',
+  ),
+});
+
+export const HistoryEventSchema = closed({
+  ...ClusterEventSchema.properties,
+  run: text("Id of the daemon's process. `host`, `run` and `sequence` identify the event."),
+  sequence: integer('Counts the events of that run.'),
+});
+
+const Gap = closed({
+  host: text('Name of the host.'),
+  reason: field(
+    Type.Enum([...gapReasons]),
+    '`olderRelease`: it keeps no history. `upgradePending`: it was not asked, because the cluster is below feature level 2. `incomplete`: it answered, but cannot use all its files.',
+  ),
+  copiesOn: texts('The hosts whose copies of its events were searched.'),
+  copiedUntil: numberOrNull('The time of the last event in those copies.'),
+  text: text('The same as a sentence.'),
+});
+const gaps = field(Type.Array(Gap), 'The hosts whose events may be missing.');
+
+export const HistoryPageSchema = closed({
+  events: field(Type.Array(HistoryEventSchema), 'The events, in the order asked for.'),
+  next: textOrNull('The cursor of the next page; null on the last.'),
+  gaps,
+});
+
+const Part = closed({
+  name: field(Type.Enum([...timelinePartNames]), 'What the time was spent on. A name may repeat.'),
+  offsetMs: number('Its start, from `startedAt`. It begins where the part before ends.'),
+  durationMs: numberOrNull('Its length; null if its end is not known.'),
+  note: textOrNull('What was waited for, or what failed.'),
+});
+
+const Entry = closed({
+  kind: field(Type.Enum(['outage', 'migration']), 'What happened.'),
+  outcome: field(Type.Enum([...timelineOutcomes]), 'How it ended. `unknown`: no event says so.'),
+  startedAt: number("Milliseconds since 1970. A failover starts at the VM's last sign of life."),
+  durationMs: numberOrNull('Until its end, or until now if it is ongoing; null if not known.'),
+  downtimeMs: numberOrNull(
+    'From `startedAt` until the guest ran again, or its pause in a migration; null if not known.',
+  ),
+  from: textOrNull('The host that the VM ran on.'),
+  to: textOrNull('The host that it ran on afterwards, or the target of the migration.'),
+  text: text('What happened, as a sentence.'),
+  parts: field(Type.Array(Part), 'In order. Empty for a migration that has not reported its end.'),
+  restart: field(nullable(RestartReasonSchema), 'The evidence for a restart by HA.'),
+});
+
+export const VmTimelineSchema = closed({
+  vm: text('Id of the VM.'),
+  name: text('Name of the VM.'),
+  entries: field(Type.Array(Entry), 'Its outages and migrations, the oldest first.'),
+  truncated: boolean('The VM has older events than were read.'),
+  gaps,
+});
+
+export type HistoryEventReply = DeepReadonly<Static<typeof HistoryEventSchema>>;
+export type HistoryGapReply = DeepReadonly<Static<typeof Gap>>;
+export type HistoryPageReply = DeepReadonly<Static<typeof HistoryPageSchema>>;
+export type TimelineEntryReply = DeepReadonly<Static<typeof Entry>>;
+export type VmTimelineReply = DeepReadonly<Static<typeof VmTimelineSchema>>;

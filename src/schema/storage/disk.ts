@@ -1,0 +1,66 @@
+// Schemas of requests on one disk: changing its policy, and serving it over NBD.
+
+import { type Static, Type } from 'typebox';
+import {
+  boolean,
+  closed,
+  type DeepReadonly,
+  type ErrorReply,
+  Flag,
+  field,
+  integer,
+  optional,
+  text,
+  VmNameOrId,
+} from '../common.ts';
+import { Policy } from '../vm/vm-request.ts';
+
+export const DiskParamsSchema = closed({
+  vm: VmNameOrId,
+  disk: Type.String({ minLength: 1, maxLength: 64, description: 'the name of a disk' }),
+});
+
+export const ServeRequestSchema = closed({
+  socket: field(
+    Type.String({
+      minLength: 1,
+      maxLength: 107,
+      description: 'an absolute path of at most 107 bytes',
+    }),
+    'Unix socket to create on the answering host.',
+  ),
+  readOnly: optional(Flag, 'Refuse writes.', '`false`'),
+  snapshot: optional(
+    Type.String({ minLength: 1, maxLength: 64, description: 'the name of a snapshot' }),
+    'Serve the disk as this snapshot has it, read-only. The VM may run on the answering host.',
+    'the present content',
+  ),
+});
+export type ServeRequestBody = DeepReadonly<Static<typeof ServeRequestSchema>>;
+
+export const ServeEndQuerySchema = closed({
+  socket: optional(
+    Type.String({ minLength: 1, maxLength: 107, description: 'the path of a socket' }),
+    'Which export to end, if snapshots of the disk are served at several sockets.',
+    'the oldest',
+  ),
+});
+
+export const DiskPolicyRequestSchema = closed({
+  policy: field(Policy, 'The new storage policy: its name, or its settings.'),
+});
+
+/** The first line of the reply. */
+export const ServeReplySchema = closed({
+  vm: text('The VM.'),
+  disk: text('Name of the disk, and of the NBD export.'),
+  socket: text('Path of the NBD socket.'),
+  sizeBytes: integer('Size of the disk.'),
+  readOnly: boolean('Whether writes are refused.'),
+});
+export type ServeReply = DeepReadonly<Static<typeof ServeReplySchema>>;
+
+/** The last line, if the host ended the export. */
+export interface ServeEndReply {
+  readonly ended: ErrorReply;
+}

@@ -1,0 +1,73 @@
+// Schemas of a storage object as the API reports it: its layout, its voters and its health.
+
+import { Type } from 'typebox';
+import { closed, field, integer, nullable, text, textOrNull, texts } from '../common.ts';
+import { StoragePolicySchema } from '../vm/vm-request.ts';
+
+const Accessibility = Type.Union([
+  closed({ accessible: field(Type.Literal(true), 'Whether the object can be opened.') }),
+  closed({
+    accessible: Type.Literal(false),
+    object: textOrNull('If not: the object that is missing.'),
+    hosts: texts('If not: the hosts that are missing.'),
+    text: text('If not: the reason, as a sentence.'),
+  }),
+]);
+
+export const ComponentSchema = closed({
+  component: text('Id of the component.'),
+  host: text('Host that stores it.'),
+  mirror: integer('Index of the replica that it belongs to.'),
+  stripe: integer('Index of its stripe in that replica.'),
+  state: field(
+    Type.Enum(['active', 'absent', 'stale', 'resyncing', 'degraded']),
+    'Only an `active` component is reachable and in sync.',
+  ),
+  device: textOrNull('Device that stores it; null if the host has only one.'),
+});
+
+export const ObjectViewSchema = closed({
+  object: text('Id of the object.'),
+  vm: text('Id of its VM.'),
+  kind: field(
+    Type.Enum(['namespace', 'disk']),
+    "A `namespace` object holds a VM's definition, lock and metadata.",
+  ),
+  name: text('Name of the disk, or of the VM for a namespace object.'),
+  sizeBytes: integer('Size of the disk.'),
+  policy: field(StoragePolicySchema, 'Its storage policy.'),
+  accessible: field(Accessibility, 'Whether the answering host can use it.'),
+  components: field(Type.Array(ComponentSchema), 'The current layout.'),
+  next: field(Type.Array(ComponentSchema), 'The target layout while the disk is restriped.'),
+  voters: texts('Hosts that vote on its record.'),
+  nextVoters: texts('The new voters while they are being changed.'),
+  votes: field(
+    Type.Array(
+      closed({
+        host: text('Name of the host.'),
+        role: field(Type.Enum(['data', 'witness']), 'A `witness` votes and stores no replica.'),
+        state: field(Type.Enum(['reachable', 'absent', 'degraded']), 'Whether it can vote.'),
+      }),
+    ),
+    'The state of each voter.',
+  ),
+  inSync: texts('The in-sync set.'),
+  resync: field(
+    nullable(
+      closed({
+        bytesDone: integer('Bytes copied.'),
+        bytesLeft: integer('Bytes still to copy.'),
+        bytesPerSecond: integer('Current rate.'),
+        secondsLeft: field(nullable(Type.Integer()), 'Estimated time left.'),
+      }),
+    ),
+    'Progress of a running resync.',
+  ),
+  problems: texts('Why it does not comply with its policy; empty if it does.'),
+});
+
+export const ObjectInfoSchema = closed({
+  ...ObjectViewSchema.properties,
+  vmName: text('Name of its VM.'),
+  label: text('`namespace`, or the name of the disk. `VM/LABEL` names the object.'),
+});

@@ -1,0 +1,134 @@
+// Schemas of storage policies, object queries and VM metadata.
+
+import { type Static, Type } from 'typebox';
+import { limits } from '../../model/limits.ts';
+import {
+  between,
+  boolean,
+  closed,
+  type DeepReadonly,
+  DeviceClass,
+  field,
+  integer,
+  Name,
+  nullable,
+  optional,
+  QueryFlag,
+  text,
+  textOrNull,
+  texts,
+  VmNameOrId,
+} from '../common.ts';
+import { policyKeys } from '../vm/vm-request.ts';
+import type { ObjectInfoSchema } from './object.ts';
+
+export const PolicyRequestSchema = closed({
+  name: field(Name, 'Name of the policy.'),
+  ...policyKeys,
+  stripes: optional(
+    between(1, limits.maxStripes),
+    'Components that each replica is striped over.',
+    '`1`',
+  ),
+});
+
+export const PolicyParamsSchema = closed({
+  policy: Type.String({ minLength: 1, maxLength: 128, description: 'the name of a policy' }),
+});
+
+export const PolicyInfoSchema = closed({
+  name: text('Name of the policy.'),
+  failuresToTolerate: integer('Host failures that an object survives.'),
+  stripes: integer('Components that each replica is striped over.'),
+  thick: boolean('Whether all space is allocated at creation.'),
+  deviceClass: field(nullable(DeviceClass), 'Null: devices of either class.'),
+  hostsNeeded: integer('Hosts that an object of this policy needs.'),
+  isBuiltIn: boolean('Built-in policies cannot be removed.'),
+  isDefault: boolean('Whether it applies where no policy is named.'),
+});
+
+export const ObjectParamsSchema = closed({
+  object: Type.String({ minLength: 1, maxLength: 192, description: 'an object id, or VM/DISK' }),
+});
+
+export const ObjectQuerySchema = closed({
+  vm: optional(VmNameOrId, 'List only the objects of this VM.'),
+  problems: optional(
+    QueryFlag,
+    'List only objects that do not comply with their policy.',
+    '`false`',
+  ),
+});
+
+const service = field(
+  Type.String({ minLength: 1, description: 'the name of a service' }),
+  'The program that owns the key.',
+);
+const key = field(Type.String({ minLength: 1, description: 'the name of a key' }), 'The key.');
+
+const MetadataChange = closed({
+  vm: field(VmNameOrId, 'The VM.'),
+  service,
+  key,
+  value: field(Type.Unknown(), 'The new value; null removes the key.'),
+  expected: optional(
+    Type.Unknown(),
+    'Set only if the key has this value; null: only if it has none.',
+  ),
+  revision: optional(
+    Type.Integer({ minimum: 0, description: 'the revision of a namespace record' }),
+    "Set only if the VM's record has this revision.",
+  ),
+});
+
+export const MetadataChangesSchema = closed({
+  changes: field(
+    Type.Array(MetadataChange, {
+      minItems: 1,
+      maxItems: limits.maxMetadataChanges,
+      description: `a list of 1 to ${limits.maxMetadataChanges} changes`,
+    }),
+    'The changes.',
+  ),
+});
+
+export const MetadataQuerySchema = closed({
+  service,
+  key,
+  vms: optional(
+    Type.String({ minLength: 1, description: 'VM names separated by commas' }),
+    'The VMs to read.',
+    'all accessible VMs',
+  ),
+});
+
+export const MetadataReplySchema = closed({
+  values: field(
+    Type.Array(
+      closed({
+        vm: text('Id of the VM.'),
+        name: text('Name of the VM.'),
+        value: field(Type.Unknown(), 'The value.'),
+        revision: integer("Revision of the VM's record."),
+      }),
+    ),
+    'One entry for each VM that has the key.',
+  ),
+  without: texts('Requested VMs that lack the key.'),
+  inaccessible: texts('Requested VMs that are inaccessible.'),
+  objectReads: integer('Object reads that the answer took.'),
+});
+
+export const MetadataOutcomeSchema = closed({
+  vm: text('The VM.'),
+  done: boolean('Whether the key was set.'),
+  code: textOrNull('If not: the error code, `conflict` for a failed condition.'),
+  message: textOrNull('If not: the error message.'),
+});
+
+export type MetadataChangesBody = DeepReadonly<Static<typeof MetadataChangesSchema>>;
+export type MetadataValuesReply = DeepReadonly<Static<typeof MetadataReplySchema>>;
+export type MetadataOutcomeReply = DeepReadonly<Static<typeof MetadataOutcomeSchema>>;
+export type ObjectReply = DeepReadonly<Static<typeof ObjectInfoSchema>>;
+export type PolicyRequestBody = DeepReadonly<Static<typeof PolicyRequestSchema>>;
+export type PolicyReply = DeepReadonly<Static<typeof PolicyInfoSchema>>;

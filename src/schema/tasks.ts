@@ -1,0 +1,81 @@
+// Schemas of tasks: long operations with their progress and result.
+
+import { type Static, Type } from 'typebox';
+import { taskStates } from '../model/operations/task.ts';
+import {
+  closed,
+  type DeepReadonly,
+  ErrorSchema,
+  field,
+  nullable,
+  number,
+  optional,
+  QueryFlag,
+  text,
+  textOrNull,
+  VmNameOrId,
+} from './common.ts';
+import { pageQuery } from './paging.ts';
+
+export const TaskParamsSchema = closed({
+  id: field(
+    Type.String({ minLength: 1, maxLength: 128, description: 'the id of a task' }),
+    'Id of the task.',
+  ),
+});
+
+export const TaskQuerySchema = closed({
+  active: optional(QueryFlag, '`true`: only tasks that are queued or running.', '`false`'),
+  vm: optional(VmNameOrId, 'Only tasks of this VM, by name or id.'),
+  kind: optional(
+    Type.String({ minLength: 1, maxLength: 64, description: 'a kind of task' }),
+    'Only tasks of this kind.',
+  ),
+  ...pageQuery,
+});
+
+export const TaskSchema = closed({
+  id: text('Id of the task. That of a migration is the id of the migration.'),
+  kind: text('Such as `vm.migrate`, `vm.import` or `host.maintenance`. Later releases add kinds.'),
+  title: text('What it does, for people.'),
+  host: text(
+    'The host that keeps the task; of a migration, the source. A queued task moves with its VM.',
+  ),
+  vm: textOrNull('Id of the VM that it concerns, if that exists.'),
+  vmName: textOrNull('Name of that VM.'),
+  user: textOrNull('Who has asked for it over HTTPS. Null for a migration.'),
+  state: field(
+    Type.Enum([...taskStates]),
+    '`queued`: it waits, and `progress.text` says for what. The last three are final.',
+  ),
+  progress: field(
+    closed({
+      percent: field(nullable(Type.Integer()), 'From 0 to 100; null if it is not known.'),
+      text: text('What it is doing or waiting for. It may be empty.'),
+    }),
+    'How far it has come.',
+  ),
+  cancelRole: field(
+    nullable(Type.Enum(['operator', 'admin'])),
+    'The role that can cancel it now; null if nobody can.',
+  ),
+  finalStep: optional(Type.String(), 'The step since which it can no longer be cancelled.'),
+  warning: optional(Type.String(), 'What to know although it has succeeded.'),
+  startedAt: number('Milliseconds since 1970.'),
+  endedAt: field(nullable(Type.Number()), 'Milliseconds since 1970.'),
+  result: field(Type.Unknown(), 'Null unless it has succeeded. The keys depend on the kind.'),
+  error: field(nullable(ErrorSchema), 'Why it has failed or was cancelled.'),
+});
+
+export const TaskPageSchema = closed({
+  tasks: field(Type.Array(TaskSchema), 'The newest first.'),
+  next: textOrNull('The cursor of the next page; null on the last.'),
+  missing: field(
+    Type.Array(closed({ host: text('Name of the host.'), text: text('Why, as a sentence.') })),
+    'The hosts that could not be asked for their tasks.',
+  ),
+});
+
+export type TaskQuery = DeepReadonly<Static<typeof TaskQuerySchema>>;
+export type TaskReply = DeepReadonly<Static<typeof TaskSchema>>;
+export type TaskPageReply = DeepReadonly<Static<typeof TaskPageSchema>>;

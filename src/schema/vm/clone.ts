@@ -1,0 +1,52 @@
+// Schemas of a request to clone a VM, and of its result.
+
+import { type Static, Type } from 'typebox';
+import { closed, type DeepReadonly, Flag, field, Name, optional, VmName } from '../common.ts';
+import { cloudInit } from './devices.ts';
+import { vmLabels } from './machine.ts';
+import { Policy } from './vm-request.ts';
+
+export const CloneRequestSchema = closed({
+  name: field(VmName, 'Name of the clone.'),
+  snapshot: optional(
+    Type.String({ minLength: 1, maxLength: 128, description: 'the name of a snapshot' }),
+    'Clone the VM as it was at this snapshot.',
+    'its present state',
+  ),
+  storage: optional(
+    Name,
+    "The Ceph storage of the clone's disks, or `builtin`.",
+    'that of each disk; `builtin` with `policy`',
+  ),
+  policy: optional(Policy, "Storage policy of the clone's disks.", 'that of each disk'),
+  cloudInit: optional(
+    closed({
+      sshKeys: optional(cloudInit.sshKeys, 'Replaces the public keys.', "the source's"),
+      ip: optional(cloudInit.ip, 'Addresses by card.', 'DHCP where the source has an address'),
+      userData: optional(cloudInit.userData, 'Replaces the user data.', "the source's"),
+    }),
+    'cloud-init settings. The clone gets a new instance id, and its name as host name.',
+  ),
+  keepTpm: optional(
+    Flag,
+    'Copy the state of the TPM, with its keys. A guest whose disks are sealed to the TPM needs that.',
+    '`false`: the clone gets a new TPM',
+  ),
+  tags: optional(vmLabels.tags, 'Replaces the tags.', "the source's"),
+  description: optional(vmLabels.description, 'Replaces the description.', "the source's"),
+  template: optional(Flag, 'Mark the clone as a template.', '`false`'),
+  start: optional(Flag, 'Start the clone when it is complete.', '`false`'),
+});
+
+export type CloneRequestBody = DeepReadonly<Static<typeof CloneRequestSchema>>;
+
+/** The result of the task `vm.clone`. */
+export interface CloneResult {
+  /** The id of the clone. */
+  readonly vm: string;
+  readonly name: string;
+  /** Where it was started; null if it is off. */
+  readonly host: string | null;
+  /** What the clone has not got from its source, as sentences without a full stop. */
+  readonly notes: readonly string[];
+}

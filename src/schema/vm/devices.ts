@@ -1,0 +1,261 @@
+// Schemas of a VM's network cards, cloud-init settings and virtual hardware.
+
+import { type Static, Type } from 'typebox';
+import { cpuModelPattern } from '../../model/cpu/cpu.ts';
+import { cpuFlagPattern, maxCpuFlags } from '../../model/cpu/flags.ts';
+import { ipv4Pattern } from '../../model/vm/ip.ts';
+import { maxNicQueues, maxNics, nicModels } from '../../model/vm/nic.ts';
+import { bootDevices } from '../../model/vm/vm.ts';
+import {
+  between,
+  closed,
+  type DeepReadonly,
+  Flag,
+  field,
+  integer,
+  nullable,
+  optional,
+  text,
+  texts,
+} from '../common.ts';
+
+const NicModel = Type.Enum([...nicModels], { description: nicModels.join(' or ') });
+
+const Forward = closed({
+  protocol: optional(
+    Type.Enum(['tcp', 'udp'], { description: 'tcp or udp' }),
+    'Protocol to forward.',
+    '`tcp`',
+  ),
+  hostAddress: optional(
+    Type.String({ pattern: ipv4Pattern, description: 'an IPv4 address of the host' }),
+    'Address to listen on. With one other than loopback or `0.0.0.0`, the VM cannot fail over.',
+    '`127.0.0.1`',
+  ),
+  hostPort: field(between(1, 65_535, 'a port'), 'Port on the host that runs the VM.'),
+  guestPort: field(between(1, 65_535, 'a port'), 'Port in the guest.'),
+});
+
+const nic = {
+  bridge: optional(
+    Type.String({
+      pattern: '^[A-Za-z0-9_][A-Za-z0-9_.-]{0,14}$',
+      description:
+        'the name of a bridge: at most 15 letters, digits, dots, hyphens and underscores',
+    }),
+    'Linux bridge to attach to. The VM runs only on hosts that have it. Give either this or `user`.',
+  ),
+  user: optional(
+    Flag,
+    "Use QEMU's user-mode network (NAT), which needs neither root nor a bridge.",
+  ),
+  vlan: optional(
+    between(1, 4094, 'a VLAN id'),
+    'Make the card an untagged port of this VLAN. The bridge must filter VLANs.',
+  ),
+  mac: optional(
+    Type.String({ maxLength: 17, description: 'a MAC address such as 52:54:00:12:34:56' }),
+    'MAC address. One that another VM has is refused.',
+    "`52:48:...`, derived from the VM's id",
+  ),
+  model: optional(NicModel, 'Device model.', '`virtio`'),
+  mtu: optional(
+    between(576, 65_520, 'an MTU'),
+    "MTU of the card. It must not exceed the bridge's.",
+  ),
+  queues: optional(
+    between(1, maxNicQueues, 'a number of queues'),
+    'Queue pairs of a virtio card on a bridge.',
+    'one per vCPU, at most 8',
+  ),
+  forwards: optional(
+    Type.Array(Forward, { maxItems: 32, description: 'a list of at most 32 forwarded ports' }),
+    'With `user`: ports of the host that lead to the guest.',
+  ),
+  restrict: optional(
+    Flag,
+    'With `user`: the guest can only answer forwarded connections. Otherwise it reaches all that its host does, loopback included.',
+    '`false`',
+  ),
+};
+
+export const NicRequest = closed(nic);
+
+export const NicRequests = Type.Array(NicRequest, {
+  maxItems: maxNics,
+  description: `a list of at most ${maxNics} network cards`,
+});
+
+export const NicReply = closed({
+  ...nic,
+  name: text('`nic0`, `nic1` and so on.'),
+  mac: text('MAC address.'),
+  model: field(NicModel, 'Device model.'),
+});
+
+const Address = Type.String({ maxLength: 64 });
+
+const IpConfig = Type.Union(
+  [
+    Type.Literal('dhcp'),
+    closed({
+      address: field(Address, 'IPv4 or IPv6 address with prefix length, such as `192.0.2.50/24`.'),
+      gateway: optional(Address, 'Default gateway.'),
+      dns: optional(Type.Array(Address, { maxItems: 3 }), 'Up to three name servers.'),
+    }),
+  ],
+  { description: '`dhcp`, or `address` and optionally `gateway` and a list of up to 3 `dns`' },
+);
+
+export const cloudInit = {
+  sshKeys: optional(
+    Type.Array(Type.String(), { description: 'a list of public keys' }),
+    "OpenSSH public keys for the image's default user.",
+  ),
+  ip: optional(
+    Type.Record(Type.String(), IpConfig, {
+      description: '`dhcp` or a static address for each network card',
+    }),
+    'Addresses by card: `nic0`, `nic1` and so on.',
+    'DHCP on `nic0`',
+  ),
+  userData: optional(
+    Type.String({ description: 'text' }),
+    'A `#cloud-config` document or a script, of at most 32 KiB.',
+  ),
+};
+
+export const CloudInit = closed({
+  ...cloudInit,
+  instanceId: optional(
+    Type.String({
+      pattern: '^[\\w-]{1,100}$',
+      description: 'letters, digits, hyphens and underscores',
+    }),
+    'The instance id. cloud-init sets a guest up again if it differs from that of the last boot.',
+    "`holdfast-` and the VM's id",
+  ),
+});
+
+export const BootOrder = Type.Array(
+  Type.Enum([...bootDevices], {
+    description: 'disk, cdrom, cdrom2, net, or a name such as disk1 or nic0',
+  }),
+  { minItems: 1, maxItems: bootDevices.length, description: 'a list of boot devices' },
+);
+
+export const CpuFlags = Type.Array(
+  Type.String({
+    pattern: cpuFlagPattern,
+    description: 'a CPU flag with its sign, such as +pcid or -hle',
+  }),
+  { maxItems: maxCpuFlags, description: `a list of at most ${maxCpuFlags} CPU flags` },
+);
+
+export const hardwareChoice = {
+  cpuModel: optional(
+    Type.String({
+      pattern: cpuModelPattern,
+      description: 'a CPU model such as auto, host, x86-64-v3 or EPYC-Rome-v2',
+    }),
+    'CPU model of the guest. The VM runs only on hosts that offer it.',
+    '`auto`: the best that all hosts can run, with their mitigation flags',
+  ),
+  cpuFlags: optional(CpuFlags, 'Flags to add to the CPU model or to remove from it.'),
+  machineType: optional(
+    Type.String({
+      pattern: '^pc-q35-[A-Za-z0-9.]{1,32}$',
+      description: 'a versioned q35 machine type such as pc-q35-7.2',
+    }),
+    'QEMU machine type. The VM runs only on hosts that offer it.',
+    'the newest that all online hosts have',
+  ),
+};
+
+export const HardwareReply = closed({
+  machineType: text('QEMU machine type.'),
+  cpuModel: text('CPU model.'),
+  baseCpuFlags: optional(Type.Array(Type.String()), 'The CPU flags that were chosen for the VM.'),
+  cpuFlags: optional(Type.Array(Type.String()), "The user's CPU flags, which override those."),
+  addressBits: optional(
+    Type.Integer(),
+    'Width of a physical address, if its memory needs more than 40 bits.',
+  ),
+  physicalBlockBytes: integer('Physical block size that the disks report.'),
+  pci: field(
+    Type.Record(
+      Type.String(),
+      closed({
+        address: text('`SLOT.FUNCTION` on the root bus.'),
+        rootPort: optional(
+          Type.Boolean(),
+          'The device is behind a PCIe root port at that address.',
+        ),
+      }),
+    ),
+    'PCI address of each disk and network card.',
+  ),
+  spareNicPorts: optional(
+    Type.Integer(),
+    'Free ports for hot-plugged network cards; absent: cards change only at a start.',
+  ),
+  nicQueueLimit: optional(
+    Type.Integer(),
+    'A virtio card on a bridge has a queue pair per vCPU, up to this many; absent: one, without vhost-net. A card with `queues` has that many.',
+  ),
+});
+
+const StorageStateReply = closed({
+  problem: field(
+    nullable(
+      closed({
+        kind: text('Such as `no-monitors`, `inactive` or `missing-package`.'),
+        detail: text('The same for people.'),
+        pool: optional(Type.String(), 'The pool of the storage.'),
+        placementGroups: optional(Type.Array(Type.String()), 'The affected placement groups.'),
+        osds: optional(Type.Array(Type.Integer()), 'The OSDs that are down or do not answer.'),
+        package: optional(Type.String(), 'The Debian package to install.'),
+      }),
+    ),
+    'Why the host cannot use the storage; null if it can.',
+  ),
+  unaffected: optional(Type.Array(Type.String()), 'Images that it can use despite the problem.'),
+});
+
+export const CapabilitiesReply = closed({
+  accelerator: text('`kvm`, or `tcg` for emulation.'),
+  fallbackReason: optional(Type.String(), 'Why KVM is not used although it was not disabled.'),
+  bridges: texts('Its Linux bridges.'),
+  vlanBridges: texts('The bridges that filter VLANs.'),
+  bridgeMtus: optional(
+    Type.Record(Type.String(), Type.Integer()),
+    'MTU by bridge; 1500 if not listed.',
+  ),
+  machineTypes: texts('Machine types that its QEMU has.'),
+  cpuModels: texts('Basic CPU models that it can run.'),
+  cpu: optional(
+    closed({
+      vendor: text('Such as `GenuineIntel`.'),
+      models: texts('The other CPU models that it can run.'),
+      flags: texts('CPU flags that a VM can add or remove.'),
+      missingFlags: texts('CPU flags that a VM can only remove.'),
+      addressBits: integer('Width of a physical address.'),
+    }),
+    'Its processor, as guests see it. The cluster status leaves it out.',
+  ),
+  bootImages: optional(Type.Array(Type.String()), 'Boot images in its configuration.'),
+  hasRbdDriver: optional(Type.Boolean(), 'Its guests can open RBD images.'),
+  firmwares: optional(
+    Type.Array(Type.String()),
+    'Its UEFI firmware builds, such as `uefi-secure-boot`.',
+  ),
+  hasTpm: optional(Type.Boolean(), 'It can give its guests a TPM.'),
+  features: optional(Type.Array(Type.String()), 'Optional VM features that its release supports.'),
+  storages: optional(
+    Type.Record(Type.String(), StorageStateReply),
+    'By name, what its last probe of each Ceph storage has found.',
+  ),
+});
+
+export type NicRequestBody = DeepReadonly<Static<typeof NicRequest>>;
+export type CloudInitBody = DeepReadonly<Static<typeof CloudInit>>;

@@ -1,0 +1,82 @@
+// Schemas of live migrations.
+
+import { type Static, Type } from 'typebox';
+import {
+  maxBandwidthBytesPerSecond,
+  migrationPhases,
+  migrationReasons,
+  minBandwidthBytesPerSecond,
+} from '../../model/ha/migration.ts';
+import {
+  between,
+  closed,
+  type DeepReadonly,
+  Flag,
+  field,
+  HostName,
+  nullable,
+  number,
+  optional,
+  text,
+  textOrNull,
+} from '../common.ts';
+
+const limits = {
+  bandwidthBytesPerSecond: optional(
+    between(minBandwidthBytesPerSecond, maxBandwidthBytesPerSecond, 'a number of bytes'),
+    'Limit of the stream of guest memory.',
+    'no limit',
+  ),
+  autoConverge: optional(
+    Flag,
+    'Slow the guest down if it changes its memory faster than that is sent.',
+    'true',
+  ),
+};
+
+export const MigrationRequestSchema = closed({
+  to: optional(HostName, 'The target.', 'the best other host'),
+  ...limits,
+  moveReplicas: optional(Flag, 'Afterwards, move a replica of each disk to the target.', 'false'),
+});
+
+export const MigrationParamsSchema = closed({
+  id: field(
+    Type.String({ minLength: 1, maxLength: 128, description: 'the id of a migration' }),
+    'Id of the migration.',
+  ),
+});
+
+export const MigrationSchema = closed({
+  id: text('Id of the migration.'),
+  vm: text('Id of the VM.'),
+  name: text('Name of the VM.'),
+  from: text('The source.'),
+  to: text('The target.'),
+  reason: field(Type.Enum([...migrationReasons]), 'Who or what has asked for it.'),
+  phase: field(
+    Type.Enum([...migrationPhases]),
+    'The last four are final. After `failed` and `cancelled` the guest is still on its source. After `lost`, HA restarts the VM if it is protected.',
+  ),
+  ...limits,
+  progress: field(
+    nullable(
+      closed({
+        totalBytes: number("Size of the guest's memory."),
+        sentBytes: number('Sent so far. Memory that changes is sent again.'),
+        remainingBytes: number('Left to send.'),
+        bytesPerSecond: number('The present rate.'),
+        throttlePercent: number('By how much auto-converge slows the guest down.'),
+      }),
+    ),
+    "The transfer of the guest's memory.",
+  ),
+  waitReason: optional(Type.String(), 'Why its source has not begun it yet.'),
+  startedAt: number('Milliseconds since 1970.'),
+  endedAt: field(nullable(Type.Number()), 'Milliseconds since 1970.'),
+  downtimeMs: field(nullable(Type.Number()), 'How long the guest was paused, if that is known.'),
+  error: textOrNull('Why it did not complete.'),
+});
+
+export type MigrationRequestBody = DeepReadonly<Static<typeof MigrationRequestSchema>>;
+export type MigrationReply = DeepReadonly<Static<typeof MigrationSchema>>;

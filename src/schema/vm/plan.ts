@@ -1,0 +1,68 @@
+// Schemas of a plan: what it takes to make VMs match their definitions.
+
+import { type Static, Type } from 'typebox';
+import {
+  closed,
+  type DeepReadonly,
+  ErrorSchema,
+  Flag,
+  field,
+  optional,
+  text,
+  textOrNull,
+  texts,
+} from '../common.ts';
+import type { VmChangeSchema } from './vm-change.ts';
+import { StoragePolicySchema, VmRequestSchema } from './vm-request.ts';
+
+const maxPlannedVms = 1000;
+
+export const PlanRequestSchema = closed({
+  vms: field(
+    Type.Array(VmRequestSchema, {
+      maxItems: maxPlannedVms,
+      description: `a list of at most ${maxPlannedVms} VM requests`,
+    }),
+    'The definitions. A disk of an existing VM needs no `sizeBytes`.',
+  ),
+  imports: optional(
+    Type.Array(Type.String(), { description: 'a list of VM names' }),
+    'The VMs that will be created by an import, whose disks cannot be overcommitted.',
+  ),
+});
+export type PlanRequestBody = DeepReadonly<Static<typeof PlanRequestSchema>>;
+
+export const VmPlanSchema = closed({
+  name: text('Name of the VM.'),
+  id: textOrNull('Its id, if it exists.'),
+  etag: optional(Type.String(), 'For `If-Match` in an update: the `ETag` of what was compared.'),
+  action: field(Type.Enum(['create', 'update', 'none', 'refuse']), 'What has to be done.'),
+  differences: field(
+    Type.Array(
+      closed({
+        key: text('A key of the request, a card such as `nic0`, or a key such as `disk0.policy`.'),
+        from: field(Type.Unknown(), 'The present value; null if there is none.'),
+        to: field(Type.Unknown(), 'The new value; null if it is removed.'),
+      }),
+    ),
+    'What an update changes.',
+  ),
+  change: field(
+    Type.Unsafe<Static<typeof VmChangeSchema>>(Type.Object({})),
+    'The body for `PATCH /v1/vms/:vm`; empty if none is needed.',
+  ),
+  disks: field(
+    Type.Array(
+      closed({
+        disk: text('Name of the disk.'),
+        policy: optional(StoragePolicySchema, 'For `POST /v1/vms/:vm/disks/:disk/policy`.'),
+        required: optional(Flag, 'For `POST /v1/vms/:vm/required`.'),
+        sizeBytes: optional(Type.Integer(), 'For `POST /v1/vms/:vm/disks/:disk/resize`.'),
+      }),
+    ),
+    'The changes of disks.',
+  ),
+  notes: texts('Differences that are left as they are.'),
+  refusals: field(Type.Array(ErrorSchema), 'Why the definition cannot be applied.'),
+});
+export type VmPlanReply = DeepReadonly<Static<typeof VmPlanSchema>>;

@@ -1,0 +1,83 @@
+// Schemas of the recovery of a VM that has lost more hosts than its policy tolerates.
+
+import { type Static, Type } from 'typebox';
+import {
+  boolean,
+  closed,
+  type DeepReadonly,
+  Flag,
+  field,
+  integer,
+  nullable,
+  number,
+  optional,
+  text,
+  textOrNull,
+  texts,
+  VmName,
+} from '../common.ts';
+import { VmInfoSchema } from './vm.ts';
+import { Policy } from './vm-request.ts';
+
+const Survivor = closed({
+  component: text('Id of the component.'),
+  host: text('Its host.'),
+  stripe: integer('The stripe that it holds.'),
+  state: field(
+    Type.Enum(['current', 'stale', 'incomplete', 'unavailable']),
+    '`current`: in sync, as far as the reachable hosts know. `stale`: it has missed writes. `incomplete`: it was still being built.',
+  ),
+  problem: textOrNull('Why it is unavailable.'),
+  lastWriteAt: field(
+    nullable(Type.Number()),
+    'Its last write, in milliseconds since 1970 by the clock of its host.',
+  ),
+  isSource: boolean('Whether its stripe is copied from it.'),
+});
+
+const diskKeys = {
+  name: text('Name of the disk in the original VM.'),
+  sizeBytes: number('Size of the disk.'),
+  state: field(
+    Type.Enum(['current', 'stale', 'incomplete', 'partial', 'lost']),
+    'That of its worst source. `partial`: some stripes are lost. What is lost is zeros in the new VM.',
+  ),
+  components: field(Type.Array(Survivor), 'Its components.'),
+};
+
+export const VmSurvivorsSchema = closed({
+  vm: text('Id of the VM.'),
+  name: text('Name of the VM.'),
+  refusal: textOrNull('Why the VM cannot be recovered, or needs no recovery.'),
+  disks: field(Type.Array(closed(diskKeys)), 'Its disk objects.'),
+  omittedPaths: texts('Its disks on shared storage, which a recovered VM does not get.'),
+});
+
+export const RecoveryRequestSchema = closed({
+  name: field(VmName, 'Name of the new VM.'),
+  acceptDataLoss: field(
+    Flag,
+    'Must be true: the new VM may lack writes that the original had flushed.',
+  ),
+  policy: optional(Policy, 'Storage policy of the new disks.', 'those of the original disks'),
+});
+
+export const RecoveredVmSchema = closed({
+  vm: field(VmInfoSchema, 'The new VM.'),
+  disks: field(
+    Type.Array(
+      closed({
+        ...diskKeys,
+        unreadableBytes: number('Bytes that were corrupt or unreadable, and are zeros.'),
+        unverifiedBytes: number(
+          'Bytes that were copied although their checksums could not confirm them.',
+        ),
+      }),
+    ),
+    'What was copied.',
+  ),
+});
+
+export type SurvivorsReply = DeepReadonly<Static<typeof VmSurvivorsSchema>>;
+export type RecoveryRequestBody = DeepReadonly<Static<typeof RecoveryRequestSchema>>;
+export type RecoveredVmReply = DeepReadonly<Static<typeof RecoveredVmSchema>>;

@@ -1,0 +1,49 @@
+// Schemas of a VM's snapshots.
+
+import { type Static, Type } from 'typebox';
+import { vmNameRule } from '../../model/names.ts';
+import { maxDescriptionLength, snapshotStates } from '../../model/snapshots/snapshot.ts';
+import { closed, type DeepReadonly, field, integer, number, optional, text } from '../common.ts';
+
+const SnapshotName = Type.String({ pattern: vmNameRule.pattern, description: vmNameRule.syntax });
+
+export const SnapshotSchema = closed({
+  id: integer('Greater than that of any earlier snapshot of the VM.'),
+  name: text('Name of the snapshot.'),
+  state: field(Type.Enum(snapshotStates), 'Only a `ready` snapshot can be used.'),
+  createdAtMs: number('Milliseconds since 1970.'),
+  description: optional(Type.String(), 'What its creator has noted.'),
+  guest: field(
+    Type.Enum(['off', 'running', 'frozen']),
+    'The guest at that instant. `frozen`: its guest agent had frozen the file systems.',
+  ),
+  settings: field(Type.Unknown(), 'The hardware that a revert restores, as fields of `spec`.'),
+  attachments: optional(Type.Unknown(), 'By disk, the `bus` and `serial` that a revert restores.'),
+  disks: optional(
+    Type.Record(Type.String(), Type.Union([Type.Integer(), Type.Null()])),
+    'The size of each hard disk that the VM had; null for an optional one that was missing. Absent: as the VM has them now.',
+  ),
+  stopped: optional(Type.String(), 'Why its removal is stopped. Removing it again resumes that.'),
+  hasMemory: optional(Type.Literal(true), "It has the guest's memory."),
+});
+
+export const SnapshotParamsSchema = closed({
+  vm: text('Name or id of the VM.'),
+  snapshot: text('Name of the snapshot.'),
+});
+
+export const SnapshotRequestSchema = closed({
+  name: optional(SnapshotName, 'Name of the snapshot. Default: `snap1`, `snap2` and so on.'),
+  description: optional(Type.String({ maxLength: maxDescriptionLength }), 'A note for people.'),
+  memory: optional(
+    Type.Boolean(),
+    "Save the running guest's memory too. After a revert it continues from there.",
+  ),
+});
+
+export const RevertRequestSchema = closed({
+  removeLater: optional(Type.Boolean(), 'Remove the later snapshots instead of refusing.'),
+});
+
+export type SnapshotReply = DeepReadonly<Static<typeof SnapshotSchema>>;
+export type SnapshotRequestBody = Static<typeof SnapshotRequestSchema>;

@@ -1,0 +1,125 @@
+// Schemas of changes to an existing VM, and of an import.
+
+import { type Static, type TSchema, Type } from 'typebox';
+import { cdromNames } from '../../model/vm/vm.ts';
+import {
+  closed,
+  type DeepReadonly,
+  type ErrorReply,
+  Flag,
+  field,
+  optional,
+  text,
+} from '../common.ts';
+import { BootOrder, hardwareChoice, NicRequest, NicRequests } from './devices.ts';
+import { firmwareChange } from './firmware.ts';
+import {
+  Bandwidth,
+  diskSettings,
+  Iops,
+  limitsSchema,
+  machineSettings,
+  vmLabels,
+} from './machine.ts';
+import type { VmReply } from './vm.ts';
+import { haRules, VmRequestSchema } from './vm-request.ts';
+
+function removable<Schema extends TSchema>(schema: Schema, expected: string) {
+  const union = Type.Union([schema, Type.Null()], { description: `${expected}, or null` });
+  return optional(union, 'As at creation; null removes the setting.');
+}
+
+const { name, cpus, memoryBytes, boot, protected: isProtected } = VmRequestSchema.properties;
+
+const orNull = <Schema extends TSchema>(schema: Schema) =>
+  Type.Union([schema, Type.Null()], {
+    description: `${(schema as { description?: string }).description}, or null`,
+  });
+
+const DiskChange = closed({
+  bus: diskSettings.bus,
+  serial: removable(diskSettings.serial, 'a serial number'),
+  limits: optional(
+    Type.Union([limitsSchema(orNull(Iops), orNull(Bandwidth)), Type.Null()], {
+      description: 'limits, or null',
+    }),
+    'Limits that are not named stay. Null removes one, or all.',
+  ),
+});
+
+export const VmChangeSchema = closed({
+  name: optional(name, 'The new name.'),
+  memoryBytes: Type.Optional(memoryBytes),
+  cpus,
+  boot,
+  protected: isProtected,
+  priority: haRules.priority,
+  ...hardwareChoice,
+  ...firmwareChange,
+  ...machineSettings,
+  uuid: removable(machineSettings.uuid, 'a UUID'),
+  topology: removable(machineSettings.topology, '`sockets`, `cores` and `threads`'),
+  tags: optional(vmLabels.tags, 'Replaces all tags.'),
+  addTags: optional(vmLabels.tags, 'Tags to add.'),
+  removeTags: optional(vmLabels.tags, 'Tags to remove.'),
+  description: optional(vmLabels.description, 'As at creation; empty text removes it.'),
+  newGeneration: optional(
+    Flag,
+    'Gives the guest a new VM generation id, or its first one, at the next start.',
+  ),
+  template: optional(Flag, 'Marks a VM that is off as a template, or unmarks it.'),
+  disks: optional(
+    Type.Record(Type.String(), DiskChange),
+    'Settings of disks, by name. Limits take effect at once, the others at the next start.',
+  ),
+  bootOrder: removable(BootOrder, 'a list of boot devices'),
+  after: removable(haRules.after, 'a list of VM names'),
+  readyWhen: removable(haRules.readyWhen, 'started, heard'),
+  separate: removable(haRules.separate, 'a group name, a list of them'),
+  separateRequired: removable(haRules.separateRequired, 'true, false'),
+  together: removable(haRules.together, 'a group name'),
+  maxRestarts: removable(haRules.maxRestarts, 'a whole number from 0 to 1000'),
+  affinity: removable(
+    haRules.affinity,
+    '`hosts` and optionally `required`, `ranks` and `failback`',
+  ),
+  isolationResponse: removable(haRules.isolationResponse, 'pause, kill'),
+  whenHung: removable(haRules.whenHung, 'restart, leave'),
+  skipRuleCheck: VmRequestSchema.properties.skipRuleCheck,
+  nics: optional(
+    Type.Record(
+      Type.String(),
+      Type.Union([NicRequest, Type.Null()], { description: 'a network card, or null' }),
+    ),
+    'Cards to replace, by name; null removes one. A replaced card keeps its MAC address.',
+  ),
+  addNics: optional(NicRequests, 'Cards to add.'),
+});
+export type VmChangeBody = DeepReadonly<Static<typeof VmChangeSchema>>;
+
+export const CdromRequestSchema = closed({
+  ejected: field(Flag, 'True empties the drive; false inserts the image again.'),
+  drive: optional(
+    Type.Enum([...cdromNames], { description: cdromNames.join(' or ') }),
+    'The drive.',
+    '`cdrom`',
+  ),
+});
+
+/** The first line of the reply to `POST /v1/imports`. */
+export const ImportBegunSchema = closed({
+  id: text('Id of the new VM, and of the import.'),
+  disks: field(
+    Type.Array(
+      closed({
+        name: text('Name of the disk, and of the NBD export.'),
+        socket: text('Path of its NBD socket on the answering host.'),
+      }),
+    ),
+    'The disks to fill.',
+  ),
+});
+export type ImportBegun = DeepReadonly<Static<typeof ImportBegunSchema>>;
+
+/** Its last line. */
+export type ImportEnded = { readonly created: VmReply } | { readonly ended: ErrorReply };

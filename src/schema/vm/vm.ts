@@ -1,0 +1,200 @@
+// Schemas of a VM as the API reports it. The routes return these types, so the compiler keeps them in step with the
+// manager's.
+
+import { type Static, Type } from 'typebox';
+import { redundancyStates } from '../../model/redundancy.ts';
+import {
+  boolean,
+  closed,
+  type DeepReadonly,
+  field,
+  integer,
+  nullable,
+  number,
+  optional,
+  text,
+  textOrNull,
+  texts,
+} from '../common.ts';
+import { ObjectViewSchema } from '../storage/object.ts';
+import { BootOrder, CloudInit, HardwareReply, NicReply } from './devices.ts';
+import { firmwareReply } from './firmware.ts';
+import { diskSettings, machineSettings, vmLabels } from './machine.ts';
+import { MigrationSchema } from './migration.ts';
+import { SnapshotSchema } from './snapshots.ts';
+import { DiskFormat, haRules, Priority, StoragePolicySchema } from './vm-request.ts';
+
+const ProtectionStatus = Type.Union([
+  closed({
+    status: field(
+      Type.Literal('pending'),
+      '`pending`: a start or stop is not recorded for HA yet.',
+    ),
+    reason: text('Why the VM is not `protected`.'),
+  }),
+  closed({
+    status: Type.Literal('protected'),
+    error: optional(Type.String(), 'Set in the error state: why HA has stopped restarting the VM.'),
+  }),
+  closed({ status: Type.Literal('unprotected'), reason: Type.String() }),
+  closed({ status: Type.Literal('unknown'), reason: Type.String() }),
+]);
+
+const Redundancy = closed({
+  state: field(
+    Type.Enum([...redundancyStates]),
+    '`degraded`: it survives fewer failures than its policies say. `none`: a policy tolerates no failure.',
+  ),
+  tolerates: integer('Number of further host failures that it survives.'),
+  text: textOrNull('What is missing, and what one more failure would cost.'),
+});
+
+const DiskSpec = Type.Union([
+  closed({
+    name: text('`disk0`, `disk1` and so on, `cdrom` or `cdrom2`.'),
+    sizeBytes: integer('Size of a disk object.'),
+    policy: field(StoragePolicySchema, 'Storage policy of a disk object.'),
+    required: optional(Type.Boolean(), 'False: the VM starts without it.'),
+    scratch: optional(Type.Boolean(), 'It is recreated empty at each start.'),
+    media: optional(
+      Type.Enum(['cdrom', 'efivars', 'tpm', 'layer', 'saved', 'memory', 'removed']),
+      'The object is no hard disk: it holds an ISO image, the UEFI variables, the state of the TPM, what was written to a disk since a snapshot (`layer`), the copy of `efivars` or `tpm` in a snapshot (`saved`), the memory of the guest, or a disk that only snapshots have (`removed`).',
+    ),
+    snapshot: optional(Type.Integer(), 'The id of the snapshot that the object is deleted with.'),
+    of: optional(Type.String(), 'The disk that the object is a layer or a copy of.'),
+    merged: optional(Type.Literal(true), 'The layer is merged, and about to be deleted.'),
+    checkpoint: optional(
+      closed({
+        savedAtMs: number('Milliseconds since 1970.'),
+        values: field(Type.Unknown(), 'The hardware that the guest had, as in `spec`.'),
+        attachments: field(Type.Unknown(), 'The bus and serial number of each of its disks.'),
+      }),
+      'The VM is suspended, and this object has its memory.',
+    ),
+    ejected: optional(Type.Boolean(), 'The CD-ROM drive is empty.'),
+    ...diskSettings,
+  }),
+  closed({
+    name: Type.String(),
+    path: text('Path of a disk on shared storage.'),
+    format: field(DiskFormat, 'Format of a disk on shared storage.'),
+    ...diskSettings,
+  }),
+  closed({
+    name: Type.String(),
+    storage: text('Name of the Ceph storage that holds the disk.'),
+    image: text('Name of the RBD image.'),
+    sizeBytes: integer('Size of the RBD image.'),
+    media: optional(Type.Literal('removed'), 'Only snapshots have the disk.'),
+    adopted: optional(
+      Type.Literal(true),
+      'The image existed before the VM, and is not removed with it.',
+    ),
+    ...diskSettings,
+  }),
+]);
+
+export const VmSpecSchema = closed({
+  name: text('Name of the VM.'),
+  cpus: integer('Number of vCPUs.'),
+  memoryBytes: integer('Memory size.'),
+  boot: text('`disk`, or the name of a boot image.'),
+  disks: field(Type.Array(DiskSpec), 'Disk objects, and disks at paths and on Ceph.'),
+  protected: boolean('Whether HA restarts the VM after a failure.'),
+  hardware: optional(
+    HardwareReply,
+    'The pinned virtual hardware; absent for a VM created at feature level 0.',
+  ),
+  nics: optional(Type.Array(NicReply), 'The network cards.'),
+  cloudInit: optional(CloudInit, 'The cloud-init settings. A viewer gets no `userData`.'),
+  bootOrder: optional(BootOrder, 'What the firmware tries, in this order.'),
+  ...firmwareReply,
+  ...machineSettings,
+  ...vmLabels,
+  template: optional(Type.Literal(true), 'The VM is a template, and cannot be started.'),
+  snapshots: optional(Type.Array(SnapshotSchema), 'Its snapshots, the oldest first.'),
+  generation: optional(
+    Type.Integer(),
+    "Grows whenever the guest's VM generation id changes; absent if it has none.",
+  ),
+  version: optional(Type.Integer(), 'Counts the changes that HA must know of.'),
+  idempotency: optional(
+    closed({
+      key: text('Digest of the `Idempotency-Key`.'),
+      request: text('Digest of the request.'),
+    }),
+    'Present if the VM was created with that header. A viewer does not get it.',
+  ),
+  ...haRules,
+  priority: field(Priority, 'Order in which HA restarts VMs.'),
+});
+
+export const VmInfoSchema = closed({
+  id: text('Id of the VM. It survives a rename.'),
+  name: text('Name of the VM.'),
+  power: field(
+    Type.Enum(['off', 'starting', 'running', 'paused', 'stopping', 'unknown']),
+    'Power state.',
+  ),
+  host: textOrNull('Host that runs it.'),
+  ready: boolean('Whether its guest sends heartbeats.'),
+  protection: field(ProtectionStatus, 'Whether HA would restart it now.'),
+  accessible: boolean('Whether the objects that it requires are accessible.'),
+  redundancy: field(Redundancy, 'How safe its objects are, as the answering host sees them.'),
+  spec: field(VmSpecSchema, 'Its definition, with pending changes applied.'),
+  epoch: integer("Epoch of the VM's lock; it grows with each new holder."),
+  note: textOrNull('What else there is to know, such as why it does not run.'),
+  detached: texts('Optional disks that the running guest lacks.'),
+  addresses: texts('IP addresses that the QEMU guest agent reports.'),
+  warning: optional(
+    Type.String(),
+    'In the reply to a start: how it has broken the reserve of admission control. In that to a change: which cards or limits the running guest has not got.',
+  ),
+  pending: field(
+    Type.Array(
+      closed({
+        field: text('A field of `spec`.'),
+        active: field(Type.Unknown(), 'The value that the running guest has.'),
+      }),
+    ),
+    'Changes that take effect at the next start.',
+  ),
+  suspended: optional(
+    closed({
+      savedAt: number('When its memory was saved, in milliseconds since 1970.'),
+      snapshot: textOrNull('The snapshot with memory to which it was reverted.'),
+    }),
+    'Present if its next start continues from saved memory. `power` is `off` meanwhile.',
+  ),
+  migration: optional(MigrationSchema, 'Its queued or running migration.'),
+});
+
+export const RestartReasonSchema = closed({
+  finding: field(
+    Type.Enum([
+      'guestEnded',
+      'guestHung',
+      'cutOff',
+      'partitioned',
+      'daemonEnded',
+      'hostSilent',
+      'unknown',
+    ]),
+    'What happened to the previous instance.',
+  ),
+  host: textOrNull('Where it ran.'),
+  epoch: integer('Epoch of its lock.'),
+  evidence: texts('What the master observed on both networks and of the lock.'),
+  master: text('The master that decided.'),
+  term: integer('Its election term.'),
+  at: number('Milliseconds since 1970.'),
+});
+
+export const VmDetailSchema = closed({
+  ...VmInfoSchema.properties,
+  restart: field(nullable(RestartReasonSchema), 'Why HA last restarted it.'),
+  objects: field(Type.Array(ObjectViewSchema), 'Its storage objects.'),
+});
+
+export type VmReply = DeepReadonly<Static<typeof VmInfoSchema>>;
+export type VmDetailReply = DeepReadonly<Static<typeof VmDetailSchema>>;
