@@ -5,7 +5,6 @@ import { asHoldfastError, HoldfastError, isError } from '../model/errors.ts';
 import { wantedCaKeyHolders } from '../model/host.ts';
 import type { HostId } from '../model/ids.ts';
 import type { Peer } from '../peer/peer.ts';
-import { failing } from '../peer/replies.ts';
 import { type TypedPeer, typedPeer } from '../peer/typed-peer.ts';
 import type { MemberList } from './members.ts';
 import type { MemberMessages } from './messages.ts';
@@ -45,16 +44,10 @@ export class CaKeySharing {
     const { store, onInstalled } = options;
     this.#options = options;
     this.#peer = typedPeer<MemberMessages>(options.peer);
-    this.#peer.on('cluster.readCaKey', (_from, _body, _payload, reply) => {
-      store.read().then((key) => reply.ok(key), failing(reply));
-    });
-    this.#peer.on('cluster.fetchCaKey', (_from, { holders }, _payload, reply) => {
-      this.#readFrom(holders)
-        .then((key) => store.install(key))
-        .then(() => {
-          onInstalled();
-          reply.ok(null);
-        }, failing(reply));
+    this.#peer.serve('cluster.readCaKey', () => store.read());
+    this.#peer.serve('cluster.fetchCaKey', async ({ holders }) => {
+      await store.install(await this.#readFrom(holders));
+      onInstalled();
     });
   }
 

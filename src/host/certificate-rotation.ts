@@ -5,7 +5,6 @@ import type { EventLog } from '../manager/history/event-log.ts';
 import { asHoldfastError, HoldfastError } from '../model/errors.ts';
 import type { HostId } from '../model/ids.ts';
 import type { Peer } from '../peer/peer.ts';
-import { failing } from '../peer/replies.ts';
 import { type TypedPeer, typedPeer } from '../peer/typed-peer.ts';
 import { noCaKeyHolder } from './ca-key-sharing.ts';
 import type { MemberList } from './members.ts';
@@ -44,17 +43,14 @@ export class CertificateRotation {
     const { store, emit } = options;
     this.#options = options;
     this.#peer = typedPeer<MemberMessages>(options.peer);
-    this.#peer.on('cluster.signCertificate', (from, { request }, _payload, reply) => {
-      store.sign(from, request).then((certificate) => reply.ok(certificate), failing(reply));
-    });
-    this.#peer.on('cluster.rotateCertificate', (_from, _body, _payload, reply) => {
-      store
-        .replace((request) => this.#certify(request))
-        .then((certificateFingerprint) => {
-          const text = `${this.#peer.self} has a new key and certificate`;
-          emit('host.certificateRotated', text, undefined, { certificateFingerprint });
-          reply.ok(certificateFingerprint);
-        }, failing(reply));
+    this.#peer.serve('cluster.signCertificate', ({ request }, { from }) =>
+      store.sign(from, request),
+    );
+    this.#peer.serve('cluster.rotateCertificate', async () => {
+      const certificateFingerprint = await store.replace((request) => this.#certify(request));
+      const text = `${this.#peer.self} has a new key and certificate`;
+      emit('host.certificateRotated', text, undefined, { certificateFingerprint });
+      return certificateFingerprint;
     });
   }
 

@@ -5,13 +5,15 @@ import { createHa } from '../ha/ha.ts';
 import type { Manager } from '../manager/api.ts';
 import type { ScheduleBackend } from '../manager/backup/schedules/context.ts';
 import { createDiskExporter } from '../manager/ceph/image-exports.ts';
+import type { HostContext } from '../manager/context/host.ts';
+import { loggingAs } from '../manager/context/host.ts';
+import { createManagerContext } from '../manager/context/manager.ts';
 import { withChains } from '../manager/disk/chain-export.ts';
-import { createDiskServices } from '../manager/disk/export.ts';
+import type { DiskServices } from '../manager/disk/export.ts';
 import { createEventLog, type EventLog } from '../manager/history/event-log.ts';
 import { ClusterHistory } from '../manager/history/history.ts';
 import { PlannedDowntime } from '../manager/maintenance/planned-downtime.ts';
 import { createManager } from '../manager/manager.ts';
-import { Webhooks } from '../manager/monitoring/webhooks.ts';
 import { createPolicies } from '../manager/policy/policies.ts';
 import { loadLevels } from '../manager/settings/level-setting.ts';
 import { ClusterUpgrade } from '../manager/settings/upgrade.ts';
@@ -211,19 +213,19 @@ function openStore(base: Base): Promise<Store> {
 }
 
 class RunningHost implements Omit<Host, 'addEvent'> {
-  readonly manager: Manager & { stop(): Promise<void> };
+  readonly manager: Manager;
   readonly claimName: ClaimName;
   readonly settings: ClusterSettings;
   readonly #base: Base;
   readonly #store: Store;
   readonly #upgrade: ClusterUpgrade;
   readonly #history: ClusterHistory;
-  readonly #webhooks: Webhooks;
+  readonly #stops: (() => void | Promise<void>)[] = [];
   readonly #runner: Runner;
   readonly #ha: ReturnType<typeof createHa>;
   readonly #downtime: PlannedDowntime;
   readonly #policies: ReturnType<typeof createPolicies>;
-  readonly #diskServices: ReturnType<typeof createDiskServices>;
+  readonly #diskServices: DiskServices;
   readonly #gossip: readonly MemberGossip[];
   readonly #caKeySharing: CaKeySharing | null;
   readonly #certificateRotation: CertificateRotation | null;
@@ -322,66 +324,41 @@ class RunningHost implements Omit<Host, 'addEvent'> {
     });
     const layerFormat = () => ports.guests.layerFormat;
     const exportDisks = withChains(exportFlat, { storage: store, layerFormat });
-    this.#diskServices = createDiskServices({ storage: store, exportDisks, self, log: disksLog });
-    this.#downtime = new PlannedDowntime({
+    const hostContext: HostContext = {
+      ...ports,
       self,
-      clock,
+      cluster: options.cluster,
       timings,
+      log,
+      events,
       emit,
-      settings: this.settings,
-      upgrade: this.#upgrade,
-      peer: networks.ha,
-      storage: store,
-      ha: this.#ha,
-      runner: this.#runner,
-      members: memberNames,
-      log: log.child('maintenance'),
-    });
-    this.#webhooks = new Webhooks({
-      self,
-      clock,
-      events,
-      settings: this.settings,
-      upgrade: this.#upgrade,
-      cluster: options.cluster,
-      webhookSender: ports.webhookSender ?? null,
-      log: log.child('webhooks'),
-    });
-    this.manager = createManager({
-      webhooks: this.#webhooks,
-      scheduleBackend: parts.scheduleBackend,
-
-      exportDisks,
-      ceph: ports.ceph,
-      repositories: ports.repositories,
-      log: log.child('manager'),
-      copyExport: createExportCopier(ports.streams),
-      hasRbdDriver: () => ports.guests.capabilities().hasRbdDriver === true,
-      featureLevel: () => this.#upgrade.level,
-      maintenance: this.#downtime.maintenance,
-      shutdown: this.#downtime.shutdown,
-      events,
-      clock,
-      timings,
-      history: this.#history,
       random: random.stream('manager'),
-      cluster: options.cluster,
-      accelerator: () => ports.guests.accelerator,
-      storage: store,
-      ha: this.#ha,
-      runner: this.#runner,
-      policies: this.#policies,
-      diskServices: this.#diskServices,
-      upgrade: this.#upgrade,
-      settings: this.settings,
-      removeHost: (host) => this.#removeHost(host),
-      isLastIssuer: (host) => members.isLastIssuer(host),
-      caKeyHolders: () => options.caKey?.holders() ?? null,
-      guestConsoles: ports.consoles ?? null,
       peer: networks.ha,
       storagePeer: networks.storage,
+      peers: [networks.ha, networks.storage],
+      storage: store,
+      runner: this.#runner,
+      ha: this.#ha,
+      settings: this.settings,
+      upgrade: this.#upgrade,
+      policies: this.#policies,
+      exportDisks,
+      copyExport: createExportCopier(ports.streams),
+      members: memberNames,
       isWitness: (host) => members.list().some((it) => it.name === host && it.kind === 'witness'),
+      isLastIssuer: (host) => members.isLastIssuer(host),
+      caKeyHolders: () => options.caKey?.holders() ?? null,
+      removeHost: (host) => this.#removeHost(host),
       upSinceMs: () => this.#upSinceMs ?? clock.now(),
+      onStop: (stop) => void this.#stops.push(stop),
+    };
+    const context = createManagerContext(hostContext);
+    this.#diskServices = context.diskServices;
+    this.#downtime = new PlannedDowntime(loggingAs(context, 'maintenance'));
+    this.manager = createManager(context, {
+      history: this.#history,
+      downtime: this.#downtime,
+      scheduleBackend: parts.scheduleBackend,
     });
     this.#gossip = networks.peers.map((peer) =>
       gossipMembers({
@@ -452,14 +429,12 @@ class RunningHost implements Omit<Host, 'addEvent'> {
   async stop(): Promise<void> {
     await this.#fallBackToConfiguredLease();
     this.#failedStore.stop();
-    this.#webhooks.stop();
     this.#upgrade.stop();
     this.#policies.stop();
     this.#downtime.stop();
     this.#base.settings.stop();
     this.#ha.stop();
-    await this.manager.stop();
-    await this.#diskServices.stop();
+    await Promise.all(this.#stops.map(async (stop) => stop()));
     await this.#runner.detach();
     this.#base.storages.stop();
     await Promise.all([this.#store.stop(), this.#history.stop()]);

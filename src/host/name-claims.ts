@@ -50,7 +50,7 @@ export function createNameClaims(options: {
     if (claims.get(name)?.issuer === issuer) claims.delete(name);
   }
 
-  peer.on('cluster.claimName', (from, { name }, _payload, reply) => reply.ok(grant(name, from)));
+  peer.serve('cluster.claimName', ({ name }, { from }) => grant(name, from));
   peer.on('cluster.releaseName', (from, { name }) => release(name, from));
 
   /** Resolves to null if the host has failed meanwhile. */

@@ -11,7 +11,6 @@
 import { asHoldfastError, HoldfastError, isError } from '../model/errors.ts';
 import type { HostId } from '../model/ids.ts';
 import type { Peer } from '../peer/peer.ts';
-import { failing } from '../peer/replies.ts';
 import { type TypedPeer, typedPeer } from '../peer/typed-peer.ts';
 import { type Clock, pause } from '../ports/clock.ts';
 import type { MemberList } from './members.ts';
@@ -41,9 +40,9 @@ export class NameReuse {
   constructor(options: Options) {
     this.#options = options;
     this.#peer = typedPeer<MemberMessages>(options.peer);
-    this.#peer.on('cluster.reuseName', (from, { host }, _payload, reply) => {
-      this.#confirm(host, from).then((waitMs) => reply.ok({ waitMs }), failing(reply));
-    });
+    this.#peer.serve('cluster.reuseName', async ({ host }, { from }) => ({
+      waitMs: await this.#confirm(host, from),
+    }));
   }
 
   /** Must be called at the start, and after each change of the member list. */

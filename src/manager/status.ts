@@ -1,35 +1,19 @@
 // The status of the cluster and of its hosts: joins what HA, the store and the upgrade know of each host.
 
-import type { Ha, HaHostView } from '../ha/api.ts';
-import type { HostId } from '../model/ids.ts';
-import type { ClusterSettings } from '../model/settings/settings.ts';
+import type { HaHostView } from '../ha/api.ts';
 import { timingProfileOf } from '../model/settings/timing-profile.ts';
-import type { Clock } from '../ports/clock.ts';
-import type { Runner } from '../runner/api.ts';
-import type { Storage, StorageHostView } from '../storage/api/storage.ts';
-import type { ClusterStatus, HostInfo, Manager, VmInfo } from './api.ts';
+import type { StorageHostView } from '../storage/api/storage.ts';
 import { scheduleInfos } from './backup/schedules/schedules.ts';
 import { hostAccess, stateOf } from './ceph/storage-views.ts';
+import type { VmContext } from './context/vm.ts';
 import { byName } from './name-order.ts';
-import type { Upgrade } from './settings/upgrade.ts';
-import type { VmViews } from './vm/views.ts';
+import type { ClusterStatus, HostInfo } from './replies.ts';
+import type { VmInfo } from './vm/info.ts';
 import { settingWarnings } from './warnings/settings.ts';
 import { clusterWarnings } from './warnings/warnings.ts';
 
-export function createStatus(options: {
-  readonly self: HostId;
-  readonly cluster: string;
-  readonly accelerator: () => string;
-  readonly storage: Storage;
-  readonly ha: Ha;
-  readonly runner: Pick<Runner, 'hasLeft'>;
-  readonly upgrade: Upgrade;
-  readonly settings: ClusterSettings;
-  readonly views: VmViews;
-  readonly clock: Clock;
-  readonly caKeyHolders?: () => readonly HostId[] | null;
-}): Pick<Manager, 'hosts'> & { status(vms?: readonly VmInfo[]): ClusterStatus } {
-  const { self, storage, ha, runner, views } = options;
+export function createStatus(context: VmContext) {
+  const { self, storage, ha, runner, views } = context;
 
   function hostInfo(known: HaHostView, store: StorageHostView | undefined): HostInfo {
     const storageState =
@@ -41,11 +25,11 @@ export function createStatus(options: {
     const hasLeft = known.host === self && runner.hasLeft;
     return {
       name: known.host,
-      version: options.upgrade.versionOf(known.host),
+      version: context.upgrade.versionOf(known.host),
       state: known.state,
       storage: storageState,
       problem: hasLeft ? 'it was removed from the cluster' : (store?.problem ?? null),
-      maintenance: options.settings.get('maintenance', known.host) !== null,
+      maintenance: context.settings.get('maintenance', known.host) !== null,
       drain: known.drain ?? null,
       quarantine: known.link?.quarantine ?? null,
       blackHoles: known.link?.blackHoles ?? [],
@@ -71,17 +55,17 @@ export function createStatus(options: {
 
   function status(vms: readonly VmInfo[] = views.infos()): ClusterStatus {
     const all = hosts();
-    const profile = timingProfileOf(options.settings);
-    const storages = [...options.settings.all('storage').keys()].map((name) => ({
+    const profile = timingProfileOf(context.settings);
+    const storages = [...context.settings.all('storage').keys()].map((name) => ({
       name,
       state: stateOf(hostAccess(name, all)),
     }));
     const status = {
-      cluster: options.cluster,
+      cluster: context.cluster,
       answeredBy: self,
       master: ha.master(),
       ...(profile === 'default' ? {} : { timingProfile: profile }),
-      accelerator: options.accelerator(),
+      accelerator: context.guests.accelerator,
       hosts: all,
       vms: {
         total: vms.length,
@@ -97,14 +81,14 @@ export function createStatus(options: {
       ...status,
       hosts: all.map(withoutCpu),
       warnings: [
-        ...settingWarnings(options.settings, self, options.clock.wallTime()),
+        ...settingWarnings(context.settings, self, context.clock.wallTime()),
         ...clusterWarnings({
-          isShutDown: options.settings.get('shutdown') !== null,
+          isShutDown: context.settings.get('shutdown') !== null,
           status,
           vms,
           violations: ha.moves.violations(),
-          schedules: scheduleInfos(options),
-          caKeyHolders: options.caKeyHolders?.() ?? null,
+          schedules: scheduleInfos(context),
+          caKeyHolders: context.caKeyHolders(),
         }),
       ],
     };

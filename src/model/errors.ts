@@ -249,3 +249,31 @@ export function asHoldfastError(
 function isSystemError(error: unknown): boolean {
   return error instanceof Error && 'syscall' in error && 'path' in error;
 }
+
+/** An error as JSON: between hosts, threads and processes, and in replies. */
+export type ErrorData = {
+  readonly code: ErrorCode;
+  readonly message: string;
+  readonly todo: string;
+};
+
+export function errorData(error: unknown, otherwise?: ErrorCode): ErrorData {
+  const { code, message, todo } = asHoldfastError(error, otherwise);
+  return { code, message, todo };
+}
+
+export function errorFrom(data: { code: string; message: string; todo?: string }): HoldfastError {
+  // A code of a newer release. It must not become `bad-request`, which proves to a proposer that the voter did nothing.
+  const code = data.code in errorCatalogue ? (data.code as ErrorCode) : 'internal';
+  return new HoldfastError(code, data.message, { todo: data.todo ?? errorCatalogue[code].todo });
+}
+
+/** The same error with more in its message. It keeps its hint, unless another is given. */
+export function reworded(
+  cause: unknown,
+  text: (message: string) => string,
+  hint?: string,
+): HoldfastError {
+  const { code, message, todo } = asHoldfastError(cause);
+  return new HoldfastError(code, text(message), { cause, todo: hint ?? todo });
+}

@@ -22,6 +22,37 @@ export interface Reply {
 /** If a handler throws a `HoldfastError`, the request fails with it; after any other exception, with `internal`. */
 export type Handler = (from: HostId, body: JsonValue, payload: Uint8Array, reply: Reply) => void;
 
+/** What a served request has besides its body. */
+export interface Caller extends Pick<Reply, 'isAwaited'> {
+  readonly from: HostId;
+  readonly payload: Uint8Array;
+}
+
+/** A response that has bytes besides its body. */
+export class WithPayload<Body> {
+  readonly body: Body;
+  readonly payload: Uint8Array;
+
+  constructor(body: Body, payload: Uint8Array) {
+    this.body = body;
+    this.payload = payload;
+  }
+}
+
+/** Where the response is null, the service may return nothing. */
+type Served<Body> = Body | WithPayload<Body> | (Body extends null ? void : never);
+
+/** Returns the response to a request, or throws its error. */
+export type Service<Request = JsonValue, Response = JsonValue> = (
+  body: Request,
+  caller: Caller,
+) => Served<Response> | Promise<Served<Response>>;
+
+export interface ServeOptions {
+  /** Sends keepalives at this interval, so that the caller's timeout limits only the silence of this host. */
+  readonly keepaliveMs?: number;
+}
+
 /** `end` says how the session ended; null if it is up. */
 export type SessionListener = (host: HostId, up: boolean, end: SessionEnd | null) => void;
 
@@ -44,7 +75,9 @@ export interface Peer {
   ): void;
   /** Like `request`, without payload, as a promise. */
   ask(to: HostId, type: string, body: JsonValue, timeoutMs: number): Promise<JsonValue>;
-  /** Sets the only handler of a message type. */
+  /** Answers the requests of a message type. */
+  serve(type: string, service: Service, options?: ServeOptions): void;
+  /** Sets the only handler of a message type. It is for one-way messages, and for the data path, which avoids promises. */
   on(type: string, handler: Handler): void;
   onSession(listener: SessionListener): void;
 }

@@ -13,7 +13,7 @@ import type { Transport, TransportEvents } from '../ports/transport.ts';
 import type { Handler, Peer, SessionListener } from './api.ts';
 import { decodeFrame, type Frame, noPayload } from './frame.ts';
 import { Links } from './links.ts';
-import { noReply, replyTo } from './replies.ts';
+import { noReply, replyTo, serving } from './replies.ts';
 import { Requests } from './requests.ts';
 
 export type { Done, Peer, Reply } from './api.ts';
@@ -93,6 +93,7 @@ export function createPeer(options: {
           error === null ? resolve(answer) : reject(error),
         );
       }),
+    serve: (type, service, how = {}) => peer.on(type, serving(service, clock, how)),
     on(type, handler) {
       if (handlers.has(type)) throw new Error(`message "${type}" has a handler already`);
       handlers.set(type, handler);

@@ -5,11 +5,12 @@ import { asHoldfastError, errorCatalogue, type HoldfastError } from '../model/er
 import type { HostId } from '../model/ids.ts';
 import type { JsonValue } from '../model/json.ts';
 import type { Clock } from '../ports/clock.ts';
-import type { Reply } from './api.ts';
+import type { Handler, Reply, ServeOptions, Service } from './api.ts';
+import { WithPayload } from './api.ts';
 import { type Frame, noPayload } from './frame.ts';
 import { bulkBytes, type Links } from './links.ts';
 
-const keepaliveMs = 500;
+const bulkKeepaliveMs = 500;
 
 /** The reply to a one-way message, which goes nowhere. */
 export const noReply: Reply = {
@@ -51,7 +52,7 @@ function sendBulk(to: HostId, frame: Frame, links: Links, clock: Clock): void {
   const keepalive = () => {
     if (!isQueued || links.sessionOf(to) !== session) return;
     const working: Frame = { ...frame, kind: 'working', body: null, payload: noPayload };
-    if (links.send(to, working)) clock.after(keepaliveMs, keepalive);
+    if (links.send(to, working)) clock.after(bulkKeepaliveMs, keepalive);
   };
   keepalive();
 }
@@ -59,4 +60,24 @@ function sendBulk(to: HostId, frame: Frame, links: Links, clock: Clock): void {
 /** Returns a rejection handler that fails the request with the promise's error. */
 export function failing(reply: Pick<Reply, 'fail'>): (error: unknown) => void {
   return (error) => reply.fail(asHoldfastError(error));
+}
+
+/** A service that returns no promise is answered in the same turn. */
+export function serving(service: Service, clock: Clock, { keepaliveMs }: ServeOptions): Handler {
+  return (from, body, payload, reply) => {
+    const answer = (response: Awaited<ReturnType<Service>>): void => {
+      if (response instanceof WithPayload) reply.ok(response.body, response.payload);
+      else reply.ok(response ?? null);
+    };
+    const work = service(body, { from, payload, isAwaited: reply.isAwaited });
+    if (!(work instanceof Promise)) return answer(work);
+    const answered = work.then(answer, failing(reply));
+    if (keepaliveMs === undefined) return;
+    const keepalive = (): void => {
+      reply.working();
+      if (reply.isAwaited()) timer = clock.after(keepaliveMs, keepalive);
+    };
+    let timer = clock.after(keepaliveMs, keepalive);
+    void answered.finally(() => timer.cancel());
+  };
 }

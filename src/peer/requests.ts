@@ -1,7 +1,8 @@
 // The calling side of a request. Each request ends exactly once: with the reply, with a timeout, or with `unreachable`
 // when its session ends.
 
-import { type ErrorCode, errorCatalogue, HoldfastError } from '../model/errors.ts';
+import type { ErrorData } from '../model/errors.ts';
+import { errorFrom, HoldfastError } from '../model/errors.ts';
 import type { HostId } from '../model/ids.ts';
 import type { JsonValue } from '../model/json.ts';
 import type { Clock } from '../ports/clock.ts';
@@ -80,7 +81,7 @@ export class Requests {
       this.#deadlines.add(request, request.timeoutMs);
       return;
     }
-    const error = frame.kind === 'failure' ? decodeError(frame.body) : null;
+    const error = frame.kind === 'failure' ? errorFrom(frame.body as ErrorData) : null;
     this.#settle(frame.requestId, error, frame.body, frame.payload);
   }
 
@@ -123,11 +124,4 @@ export class Requests {
       this.#log.error(text, { network: this.#network });
     }
   }
-}
-
-function decodeError(body: JsonValue): HoldfastError {
-  const { code, message, todo } = body as { code: string; message: string; todo?: string };
-  // A code of a newer release. It must not become `bad-request`, which proves to a proposer that the voter did nothing.
-  const known: ErrorCode = code in errorCatalogue ? (code as ErrorCode) : 'internal';
-  return new HoldfastError(known, message, todo === undefined ? {} : { todo });
 }

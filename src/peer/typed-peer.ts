@@ -4,8 +4,9 @@
 // The types describe what the hosts of a cluster send; bodies are not validated when they arrive. A field that an
 // older release does not send is optional in the map.
 
-import type { HoldfastError } from '../model/errors.ts';
+import type { ErrorData, HoldfastError } from '../model/errors.ts';
 import type { HostId } from '../model/ids.ts';
+import type { ServeOptions, Service } from './api.ts';
 import type { Peer, Reply } from './peer.ts';
 
 /** One entry of a message map. A one-way message has no response. */
@@ -13,6 +14,9 @@ export interface Message<Request, Response = null> {
   readonly request: Request;
   readonly response: Response;
 }
+
+/** A response that may be the request's error, for a sender that must tell that from a failure of the connection. */
+export type Outcome<Value> = { readonly value: Value } | { readonly error: ErrorData };
 
 export type MessageMap<M> = { readonly [Name in keyof M]: Message<unknown, unknown> };
 
@@ -36,7 +40,7 @@ export type TypedHandler<Entry extends Message<unknown, unknown>> = (
 
 /** A `Peer` that sends and receives the messages of one map. */
 export interface TypedPeer<M extends MessageMap<M>>
-  extends Omit<Peer, 'send' | 'sendAll' | 'request' | 'ask' | 'on'> {
+  extends Omit<Peer, 'send' | 'sendAll' | 'request' | 'ask' | 'serve' | 'on'> {
   send<Name extends keyof M>(
     to: HostId,
     type: Name,
@@ -58,6 +62,11 @@ export interface TypedPeer<M extends MessageMap<M>>
     body: M[Name]['request'],
     timeoutMs: number,
   ): Promise<M[Name]['response']>;
+  serve<Name extends keyof M>(
+    type: Name,
+    service: Service<M[Name]['request'], M[Name]['response']>,
+    options?: ServeOptions,
+  ): void;
   on<Name extends keyof M>(type: Name, handler: TypedHandler<M[Name]>): void;
 }
 

@@ -13,7 +13,6 @@ import {
   settingRules,
 } from '../../model/settings/settings.ts';
 import type { Peer } from '../../peer/peer.ts';
-import { failing } from '../../peer/replies.ts';
 import { type TypedPeer, typedPeer } from '../../peer/typed-peer.ts';
 import type { Clock, Timer } from '../../ports/clock.ts';
 import type { Log } from '../../ports/log.ts';
@@ -164,15 +163,15 @@ export class GossipedSettings implements ClusterSettings {
       // After a failure, the next digest leads to another attempt.
       if (digest !== digestOf(this.#copy.entries)) this.#fetch(peer, from).catch(() => {});
     });
-    peer.on('settings.fetch', (_from, checksums, _payload, reply) => {
+    peer.serve('settings.fetch', (checksums) => {
       const known = new Set(checksums);
       const entries = [...this.#copy.entries.values()].filter((one) => !known.has(checksumOf(one)));
-      reply.ok({ entries, incomplete: this.isDamaged() });
+      return { entries, incomplete: this.isDamaged() };
     });
-    peer.on('settings.save', (_from, entries, _payload, reply) => {
+    peer.serve('settings.save', (entries) => {
       if (this.#isStopped) throw new HoldfastError('stopped', 'The daemon is stopping');
       this.#copy.receive(entries.filter(isEntry));
-      this.#copy.save().then(() => reply.ok(null), failing(reply));
+      return this.#copy.save();
     });
     peer.onSession((host, isUp) => {
       if (isUp) this.#compareWith(peer, [host]);

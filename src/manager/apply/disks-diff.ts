@@ -20,7 +20,8 @@ import {
   type VmSpec,
 } from '../../model/vm/vm.ts';
 import type { ObjectView } from '../../storage/api/storage.ts';
-import type { DiskRequest, Policies, VmRequest } from '../api.ts';
+import type { Policies } from '../policy/api.ts';
+import type { DiskRequest, VmRequest } from '../requests.ts';
 import { isSame } from './settings-diff.ts';
 import type { Difference, DiskChange } from './vm-plan.ts';
 

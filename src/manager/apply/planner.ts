@@ -1,7 +1,6 @@
 // Plans a set of VM definitions against the cluster, for `holdfast apply`. It runs the checks of the real requests and
 // changes nothing. Like every answer from the directory, a plan may be out of date by the time it is carried out.
 
-import type { Ha } from '../../ha/api.ts';
 import { hasLabels } from '../../ha/placement/rule-index.ts';
 import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
 import type { VmId } from '../../model/ids.ts';
@@ -9,53 +8,40 @@ import { foldName } from '../../model/names.ts';
 import { vmEntityTag } from '../../model/vm/entity-tag.ts';
 import { canBoot, objectDisks, pathDisks, rbdDisks, type VmSpec } from '../../model/vm/vm.ts';
 import type { Storage, VmView } from '../../storage/api/storage.ts';
-import type { Policies, VmDefinition, VmPlan, VmRequest } from '../api.ts';
+import type { ManagerContext } from '../context/manager.ts';
 import { identityOf, identityText } from '../identity/identity.ts';
-import type { Upgrade } from '../settings/upgrade.ts';
-import type { VmChanges } from '../vm/change.ts';
-import type { VmCreation } from '../vm/create.ts';
+import type { VmDefinition, VmPlan, VmRequest } from '../requests.ts';
 import { assertAccessible } from '../vm/in-use.ts';
 import { contradictingFields, ruleComparison } from '../vm/placement-rules.ts';
 import { refused } from '../vm/refused.ts';
-import type { VmViews } from '../vm/views.ts';
 import { diffDisks } from './disks-diff.ts';
 import { diffSettings } from './settings-diff.ts';
 import type { Refusal } from './vm-plan.ts';
-
-interface PlannerOptions {
-  readonly storage: Storage;
-  readonly ha: Ha;
-  readonly upgrade: Pick<Upgrade, 'level'>;
-  readonly policies: Policies;
-  readonly views: VmViews;
-  readonly creation: VmCreation;
-  readonly changes: VmChanges;
-}
 
 const nothing = { differences: [], change: {}, disks: [], notes: [], refusals: [] } as const;
 
 /** Returns one plan for each definition, in their order. */
 export async function planVms(
-  options: PlannerOptions,
+  context: ManagerContext,
   definitions: readonly VmDefinition[],
 ): Promise<VmPlan[]> {
-  await options.storage.caughtUp();
-  const planner = new Planner(options);
+  await context.storage.caughtUp();
+  const planner = new Planner(context);
   const plans: VmPlan[] = [];
   for (const definition of definitions) plans.push(await planner.plan(definition));
-  return withRulesCompared(options, definitions, plans);
+  return withRulesCompared(context, definitions, plans);
 }
 
 /** Compares the placement rules as they will be when all plans are carried out. On the way there they may contradict
  * each other, as when two rivals swap their hosts, so the single requests are told not to compare them again. */
 function withRulesCompared(
-  options: PlannerOptions,
+  context: ManagerContext,
   definitions: readonly VmDefinition[],
   plans: readonly VmPlan[],
 ): VmPlan[] {
   const idOf = ({ id, name }: VmPlan): VmId => id ?? (name as VmId);
   const assertConsistent = ruleComparison(
-    options,
+    context,
     plans.map((plan, index) => ({ ...(definitions[index] as VmDefinition), vm: idOf(plan) })),
   );
   const changesRules = ({ action, change }: VmPlan): boolean =>
@@ -69,24 +55,24 @@ function withRulesCompared(
     } catch (error) {
       return { ...plan, action: 'refuse', refusals: [refusalOf(error)] };
     }
-    const skips = hasDetour && options.upgrade.level >= 2 && hasLabels(definitions[index] ?? {});
+    const skips = hasDetour && context.upgrade.level >= 2 && hasLabels(definitions[index] ?? {});
     return skips ? { ...plan, change: { ...plan.change, skipRuleCheck: true } } : plan;
   });
 }
 
 class Planner {
-  readonly #options: PlannerOptions;
+  readonly #context: ManagerContext;
   readonly #place: ReturnType<Storage['trialPlacement']>;
   /** The names, UUIDs, MAC addresses, paths and images of the definitions so far, with their VMs. */
   readonly #taken = new Map<string, string>();
 
-  constructor(options: PlannerOptions) {
-    this.#options = options;
-    this.#place = options.storage.trialPlacement();
+  constructor(context: ManagerContext) {
+    this.#context = context;
+    this.#place = context.storage.trialPlacement();
   }
 
   async plan(definition: VmDefinition): Promise<VmPlan> {
-    const { storage, views } = this.#options;
+    const { storage, views } = this.#context;
     const { name } = definition;
     let view: VmView | null = null;
     try {
@@ -100,14 +86,14 @@ class Planner {
   }
 
   async #create({ imports = false, ...request }: VmDefinition): Promise<VmPlan> {
-    const spec = await this.#options.creation.check(request);
+    const spec = await this.#context.creation.check(request);
     this.#takeDevices(spec);
     this.#place(spec, request, imports);
     return { name: spec.name, id: null, action: 'create', ...nothing };
   }
 
   async #update(view: VmView, request: VmRequest): Promise<VmPlan> {
-    const { storage, policies, changes } = this.#options;
+    const { storage, policies, changes } = this.#context;
     const { vm: id, name, spec } = view;
     assertCurrent(storage, view);
     const settings = diffSettings(view, request);
@@ -141,7 +127,7 @@ class Planner {
       refusals.push(refusalOf(error));
     }
     const action = refusals.length > 0 ? 'refuse' : differences.length > 0 ? 'update' : 'none';
-    const isTagged = action === 'update' && this.#options.upgrade.level >= 2;
+    const isTagged = action === 'update' && this.#context.upgrade.level >= 2;
     const etag = isTagged ? { etag: vmEntityTag(id, spec) } : {};
     return { name, id, ...etag, action, differences, change, disks, notes, refusals };
   }

@@ -7,7 +7,7 @@ import { canonicalFlags } from '../../model/cpu/flags.ts';
 import { type JsonValue, sameJson } from '../../model/json.ts';
 import { cpusOf } from '../../model/vm/machine-settings.ts';
 import type { VmView } from '../../storage/api/storage.ts';
-import type { VmChange, VmRequest } from '../api.ts';
+import type { VmChange, VmRequest } from '../requests.ts';
 import { changedNics, type NicRequest, nicNames } from '../vm/nics.ts';
 import { normalised } from '../vm/placement-rules.ts';
 import { diffMachine } from './machine-diff.ts';

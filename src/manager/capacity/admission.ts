@@ -9,7 +9,8 @@ import { HoldfastError } from '../../model/errors.ts';
 import { type AdmissionStatus, type Reserve, reserveText } from '../../model/ha/capacity.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
 import type { VmView } from '../../storage/api/storage.ts';
-import { type CapacityContext, snapshotSource } from './context.ts';
+import type { VmContext } from '../context/vm.ts';
+import { snapshotSource } from './snapshot-source.ts';
 
 /** How long after a start its host's VM list may still lack the VM. */
 const listDelayMs = 3000;
@@ -42,11 +43,11 @@ interface PendingStart {
 }
 
 export class AdmissionControl {
-  readonly #context: CapacityContext;
+  readonly #context: VmContext;
   readonly #starts = new Set<PendingStart>();
   #queue: Promise<unknown> = Promise.resolve();
 
-  constructor(context: CapacityContext) {
+  constructor(context: VmContext) {
     this.#context = context;
   }
 

@@ -17,8 +17,9 @@ import type { BalancePlan } from '../../model/ha/capacity.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
 import { isDisarmed } from '../../model/settings/settings.ts';
 import type { Timer } from '../../ports/clock.ts';
-import { type CapacityContext, snapshotSource } from './context.ts';
+import type { VmContext } from '../context/vm.ts';
 import type { Loads } from './loads.ts';
+import { snapshotSource } from './snapshot-source.ts';
 
 const maxMovesPerPlan = 10;
 const checkIntervalMs = 30_000;
@@ -28,7 +29,7 @@ const lastingMs = 3 * 60_000;
 const restMs = 60 * 60_000;
 
 export class Balancing {
-  readonly #context: CapacityContext;
+  readonly #context: VmContext;
   readonly #loads: Loads;
   #timer: Timer;
   #isStopped = false;
@@ -37,10 +38,14 @@ export class Balancing {
   #seenSince = new Map<string, number>();
   readonly #triedAtMs = new Map<VmId, number>();
 
-  constructor(context: CapacityContext, loads: Loads) {
+  constructor(context: VmContext, loads: Loads) {
     this.#context = context;
     this.#loads = loads;
     this.#timer = context.clock.after(checkIntervalMs, () => void this.#tick());
+    context.onStop(() => {
+      this.#isStopped = true;
+      this.#timer.cancel();
+    });
   }
 
   async plan(): Promise<BalancePlan> {
@@ -63,11 +68,6 @@ export class Balancing {
     upgrade.require(2, 'Balancing');
     await settings.set('balancing', { disks: false, ...settings.get('balancing'), vms: isOn });
     emit('balancing.changed', `Automatic balancing of VMs is ${isOn ? 'on' : 'off'}`);
-  }
-
-  stop(): void {
-    this.#isStopped = true;
-    this.#timer.cancel();
   }
 
   async #move(vm: VmId, name: string, to: HostId, isWanted: () => boolean): Promise<void> {

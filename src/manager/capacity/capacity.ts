@@ -5,12 +5,13 @@ import { whatIf } from '../../ha/capacity/what-if.ts';
 import type { HostLoad, WhatIf, WhatIfRequest } from '../../model/ha/capacity.ts';
 import type { HostId } from '../../model/ids.ts';
 import { isDisarmed } from '../../model/settings/settings.ts';
+import type { ManagerContext } from '../context/manager.ts';
 import { isOnline } from '../vm/views.ts';
-import { AdmissionControl } from './admission.ts';
+import type { AdmissionControl } from './admission.ts';
 import { Balancing } from './balancing.ts';
-import { type CapacityContext, snapshotSource } from './context.ts';
 import { type Forecast, Forecaster } from './forecast.ts';
 import { Loads } from './loads.ts';
+import { snapshotSource } from './snapshot-source.ts';
 
 export interface Capacity {
   /** Rejects with `unknown-host`, and with `bad-request` for an unknown site. */
@@ -23,15 +24,13 @@ export interface Capacity {
   readonly balancing: Pick<Balancing, 'plan' | 'move' | 'setAutomatic'>;
 }
 
-export function createCapacity(
-  context: CapacityContext,
-): Capacity & { readonly admission: AdmissionControl; stop(): void } {
+export function createCapacity(context: ManagerContext): Capacity {
   const { storage, ha, settings, clock } = context;
   const loads = new Loads(context);
   const balancing = new Balancing(context, loads);
   const forecaster = new Forecaster(context);
   return {
-    admission: new AdmissionControl(context),
+    admission: context.admission,
     balancing,
     forecast: () => forecaster.forecast(),
     loads: () => loads.ofHosts(),
@@ -42,10 +41,6 @@ export function createCapacity(
         .map((it) => ({ host: it.host, site: sites.get(it.host) ?? null, isUp: isOnline(it) }));
       const failures = await inSlices(clock, whatIf(snapshotSource(context), members, request));
       return { isDisarmed: isDisarmed(settings, clock.wallTime()), failures };
-    },
-    stop() {
-      balancing.stop();
-      loads.stop();
     },
   };
 }

@@ -8,7 +8,8 @@ import { reserveProblem, toleranceOf } from '../../ha/capacity/tolerance.ts';
 import { reserveText, type Tolerance } from '../../model/ha/capacity.ts';
 import { isDisarmed } from '../../model/settings/settings.ts';
 import type { Warning } from '../../model/warnings.ts';
-import { type CapacityContext, snapshotSource } from './context.ts';
+import type { VmContext } from '../context/vm.ts';
+import { snapshotSource } from './snapshot-source.ts';
 
 export interface Forecast {
   readonly tolerance: Tolerance;
@@ -16,13 +17,13 @@ export interface Forecast {
 }
 
 export class Forecaster {
-  readonly #context: CapacityContext;
+  readonly #context: VmContext;
   #last: { readonly key: readonly string[]; readonly forecast: Forecast } | null = null;
   #running: Promise<unknown> = Promise.resolve();
   /** The computation that has not begun yet. All callers until then share it. */
   #next: Promise<Forecast> | null = null;
 
-  constructor(context: CapacityContext) {
+  constructor(context: VmContext) {
     this.#context = context;
   }
 

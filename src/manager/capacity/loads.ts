@@ -3,24 +3,23 @@
 import type { HostLoad } from '../../model/ha/capacity.ts';
 import type { HostId } from '../../model/ids.ts';
 import { type TypedPeer, typedPeer } from '../../peer/typed-peer.ts';
-import type { CapacityContext } from './context.ts';
+import type { VmContext } from '../context/vm.ts';
 import { LoadMeter } from './load-meter.ts';
 import type { LoadMessages, VmLoad } from './messages.ts';
 
 const responseTimeoutMs = 1000;
 
 export class Loads {
-  readonly #context: CapacityContext;
+  readonly #context: VmContext;
   readonly #peer: TypedPeer<LoadMessages>;
   readonly #meter: LoadMeter;
 
-  constructor(context: CapacityContext) {
+  constructor(context: VmContext) {
     this.#context = context;
     this.#peer = typedPeer<LoadMessages>(context.peer);
     this.#meter = new LoadMeter(context.runner, context.clock);
-    this.#peer.on('capacity.load', (_from, _body, _payload, reply) =>
-      reply.ok(this.#meter.report()),
-    );
+    this.#peer.serve('capacity.load', () => this.#meter.report());
+    context.onStop(() => this.#meter.stop());
   }
 
   /** Hosts that do not answer are left out. */
@@ -49,9 +48,5 @@ export class Loads {
       });
     }
     return loads;
-  }
-
-  stop(): void {
-    this.#meter.stop();
   }
 }

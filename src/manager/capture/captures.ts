@@ -3,19 +3,13 @@
 import type { VmCapture } from '../../model/capture/capture.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import { VmMoved } from '../../model/operations/control.ts';
-import type { Runner } from '../../runner/api.ts';
-import type { Storage } from '../../storage/api/storage.ts';
+import type { VmContext } from '../context/vm.ts';
 import { noteReader } from '../disk/export.ts';
-import { assertMayLock, type PlacementContext } from '../tasks/placement.ts';
+import { assertMayLock } from '../tasks/placement.ts';
 import type { Captures } from './api.ts';
 
-export function createCaptures(
-  options: PlacementContext & {
-    readonly storage: Storage;
-    readonly runner: Pick<Runner, 'views' | 'snapshots'>;
-  },
-): Captures {
-  const { storage, runner, views } = options;
+export function createCaptures(context: VmContext): Captures {
+  const { storage, runner, views } = context;
   return {
     async open(view, request): Promise<VmCapture> {
       const { vm, name } = view;
@@ -29,7 +23,7 @@ export function createCaptures(
           : runner.snapshots.read(vm, { ...request, snapshot });
       if (runner.isHere(vm)) return open();
       if (views.running(view) !== null) throw new VmMoved();
-      await assertMayLock(options, view);
+      await assertMayLock(context, view);
       const capture = await open();
       // It only explains the lock to whoever wants the VM.
       if (!runner.isHere(vm)) await noteReader(storage, vm, request.purpose).catch(() => undefined);

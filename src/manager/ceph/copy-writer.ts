@@ -4,8 +4,6 @@
 
 import { asHoldfastError } from '../../model/errors.ts';
 import { haService, protectionKey, readProtection } from '../../model/ha/protection.ts';
-import type { HostId } from '../../model/ids.ts';
-import type { ClusterSettings } from '../../model/settings/settings.ts';
 import { cephClientsKey, readClients } from '../../model/storage/clients.ts';
 import {
   claimEntry,
@@ -19,11 +17,9 @@ import {
 } from '../../model/storage/image-metadata.ts';
 import type { RbdDisk } from '../../model/vm/rbd-disk.ts';
 import { rbdDisks, runnerService } from '../../model/vm/vm.ts';
-import type { Clock, Timer } from '../../ports/clock.ts';
-import type { Log } from '../../ports/log.ts';
-import type { Storages } from '../../runner/ceph/storages.ts';
-import type { StorageCatalog, StorageMetadata, VmView } from '../../storage/api/storage.ts';
-import type { HostInfo } from '../api.ts';
+import type { Timer } from '../../ports/clock.ts';
+import type { VmView } from '../../storage/api/storage.ts';
+import type { ManagerContext } from '../context/manager.ts';
 import { formatCopy } from './definition-copy.ts';
 import { hostAccess } from './storage-views.ts';
 
@@ -31,17 +27,6 @@ const intervalMs = 2000;
 const retryMs = 15_000;
 /** Somebody may have removed the keys, or rolled the image back. */
 const verifyMs = 3_600_000;
-
-interface CopyWriterOptions {
-  readonly self: HostId;
-  readonly cluster: string;
-  readonly settings: ClusterSettings;
-  readonly storages: Storages;
-  readonly storage: StorageCatalog & StorageMetadata;
-  readonly hosts: () => readonly HostInfo[];
-  readonly clock: Clock;
-  readonly log: Log;
-}
 
 /** The last attempt for one image. */
 interface Attempt {
@@ -54,30 +39,31 @@ interface Attempt {
 }
 
 export class CopyWriter {
-  readonly #options: CopyWriterOptions;
+  readonly #context: ManagerContext;
   /** By storage, then by VM and image. */
   readonly #attempts = new Map<string, Map<string, Attempt>>();
   /** A storage that is slow does not delay the others. */
   readonly #busy = new Set<string>();
-  readonly #unsubscribe: () => void;
   #timer: Timer | null = null;
   #isStopped = false;
 
-  constructor(options: CopyWriterOptions) {
-    this.#options = options;
-    this.#unsubscribe = options.settings.onChange(() => this.#schedule());
-    this.#schedule();
+  constructor(context: ManagerContext) {
+    this.#context = context;
   }
 
-  stop(): void {
-    this.#isStopped = true;
-    this.#unsubscribe();
-    this.#timer?.cancel();
+  start(): void {
+    const unsubscribe = this.#context.settings.onChange(() => this.#schedule());
+    this.#schedule();
+    this.#context.onStop(() => {
+      this.#isStopped = true;
+      unsubscribe();
+      this.#timer?.cancel();
+    });
   }
 
   /** No timer runs in a cluster without Ceph. */
   #schedule(): void {
-    const { settings, clock, log } = this.#options;
+    const { settings, clock, log } = this.#context;
     if (this.#timer !== null || settings.all('storage').size === 0) return;
     this.#timer = clock.after(intervalMs, () => {
       this.#timer = null;
@@ -94,7 +80,7 @@ export class CopyWriter {
 
   /** The first host that can use the storage. If none can, the first that has probed it: some images may be unaffected. */
   #isWriter(name: string): boolean {
-    const { self, hosts } = this.#options;
+    const { self, hosts } = this.#context;
     const access = hostAccess(name, hosts());
     const writer =
       access.find(({ state }) => state === 'ok') ?? access.find(({ state }) => state === 'failed');
@@ -102,7 +88,7 @@ export class CopyWriter {
   }
 
   async #pass(name: string): Promise<void> {
-    const { storage, storages, clock } = this.#options;
+    const { storage, runner, clock } = this.#context;
     const before = this.#attempts.get(name);
     this.#attempts.delete(name);
     if (!this.#isWriter(name)) return;
@@ -111,7 +97,8 @@ export class CopyWriter {
       const view = storage.vm(vm);
       if (view?.lifecycle !== 'ready') continue;
       for (const disk of rbdDisks(view.spec.disks).filter((one) => one.storage === name)) {
-        if (this.#isStopped || storages.problemOf({ [name]: [disk.image] }) !== null) continue;
+        if (this.#isStopped || runner.storages.problemOf({ [name]: [disk.image] }) !== null)
+          continue;
         const key = `${vm}/${disk.image}`;
         const last = before?.get(key);
         const isDue = last === undefined || clock.now() >= last.repeatAtMs;
@@ -123,7 +110,7 @@ export class CopyWriter {
   }
 
   async #update(disk: RbdDisk, known: VmView, isDue: boolean, last?: Attempt): Promise<Attempt> {
-    const { cluster, storage, clock, log } = this.#options;
+    const { cluster, storage, clock, log } = this.#context;
     // The revision, the definition and the protection state must be read in one step.
     const view = storage.vm(known.vm) ?? known;
     const { vm, name, spec, needs, revision } = view;
@@ -145,10 +132,10 @@ export class CopyWriter {
   }
 
   async #write(disk: RbdDisk, view: VmView, text: string): Promise<void> {
-    const { cluster, storages } = this.#options;
+    const { cluster, runner } = this.#context;
     const { vm, name, revision } = view;
     const clients = this.#clients(view);
-    const provider = storages.provider(disk.storage);
+    const provider = runner.storages.provider(disk.storage);
     const metadata = await provider.getMetadata(disk.image, metadataPrefix);
     const owner = ownerOf(metadata);
     // An adopted image without an owner has just been released by the removal of this VM.
@@ -177,7 +164,7 @@ export class CopyWriter {
   }
 
   #value({ vm }: VmView, service: string, key: string) {
-    const { values, lastKnown } = this.#options.storage.getMetadata(service, key, [vm]);
+    const { values, lastKnown } = this.#context.storage.getMetadata(service, key, [vm]);
     return (values[0] ?? lastKnown[0])?.value;
   }
 }

@@ -4,35 +4,26 @@
 import { asHoldfastError, HoldfastError, isError } from '../../model/errors.ts';
 import type { HostId } from '../../model/ids.ts';
 import { accessOf, type StorageDefinition } from '../../model/storage/storage.ts';
-import type { Peer } from '../../peer/peer.ts';
 import { type TypedPeer, typedPeer } from '../../peer/typed-peer.ts';
-import type { CephPort, StorageCheck } from '../../ports/disk-provider.ts';
+import type { StorageCheck } from '../../ports/disk-provider.ts';
+import type { HostContext } from '../context/host.ts';
 import type { CheckResult, StorageMessages } from './messages.ts';
 
 const checkTimeoutMs = 90_000;
-
-export interface HostCheckOptions {
-  readonly peer: Peer;
-  readonly storagePeer: Peer;
-  readonly ceph: CephPort | undefined;
-  readonly hasRbdDriver: () => boolean;
-}
 
 export interface HostResult extends CheckResult {
   readonly host: HostId;
 }
 
 export class HostCheck {
-  readonly #options: HostCheckOptions;
+  readonly #context: HostContext;
   readonly #peers: readonly TypedPeer<StorageMessages>[];
 
-  constructor(options: HostCheckOptions) {
-    this.#options = options;
-    this.#peers = [options.peer, options.storagePeer].map((it) => typedPeer<StorageMessages>(it));
+  constructor(context: HostContext) {
+    this.#context = context;
+    this.#peers = context.peers.map((it) => typedPeer<StorageMessages>(it));
     for (const peer of this.#peers) {
-      peer.on('storages.check', (_from, { name, definition }, _payload, reply) => {
-        void this.#checkHere(name, definition).then((result) => reply.ok(result));
-      });
+      peer.serve('storages.check', ({ name, definition }) => this.#checkHere(name, definition));
     }
   }
 
@@ -48,7 +39,7 @@ export class HostCheck {
   }
 
   async #checkOn(host: HostId, name: string, definition: StorageDefinition): Promise<CheckResult> {
-    if (host === this.#options.peer.self) return this.#checkHere(name, definition);
+    if (host === this.#context.peer.self) return this.#checkHere(name, definition);
     const peer = this.#peers.find((one) => one.isConnected(host));
     if (peer === undefined) return { fsid: null, problem: 'the host is unreachable' };
     try {
@@ -60,8 +51,8 @@ export class HostCheck {
   }
 
   async #checkHere(name: string, definition: StorageDefinition): Promise<CheckResult> {
-    const { ceph, hasRbdDriver } = this.#options;
-    const problems = hasRbdDriver()
+    const { ceph, guests } = this.#context;
+    const problems = guests.capabilities().hasRbdDriver
       ? []
       : ['QEMU has no rbd driver (install the package qemu-block-extra)'];
     let fsid: string | null = null;

@@ -1,18 +1,14 @@
 // `vm recover --from`: rebuilds VMs from the metadata of their RBD images. Each becomes a new VM that adopts the images.
 
 import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
-import type { Emit } from '../../model/events.ts';
 import type { VmId } from '../../model/ids.ts';
 import { foldName } from '../../model/names.ts';
-import type { ClusterSettings } from '../../model/settings/settings.ts';
 import { ownerLabel } from '../../model/storage/image-metadata.ts';
 import { builtInStorage } from '../../model/storage/storage.ts';
 import { efivarsName } from '../../model/vm/firmware.ts';
 import { cdromName, isRbdDisk, restartPriorities } from '../../model/vm/vm.ts';
-import type { Storages } from '../../runner/ceph/storages.ts';
-import type { StorageCatalog } from '../../storage/api/storage.ts';
-import type { HostInfo, VmRequest } from '../api.ts';
-import type { VmCreation } from '../vm/create.ts';
+import type { ManagerContext } from '../context/manager.ts';
+import type { VmRequest } from '../requests.ts';
 import { refused } from '../vm/refused.ts';
 import type { FoundVm, RequestCheck, StorageRecovery, StorageRecoveryRequest } from './api.ts';
 import {
@@ -25,33 +21,23 @@ import {
 import { rebuiltRequest } from './rebuilt-request.ts';
 import { assertUnused, TakeOver } from './take-over.ts';
 
-interface RecoveryOptions {
-  readonly cluster: string;
-  readonly settings: ClusterSettings;
-  readonly storages: Storages;
-  readonly storage: StorageCatalog;
-  readonly creation: VmCreation;
-  readonly hosts: () => readonly HostInfo[];
-  readonly start: (vm: VmId) => Promise<unknown>;
-  readonly emit: Emit;
-}
-
 type Draft = { -readonly [Key in keyof FoundVm]: FoundVm[Key] };
 
+/** Each VM is recovered or refused on its own. */
 export async function recoverVms(
-  options: RecoveryOptions,
+  context: ManagerContext,
   from: string,
   request: StorageRecoveryRequest,
   check: RequestCheck,
 ): Promise<StorageRecovery> {
   if (from === builtInStorage) throw refused(from, 'only RBD images have VM definitions');
-  const { storage, storages } = options;
+  const { storage, runner } = context;
   await storage.caughtUp();
-  const scan = new ImageScan(storages, (vm) => storage.vm(vm) !== null);
+  const scan = new ImageScan(runner.storages, (vm) => storage.vm(vm) !== null);
   const chosen = select(await scan.read(from), request.vms, from);
-  const recovery = new Recovery(options, { from, request, check, scan, chosen });
+  const recovery = new Recovery(context, { from, request, check, scan, chosen });
   const vms = await inParallel(chosen, (one) => recovery.recover(one));
-  if (request.start === true) await startProtected(options, vms);
+  if (request.start === true) await startProtected(context, vms);
   return { vms, skipped: scan.skipped };
 }
 
@@ -80,11 +66,11 @@ interface Run {
 }
 
 class Recovery {
-  readonly #options: RecoveryOptions;
+  readonly #context: ManagerContext;
   readonly #run: Run;
 
-  constructor(options: RecoveryOptions, run: Run) {
-    this.#options = options;
+  constructor(context: ManagerContext, run: Run) {
+    this.#context = context;
     this.#run = run;
   }
 
@@ -103,7 +89,7 @@ class Recovery {
       disks: [],
       notes: [],
     };
-    if (this.#options.storage.vm(formerId as VmId) !== null) {
+    if (this.#context.storage.vm(formerId as VmId) !== null) {
       return { ...vm, id: formerId as VmId, outcome: 'present' };
     }
     try {
@@ -115,7 +101,7 @@ class Recovery {
   }
 
   async #rebuild(scanned: ScannedVm, vm: Draft): Promise<void> {
-    const { storages, creation, hosts } = this.#options;
+    const { runner, creation, hosts } = this.#context;
     const { request: wanted, check } = this.#run;
     const disks = await this.#locate(scanned);
     vm.disks = disks.map((disk) =>
@@ -125,7 +111,7 @@ class Recovery {
     );
     const images = disks.flatMap((disk) => ('image' in disk ? [disk] : []));
     if (images.length === 0) throw new HoldfastError('conflict', 'none of its disks is left');
-    await assertUnused(storages, images);
+    await assertUnused(runner.storages, images);
     this.#assertNameFree(scanned);
     const { request, notes } = rebuiltRequest(scanned, disks, hosts(), check);
     vm.notes = notes;
@@ -140,13 +126,13 @@ class Recovery {
 
   #locate({ formerId, copy }: ScannedVm): Promise<ScannedDisk[]> {
     const { from, scan } = this.#run;
-    const names = [...new Set([from, ...this.#options.settings.all('storage').keys()])];
+    const names = [...new Set([from, ...this.#context.settings.all('storage').keys()])];
     return Promise.all(copy.spec.disks.map((disk) => scan.locate(formerId, disk, names)));
   }
 
   #assertNameFree({ formerId, copy }: ScannedVm): void {
     const { name } = copy.spec;
-    if (this.#options.storage.vmsNamed(name).length > 0) {
+    if (this.#context.storage.vmsNamed(name).length > 0) {
       const text = `another VM has this name; rename it with \`holdfast vm set ${name} --name NEW\``;
       throw new HoldfastError('name-in-use', text);
     }
@@ -158,10 +144,10 @@ class Recovery {
   }
 
   async #create(request: VmRequest, images: readonly OwnedImage[], vm: Draft): Promise<void> {
-    const { cluster, storage, storages, creation, emit } = this.#options;
+    const { cluster, storage, runner, creation, emit } = this.#context;
     const { name } = request;
     const id = storage.newVmId();
-    const takeOver = new TakeOver(storages, id);
+    const takeOver = new TakeOver(runner.storages, id);
     try {
       await takeOver.run(images, ownerLabel(name, cluster));
       await creation.createWithId(request, id);
@@ -203,7 +189,7 @@ function lacksDisk({ disks }: FoundVm): boolean {
 }
 
 /** By priority, and each VM after those that it names in `after`. */
-async function startProtected({ storage, start }: RecoveryOptions, vms: Draft[]): Promise<void> {
+async function startProtected({ storage, power }: ManagerContext, vms: Draft[]): Promise<void> {
   const waiting = new Set(vms.filter((vm) => vm.outcome === 'recovered' && vm.wasProtected));
   const specOf = ({ id }: Draft) => (id === null ? undefined : storage.vm(id)?.spec);
   const rank = (vm: Draft): number => restartPriorities.indexOf(specOf(vm)?.priority ?? 'medium');
@@ -213,7 +199,7 @@ async function startProtected({ storage, start }: RecoveryOptions, vms: Draft[])
     for (const other of vms.filter(({ name }) => after.includes(name))) await startOne(other);
     try {
       if (vm.notes.length > 0 || lacksDisk(vm)) throw new Error('check its definition first');
-      await start(vm.id);
+      await power.start(vm.id);
       vm.started = true;
     } catch (error) {
       vm.notes = [...vm.notes, `it was not started: ${asHoldfastError(error).message}`];

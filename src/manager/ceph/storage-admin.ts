@@ -1,10 +1,8 @@
 // Adds, changes, lists and removes named storages. A definition is a cluster setting.
 
 import { HoldfastError } from '../../model/errors.ts';
-import type { Emit } from '../../model/events.ts';
-import type { HostId } from '../../model/ids.ts';
 import { labelRule } from '../../model/names.ts';
-import type { ClusterSettings, SettingWrite } from '../../model/settings/settings.ts';
+import type { SettingWrite } from '../../model/settings/settings.ts';
 import {
   cephNamePattern,
   clientConf,
@@ -12,12 +10,8 @@ import {
   withoutClientPrefix,
 } from '../../model/storage/ceph-conf.ts';
 import { builtInStorage, type StorageDefinition } from '../../model/storage/storage.ts';
-import type { Clock } from '../../ports/clock.ts';
 import type { PoolUsage } from '../../ports/disk-provider.ts';
-import type { Storages } from '../../runner/ceph/storages.ts';
-import type { StorageCatalog } from '../../storage/api/storage.ts';
-import type { HostInfo } from '../api.ts';
-import type { Upgrade } from '../settings/upgrade.ts';
+import type { ManagerContext } from '../context/manager.ts';
 import { refused } from '../vm/refused.ts';
 import type {
   SavedStorage,
@@ -26,38 +20,27 @@ import type {
   StorageInfo,
   StorageRequest,
 } from './api.ts';
-import { type MoveCatalog, vmsWithRelays, vmsWithSpareImages } from './disk-move-users.ts';
-import { agreedFsid, HostCheck, type HostCheckOptions } from './host-check.ts';
+import { vmsWithRelays, vmsWithSpareImages } from './disk-move-users.ts';
+import { agreedFsid, HostCheck } from './host-check.ts';
 import { builtInInfo, cephInfo, type StorageFacts, stateOf } from './storage-views.ts';
 
 /** A list must not wait for a Ceph that is silent. */
 const usageTimeoutMs = 1500;
 
-export interface StorageAdminOptions extends HostCheckOptions {
-  readonly settings: ClusterSettings;
-  readonly storages: Pick<Storages, 'provider' | 'defaultStorage'>;
-  readonly storage: Pick<StorageCatalog, 'caughtUp'> & MoveCatalog;
-  readonly upgrade: Pick<Upgrade, 'require'>;
-  readonly clock: Clock;
-  readonly emit: Emit;
-  readonly hosts: () => readonly HostInfo[];
-  readonly isWitness: (host: HostId) => boolean;
-}
-
 export class NamedStorages implements StorageAdmin {
-  readonly #options: StorageAdminOptions;
+  readonly #context: ManagerContext;
   readonly #check: HostCheck;
   /** A query that hangs is not repeated. */
   readonly #usages = new Map<string, Promise<PoolUsage | null>>();
 
-  constructor(options: StorageAdminOptions) {
-    this.#options = options;
-    this.#check = new HostCheck(options);
+  constructor(context: ManagerContext) {
+    this.#context = context;
+    this.#check = new HostCheck(context);
   }
 
   async list(): Promise<StorageInfo[]> {
     const facts = this.#facts();
-    const pools = [...this.#options.settings.all('storage')].map(async ([name, definition]) =>
+    const pools = [...this.#context.settings.all('storage')].map(async ([name, definition]) =>
       cephInfo(name, definition, await this.#usage(name), facts),
     );
     return [builtInInfo(facts), ...(await Promise.all(pools))];
@@ -69,7 +52,7 @@ export class NamedStorages implements StorageAdmin {
   }
 
   async add(request: StorageRequest): Promise<SavedStorage> {
-    const { settings, upgrade, clock, emit } = this.#options;
+    const { settings, upgrade, clock, emit } = this.#context;
     const { name, force = false } = request;
     upgrade.require(2, 'A Ceph storage');
     if (!labelRule.allows(name)) throw refused('name', `expected ${labelRule.syntax}`);
@@ -96,7 +79,7 @@ export class NamedStorages implements StorageAdmin {
     const current = this.#definition(name);
     const fields = Object.keys(change).join(', ');
     if (fields === '') throw refused('The request', 'expected conf, user or key');
-    const relayed = vmsWithRelays(this.#options.storage, name);
+    const relayed = vmsWithRelays(this.#context.storage, name);
     if (relayed.length > 0 && !force) {
       const text = `Storage ${name} was not changed: that would kill VM ${someOf(relayed)}, whose disk has moved there since its start`;
       const todo = 'Migrate or restart these VMs first, or add --force.';
@@ -109,12 +92,12 @@ export class NamedStorages implements StorageAdmin {
     const options = { outcome: `Storage ${name} was not changed`, force };
     const saved = await this.#save(name, { ...current, ...change }, options, assertUnchanged);
     const text = `Storage ${name} was changed: ${fields}`;
-    this.#options.emit('storage.changed', text, undefined, { storage: name });
+    this.#context.emit('storage.changed', text, undefined, { storage: name });
     return saved;
   }
 
   async setDefault(name: string): Promise<SettingWrite> {
-    const { settings, emit } = this.#options;
+    const { settings, emit } = this.#context;
     if (name !== builtInStorage) this.#definition(name);
     const write = await settings.set('defaultStorage', name === builtInStorage ? null : { name });
     emit('storage.changed', `The default storage is ${name}`, undefined, { storage: name });
@@ -122,7 +105,7 @@ export class NamedStorages implements StorageAdmin {
   }
 
   async remove(name: string): Promise<SettingWrite> {
-    const { settings, storage, emit } = this.#options;
+    const { settings, storage, emit } = this.#context;
     await storage.caughtUp();
     const { vms: owners, isDefault } = cephInfo(name, this.#definition(name), null, this.#facts());
     const vms = [...new Set([...owners, ...vmsWithSpareImages(storage, name)])];
@@ -152,7 +135,7 @@ export class NamedStorages implements StorageAdmin {
     const results = await this.#check.run(name, candidate, names);
     const definition = { ...candidate, fsid: agreedFsid(results, candidate, options) };
     assertAllowed(definition);
-    const write = await this.#options.settings.set('storage', definition, name);
+    const write = await this.#context.settings.set('storage', definition, name);
     const hosts = results.map(({ host, problem }) => {
       return { host, problem, state: problem === null ? 'ok' : 'failed' } as const;
     });
@@ -163,23 +146,23 @@ export class NamedStorages implements StorageAdmin {
   #definition(name: string): StorageDefinition {
     if (name === builtInStorage)
       throw refused(name, 'the built-in store cannot be changed or removed');
-    const definition = this.#options.settings.get('storage', name);
+    const definition = this.#context.settings.get('storage', name);
     if (definition !== null) return definition;
     throw new HoldfastError('unknown-storage', `There is no storage named ${name}`);
   }
 
   #facts(): StorageFacts {
-    const { storages, storage, hosts, isWitness } = this.#options;
+    const { runner, storage, hosts, isWitness } = this.#context;
     return {
-      defaultStorage: storages.defaultStorage() ?? builtInStorage,
+      defaultStorage: runner.storages.defaultStorage() ?? builtInStorage,
       hosts: hosts().filter(({ name }) => !isWitness(name)),
       vms: storage.vms(),
     };
   }
 
   #usage(name: string): Promise<PoolUsage | null> {
-    const { storages, clock } = this.#options;
-    const query = async () => await storages.provider(name).usage();
+    const { runner, clock } = this.#context;
+    const query = async () => await runner.storages.provider(name).usage();
     const usage =
       this.#usages.get(name) ??
       query()

@@ -5,7 +5,7 @@ import { builtInStorage, type StorageDefinition } from '../../model/storage/stor
 import { isPathDisk, isRbdDisk } from '../../model/vm/vm.ts';
 import type { PoolUsage } from '../../ports/disk-provider.ts';
 import type { VmView } from '../../storage/api/storage.ts';
-import type { HostInfo } from '../api.ts';
+import type { HostInfo } from '../replies.ts';
 import type { HostAccess, StorageInfo } from './api.ts';
 
 export interface StorageFacts {

@@ -3,28 +3,16 @@
 
 import type { VmCapture } from '../../model/capture/capture.ts';
 import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
-import type { Emit } from '../../model/events.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
 import { roundSize } from '../../model/quantities.ts';
-import type { CopyExport } from '../../storage/api/export-copy.ts';
 import type { VmView } from '../../storage/api/storage.ts';
-import type { Captures } from '../capture/api.ts';
+import type { ManagerContext } from '../context/manager.ts';
 import { cancellableFill } from '../tasks/cancellable-fill.ts';
 import type { TaskControl } from '../tasks/registry.ts';
-import type { CreateVm } from '../vm/create.ts';
-import type { VmImport, VmImports } from '../vm/import.ts';
+import type { VmImport } from '../vm/import.ts';
 import { isCopied, planClone } from './clone-plan.ts';
 import type { CloneRequest } from './request.ts';
 import { createCopy } from './vm-copy.ts';
-
-export interface CloneParts {
-  readonly captures: Captures;
-  readonly imports: VmImports;
-  readonly create: CreateVm;
-  readonly copyExport: CopyExport;
-  readonly start: (vm: VmId) => Promise<{ readonly host: HostId | null }>;
-  readonly emit: Emit;
-}
 
 export interface CloneResult {
   readonly vm: VmId;
@@ -36,12 +24,12 @@ export interface CloneResult {
 type Work = Omit<VmImport, 'finish'>;
 
 export class CloneJob {
-  readonly #parts: CloneParts;
+  readonly #context: ManagerContext;
   readonly #request: CloneRequest;
   readonly #task: TaskControl;
 
-  constructor(parts: CloneParts, request: CloneRequest, task: TaskControl) {
-    this.#parts = parts;
+  constructor(context: ManagerContext, request: CloneRequest, task: TaskControl) {
+    this.#context = context;
     this.#request = request;
     this.#task = task;
   }
@@ -49,7 +37,7 @@ export class CloneJob {
   async run(source: VmView): Promise<CloneResult> {
     const task = this.#task;
     const { name, snapshot, start } = this.#request;
-    const capture = await this.#parts.captures.open(source, {
+    const capture = await this.#context.captures.open(source, {
       purpose: 'cloned',
       control: task.control,
       ...(snapshot === undefined ? {} : { snapshot }),
@@ -63,10 +51,10 @@ export class CloneJob {
     const { vm, notes } = created;
     const from = `${snapshot === undefined ? '' : `snapshot ${snapshot} of `}${capture.spec.name}`;
     const details = { source: source.vm, snapshot: snapshot ?? null };
-    this.#parts.emit('vm.cloned', `VM ${name} was cloned from ${from}`, { vm, name }, details);
+    this.#context.emit('vm.cloned', `VM ${name} was cloned from ${from}`, { vm, name }, details);
     if (start !== true) return { vm, name, host: null, notes };
     task.progress(`Starting ${name}`, 100);
-    const { host } = await this.#parts.start(vm).catch((error: unknown) => {
+    const { host } = await this.#context.power.start(vm).catch((error: unknown) => {
       const { code, message } = asHoldfastError(error);
       const todo = `Run \`holdfast vm start ${name}\` when that is solved.`;
       throw new HoldfastError(code, `VM ${name} was created, but not started: ${message}`, {
@@ -82,7 +70,7 @@ export class CloneJob {
     const fill = cancellableFill(copy.request.name, this.#task.control, (work) =>
       this.#fill(capture, work),
     );
-    const vm = await createCopy(this.#parts, copy, fill);
+    const vm = await createCopy(this.#context, copy, fill);
     const { consistency, consistencyNote: why } = capture;
     const crash = `Its disks are as after a power cut${why === null ? '' : `: ${why}`}`;
     return { vm, notes: [...copy.notes, ...(consistency === 'crash' ? [crash] : [])] };
@@ -107,7 +95,7 @@ export class CloneJob {
         const text = `Copying ${name}: ${roundSize(doneBytes)} of ${roundSize(sizeBytes)}`;
         task.progress(text, (100 * (earlierBytes + doneBytes)) / totalBytes);
       };
-      await this.#parts
+      await this.#context
         .copyExport({ from, to: { socket, exportName: name }, onProgress, until: work.done })
         .catch(async (error: unknown) => {
           await capture.verify(); // a broken view has the better reason

@@ -4,23 +4,15 @@ import { HoldfastError } from '../../model/errors.ts';
 import { limits } from '../../model/limits.ts';
 import { deviceDisks, readySnapshot } from '../../model/snapshots/chain.ts';
 import { definitionAt } from '../../model/snapshots/disk-history.ts';
-import type { StorageCatalog, VmView } from '../../storage/api/storage.ts';
-import type { Manager } from '../api.ts';
-import type { TaskDispatcher } from '../tasks/dispatcher.ts';
-import type { VmCreation } from '../vm/create.ts';
+import type { VmView } from '../../storage/api/storage.ts';
+import type { ManagerContext } from '../context/manager.ts';
 import { assertAccessible } from '../vm/in-use.ts';
-import { CloneJob, type CloneParts, type CloneResult } from './clone-job.ts';
+import { CloneJob, type CloneResult } from './clone-job.ts';
 import { planClone } from './clone-plan.ts';
 import type { CloneRequest } from './request.ts';
 
-interface CloningOptions extends CloneParts {
-  readonly dispatcher: TaskDispatcher;
-  readonly storage: StorageCatalog;
-  readonly creation: Pick<VmCreation, 'check'>;
-}
-
-export function createCloning(options: CloningOptions): Manager['cloneVm'] {
-  const clone = options.dispatcher.define<{ request: CloneRequest }, CloneResult>({
+export function createCloning(context: ManagerContext) {
+  const clone = context.dispatcher.define<{ request: CloneRequest }, CloneResult>({
     kind: 'vm.clone',
     addsObjectsTo: (_source, { vm }) => vm,
     level: 2,
@@ -29,15 +21,16 @@ export function createCloning(options: CloningOptions): Manager['cloneVm'] {
     whileOff: 'lockHolder',
     endsWithDaemon: true,
     describe: ({ name }, { request }) => ({ title: `Clone VM ${name} as ${request.name}` }),
-    check: (view, { request }) => check(options, view, request),
-    work: (view, { request }, task) => new CloneJob(options, request, task).run(view),
+    check: (view, { request }) => check(context, view, request),
+    work: (view, { request }, task) => new CloneJob(context, request, task).run(view),
   });
-  return (nameOrId, request, user) => clone.request(nameOrId, user, () => ({ request }));
+  return (nameOrId: string, request: CloneRequest, user: string | null) =>
+    clone.request(nameOrId, user, () => ({ request }));
 }
 
 /** Refuses a mistake before the source is frozen or waited for. The creation checks again. */
 async function check(
-  { storage, creation }: CloningOptions,
+  { storage, creation }: ManagerContext,
   view: VmView,
   request: CloneRequest,
 ): Promise<void> {

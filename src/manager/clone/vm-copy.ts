@@ -23,9 +23,9 @@ import {
   rulesOf,
   type VmSpec,
 } from '../../model/vm/vm.ts';
-import type { DiskRequest, VmRequest } from '../api.ts';
-import type { CreateVm } from '../vm/create.ts';
-import type { VmImport, VmImports } from '../vm/import.ts';
+import type { ManagerContext } from '../context/manager.ts';
+import type { DiskRequest, VmRequest } from '../requests.ts';
+import type { VmImport } from '../vm/import.ts';
 import type { NicRequest } from '../vm/nics.ts';
 import type { DeviceLayout } from './layout.ts';
 
@@ -72,12 +72,12 @@ export function planCopy(source: CopySource, options: CopyOptions): VmCopy {
  * its sockets close. `work.abort` cancels the copy. Rejects after the clean-up.
  */
 export async function createCopy(
-  { imports, create }: { readonly imports: VmImports; readonly create: CreateVm },
+  { imports, creation }: ManagerContext,
   { request, layout }: Pick<VmCopy, 'request' | 'layout'>,
   fill: (work: Omit<VmImport, 'finish'>) => Promise<void>,
 ): Promise<VmId> {
   const work = await imports.begin((filled) =>
-    create({ ...request, layout, toleratesOutage: true, offersDegraded: false }, filled),
+    creation.create({ ...request, layout, toleratesOutage: true, offersDegraded: false }, filled),
   );
   const filling = async (): Promise<void> => await fill(work);
   filling().then(work.finish, (error: unknown) => work.abort(asHoldfastError(error)));

@@ -100,11 +100,13 @@ function createHost(self) {
   };
   const guests = new FakeGuests();
   const storage = { caughtUp: async () => {} };
-  const options = { peer, guestConsoles: guests, views, storage, ha, clock, timings };
+  const stops: (() => void)[] = [];
+  const onStop = (stop: () => void) => stops.push(stop);
+  const options = { peer, consoles: guests, onStop, views, storage, ha, clock, timings };
   const consoles = self === 'old' ? null : createConsoles(options);
   peer.start();
   transport.setPeers(new Map(names.filter((name) => name !== self).map((name) => [name, name])));
-  return { consoles, guests };
+  return { consoles, guests, stop: () => stops.map((stop) => stop()) };
 }
 
 const runOn = (host, state = 'running') => (place = { host, guest: { state } });
@@ -256,7 +258,7 @@ describe('a channel', () => {
   it.each([
     ['the session breaks', () => network.cut('a', 'b')],
     ["the viewer's host dies", () => network.detach('a')],
-    ["the guest's daemon stops", () => hosts.b.consoles.stop()],
+    ["the guest's daemon stops", () => hosts.b.stop()],
   ])('is closed when %s', async (_what, fault) => {
     const channel = await openVnc();
     fault();

@@ -1,24 +1,17 @@
 // Gives access to a VM's console from any host. Each call looks up where the VM runs now and relays to that host over
 // the HA network. Nothing is sent and no timer runs while no console is in use.
 
-import type { Ha } from '../../ha/api.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
-import type { Timings } from '../../model/limits.ts';
-import type { Peer } from '../../peer/peer.ts';
-import type { Clock } from '../../ports/clock.ts';
-import type {
-  ConsoleChannel,
-  ConsoleDevice,
-  GuestConsoles,
-} from '../../ports/hypervisor/consoles.ts';
-import type { StorageCatalog, VmView } from '../../storage/api/storage.ts';
+import type { ConsoleChannel, ConsoleDevice } from '../../ports/hypervisor/consoles.ts';
+import type { VmView } from '../../storage/api/storage.ts';
+import type { VmContext } from '../context/vm.ts';
+import { hostOf } from '../vm/views.ts';
 import { openRemoteChannel } from './channels.ts';
 import { type LogPage, type LogQuery, LogReader } from './logs.ts';
 import type { ChannelKind } from './messages.ts';
 import { ConsoleRpc } from './rpc.ts';
 import { ConsoleServer, notRunning } from './server.ts';
-import { type ConsoleViews, hostOf } from './views.ts';
 
 export interface ConsolePlace {
   readonly vm: VmId;
@@ -36,24 +29,14 @@ export interface Consoles {
   writeSerial(nameOrId: string, bytes: Uint8Array): Promise<void>;
   /** The caller must close the channel. */
   open(nameOrId: string, kind: ChannelKind): Promise<ConsoleChannel>;
-  stop(): void;
 }
 
-export function createConsoles(options: {
-  /** This host's peer on the HA network. */
-  readonly peer: Peer;
-  /** Null if this host's guests have no consoles. */
-  readonly guestConsoles: GuestConsoles | null;
-  readonly views: ConsoleViews;
-  readonly storage: StorageCatalog;
-  readonly ha: Ha;
-  readonly clock: Clock;
-  readonly timings: Timings;
-}): Consoles {
-  const { views, storage } = options;
-  const rpc = new ConsoleRpc(options.peer, options.clock);
-  const server = new ConsoleServer(options, rpc);
-  const logs = new LogReader(options, rpc);
+export function createConsoles(context: VmContext): Consoles {
+  const { views, storage } = context;
+  const rpc = new ConsoleRpc(context.peer);
+  const server = new ConsoleServer(context, rpc);
+  const logs = new LogReader(context, rpc);
+  context.onStop(() => server.stop());
   let lastChannel = 0;
 
   /** A host that has just started may not know the VM yet. */
@@ -93,6 +76,5 @@ export function createConsoles(options: {
       lastChannel += 1;
       return openRemoteChannel(rpc, host, { channel: lastChannel, vm, kind });
     },
-    stop: () => server.stop(),
   };
 }

@@ -1,18 +1,17 @@
 // Reads a VM's log from whichever host has it: the host that runs the VM, or else the one that wrote to it last.
 
-import type { Ha } from '../../ha/api.ts';
 import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
-import type { Timings } from '../../model/limits.ts';
 import type { PowerState } from '../../model/vm/vm.ts';
 import { noPayload } from '../../peer/frame.ts';
-import { type Clock, pause } from '../../ports/clock.ts';
+import { pause } from '../../ports/clock.ts';
 import type { LogSource } from '../../ports/hypervisor/consoles.ts';
 import type { VmView } from '../../storage/api/storage.ts';
+import type { VmContext } from '../context/vm.ts';
+import { hostOf } from '../vm/views.ts';
 import { advance, type Cursor, formatCursor, parseCursor } from './cursor.ts';
 import type { LogPosition } from './messages.ts';
 import type { ConsoleRpc } from './rpc.ts';
-import { type ConsoleViews, hostOf } from './views.ts';
 
 /** How long a follower is held when there is no host to read from. */
 const retryMs = 250;
@@ -45,13 +44,6 @@ export interface LogPage {
   readonly skippedHosts: readonly HostId[];
 }
 
-interface Options {
-  readonly views: ConsoleViews;
-  readonly ha: Ha;
-  readonly clock: Clock;
-  readonly timings: Timings;
-}
-
 /** What the hosts have of one log. */
 interface Survey {
   readonly ends: ReadonlyMap<HostId, LogPosition>;
@@ -62,16 +54,16 @@ interface Survey {
 type Output = Pick<LogPage, 'host' | 'bytes' | 'cursor' | 'remainingBytes' | 'problem'>;
 
 export class LogReader {
-  readonly #options: Options;
+  readonly #context: VmContext;
   readonly #rpc: ConsoleRpc;
 
-  constructor(options: Options, rpc: ConsoleRpc) {
-    this.#options = options;
+  constructor(context: VmContext, rpc: ConsoleRpc) {
+    this.#context = context;
     this.#rpc = rpc;
   }
 
   async read(view: VmView, query: LogQuery): Promise<LogPage> {
-    const { views } = this.#options;
+    const { views } = this.#context;
     this.#assertHost(query.host);
     const given = query.cursor === null ? null : parseCursor(query.cursor);
     const known = query.host ?? hostOf(views, view);
@@ -88,12 +80,12 @@ export class LogReader {
   }
 
   #assertHost(host: HostId | null): void {
-    if (host === null || this.#options.ha.hosts().some((one) => one.host === host)) return;
+    if (host === null || this.#context.ha.hosts().some((one) => one.host === host)) return;
     throw new HoldfastError('unknown-host', `There is no host ${host}`);
   }
 
   #onlineHosts(): HostId[] {
-    const { ha, timings } = this.#options;
+    const { ha, timings } = this.#context;
     return ha
       .hosts()
       .filter(({ silentForMs }) => silentForMs !== null && silentForMs < timings.failAfterMs)
@@ -110,7 +102,7 @@ export class LogReader {
     const [newest] = answers
       .flatMap(({ host, modifiedMs }) => (modifiedMs === null ? [] : [{ host, modifiedMs }]))
       .sort((a, b) => b.modifiedMs - a.modifiedMs);
-    const all = this.#options.ha.hosts().map(({ host }) => host);
+    const all = this.#context.ha.hosts().map(({ host }) => host);
     const skippedHosts = all.filter((host) => !ends.has(host));
     return { ends, newest: newest?.host ?? null, skippedHosts };
   }
@@ -144,7 +136,7 @@ export class LogReader {
       if (!query.follow) throw failure;
       problem = failure.message;
     }
-    await pause(this.#options.clock, retryMs);
+    await pause(this.#context.clock, retryMs);
     return { host, bytes: noPayload, cursor: formatCursor(cursor), remainingBytes: 0, problem };
   }
 

@@ -1,7 +1,7 @@
 // The console protocol, over the HA network. All messages are requests from the viewer's host to the guest's host.
 
 import type { VmId } from '../../model/ids.ts';
-import type { Message } from '../../peer/typed-peer.ts';
+import type { Message, Outcome } from '../../peer/typed-peer.ts';
 import type { ConsoleDevice, LogSource } from '../../ports/hypervisor/consoles.ts';
 
 export type LogPosition = { readonly file: number; readonly offset: number };
@@ -35,13 +35,9 @@ export interface ConsoleCalls {
 
 /** Errors travel inside a reply. That keeps their hints, and leaves `bad-request` failures to mean one thing: the host
  * does not know the message. */
-export type Envelope<Value> =
-  | { readonly value: Value }
-  | { readonly error: { readonly code: string; readonly message: string; readonly todo: string } };
-
 export type ConsoleMessages = {
   [Type in keyof ConsoleCalls]: Message<
     ConsoleCalls[Type]['request'],
-    Envelope<ConsoleCalls[Type]['reply']>
+    Outcome<ConsoleCalls[Type]['reply']>
   >;
 };

@@ -2,18 +2,15 @@
 // one write outstanding. That is the flow control: a viewer that stalls stops asking, and no viewer puts more than one
 // chunk per direction ahead of a heartbeat.
 
-import {
-  asHoldfastError,
-  type ErrorCode,
-  errorCatalogue,
-  HoldfastError,
-} from '../../model/errors.ts';
+import { errorData, errorFrom, HoldfastError } from '../../model/errors.ts';
 import type { HostId } from '../../model/ids.ts';
+import type { Caller } from '../../peer/api.ts';
+import { WithPayload } from '../../peer/api.ts';
 import { noPayload } from '../../peer/frame.ts';
 import type { Peer } from '../../peer/peer.ts';
-import { type TypedPeer, type TypedReply, typedPeer } from '../../peer/typed-peer.ts';
-import type { Clock } from '../../ports/clock.ts';
-import type { ConsoleCalls, ConsoleMessages, Envelope } from './messages.ts';
+import type { Outcome } from '../../peer/typed-peer.ts';
+import { type TypedPeer, typedPeer } from '../../peer/typed-peer.ts';
+import type { ConsoleCalls, ConsoleMessages } from './messages.ts';
 
 /** The largest payload of a message. */
 export const chunkBytes = 32 * 1024;
@@ -35,12 +32,10 @@ export const done = { body: null, payload: noPayload } as const;
 
 export class ConsoleRpc {
   readonly #peer: TypedPeer<ConsoleMessages>;
-  readonly #clock: Clock;
   #pending = 0;
 
-  constructor(peer: Peer, clock: Clock) {
+  constructor(peer: Peer) {
     this.#peer = typedPeer<ConsoleMessages>(peer);
-    this.#clock = clock;
   }
 
   call<Type extends keyof ConsoleCalls>(
@@ -52,13 +47,9 @@ export class ConsoleRpc {
     return new Promise((resolve, reject) => {
       this.#peer.request(host, type, request, payload, silenceTimeoutMs, (error, body, bytes) => {
         if (error !== null) return reject(callFailure(host, error));
-        const envelope: Envelope<Answer<Type>['body']> = body;
-        if ('value' in envelope) {
-          return resolve({ body: envelope.value, payload: bytes });
-        }
-        const { code, message, todo } = envelope.error;
-        const known = code in errorCatalogue ? (code as ErrorCode) : 'internal';
-        reject(new HoldfastError(known, message, { todo }));
+        const outcome: Outcome<Answer<Type>['body']> = body;
+        if ('value' in outcome) resolve({ body: outcome.value, payload: bytes });
+        else reject(errorFrom(outcome.error));
       });
     });
   }
@@ -67,33 +58,20 @@ export class ConsoleRpc {
     type: Type,
     handler: (request: RequestOf<Type>, payload: Uint8Array, from: HostId) => Promise<Answer<Type>>,
   ): void {
-    this.#peer.on(type, (from, body, payload, reply) => {
-      if (this.#pending >= maxPendingRequests && type !== 'console.close') {
-        return refuse(reply, overloaded(this.#peer.self));
+    const answer = async (request: RequestOf<Type>, { from, payload }: Caller) => {
+      this.#pending += 1;
+      try {
+        if (this.#pending > maxPendingRequests && type !== 'console.close')
+          throw overloaded(this.#peer.self);
+        const response = await handler(request, payload, from);
+        return new WithPayload({ value: response.body }, response.payload);
+      } catch (error) {
+        return { error: errorData(error, 'internal') };
+      } finally {
+        this.#pending -= 1;
       }
-      void this.#answer(reply, () => handler(body, payload, from));
-    });
-  }
-
-  async #answer<Value>(
-    reply: TypedReply<Envelope<Value>>,
-    work: () => Promise<{ readonly body: Value; readonly payload: Uint8Array }>,
-  ): Promise<void> {
-    const keepalive = (): void => {
-      reply.working();
-      timer = this.#clock.after(keepaliveMs, keepalive);
     };
-    let timer = this.#clock.after(keepaliveMs, keepalive);
-    this.#pending += 1;
-    try {
-      const { body, payload } = await work();
-      reply.ok({ value: body }, payload);
-    } catch (error) {
-      refuse(reply, asHoldfastError(error, 'internal'));
-    } finally {
-      this.#pending -= 1;
-      timer.cancel();
-    }
+    this.#peer.serve(type, answer, { keepaliveMs });
   }
 }
 
@@ -101,10 +79,6 @@ export function overloaded(host: HostId): HoldfastError {
   return new HoldfastError('no-capacity', `Too many consoles are open on ${host}`, {
     todo: 'Close some of them and try again.',
   });
-}
-
-function refuse(reply: TypedReply<Envelope<never>>, { code, message, todo }: HoldfastError): void {
-  reply.ok({ error: { code, message, todo } });
 }
 
 function callFailure(host: HostId, cause: HoldfastError): HoldfastError {

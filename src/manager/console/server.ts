@@ -4,17 +4,16 @@
 import { HoldfastError } from '../../model/errors.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
 import { noPayload } from '../../peer/frame.ts';
-import type { Peer } from '../../peer/peer.ts';
-import { type Clock, pause } from '../../ports/clock.ts';
+import { pause } from '../../ports/clock.ts';
 import type {
   ConsoleChannel,
   ConsoleDevice,
   GuestConsoles,
 } from '../../ports/hypervisor/consoles.ts';
+import type { VmContext } from '../context/vm.ts';
 import { ChannelTable } from './channels.ts';
 import type { ChannelKind, LogPosition } from './messages.ts';
 import { type Answer, type ConsoleRpc, chunkBytes, done, type RequestOf } from './rpc.ts';
-import type { ConsoleViews } from './views.ts';
 
 /** How long a follower's request is held if the log does not grow. */
 const longPollMs = 1000;
@@ -23,21 +22,14 @@ const pollMs = 20;
 /** The position in a log that does not exist yet. */
 const noFile: LogPosition = { file: 0, offset: 0 };
 
-interface Options {
-  readonly peer: Peer;
-  readonly guestConsoles: GuestConsoles | null;
-  readonly views: ConsoleViews;
-  readonly clock: Clock;
-}
-
 export class ConsoleServer {
-  readonly #options: Options;
+  readonly #context: VmContext;
   readonly #channels: ChannelTable;
   #isStopped = false;
 
-  constructor(options: Options, rpc: ConsoleRpc) {
-    this.#options = options;
-    this.#channels = new ChannelTable(options.peer, rpc, (vm, kind) => this.#open(vm, kind));
+  constructor(context: VmContext, rpc: ConsoleRpc) {
+    this.#context = context;
+    this.#channels = new ChannelTable(context.peer, rpc, (vm, kind) => this.#open(vm, kind));
     rpc.handle('console.stat', (request) => this.#stat(request));
     rpc.handle('console.log', (request) => this.#readLog(request));
     rpc.handle('console.check', ({ vm, device }) => this.#use(vm, device, async () => done));
@@ -53,7 +45,7 @@ export class ConsoleServer {
   }
 
   async #stat({ vm, source }: RequestOf<'console.stat'>): Promise<Answer<'console.stat'>> {
-    const guests = this.#options.guestConsoles;
+    const guests = this.#context.consoles;
     const serial = (await guests?.statLog(vm, 'serial')) ?? null;
     const qemu = (await guests?.statLog(vm, 'qemu')) ?? null;
     const file = source === 'serial' ? serial : qemu;
@@ -66,9 +58,9 @@ export class ConsoleServer {
   async #readLog(request: RequestOf<'console.log'>): Promise<Answer<'console.log'>> {
     const { vm, source, from, lines, wait } = request;
     if (wait && from !== null) await this.#waitForOutput(request, from);
-    const guests = this.#options.guestConsoles;
+    const guests = this.#context.consoles;
     const file = (await guests?.statLog(vm, source)) ?? null;
-    if (guests === null || file === null) {
+    if (guests === undefined || file === null) {
       return { body: { next: noFile, remainingBytes: 0 }, payload: noPayload };
     }
     const isSameFile = from?.file === file.id && from.offset <= file.sizeBytes;
@@ -82,10 +74,10 @@ export class ConsoleServer {
 
   /** Returns at once only if a whole chunk is ready. */
   async #waitForOutput({ vm, source }: RequestOf<'console.log'>, from: LogPosition): Promise<void> {
-    const { clock, guestConsoles } = this.#options;
+    const { clock, consoles } = this.#context;
     const deadlineMs = clock.now() + longPollMs;
     for (let enoughBytes = chunkBytes; clock.now() < deadlineMs; enoughBytes = 1) {
-      const file = (await guestConsoles?.statLog(vm, source)) ?? null;
+      const file = (await consoles?.statLog(vm, source)) ?? null;
       const isReplaced = file !== null && (file.id !== from.file || file.sizeBytes < from.offset);
       const readyBytes = (file?.sizeBytes ?? 0) - from.offset;
       if (isReplaced || readyBytes >= enoughBytes || this.#isStopped) return;
@@ -105,19 +97,19 @@ export class ConsoleServer {
     device: ConsoleDevice,
     work: (guests: GuestConsoles) => Promise<T>,
   ): Promise<T> {
-    const { views, peer, guestConsoles } = this.#options;
+    const { views, peer, consoles } = this.#context;
     const host = peer.self;
     if (this.#isStopped) throw new HoldfastError('stopped', `The daemon of ${host} is stopping`);
     const view = views.find(vm);
     const place = views.running(view);
     if (place?.host !== host) throw notRunning(view.name);
     if (place.guest.state === 'paused') throw paused(view.name, host);
-    if (guestConsoles === null || !(await guestConsoles.hasDevice(vm, device))) {
+    if (consoles === undefined || !(await consoles.hasDevice(vm, device))) {
       if (place.guest.state === 'running') throw noDevice(view.name, host, device);
       const text = `VM ${view.name} is ${place.guest.state} on ${host}`;
       throw new HoldfastError('not-running', text, { todo: 'Try again when it is running.' });
     }
-    return work(guestConsoles).catch((cause: unknown) => {
+    return work(consoles).catch((cause: unknown) => {
       throw cause instanceof HoldfastError ? cause : noConnection(view.name, host, cause);
     });
   }

@@ -1,6 +1,5 @@
 // The tasks of `disk add` and `disk remove`.
 
-import type { Ha } from '../../ha/api.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import { withRemovedDisk } from '../../model/vm/disk-list.ts';
 import { unusableText } from '../../model/vm/path-disk.ts';
@@ -11,12 +10,11 @@ import {
   isRemovedDisk,
   type VmSpec,
 } from '../../model/vm/vm.ts';
-import type { AddedDisk, FillDisk, Runner } from '../../runner/api.ts';
-import type { StorageCatalog, VmView } from '../../storage/api/storage.ts';
-import type { DiskRequest, Manager, Policies } from '../api.ts';
-import type { TaskDispatcher } from '../tasks/dispatcher.ts';
-import { assertMayLock, type PlacementContext } from '../tasks/placement.ts';
-import type { Tasks } from '../tasks/tasks.ts';
+import type { AddedDisk, FillDisk } from '../../runner/api.ts';
+import type { VmView } from '../../storage/api/storage.ts';
+import type { ManagerContext } from '../context/manager.ts';
+import type { DiskRequest } from '../requests.ts';
+import { assertMayLock } from '../tasks/placement.ts';
 import { withChangedHardware } from '../vm/hardware.ts';
 import type { VmImport } from '../vm/import.ts';
 import { assertAccessible } from '../vm/in-use.ts';
@@ -31,15 +29,6 @@ import { assertPathFormats } from '../vm/rules.ts';
 import { assertPathsFree, toDisk } from '../vm/spec.ts';
 import { diskNamed } from './disk-named.ts';
 
-interface Options extends PlacementContext {
-  readonly dispatcher: TaskDispatcher;
-  readonly storage: StorageCatalog;
-  readonly runner: Runner;
-  readonly ha: Ha;
-  readonly tasks: Tasks;
-  readonly policies: Policies;
-}
-
 interface Removal {
   readonly remove: string;
   /** Only snapshots had the disk when the user asked. */
@@ -53,10 +42,8 @@ const diskChange = {
   whileOff: 'lockHolder',
 } as const;
 
-export function createDiskChanges(
-  options: Options,
-): Pick<Manager, 'addDisk' | 'importDisk' | 'removeDisk'> {
-  const { dispatcher, runner, storage, views } = options;
+export function createDiskChanges(context: ManagerContext) {
+  const { dispatcher, runner, storage, views, forwarding } = context;
   const add = dispatcher.define<{ change: { add: DiskSpec } }, AddedDisk>({
     ...diskChange,
     kind: 'disk.add',
@@ -84,18 +71,22 @@ export function createDiskChanges(
     },
   });
   return {
-    addDisk: (nameOrId, request, user) =>
-      add.request(nameOrId, user, async (view) => ({
-        change: { add: await define(options, view, request) },
+    addDisk: forwarding.routed('addDisk', (vm, request: DiskRequest, user: string | null) =>
+      add.request(vm, user, async (view) => ({
+        change: { add: await define(context, view, request) },
       })),
-    importDisk: async (nameOrId, request, user) =>
-      importDisk(options, await dispatcher.find(diskChange, nameOrId), request, user),
-    removeDisk: (nameOrId, disk, user) =>
-      remove.request(nameOrId, user, async (view) => {
+    ),
+    /** Like `addDisk`, with content from the caller. The VM must not run on another host. */
+    importDisk: forwarding.onlyHere(async (vm, request: DiskRequest, user: string | null) =>
+      importDisk(context, await dispatcher.find(diskChange, vm), request, user),
+    ),
+    removeDisk: forwarding.routed('removeDisk', (vm, disk: string, user: string | null) =>
+      remove.request(vm, user, async (view) => {
         const found = diskNamed(view.spec, disk);
-        await pinAddresses(options, view, found);
+        await pinAddresses(context, view, found);
         return { change: { remove: disk, ...(isRemovedDisk(found) && { fromSnapshots: true }) } };
       }),
+    ),
   };
 }
 
@@ -108,7 +99,7 @@ function assertAsAsked({ disks }: VmSpec, { remove, fromSnapshots }: Removal): v
 }
 
 /** Without recorded addresses, the disks behind a removed one would move up. */
-async function pinAddresses({ storage, ha }: Options, view: VmView, removed: DiskSpec) {
+async function pinAddresses({ storage, ha }: ManagerContext, view: VmView, removed: DiskSpec) {
   const pinned = (spec: VmSpec) => withChangedHardware(spec, {}, ha.hosts());
   if (view.spec.hardware !== undefined || pinned(view.spec) === view.spec) return;
   withRemovedDisk(view.spec, removed.name); // refuses before anything is changed
@@ -117,7 +108,7 @@ async function pinAddresses({ storage, ha }: Options, view: VmView, removed: Dis
 
 /** The content comes through a socket on this host, so the task cannot go to another. */
 async function importDisk(
-  options: Options,
+  context: ManagerContext,
   view: VmView,
   request: DiskRequest,
   user: string | null,
@@ -125,20 +116,20 @@ async function importDisk(
   for (const key of ['path', 'image', 'scratch'] as const) {
     if (request[key]) throw refused(key, 'not allowed for a disk whose content is imported');
   }
-  const disk = await define(options, view, request);
-  const host = options.views.running(view)?.host;
-  if (host !== undefined && host !== options.peer.self) {
+  const disk = await define(context, view, request);
+  const host = context.views.running(view)?.host;
+  if (host !== undefined && host !== context.peer.self) {
     const text = `VM ${view.name} runs on ${host}, and only that host can import a disk for it`;
     const todo = `Run the command on ${host}, or stop the VM first.`;
     throw new HoldfastError('conflict', text, { todo });
   }
-  await assertMayLock(options, view);
-  return beginImport(options, view, disk, user);
+  await assertMayLock(context, view);
+  return beginImport(context, view, disk, user);
 }
 
 /** Checks the disk as `vm create` would. It gets its name when the VM's lock is held. */
 async function define(
-  { storage, runner, policies, peer }: Options,
+  { storage, runner, policies, peer }: ManagerContext,
   view: VmView,
   asked: DiskRequest,
 ): Promise<DiskSpec> {
@@ -170,7 +161,7 @@ async function define(
 
 /** Resolves when the new disk can be written. */
 function beginImport(
-  { runner, tasks }: Options,
+  { runner, tasks }: ManagerContext,
   { vm, name }: VmView,
   disk: DiskSpec,
   user: string | null,

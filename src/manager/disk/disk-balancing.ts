@@ -1,8 +1,7 @@
 // The disks' part of `holdfast cluster balance`. The store plans and moves.
 
-import type { ClusterSettings } from '../../model/settings/settings.ts';
-import type { DiskBalance, Storage } from '../../storage/api/storage.ts';
-import type { Upgrade } from '../settings/upgrade.ts';
+import type { DiskBalance } from '../../storage/api/storage.ts';
+import type { HostContext } from '../context/host.ts';
 
 export type DiskBalanceStatus = DiskBalance & { readonly isAutomatic: boolean };
 
@@ -15,12 +14,8 @@ export interface DiskBalancing {
   setAutomatic(isOn: boolean): Promise<void>;
 }
 
-export function createDiskBalancing(options: {
-  readonly storage: Pick<Storage, 'balanceDisks'>;
-  readonly settings: ClusterSettings;
-  readonly upgrade: Pick<Upgrade, 'require'>;
-}): DiskBalancing {
-  const { storage, settings, upgrade } = options;
+export function createDiskBalancing(context: HostContext): DiskBalancing {
+  const { storage, settings, upgrade } = context;
 
   async function balance(apply: boolean): Promise<DiskBalanceStatus> {
     upgrade.require(2, 'Balancing');

@@ -7,14 +7,9 @@ import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
 import type { Epoch, HostId, VmId } from '../../model/ids.ts';
 import { deviceDisks } from '../../model/snapshots/chain.ts';
 import { isPathDisk } from '../../model/vm/vm.ts';
-import type { Log } from '../../ports/log.ts';
-import type {
-  StorageCatalog,
-  StorageLocks,
-  StorageMetadata,
-  VmView,
-} from '../../storage/api/storage.ts';
-import type { ExportDisks, ExportedDisks } from '../ceph/image-exports.ts';
+import type { StorageCatalog, StorageMetadata, VmView } from '../../storage/api/storage.ts';
+import type { ExportedDisks } from '../ceph/image-exports.ts';
+import type { HostContext } from '../context/host.ts';
 
 /** The metadata service that names the host which exports a disk. */
 export const serveService = 'serve';
@@ -55,7 +50,6 @@ export interface DiskServices {
   /** To be called when this host was removed from the cluster. Ends the exports that need other hosts, as soon as their
    * leases lapse. */
   leave(): void;
-  stop(): Promise<void>;
 }
 
 interface Export {
@@ -101,13 +95,8 @@ export function noteOf(storage: StorageMetadata, { vm, lock }: VmView) {
   return note?.epoch === lock.epoch ? note : null;
 }
 
-export function createDiskServices(options: {
-  readonly storage: StorageLocks & StorageMetadata;
-  readonly exportDisks: ExportDisks;
-  readonly self: HostId;
-  readonly log: Log;
-}): DiskServices {
-  const { storage, self, log } = options;
+export function createDiskServices(context: HostContext): DiskServices {
+  const { storage, self, log } = context;
   const exports = new Map<VmId, Export>();
   let isStopped = false;
   /** Set once this host was removed from the cluster. */
@@ -191,7 +180,7 @@ export function createDiskServices(options: {
     try {
       // The lock guards the disk; this entry only explains it. So it must not wait for the disk to be opened.
       await recordExport(storage, vm, { epoch, host: self, disk, socket });
-      one.disks = await options.exportDisks(vm, {
+      one.disks = await context.exportDisks(vm, {
         epoch,
         guestRuns: false,
         onWritesLost: () =>
@@ -232,6 +221,18 @@ export function createDiskServices(options: {
     };
   }
 
+  context.onStop(async () => {
+    isStopped = true;
+    const reason = new HoldfastError('stopped', `The daemon of ${self} is stopping`);
+    await Promise.all(
+      [...exports.values()].map(async (one) => {
+        abort(one, reason);
+        await close(one);
+        if (one.isServed) one.request.onEnded(reason);
+      }),
+    );
+  });
+
   return {
     serve,
     leave() {
@@ -247,16 +248,5 @@ export function createDiskServices(options: {
       return `its ${known.disk} is served by \`holdfast disk serve\` on ${view.lock.holder} at ${known.socket}`;
     },
     isExported: (view) => noteOf(storage, view)?.disk !== undefined,
-    async stop() {
-      isStopped = true;
-      const reason = new HoldfastError('stopped', `The daemon of ${self} is stopping`);
-      await Promise.all(
-        [...exports.values()].map(async (one) => {
-          abort(one, reason);
-          await close(one);
-          if (one.isServed) one.request.onEnded(reason);
-        }),
-      );
-    },
   };
 }

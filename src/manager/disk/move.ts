@@ -1,13 +1,11 @@
 // The task of `disk move`.
 
-import type { HostId } from '../../model/ids.ts';
 import { destinationText, type MoveDestination } from '../../model/storage/disk-move.ts';
 import { builtInStorage } from '../../model/storage/storage.ts';
 import { formatOf, isPlainPath } from '../../model/vm/path-disk.ts';
-import type { Peer } from '../../peer/peer.ts';
-import type { Runner } from '../../runner/api.ts';
-import type { DiskMoveRequest, Manager, Policies } from '../api.ts';
-import type { TaskDispatcher } from '../tasks/dispatcher.ts';
+import type { ManagerContext } from '../context/manager.ts';
+import type { Policies } from '../policy/api.ts';
+import type { DiskMoveRequest } from '../requests.ts';
 import { refused } from '../vm/refused.ts';
 import { createSharedPathCheck } from './shared-path.ts';
 
@@ -16,16 +14,9 @@ interface MoveOrder {
   readonly to: MoveDestination;
 }
 
-export function createDiskMoving(options: {
-  readonly dispatcher: TaskDispatcher;
-  readonly peer: Peer;
-  readonly runner: Pick<Runner, 'diskMoves' | 'providers'>;
-  /** The members that are no witnesses. */
-  readonly vmHosts: () => readonly HostId[];
-  readonly policies: Policies;
-}): Manager['moveDisk'] {
-  const { dispatcher, peer, runner, vmHosts, policies } = options;
-  const assertShared = createSharedPathCheck(peer, runner.providers.paths, vmHosts);
+export function createDiskMoving(context: ManagerContext) {
+  const { dispatcher, runner, policies } = context;
+  const assertShared = createSharedPathCheck(context);
   const move = dispatcher.define<MoveOrder, { disk: string; to: string }>({
     kind: 'disk.move',
     level: 2,
@@ -43,7 +34,7 @@ export function createDiskMoving(options: {
       return { disk, to: destinationText(to) };
     },
   });
-  return (nameOrId, disk, request, user) =>
+  return (nameOrId: string, disk: string, request: DiskMoveRequest, user: string | null) =>
     move.request(nameOrId, user, async () => ({
       disk,
       to: await destinationOf(request, policies),

@@ -1,24 +1,18 @@
-// `disk set-policy`.
+// `disk set-policy`. It returns when the change is agreed on; the work is done in the background, while the guest runs.
 
 import { policyText, type StoragePolicy } from '../../model/policy.ts';
 import { isFirmwareState } from '../../model/vm/firmware.ts';
 import { hardDisks, objectDisks } from '../../model/vm/vm.ts';
-import type { StorageDisks, VmView } from '../../storage/api/storage.ts';
-import type { Manager, Policies } from '../api.ts';
-import type { EventLog } from '../history/event-log.ts';
+import type { VmView } from '../../storage/api/storage.ts';
+import type { VmContext } from '../context/vm.ts';
 import { refused } from '../vm/refused.ts';
 import { assertObjectDisk } from '../vm/spec.ts';
-import type { VmViews } from '../vm/views.ts';
+import { findObject } from './objects.ts';
 import { assertNotScratch } from './scratch.ts';
 
-export function createPolicySetting(options: {
-  readonly storage: StorageDisks;
-  readonly views: VmViews;
-  readonly policies: Policies;
-  readonly events: EventLog;
-  readonly object: Manager['object'];
-}): Manager['setDiskPolicy'] {
-  const { storage, views, events, object } = options;
+export function createPolicySetting(context: VmContext) {
+  const { storage, views, events } = context;
+  const object = (name: string) => findObject(context, name);
 
   async function set({ vm, name }: VmView, disk: string, policy: StoragePolicy): Promise<void> {
     await storage.setDiskPolicy(vm, disk, policy);
@@ -37,12 +31,12 @@ export function createPolicySetting(options: {
     return names.filter((name) => tolerated(name) < policy.failuresToTolerate);
   }
 
-  return async (nameOrId, disk, wanted) => {
+  return async (nameOrId: string, disk: string, wanted: string | StoragePolicy) => {
     const view = views.find(nameOrId);
     assertObjectDisk(view, disk);
     assertNotScratch(view, disk);
     assertOwnPolicy(view, disk);
-    const policy = await options.policies.resolve('policy', wanted);
+    const policy = await context.policies.resolve('policy', wanted);
     const weaker = weakerFirmwareState(view, disk, policy);
     if (weaker.length > 0) storage.checkDiskPolicy(view.vm, disk, policy);
     for (const name of weaker) await set(view, name, { ...policy, stripes: 1 });

@@ -2,16 +2,11 @@
 
 import { HoldfastError } from '../../model/errors.ts';
 import type { DiskResized, SizeChange } from '../../model/storage/disk-resize.ts';
-import type { Runner } from '../../runner/api.ts';
 import type { VmView } from '../../storage/api/storage.ts';
-import type { Manager } from '../api.ts';
-import type { TaskDispatcher } from '../tasks/dispatcher.ts';
+import type { ManagerContext } from '../context/manager.ts';
 import { diskNamed } from './disk-named.ts';
 
-export function createDiskResizing(
-  dispatcher: TaskDispatcher,
-  runner: Pick<Runner, 'diskResizes'>,
-): Manager['resizeDisk'] {
+export function createDiskResizing({ dispatcher, runner }: ManagerContext) {
   const resize = dispatcher.define<{ disk: string; change: SizeChange }, DiskResized>({
     kind: 'disk.resize',
     level: 2,
@@ -25,7 +20,8 @@ export function createDiskResizing(
       return runner.diskResizes.resize(vm, disk, change, task.control);
     },
   });
-  return (nameOrId, disk, change, user) => resize.request(nameOrId, user, () => ({ disk, change }));
+  return (nameOrId: string, disk: string, change: SizeChange, user: string | null) =>
+    resize.request(nameOrId, user, () => ({ disk, change }));
 }
 
 function assertResizable({ name, spec }: VmView, wanted: string): void {

@@ -3,7 +3,7 @@
 import { builtInStorage } from '../../model/storage/storage.ts';
 import { isScratch } from '../../model/vm/vm.ts';
 import type { VmView } from '../../storage/api/storage.ts';
-import type { DiskRequest } from '../api.ts';
+import type { DiskRequest } from '../requests.ts';
 import { refused } from '../vm/refused.ts';
 
 /** Returns the request with what `scratch` implies, or refuses what contradicts it. */

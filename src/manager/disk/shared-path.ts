@@ -2,37 +2,32 @@
 // that is not mounted, it would become the only copy of a disk that was replicated.
 
 import { HoldfastError } from '../../model/errors.ts';
-import type { HostId } from '../../model/ids.ts';
-import type { Peer } from '../../peer/peer.ts';
 import { typedPeer } from '../../peer/typed-peer.ts';
-import type { DiskProvider } from '../../ports/disk-provider.ts';
+import type { ManagerContext } from '../context/manager.ts';
 import type { ManagerMessages } from '../messages.ts';
 
 const probeTimeoutMs = 10_000;
 
-/** The returned check passes if another of `vmHosts` can open the file, or if there is no other. */
-export function createSharedPathCheck(
-  untypedPeer: Peer,
-  paths: Pick<DiskProvider, 'probe'>,
-  vmHosts: () => readonly HostId[],
-): (file: string) => Promise<void> {
-  const peer = typedPeer<ManagerMessages>(untypedPeer);
-  peer.on('manager.canOpenPath', (_from, { path }, _payload, reply) => {
-    paths.probe([path], probeTimeoutMs).then(
-      ({ problem }) => reply.ok(problem === null),
-      () => reply.ok(false),
-    );
-  });
+/** The returned check passes if another host that runs VMs can open the file, or if there is no other. */
+export function createSharedPathCheck(context: ManagerContext): (file: string) => Promise<void> {
+  const { self, runner, hosts, isWitness } = context;
+  const peer = typedPeer<ManagerMessages>(context.peer);
+  peer.serve('manager.canOpenPath', ({ path }) =>
+    runner.providers.paths.probe([path], probeTimeoutMs).then(
+      ({ problem }) => problem === null,
+      () => false,
+    ),
+  );
 
   return async (path) => {
-    const others = vmHosts().filter((host) => host !== untypedPeer.self);
+    const others = hosts().flatMap(({ name }) => (name === self || isWitness(name) ? [] : name));
     const answers = await Promise.all(
       others.map((host) =>
         peer.ask(host, 'manager.canOpenPath', { path }, 2 * probeTimeoutMs).catch(() => false),
       ),
     );
     if (others.length === 0 || answers.includes(true)) return;
-    const text = `no other host can open the new file, so ${untypedPeer.self} would have the only copy`;
+    const text = `no other host can open the new file, so ${self} would have the only copy`;
     const todo = 'Choose a folder on storage that every host has mounted at the same path.';
     throw new HoldfastError('path-unusable', text, { todo });
   };

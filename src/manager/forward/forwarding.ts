@@ -1,230 +1,122 @@
-// Wraps the local manager: while the storage network is split, a request about a VM that this host cannot reach goes
-// over the HA network to a host that can (docs/internals/protocols/forwarding.md). Without such a host, the local
-// manager gets the request, and says what is missing.
+// While the storage network is split, a request about a VM that this host cannot reach goes over the HA network to a
+// host that can (docs/internals/protocols/forwarding.md). Without such a proxy this host tries, and says what is missing.
+//
+// A request is sent once and to one host, which does not forward it. So it is carried out at most once, after one hop.
 
-import { HoldfastError, isError } from '../../model/errors.ts';
+import { errorData, errorFrom, HoldfastError, isError, reworded } from '../../model/errors.ts';
 import type { HostId } from '../../model/ids.ts';
-import type { Manager, VmDetail, VmInfo, VmRequest } from '../api.ts';
-import type { RepositoryTasks } from '../backup/repository/admin.ts';
-import type { VmViews } from '../vm/views.ts';
-import type { Arguments, Calls, Result, VmMethod } from './messages.ts';
-import { readRouted, setRouted } from './metadata.ts';
-import { Proxies, type ProxiesOptions } from './proxies.ts';
-import { ForwardRpc, type ForwardRpcOptions, isRead } from './rpc.ts';
+import type { Outcome, TypedPeer } from '../../peer/typed-peer.ts';
+import { typedPeer } from '../../peer/typed-peer.ts';
+import type { VmPlacement } from '../../storage/api/storage.ts';
+import type { VmContext } from '../context/vm.ts';
+import { assertAwakeSince, assertRequestIsFresh } from '../stalls.ts';
+import type { Call, ForwardMessages } from './messages.ts';
+import { Proxies } from './proxies.ts';
 
-type ForwardingOptions = ProxiesOptions &
-  ForwardRpcOptions & {
-    readonly views: VmViews;
-    readonly repository: RepositoryTasks;
-    /** Throws if this host has stalled since. */
-    readonly assertAwakeSince: (atMs: number) => void;
+/** A request may take minutes, so the proxy sends keepalives, and only its silence is limited. */
+const keepaliveMs = 1000;
+const silenceTimeoutMs = 5000;
+/** The requests that change nothing. */
+const reads = new Set(['showVm', 'listSnapshots', 'readMetadata']);
+
+export type VmCall<Args extends unknown[], Result> = (vm: string, ...args: Args) => Promise<Result>;
+
+/** Rejects with the request's own error, or with `outcome-unknown` if the proxy's answer to a change is lost. */
+export type Remote<Args extends unknown[], Result> = (
+  proxy: HostId,
+  ...args: Args
+) => Promise<Result>;
+
+export class Forwarding {
+  readonly proxies: Proxies;
+  readonly #context: VmContext;
+  readonly #peer: TypedPeer<ForwardMessages>;
+  readonly #offered = new Map<string, (args: readonly unknown[]) => unknown>();
+
+  constructor(context: VmContext) {
+    this.proxies = new Proxies(context);
+    this.#context = context;
+    this.#peer = typedPeer(context.peer);
+    this.#peer.serve('forward.call', (call) => this.#carryOut(call), { keepaliveMs });
+  }
+
+  /** Returns `local` as a request that goes to a proxy if that helps. `method` is its name on the wire. Its first
+   * argument is the name or id of a VM, and the others and the result must be JSON. */
+  readonly routed = <Args extends unknown[], Result>(
+    method: string,
+    local: VmCall<Args, Result>,
+  ): VmCall<Args, Result> => {
+    const remote = this.offer(method, local);
+    const viaProxy: typeof local = async (name, ...args) => {
+      const search = this.proxies.routes([name]);
+      const { host, vm } = (await (reads.has(method) ? search : this.awake(search)))(name);
+      return host === null ? local(vm, ...args) : remote(host, vm, ...args);
+    };
+    return (name, ...args) => (this.proxies.mayHelp([name]) ? viaProxy : local)(name, ...args);
   };
 
-export function withForwarding<Local extends Manager>(
-  local: Local,
-  options: ForwardingOptions,
-): Local {
-  const { peer, views, clock, assertAwakeSince } = options;
-  const calls = callsOf(local, options.repository);
-  const proxies = new Proxies(options);
-  const rpc = new ForwardRpc(options, calls);
+  /** For a request that moves disk data through a socket on this machine: its error names the proxy. */
+  onlyHere<Args extends unknown[], Result>(local: VmCall<Args, Result>): VmCall<Args, Result> {
+    return (name, ...args) =>
+      local(name, ...args).catch(async (error: unknown) => {
+        const isCutOff = isError(error, 'inaccessible') || isError(error, 'unknown-vm');
+        if (!isCutOff || !this.proxies.mayHelp([name])) throw error;
+        const { host } = (await this.proxies.routes([name]))(name);
+        throw host === null ? error : runThere(error, host);
+      });
+  }
+
+  /** Lets other hosts call `local`. For a request that chooses its proxy by itself. */
+  offer<Args extends unknown[], Result>(
+    method: string,
+    local: (...args: Args) => Result | Promise<Result>,
+  ): Remote<Args, Result> {
+    this.#offered.set(method, (args) => local(...(args as Args)));
+    return (host, ...args) => this.#send(host, { method, args }) as Promise<Result>;
+  }
 
   /** The user may have retried elsewhere if this host has stalled while it looked for a proxy. */
-  async function awake<Found>(search: Promise<Found>): Promise<Found> {
-    const askedAtMs = clock.now();
+  async awake<Found>(search: Promise<Found>): Promise<Found> {
+    const askedAtMs = this.#context.clock.now();
     const found = await search;
-    assertAwakeSince(askedAtMs);
+    assertAwakeSince(this.#context, askedAtMs);
     return found;
   }
 
-  async function viaProxy<Name extends VmMethod>(
-    method: Name,
-    args: Arguments<Name>,
-  ): Promise<Result<Name>> {
-    const [name] = args;
-    const search = proxies.routes([name]);
-    const { host, vm } = (await (isRead(method) ? search : awake(search)))(name);
-    const byId = args.with(0, vm) as Arguments<Name>;
-    return host === null ? calls[method](...byId) : rpc.call(host, method, byId);
-  }
-
-  /** Another host resolves a name only when the probe arrives, so it might name a VM that is newer than the request. */
-  async function removeUnknownVm(...args: Arguments<'removeVm'>): Promise<void> {
-    const [nameOrId] = args;
-    const { host, vm } = (await awake(proxies.routes([nameOrId])))(nameOrId);
-    if (host !== null && vm === nameOrId) return rpc.call(host, 'removeVm', args);
-    throw new HoldfastError('unknown-vm', `There is no VM ${nameOrId}`, {
-      todo: `${host} knows a VM of this name. To remove it from here, use its id, ${vm}.`,
-    });
-  }
-
-  function routed<Name extends VmMethod>(method: Name) {
-    return (...args: Arguments<Name>): Promise<Result<Name>> =>
-      proxies.mayHelp([args[0]]) ? viaProxy(method, args) : calls[method](...args);
-  }
-
-  /** The guest of this host can be stopped whatever it reaches, and a proxy would only send the request back. */
-  function runsHere(name: string): boolean {
-    try {
-      return views.running(views.find(name))?.host === peer.self;
-    } catch {
-      return false;
-    }
-  }
-
-  async function showVm(name: string): Promise<VmDetail> {
-    if (!proxies.mayHelp([name])) return local.showVm(name);
-    const route = (await proxies.routes([name]))(name);
-    if (route.host === null) return local.showVm(route.vm);
-    const detail = await rpc.call(route.host, 'showVm', [route.vm]);
-    const whose = `this is the view of ${route.host}, because ${peer.self} cannot reach its objects`;
-    return { ...detail, note: detail.note === null ? whose : `${detail.note}; ${whose}` };
-  }
-
   /** Placement fails before anything is created, so a second attempt does not repeat any of the first. */
-  async function creatorAfter(error: unknown, request: VmRequest): Promise<HostId> {
+  async creatorAfter(error: unknown, request: VmPlacement): Promise<HostId> {
     if (!isError(error, 'policy-unsatisfiable')) throw error;
-    const host = await awake(proxies.forCreation(request));
+    const host = await this.awake(this.proxies.forCreation(request));
     if (host === null) throw error;
     return host;
   }
 
-  function createVm(request: VmRequest): Promise<VmInfo> {
-    return local
-      .createVm(request)
-      .catch(async (error: unknown) =>
-        rpc.call(await creatorAfter(error, request), 'createVm', [request]),
-      );
+  async #send(host: HostId, call: Call): Promise<unknown> {
+    const outcome = await this.#peer
+      .ask(host, 'forward.call', call, silenceTimeoutMs)
+      .catch((cause: unknown) => {
+        if (reads.has(call.method)) throw cause;
+        const text = `The request was forwarded to ${host}, which stopped answering`;
+        throw new HoldfastError('outcome-unknown', text, { cause });
+      });
+    if (!('error' in outcome)) return outcome.value;
+    // The message may say "this host".
+    throw reworded(errorFrom(outcome.error), (why) => `Forwarded to ${host}: ${why}`);
   }
 
-  return {
-    ...local,
-    showVm,
-    createVm,
-    repository: routedRepository(options.repository, rpc, creatorAfter),
-    ...routedRequests(local, routed),
-    stopVm: (name, how) => (runsHere(name) ? local.stopVm : routed('stopVm'))(name, how),
-    removeVm: (name, ...condition) =>
-      proxies.mayHelp([name]) && !proxies.knows(name)
-        ? removeUnknownVm(name, ...condition)
-        : routed('removeVm')(name, ...condition),
-    async readMetadata(service, key, names) {
-      if (names === undefined || !proxies.mayHelp(names)) {
-        return local.readMetadata(service, key, names);
-      }
-      return readRouted(
-        { local: calls, rpc, routes: await proxies.routes(names) },
-        service,
-        key,
-        names,
-      );
-    },
-    async setMetadata(changes) {
-      const names = changes.map(({ vm }) => vm);
-      if (!proxies.mayHelp(names)) return local.setMetadata(changes);
-      return setRouted({ local: calls, rpc, routes: await awake(proxies.routes(names)) }, changes);
-    },
-    // These move disk data through a socket on this machine, so they cannot be forwarded.
-    serveDisk: (name, request) => namingProxy(proxies, name, local.serveDisk(name, request)),
-    importDisk: (name, ...rest) => namingProxy(proxies, name, local.importDisk(name, ...rest)),
-    importVm: (request) =>
-      local.importVm(request).catch(async (error: HoldfastError) => {
-        throw runThere(error, await creatorAfter(error, request));
-      }),
-  } satisfies Manager;
+  async #carryOut({ method, args }: Call): Promise<Outcome<unknown>> {
+    try {
+      if (!reads.has(method)) assertRequestIsFresh(this.#context);
+      const local = this.#offered.get(method);
+      if (local === undefined) throw new Error(`${method} cannot be forwarded`);
+      return { value: await local(args) };
+    } catch (error) {
+      return { error: errorData(error) };
+    }
+  }
 }
 
-function callsOf(local: Manager, repository: RepositoryTasks): Calls {
-  const { snapshots, migrations, backupSchedules } = local;
-  return {
-    ...local,
-    beginRestore: (...args) => repository.beginRestore(...args),
-    listSnapshots: (...args) => snapshots.list(...args),
-    createSnapshot: (...args) => snapshots.create(...args),
-    revertSnapshot: (...args) => snapshots.revert(...args),
-    removeSnapshot: (...args) => snapshots.remove(...args),
-    startMigration: (...args) => migrations.start(...args),
-    cancelMigration: (...args) => migrations.cancel(...args),
-    setSchedule: (...args) => backupSchedules.set(...args),
-    runSchedule: (...args) => backupSchedules.run(...args),
-    removeSchedule: (...args) => backupSchedules.remove(...args),
-  };
-}
-
-/** The requests that go to a proxy as they are. */
-function routedRequests(
-  { migrations, backupSchedules }: Manager,
-  routed: <Name extends VmMethod>(
-    method: Name,
-  ) => (...args: Arguments<Name>) => Promise<Result<Name>>,
-) {
-  return {
-    startVm: routed('startVm'),
-    rebootVm: routed('rebootVm'),
-    resetVm: routed('resetVm'),
-    changeVm: routed('changeVm'),
-    setBoot: routed('setBoot'),
-    setRequired: routed('setRequired'),
-    setCdromEjected: routed('setCdromEjected'),
-    setDiskPolicy: routed('setDiskPolicy'),
-    suspendVm: routed('suspendVm'),
-    cloneVm: routed('cloneVm'),
-    createBackup: routed('createBackup'),
-    addDisk: routed('addDisk'),
-    removeDisk: routed('removeDisk'),
-    moveDisk: routed('moveDisk'),
-    resizeDisk: routed('resizeDisk'),
-    snapshots: {
-      list: routed('listSnapshots'),
-      create: routed('createSnapshot'),
-      revert: routed('revertSnapshot'),
-      remove: routed('removeSnapshot'),
-    },
-    migrations: {
-      ...migrations,
-      start: routed('startMigration'),
-      cancel: routed('cancelMigration'),
-    },
-    backupSchedules: {
-      list: (vm) => backupSchedules.list(vm),
-      own: () => backupSchedules.own(),
-      set: routed('setSchedule'),
-      run: routed('runSchedule'),
-      remove: routed('removeSchedule'),
-    },
-  } satisfies Partial<Manager>;
-}
-
-/** A restore is forwarded like a creation. */
-function routedRepository(
-  repository: RepositoryTasks,
-  rpc: ForwardRpc,
-  creatorAfter: (error: unknown, request: VmRequest) => Promise<HostId>,
-): Manager['repository'] {
-  return {
-    list: (request) => repository.list(request),
-    verify: (...args) => repository.verify(...args),
-    prune: (...args) => repository.prune(...args),
-    async restore(backup, request, check, user) {
-      const order = await repository.orderRestore(backup, request, check);
-      return repository.beginRestore(order, user).catch(async (error: unknown) => {
-        const host = await creatorAfter(error, order.copy.request);
-        return rpc.call(host, 'beginRestore', [order, user]);
-      });
-    },
-  };
-}
-
-function namingProxy<Value>(proxies: Proxies, name: string, work: Promise<Value>): Promise<Value> {
-  return work.catch(async (error: unknown) => {
-    const isCutOff = isError(error, 'inaccessible') || isError(error, 'unknown-vm');
-    if (!isCutOff || !proxies.mayHelp([name])) throw error;
-    const { host } = (await proxies.routes([name]))(name);
-    throw host === null ? error : runThere(error, host);
-  });
-}
-
-function runThere({ code, message }: HoldfastError, host: HostId): HoldfastError {
+export function runThere({ code, message }: HoldfastError, host: HostId): HoldfastError {
   const todo = `Run the command on ${host}, which reaches more hosts on the storage network.`;
   return new HoldfastError(code, message, { todo });
 }

@@ -2,18 +2,45 @@
 
 import { asHoldfastError } from '../../model/errors.ts';
 import type { HostId } from '../../model/ids.ts';
-import type { MetadataOutcome, MetadataReply, MetadataRequest } from '../api.ts';
-import type { Calls } from './messages.ts';
+import type { ManagerContext } from '../context/manager.ts';
+import type { MetadataOutcome, MetadataReply } from '../replies.ts';
+import type { MetadataRequest } from '../requests.ts';
+import { createVmMetadata } from '../vm/metadata.ts';
+import type { Remote } from './forwarding.ts';
 import type { Route, Routes } from './proxies.ts';
-import type { ForwardRpc } from './rpc.ts';
 
 /** A value has up to 16 KiB, and heartbeats wait behind each message. */
 const vmsAtOnce = 32;
 
-interface Routing {
-  readonly local: Calls;
-  readonly rpc: ForwardRpc;
+type Local = ReturnType<typeof createVmMetadata>;
+
+interface Routing<Call extends (...args: never[]) => unknown> {
+  readonly local: Local;
+  readonly remote: Remote<Parameters<Call>, Awaited<ReturnType<Call>>>;
   readonly routes: Routes;
+}
+
+export function routedMetadata({ storage, views, forwarding }: ManagerContext) {
+  const { proxies } = forwarding;
+  const local = createVmMetadata(storage, (name) => views.find(name));
+  const read = forwarding.offer('readMetadata', local.metadata);
+  const set = forwarding.offer('setMetadata', local.setMetadata);
+  return {
+    metadata: local.metadata,
+    /** Like `metadata`, but named VMs that this host does not reach are read by a host that does. */
+    async readMetadata(service: string, key: string, names?: readonly string[]) {
+      if (names === undefined || !proxies.mayHelp(names))
+        return local.metadata(service, key, names);
+      const routes = await proxies.routes(names);
+      return readRouted({ local, remote: read, routes }, service, key, names);
+    },
+    async setMetadata(changes: readonly MetadataRequest[]) {
+      const names = changes.map(({ vm }) => vm);
+      if (!proxies.mayHelp(names)) return local.setMetadata(changes);
+      const routes = await forwarding.awake(proxies.routes(names));
+      return setRouted({ local, remote: set, routes }, changes);
+    },
+  };
 }
 
 interface Batch<Item> {
@@ -33,17 +60,24 @@ function batchesOf<Item extends Route>(items: readonly Item[]): Batch<Item>[] {
   return batches;
 }
 
-export async function readRouted(
-  { local, rpc, routes }: Routing,
+async function readRouted(
+  { local, remote, routes }: Routing<Local['metadata']>,
   service: string,
   key: string,
   names: readonly string[],
 ): Promise<MetadataReply> {
   const all = names.map((name) => routes(name));
   const own = all.filter(({ host }) => host === null).map(({ vm }) => vm);
-  const replies = [await local.readMetadata(service, key, own)];
+  const replies = [local.metadata(service, key, own)];
   for (const { host, items } of batchesOf(all)) {
-    replies.push(await rpc.call(host, 'readMetadata', [service, key, items.map(({ vm }) => vm)]));
+    replies.push(
+      await remote(
+        host,
+        service,
+        key,
+        items.map(({ vm }) => vm),
+      ),
+    );
   }
   return {
     values: replies.flatMap(({ values }) => values),
@@ -53,8 +87,8 @@ export async function readRouted(
   };
 }
 
-export async function setRouted(
-  { local, rpc, routes }: Routing,
+async function setRouted(
+  { local, remote, routes }: Routing<Local['setMetadata']>,
   changes: readonly MetadataRequest[],
 ): Promise<MetadataOutcome[]> {
   const outcomes: MetadataOutcome[] = [];
@@ -79,9 +113,9 @@ export async function setRouted(
     }
   };
   for (const { host, items } of batchesOf(all)) {
-    const results = await rpc
-      .call(host, 'setMetadata', [byId(items)])
-      .catch((error: unknown) => items.map(() => failure(error)));
+    const results = await remote(host, byId(items)).catch((error: unknown) =>
+      items.map(() => failure(error)),
+    );
     record(items, results);
   }
   const own = all.filter(({ host }) => host === null);

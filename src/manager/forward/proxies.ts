@@ -1,28 +1,15 @@
 // Finds a proxy: a host on the HA network that reaches more of a VM's objects than this one does. The answers are
 // advisory. Whatever a proxy does still goes through the VM's register and lock.
 
-import type { Ha } from '../../ha/api.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
-import type { Timings } from '../../model/limits.ts';
-import type { Peer } from '../../peer/peer.ts';
 import { type TypedPeer, typedPeer } from '../../peer/typed-peer.ts';
-import type { StorageAccess, StorageLocks, VmPlacement } from '../../storage/api/storage.ts';
-import type { Upgrade } from '../settings/upgrade.ts';
-import { isOnHaNetwork, type VmViews } from '../vm/views.ts';
+import type { VmPlacement } from '../../storage/api/storage.ts';
+import type { VmContext } from '../context/vm.ts';
+import { isOnHaNetwork } from '../vm/views.ts';
 import { access, type ForwardMessages, type Reach, type VmReach } from './messages.ts';
 
 const probeTimeoutMs = 1000;
-
-export interface ProxiesOptions {
-  /** This host's peer on the HA network. */
-  readonly peer: Peer;
-  readonly storage: StorageAccess & Pick<StorageLocks, 'hasStore'>;
-  readonly ha: Ha;
-  readonly upgrade: Pick<Upgrade, 'versionOf'>;
-  readonly views: Pick<VmViews, 'find'>;
-  readonly timings: Timings;
-}
 
 /** Where to carry out a request about a VM. It names the VM by its id, because a name can pass to another VM. */
 export interface Route {
@@ -37,20 +24,18 @@ export type Routes = (name: string) => Route;
 type Offer = Reach & { readonly host: HostId };
 
 export class Proxies {
-  readonly #options: ProxiesOptions;
+  readonly #context: VmContext;
   readonly #peer: TypedPeer<ForwardMessages>;
 
-  constructor(options: ProxiesOptions) {
-    const { peer, storage, upgrade } = options;
-    this.#options = options;
+  constructor(context: VmContext) {
+    const { peer, storage, upgrade } = context;
+    this.#context = context;
     this.#peer = typedPeer<ForwardMessages>(peer);
-    this.#peer.on('forward.probe', (_from, { vms }, _payload, reply) => {
-      reply.ok({
-        version: upgrade.versionOf(peer.self),
-        hosts: storage.hasStore() ? storage.reachableHosts() : [],
-        vms: vms.map((name) => this.#reach(name)),
-      });
-    });
+    this.#peer.serve('forward.probe', ({ vms }) => ({
+      version: upgrade.versionOf(peer.self),
+      hosts: storage.hasStore() ? storage.reachableHosts() : [],
+      vms: vms.map((name) => this.#reach(name)),
+    }));
   }
 
   /** Whether another host may reach more of one of these VMs. This asks nobody. */
@@ -99,20 +84,20 @@ export class Proxies {
     const offers = await this.#probe([]);
     const pinned = [...hosts, ...Object.values(objectHosts).flat()];
     const hasPinned = (reached: readonly HostId[]) => pinned.every((one) => reached.includes(one));
-    const own = this.#options.storage.reachableHosts();
+    const own = this.#context.storage.reachableHosts();
     const least = hasPinned(own) ? own.length + 1 : 0;
     const able = offers.filter((offer) => hasPinned(offer.hosts) && offer.hosts.length >= least);
     return able[0]?.host ?? null;
   }
 
   #isCutOff(): boolean {
-    const { storage, ha } = this.#options;
+    const { storage, ha } = this.#context;
     const reached = storage.reachableHosts();
     return ha.hosts().some(({ host }) => !reached.includes(host));
   }
 
   #reach(nameOrId: string): VmReach | null {
-    const { storage, views } = this.#options;
+    const { storage, views } = this.#context;
     try {
       const { vm, accessible } = views.find(nameOrId);
       if (accessible.accessible) return { vm, access: access.all };
@@ -126,7 +111,7 @@ export class Proxies {
 
   #resolve(nameOrId: string): VmId | HoldfastError {
     try {
-      return this.#options.views.find(nameOrId).vm;
+      return this.#context.views.find(nameOrId).vm;
     } catch (error) {
       if (error instanceof HoldfastError) return error;
       throw error;
@@ -147,7 +132,7 @@ export class Proxies {
 
   /** Returns the answers of the hosts that could be proxies, those that reach the most hosts first. */
   async #probe(vms: readonly string[]): Promise<Offer[]> {
-    const { ha, storage, upgrade, timings } = this.#options;
+    const { ha, storage, upgrade, timings } = this.#context;
     const { self } = this.#peer;
     const others = ha.hosts().filter((one) => one.host !== self && isOnHaNetwork(one, timings));
     const answers = await Promise.all(

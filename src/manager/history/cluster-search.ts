@@ -5,12 +5,12 @@ import { HoldfastError } from '../../model/errors.ts';
 import type { HostId } from '../../model/ids.ts';
 import type { HistoryGap, HistoryPage } from '../../model/monitoring/history.ts';
 import type { Found } from './messages.ts';
-import { gapAfter, type HistoryRpc } from './rpc.ts';
+import { gapAfter, type HistoryNetwork } from './network.ts';
 import { comparator, formatCursor, merged, type Search } from './selection.ts';
 
 /** Rejects with `unknown-host` if the search names a host that is no member and has left no events. */
 export async function searchCluster(
-  rpc: HistoryRpc,
+  network: HistoryNetwork,
   hosts: readonly HostId[],
   search: Search,
 ): Promise<HistoryPage> {
@@ -19,7 +19,7 @@ export async function searchCluster(
   await Promise.all(
     hosts.map(async (host) => {
       try {
-        const found = await rpc.ask(host, 'history.search', search);
+        const found = await network.query(host, 'history.search', search);
         answers.set(host, found);
         if (found.problem === null) return;
         const text = `${host} may lack events: ${found.problem}.`;

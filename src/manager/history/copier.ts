@@ -4,14 +4,14 @@
 import type { HostId } from '../../model/ids.ts';
 import type { Timer } from '../../ports/clock.ts';
 import type { Archive, ArchiveOptions } from './archive.ts';
-import type { HistoryRpc } from './rpc.ts';
+import type { HistoryNetwork } from './network.ts';
 import { eventsAfter } from './search.ts';
 import { fitting } from './selection.ts';
 
 interface CopierOptions extends ArchiveOptions {
   readonly run: string;
   readonly archive: Archive;
-  readonly rpc: HistoryRpc;
+  readonly network: HistoryNetwork;
   readonly members: () => readonly HostId[];
 }
 
@@ -33,11 +33,13 @@ export class Copier {
 
   constructor(options: CopierOptions) {
     this.#options = options;
-    options.rpc.onSession((host) => {
-      // It may have restarted, and lost what it had not written.
-      this.#receivers.delete(host);
-      this.wake();
-    });
+    for (const peer of options.network.peers) {
+      peer.onSession((host) => {
+        // It may have restarted, and lost what it had not written.
+        this.#receivers.delete(host);
+        this.wake();
+      });
+    }
   }
 
   /** Call this when there may be something to send. */
@@ -59,7 +61,7 @@ export class Copier {
   }
 
   #targets(): HostId[] {
-    const { self, clock, limits, rpc, members } = this.#options;
+    const { self, clock, limits, network, members } = this.#options;
     const names = [...members()].sort();
     const ring = [...names.filter((it) => it > self), ...names.filter((it) => it < self)];
     const isPassedOver = (receiver: Receiver | undefined) =>
@@ -67,7 +69,7 @@ export class Copier {
       receiver.failures >= limits.copyAttempts &&
       clock.now() < receiver.notBeforeMs;
     return ring
-      .filter((host) => rpc.reaches(host) && !isPassedOver(this.#receivers.get(host)))
+      .filter((host) => network.reaches(host) && !isPassedOver(this.#receivers.get(host)))
       .slice(0, limits.copies);
   }
 
@@ -92,15 +94,15 @@ export class Copier {
   }
 
   async #sendBatch(host: HostId, receiver: Receiver): Promise<void> {
-    const { self, archive, rpc, limits } = this.#options;
-    const held = receiver.held ?? { ...(await rpc.ask(host, 'history.held', null)) };
+    const { self, archive, network, limits } = this.#options;
+    const held = receiver.held ?? { ...(await network.query(host, 'history.held', null)) };
     receiver.held = held;
     const due = this.#dueRun(held);
     if (due === null) return;
     const { run, last } = due;
     const next = await eventsAfter(archive, self, { run, sequence: held[run] ?? 0 });
     const batch = fitting(next, limits.batchChars);
-    if (batch.length > 0) await rpc.ask(host, 'history.copy', batch);
+    if (batch.length > 0) await network.query(host, 'history.copy', batch);
     held[run] = batch.at(-1)?.sequence ?? last;
   }
 

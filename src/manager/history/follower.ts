@@ -6,7 +6,7 @@ import type { HistoryEvent, HistoryGap } from '../../model/monitoring/history.ts
 import type { Clock, Timer } from '../../ports/clock.ts';
 import { historyLimits } from './limits.ts';
 import type { RunPosition } from './messages.ts';
-import { gapAfter, type HistoryRpc } from './rpc.ts';
+import { gapAfter, type HistoryNetwork } from './network.ts';
 
 export interface HistoryListener {
   event(event: HistoryEvent): void;
@@ -16,7 +16,7 @@ export interface HistoryListener {
 
 interface FollowerOptions {
   readonly clock: Clock;
-  readonly rpc: HistoryRpc;
+  readonly network: HistoryNetwork;
   readonly hosts: () => readonly HostId[];
 }
 
@@ -80,13 +80,13 @@ export class Follower {
   }
 
   async #catchUp(host: HostId, source: Source): Promise<void> {
-    const { clock, rpc } = this.#options;
+    const { clock, network } = this.#options;
     source.isAsked = true;
     for (let hasMore = true; hasMore; ) {
       // The margin covers the time that the request takes.
       const forMs = clock.now() - this.#beganMs + historyLimits.followIntervalMs;
-      const answer = await rpc
-        .ask(host, 'history.tail', { after: source.after, forMs })
+      const answer = await network
+        .query(host, 'history.tail', { after: source.after, forMs })
         .catch((error: unknown) => gapAfter(host, error));
       if (this.#sources.get(host) !== source) return;
       this.#setGap(source, 'reason' in answer ? answer : null);

@@ -17,8 +17,8 @@ import type { VmInfo } from '../vm/info.ts';
 import { searchCluster } from './cluster-search.ts';
 import { Follower, type HistoryListener } from './follower.ts';
 import { historyLimits } from './limits.ts';
+import { HistoryNetwork } from './network.ts';
 import { Recorder, type RecorderOptions } from './recorder.ts';
-import { HistoryRpc } from './rpc.ts';
 import { matches, parseCursor, type Search } from './selection.ts';
 import { timelineOf, timelineTypes } from './timeline/timeline.ts';
 
@@ -44,7 +44,7 @@ export interface History {
 
 type KnownVm = Pick<VmInfo, 'id' | 'name' | 'power' | 'migration'>;
 
-interface HistoryOptions extends Omit<RecorderOptions, 'rpc' | 'limits'> {
+interface HistoryOptions extends Omit<RecorderOptions, 'network' | 'limits'> {
   /** This host's peers, in the order of preference. */
   readonly peers: readonly Peer[];
   /** Throws `unknown-vm`, or `conflict` where several VMs have the name. */
@@ -53,16 +53,16 @@ interface HistoryOptions extends Omit<RecorderOptions, 'rpc' | 'limits'> {
 
 export class ClusterHistory implements History {
   readonly #options: HistoryOptions;
-  readonly #rpc: HistoryRpc;
+  readonly #network: HistoryNetwork;
   readonly #recorder: Recorder;
   readonly #follower: Follower;
 
   constructor(options: HistoryOptions) {
-    const rpc = new HistoryRpc(options.peers, options.level);
+    const network = new HistoryNetwork(options.peers, options.level);
     this.#options = options;
-    this.#rpc = rpc;
-    this.#recorder = new Recorder({ ...options, rpc, limits: historyLimits });
-    this.#follower = new Follower({ clock: options.clock, rpc, hosts: () => this.#hosts() });
+    this.#network = network;
+    this.#recorder = new Recorder({ ...options, network, limits: historyLimits });
+    this.#follower = new Follower({ clock: options.clock, network, hosts: () => this.#hosts() });
   }
 
   /** Call this at the start, and when the feature level may have risen. */
@@ -79,7 +79,7 @@ export class ClusterHistory implements History {
     const { order = 'desc', limit = defaultPageEvents, cursor, ...filter } = query;
     const after = cursor === undefined ? null : parseCursor(cursor);
     const search = { ...this.#resolve(filter), order, limit, after };
-    return searchCluster(this.#rpc, this.#hosts(), search);
+    return searchCluster(this.#network, this.#hosts(), search);
   }
 
   follow(filter: EventFilter, listener: HistoryListener): () => void {

@@ -10,7 +10,7 @@ import { Archive, type ArchiveOptions } from './archive.ts';
 import { Copier } from './copier.ts';
 import type { EventLog } from './event-log.ts';
 import type { HistoryMessages, Tail } from './messages.ts';
-import type { HistoryRpc } from './rpc.ts';
+import type { HistoryNetwork } from './network.ts';
 import { eventsAfter, searchArchive } from './search.ts';
 import { fitting } from './selection.ts';
 
@@ -19,7 +19,7 @@ export interface RecorderOptions extends ArchiveOptions {
   readonly events: Pick<EventLog, 'all' | 'onEvent'>;
   /** Null: this host neither writes nor copies events. */
   readonly files: HistoryFiles | null;
-  readonly rpc: HistoryRpc;
+  readonly network: HistoryNetwork;
   readonly members: () => readonly HostId[];
   readonly level: () => number;
 }
@@ -33,14 +33,14 @@ export class Recorder {
   #isStopped = false;
 
   constructor(options: RecorderOptions) {
-    const { rpc, events } = options;
+    const { network, events } = options;
     const archive = new Archive(options);
     this.#options = options;
     this.#archive = archive;
-    rpc.serve('history.held', async (from) => this.#heldOf(from));
-    rpc.serve('history.copy', async (from, batch) => this.#keep(from, batch));
-    rpc.serve('history.search', (_from, search) => searchArchive(archive, options, search));
-    rpc.serve('history.tail', (_from, request) => this.#tail(request));
+    network.serve('history.held', async (_, { from }) => this.#heldOf(from));
+    network.serve('history.copy', async (batch, { from }) => this.#keep(from, batch));
+    network.serve('history.search', (search) => searchArchive(archive, options, search));
+    network.serve('history.tail', (request) => this.#tail(request));
     for (const event of events.all()) this.#record(event);
     this.#unsubscribe = events.onEvent((event) => this.#record(event));
   }

@@ -3,7 +3,7 @@
 
 import type { HostId } from '../../model/ids.ts';
 import type { ObjectView } from '../../storage/api/storage.ts';
-import type { ObjectInfo } from '../api.ts';
+import type { ObjectInfo } from '../replies.ts';
 
 /** The objects that could be used with `hosts` and `host`, but not without `host`. */
 export function dependentOn(

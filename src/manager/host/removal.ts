@@ -2,76 +2,50 @@
 // also lose nothing: no object may depend on the host. This host's knowledge of both may be stale, so it asks the other
 // hosts first.
 
-import type { Ha } from '../../ha/api.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import type { HostId } from '../../model/ids.ts';
-import type { Timings } from '../../model/limits.ts';
-import type { Peer } from '../../peer/peer.ts';
-import { failing } from '../../peer/replies.ts';
 import { type TypedPeer, typedPeer } from '../../peer/typed-peer.ts';
-import { type Clock, pause } from '../../ports/clock.ts';
-import type { StorageAccess, StorageCatalog, StorageInventory } from '../../storage/api/storage.ts';
-import type { Manager, ObjectInfo } from '../api.ts';
-import type { EventLog } from '../history/event-log.ts';
+import { pause } from '../../ports/clock.ts';
+import type { VmContext } from '../context/vm.ts';
+import { listObjects } from '../disk/objects.ts';
 import type { ManagerMessages } from '../messages.ts';
+import { assertAwakeSince } from '../stalls.ts';
 import { isOnHaNetwork, isOnline } from '../vm/views.ts';
 import { dependentOn, possiblyOnlyOn } from './removal-impact.ts';
 
 /** How long it takes until all hosts have learned of a removal. */
 const propagationMs = 3000;
 
-interface Options {
-  readonly storage: StorageAccess & StorageCatalog & StorageInventory;
-  readonly ha: Ha;
-  readonly events: EventLog;
-  readonly removeHost: (host: HostId) => Promise<void>;
-  readonly isLastIssuer: (host: HostId) => boolean;
-  readonly peer: Peer;
-  readonly clock: Clock;
-  readonly timings: Timings;
-  readonly upSinceMs: () => number;
-  readonly objects: () => ObjectInfo[];
-  readonly assertAwakeSince: (atMs: number) => void;
-}
-
-export function createHostRemoval(options: Options): Manager['removeHost'] {
-  const removal = new HostRemoval(options);
-  return (name, { force = false } = {}) => removal.remove(name, force);
-}
-
-class HostRemoval {
-  readonly #options: Options;
+export class HostRemoval {
+  readonly #context: VmContext;
   readonly #peer: TypedPeer<ManagerMessages>;
   readonly #self: HostId;
   #queue: Promise<void> = Promise.resolve();
   /** The host that this host is removing or has removed, and when all hosts will have learned of that. */
   #current: { readonly host: HostId; readonly untilMs: number } | null = null;
 
-  constructor(options: Options) {
-    this.#options = options;
-    this.#peer = typedPeer<ManagerMessages>(options.peer);
-    this.#self = options.peer.self;
-    this.#peer.on('manager.removing', (_from, { host }, _payload, reply) => {
-      // The host may be up, with only its link to the sender cut.
-      this.#assertOffline(host).then(() => {
-        const other = this.#current;
-        const isFree = other === null || options.clock.now() > other.untilMs;
-        if (isFree || other.host === host) return reply.ok(null);
-        const text = `${this.#self} is removing ${other.host}; try again in a few seconds`;
-        reply.fail(new HoldfastError('conflict', text));
-      }, failing(reply));
+  constructor(context: VmContext) {
+    this.#context = context;
+    this.#peer = typedPeer<ManagerMessages>(context.peer);
+    this.#self = context.peer.self;
+    this.#peer.serve('manager.removing', async ({ host }) => {
+      await this.#assertOffline(host); // it may be up, with only its link to the sender cut
+      const other = this.#current;
+      if (other === null || context.clock.now() > other.untilMs || other.host === host) return;
+      const text = `${this.#self} is removing ${other.host}; try again in a few seconds`;
+      throw new HoldfastError('conflict', text);
     });
   }
 
   /** Removes hosts one at a time: of two that hold the replicas of an object, only the first may go. */
-  remove(name: string, force: boolean): Promise<void> {
+  remove(name: string, { force = false } = {}): Promise<void> {
     const removed = this.#queue.then(() => this.#removeNow(name, force));
     this.#queue = removed.catch(() => undefined);
     return removed;
   }
 
   async #removeNow(name: string, force: boolean): Promise<void> {
-    const { ha, clock, events } = this.#options;
+    const { ha, clock, events } = this.#context;
     const host = ha.hosts().find((known) => known.host === name)?.host;
     if (host === undefined)
       throw new HoldfastError('unknown-host', `The cluster has no host ${name}`);
@@ -79,9 +53,9 @@ class HostRemoval {
     const checkedAtMs = clock.now();
     try {
       if (!force) await this.#assertNothingIsLost(host);
-      this.#options.assertAwakeSince(checkedAtMs); // after a stall, its knowledge of the host may be stale
+      assertAwakeSince(this.#context, checkedAtMs); // after a stall, its knowledge of the host may be stale
       if (this.#isReachable(host)) throw this.#stillOnline(host); // it has come back meanwhile
-      await this.#options.removeHost(host);
+      await this.#context.removeHost(host);
     } finally {
       if (this.#current?.host === host)
         this.#current = { host, untilMs: clock.now() + propagationMs };
@@ -92,14 +66,14 @@ class HostRemoval {
   /** Rejects with `conflict` if the host is online. A daemon that has just started must wait first: the others connect
    * to it some hundred milliseconds later. */
   async #assertOffline(host: HostId): Promise<void> {
-    const { clock, timings, upSinceMs } = this.#options;
+    const { clock, timings, upSinceMs } = this.#context;
     const leftMs = upSinceMs() + timings.failAfterMs - clock.now();
     if (leftMs > 0) await pause(clock, leftMs);
     if (this.#isReachable(host)) throw this.#stillOnline(host);
   }
 
   #isReachable(host: HostId): boolean {
-    const { ha, storage } = this.#options;
+    const { ha, storage } = this.#context;
     const isUp = ha.hosts().some((known) => known.host === host && isOnline(known));
     return isUp || storage.reachableHosts().includes(host);
   }
@@ -112,7 +86,7 @@ class HostRemoval {
 
   /** Rejects with all reasons against the removal, so that a user who then forces it knows each of them. */
   async #assertNothingIsLost(host: HostId): Promise<void> {
-    const { storage, objects, isLastIssuer } = this.#options;
+    const { storage, isLastIssuer } = this.#context;
     const minority = this.#minorityText(host);
     const reasons = minority === null ? [] : [minority];
     if (isLastIssuer(host)) {
@@ -130,7 +104,7 @@ class HostRemoval {
     await storage.caughtUp(); // a host that has just started knows few objects
     const lost = this.#lostWithout(host);
     if (lost.length > 0) throw new HoldfastError('last-copy', lostText(host, lost));
-    const atRisk = possiblyOnlyOn(host, storage.reachableHosts(), objects());
+    const atRisk = possiblyOnlyOn(host, storage.reachableHosts(), listObjects(this.#context, {}));
     if (atRisk.length === 0) return;
     const text = `${host} may have the only in-sync replica of these objects, because most of their voters are unreachable: ${atRisk.join(', ')}`;
     throw new HoldfastError('last-copy', text);
@@ -140,7 +114,7 @@ class HostRemoval {
    * would remove those that continue without it, and does not know what they have done since. */
   #minorityText(removed: HostId): string | null {
     const self = this.#self;
-    const reached = this.#options.storage.reachableHosts();
+    const reached = this.#context.storage.reachableHosts();
     const all = this.#allHosts();
     const unreached = all.filter((host) => !reached.includes(host));
     // Half of the hosts is not enough, or each half would remove the other. Two hosts cannot tell either, but need no
@@ -152,11 +126,13 @@ class HostRemoval {
 
   /** Sentences that say what is lost without the host: permanently, and while other hosts stay offline. */
   #lossTexts(host: HostId): string[] {
-    const { storage, objects } = this.#options;
+    const { storage } = this.#context;
     const lost = this.#lostWithout(host);
-    const blocked = dependentOn(host, storage.reachableHosts(), objects()).filter(
-      (name) => !lost.includes(name),
-    );
+    const blocked = dependentOn(
+      host,
+      storage.reachableHosts(),
+      listObjects(this.#context, {}),
+    ).filter((name) => !lost.includes(name));
     const blockedText = `Without ${host} these objects are inaccessible while other hosts are offline: ${blocked.join(', ')}`;
     return [
       ...(lost.length > 0 ? [lostText(host, lost)] : []),
@@ -165,16 +141,16 @@ class HostRemoval {
   }
 
   #lostWithout(host: HostId): string[] {
-    return dependentOn(host, this.#allHosts(), this.#options.objects());
+    return dependentOn(host, this.#allHosts(), listObjects(this.#context, {}));
   }
 
   #allHosts(): HostId[] {
-    return this.#options.storage.hosts().map(({ host }) => host);
+    return this.#context.storage.hosts().map(({ host }) => host);
   }
 
   /** Ensures that only one host at a time counts what would be left after a removal. Rejects with `conflict`. */
   async #agreeToRemove(host: HostId): Promise<void> {
-    const { ha, timings } = this.#options;
+    const { ha, timings } = this.#context;
     this.#current = { host, untilMs: Number.POSITIVE_INFINITY }; // it may take long: this host's device may be slow
     const others = ha
       .hosts()

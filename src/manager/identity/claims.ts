@@ -3,52 +3,40 @@
 // other's claim or VM. See docs/internals/protocols/identity.md.
 
 import type { HostId } from '../../model/ids.ts';
-import type { Peer } from '../../peer/peer.ts';
-import { type TypedPeer, typedPeer } from '../../peer/typed-peer.ts';
-import { type Clock, pause } from '../../ports/clock.ts';
-import type { StorageCatalog } from '../../storage/api/storage.ts';
+import { AnyNetwork } from '../../peer/any-network.ts';
+import { pause } from '../../ports/clock.ts';
+import type { HostContext } from '../context/host.ts';
 import { assertUnused, IdentityInUse, ownersAmong } from './identity.ts';
 import type { Claim, IdentityMessages, Rival } from './messages.ts';
 
 const requestTimeoutMs = 2000;
 const retryMs = 50;
 
-interface ClaimsOptions {
-  readonly self: HostId;
-  /** In the order of preference. */
-  readonly peers: readonly Peer[];
-  readonly hosts: () => readonly HostId[];
-  readonly storage: StorageCatalog;
-  readonly clock: Clock;
-}
-
 export class IdentityClaims {
-  readonly #options: ClaimsOptions;
-  readonly #peers: readonly TypedPeer<IdentityMessages>[];
+  readonly #context: HostContext;
+  readonly #network: AnyNetwork<IdentityMessages>;
   /** With whether each is granted. */
   readonly #claims = new Map<Claim, boolean>();
 
-  constructor(options: ClaimsOptions) {
-    const { storage } = options;
-    this.#options = options;
-    this.#peers = options.peers.map((peer) => typedPeer<IdentityMessages>(peer));
-    for (const peer of this.#peers) {
-      peer.on('identity.rivals', (_from, claim, _payload, reply) => {
-        const entries = storage.vms().flatMap((view) => {
-          const owned = ownersAmong([view]);
-          return claim.values.some((value) => owned.has(value))
-            ? [storage.exportEntries(view.vm)]
-            : [];
-        });
-        reply.ok({ rivals: this.#rivalsOf(claim), entries });
+  constructor(context: HostContext) {
+    const { storage } = context;
+    this.#context = context;
+    this.#network = new AnyNetwork(context.peers);
+    this.#network.serve('identity.rivals', (claim) => {
+      const entries = storage.vms().flatMap((view) => {
+        const owned = ownersAmong([view]);
+        return claim.values.some((value) => owned.has(value))
+          ? [storage.exportEntries(view.vm)]
+          : [];
       });
-    }
+      return { rivals: this.#rivalsOf(claim), entries };
+    });
   }
 
   /** Throws `IdentityInUse` if this host knows another VM with one of the values. It asks nobody. */
   check(claim: Claim): void {
     const { values } = this.#gainOf(claim);
-    if (values.length > 0) assertUnused(values, ownersAmong(this.#options.storage.vms()));
+    if (values.length > 0) assertUnused(values, ownersAmong(this.#context.storage.vms()));
   }
 
   /** Does the work that gives the VM these values, or rejects with `IdentityInUse`. */
@@ -65,19 +53,19 @@ export class IdentityClaims {
 
   /** The values that the VM does not have yet. A duplicate that exists already must not block the VM's other changes. */
   #gainOf(claim: Claim): Claim {
-    const view = claim.vm === null ? null : this.#options.storage.vm(claim.vm);
+    const view = claim.vm === null ? null : this.#context.storage.vm(claim.vm);
     const owned = ownersAmong(view === null ? [] : [view]);
     return { ...claim, values: claim.values.filter((value) => !owned.has(value)) };
   }
 
   async #acquire(claim: Claim, gain: Claim): Promise<void> {
-    const { self, hosts, clock } = this.#options;
+    const { self, ha, clock } = this.#context;
     for (; ; await pause(clock, retryMs)) {
       this.#claims.delete(claim);
       let rivals = this.#rivalsOf(gain).map((rival) => ({ ...rival, host: self }));
       if (rivals.length === 0) {
         this.#claims.set(claim, false);
-        const others = hosts().filter((host) => host !== self);
+        const others = ha.hosts().flatMap(({ host }) => (host === self ? [] : host));
         rivals = (await Promise.all(others.map((host) => this.#ask(host, gain)))).flat();
       }
       this.check(claim);
@@ -101,15 +89,12 @@ export class IdentityClaims {
 
   /** A host that does not answer, or whose release lacks the message, has no say: duplicates.ts reports the outcome. */
   async #ask(host: HostId, claim: Claim): Promise<(Rival & { readonly host: HostId })[]> {
-    for (const peer of this.#peers.filter((one) => one.isConnected(host))) {
-      const answer = await peer
-        .ask(host, 'identity.rivals', claim, requestTimeoutMs)
-        .catch(() => null);
-      if (answer === null) continue;
-      // The directory keeps the newer entry, so a host that lags cannot block a value that has been given up.
-      for (const entries of answer.entries) this.#options.storage.importEntries(entries);
-      return answer.rivals.map((rival) => ({ ...rival, host }));
-    }
-    return [];
+    const answer = await this.#network
+      .ask(host, 'identity.rivals', claim, requestTimeoutMs)
+      .catch(() => null);
+    if (answer === null) return [];
+    // The directory keeps the newer entry, so a host that lags cannot block a value that has been given up.
+    for (const entries of answer.entries) this.#context.storage.importEntries(entries);
+    return answer.rivals.map((rival) => ({ ...rival, host }));
   }
 }

@@ -7,9 +7,9 @@ import { HoldfastError } from '../../model/errors.ts';
 import type { DrainReason } from '../../model/ha/drain.ts';
 import type { SettingValues } from '../../model/settings/settings.ts';
 import { pause } from '../../ports/clock.ts';
+import type { HostContext } from '../context/host.ts';
 import { isOnHaNetwork } from '../vm/views.ts';
 import type { ClusterShutdownStatus, ShutdownRequest } from './api.ts';
-import type { DowntimeContext } from './context.ts';
 import { OrderedStop } from './ordered-stop.ts';
 import { pollIntervalMs } from './poller.ts';
 import type { TemporaryProtection } from './temporary-protection.ts';
@@ -23,7 +23,7 @@ const stragglerWaitMs = 60_000;
 type Order = SettingValues['shutdown'];
 
 export class ClusterShutdown {
-  readonly #context: DowntimeContext;
+  readonly #context: HostContext;
   readonly #protection: TemporaryProtection;
   /** The shutdown during which this daemon has started without guests. */
   #restartedIn: string | null = null;
@@ -35,7 +35,7 @@ export class ClusterShutdown {
   #quorateSinceMs: number | null = null;
   #isResuming = false;
 
-  constructor(context: DowntimeContext, protection: TemporaryProtection) {
+  constructor(context: HostContext, protection: TemporaryProtection) {
     this.#context = context;
     this.#protection = protection;
   }

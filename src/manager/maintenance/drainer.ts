@@ -4,16 +4,16 @@
 import { hasEnded, type Migration } from '../../model/ha/migration.ts';
 import type { VmId } from '../../model/ids.ts';
 import type { RunningVm } from '../../runner/api.ts';
+import type { HostContext } from '../context/host.ts';
 import type { RemainingVm } from './api.ts';
-import type { DowntimeContext, LeaveReason } from './context.ts';
 import { keepsFailing, MoveAttempts } from './move-attempts.ts';
-import type { Origins } from './origins.ts';
+import type { LeaveReason, Origins } from './origins.ts';
 
 /** A shorter refusal may only be a heartbeat that has yet to arrive. */
 const blockedAfterMs = 3000;
 
 export class Drainer {
-  readonly #context: DowntimeContext;
+  readonly #context: HostContext;
   readonly #origins: Origins;
   readonly #attempts: MoveAttempts;
   /** VMs that were reported as blocked. */
@@ -23,7 +23,7 @@ export class Drainer {
   #reason: LeaveReason | null = null;
   #isRequesting = false;
 
-  constructor(context: DowntimeContext, origins: Origins) {
+  constructor(context: HostContext, origins: Origins) {
     this.#context = context;
     this.#origins = origins;
     this.#attempts = new MoveAttempts(context);

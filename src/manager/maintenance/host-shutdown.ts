@@ -3,9 +3,9 @@
 
 import { HoldfastError } from '../../model/errors.ts';
 import type { VmId } from '../../model/ids.ts';
+import type { HostContext } from '../context/host.ts';
 import { isOnHaNetwork } from '../vm/views.ts';
 import type { HostShutdownStatus, ShutdownRequest } from './api.ts';
-import type { DowntimeContext } from './context.ts';
 import type { Drainer } from './drainer.ts';
 import { OrderedStop } from './ordered-stop.ts';
 import { stopBlockers } from './stop-check.ts';
@@ -44,12 +44,12 @@ interface Run {
 }
 
 export class HostShutdown {
-  readonly #context: DowntimeContext;
+  readonly #context: HostContext;
   readonly #drainer: Drainer;
   readonly #protection: TemporaryProtection;
   #run: Run | null = null;
 
-  constructor(context: DowntimeContext, drainer: Drainer, protection: TemporaryProtection) {
+  constructor(context: HostContext, drainer: Drainer, protection: TemporaryProtection) {
     this.#context = context;
     this.#drainer = drainer;
     this.#protection = protection;

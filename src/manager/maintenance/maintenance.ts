@@ -4,8 +4,8 @@
 import { HoldfastError } from '../../model/errors.ts';
 import type { HostId } from '../../model/ids.ts';
 import { typedPeer } from '../../peer/typed-peer.ts';
+import type { HostContext } from '../context/host.ts';
 import type { Maintenance, MaintenanceRequest, MaintenanceStatus } from './api.ts';
-import type { DowntimeContext } from './context.ts';
 import type { MaintenanceMessages } from './messages.ts';
 import type { Origins } from './origins.ts';
 import { evacuationBlockers, findHost, stopBlockers } from './stop-check.ts';
@@ -13,7 +13,7 @@ import { evacuationBlockers, findHost, stopBlockers } from './stop-check.ts';
 /** Objects that a refusal names. */
 const maxNamed = 5;
 
-export function createMaintenance(context: DowntimeContext, origins: Origins): Maintenance {
+export function createMaintenance(context: HostContext, origins: Origins): Maintenance {
   const { storage, ha, settings, upgrade, clock, timings } = context;
   const peer = typedPeer<MaintenanceMessages>(context.peer);
 

@@ -5,7 +5,8 @@ import { retryPauseMs } from '../../ha/migration/limits.ts';
 import { asHoldfastError } from '../../model/errors.ts';
 import type { Migration } from '../../model/ha/migration.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
-import type { DowntimeContext, LeaveReason } from './context.ts';
+import type { HostContext } from '../context/host.ts';
+import type { LeaveReason } from './origins.ts';
 
 const retryMs = 2000;
 const maxFailures = 3;
@@ -26,10 +27,10 @@ export function keepsFailing({ failures }: MoveAttempt): boolean {
 }
 
 export class MoveAttempts {
-  readonly #context: DowntimeContext;
+  readonly #context: HostContext;
   readonly #attempts = new Map<VmId, MoveAttempt>();
 
-  constructor(context: DowntimeContext) {
+  constructor(context: HostContext) {
     this.#context = context;
   }
 

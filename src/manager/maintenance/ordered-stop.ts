@@ -2,7 +2,7 @@
 
 import type { VmId } from '../../model/ids.ts';
 import type { RunningVm } from '../../runner/api.ts';
-import type { DowntimeContext } from './context.ts';
+import type { HostContext } from '../context/host.ts';
 import { type StopSlot, stopSlots } from './stop-order.ts';
 
 /** Even a guest that is late gets this long. */
@@ -17,13 +17,13 @@ interface OrderedStopOptions {
 }
 
 export class OrderedStop {
-  readonly #context: DowntimeContext;
+  readonly #context: HostContext;
   readonly #options: OrderedStopOptions;
   readonly #beganAtMs: number;
   readonly #slots: ReadonlyMap<VmId, StopSlot>;
   readonly #busy = new Set<VmId>();
 
-  constructor(context: DowntimeContext, options: OrderedStopOptions) {
+  constructor(context: HostContext, options: OrderedStopOptions) {
     this.#context = context;
     this.#options = options;
     this.#beganAtMs = context.clock.now();

@@ -4,9 +4,12 @@
 import { haService } from '../../model/ha/protection.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
 import type { JsonValue } from '../../model/json.ts';
-import type { DowntimeContext, LeaveReason } from './context.ts';
+import type { HostContext } from '../context/host.ts';
 
 const originKey = 'origin';
+
+/** Why VMs are migrated off a host. */
+export type LeaveReason = 'maintenance' | 'shutdown';
 
 export interface Origin {
   readonly host: HostId;
@@ -14,11 +17,11 @@ export interface Origin {
 }
 
 export class Origins {
-  readonly #context: DowntimeContext;
+  readonly #context: HostContext;
   /** VMs whose origin is being removed. */
   readonly #clearing = new Set<VmId>();
 
-  constructor(context: DowntimeContext) {
+  constructor(context: HostContext) {
     this.#context = context;
   }
 

@@ -4,13 +4,14 @@
 import type { DrainReason } from '../../model/ha/drain.ts';
 import { haService } from '../../model/ha/protection.ts';
 import { typedPeer } from '../../peer/typed-peer.ts';
+import type { HostContext } from '../context/host.ts';
 import type { Maintenance, Shutdown } from './api.ts';
 import { ClusterShutdown } from './cluster-shutdown.ts';
-import type { DowntimeContext, LeaveReason } from './context.ts';
 import { Drainer } from './drainer.ts';
 import { HostShutdown } from './host-shutdown.ts';
 import { createMaintenance } from './maintenance.ts';
 import type { MaintenanceMessages } from './messages.ts';
+import type { LeaveReason } from './origins.ts';
 import { Origins } from './origins.ts';
 import { Poller } from './poller.ts';
 import { Returns } from './returns.ts';
@@ -19,7 +20,7 @@ import { TemporaryProtection } from './temporary-protection.ts';
 export class PlannedDowntime {
   readonly maintenance: Maintenance;
   readonly shutdown: Shutdown;
-  readonly #context: DowntimeContext;
+  readonly #context: HostContext;
   readonly #origins: Origins;
   readonly #drainer: Drainer;
   readonly #returns: Returns;
@@ -30,7 +31,7 @@ export class PlannedDowntime {
   /** What the last event said of this host's maintenance. */
   #reported: 'off' | 'on' | 'empty' = 'off';
 
-  constructor(context: DowntimeContext) {
+  constructor(context: HostContext) {
     this.#context = context;
     this.#origins = new Origins(context);
     this.#drainer = new Drainer(context, this.#origins);
@@ -97,9 +98,10 @@ export class PlannedDowntime {
       if (isOrigin) this.#poller.wake();
     });
     const peer = typedPeer<MaintenanceMessages>(this.#context.peer);
-    peer.on('maintenance.report', (_from, _request, _payload, reply) => {
-      reply.ok({ isInMaintenance: this.#isInMaintenance(), vms: this.#drainer.remaining() });
-    });
+    peer.serve('maintenance.report', () => ({
+      isInMaintenance: this.#isInMaintenance(),
+      vms: this.#drainer.remaining(),
+    }));
   }
 
   #changed(): void {

@@ -1,18 +1,18 @@
 // Repeats a step for as long as it has work, and sleeps otherwise. An idle cluster pays nothing for it.
 
 import type { Timer } from '../../ports/clock.ts';
-import type { DowntimeContext } from './context.ts';
+import type { HostContext } from '../context/host.ts';
 
 export const pollIntervalMs = 250;
 
 export class Poller {
-  readonly #context: Pick<DowntimeContext, 'clock' | 'log'>;
+  readonly #context: Pick<HostContext, 'clock' | 'log'>;
   readonly #step: () => boolean;
   #timer: Timer | null = null;
   #isRunning = false;
 
   /** `step` returns whether work is left. */
-  constructor(context: Pick<DowntimeContext, 'clock' | 'log'>, step: () => boolean) {
+  constructor(context: Pick<HostContext, 'clock' | 'log'>, step: () => boolean) {
     this.#context = context;
     this.#step = step;
   }

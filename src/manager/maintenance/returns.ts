@@ -4,7 +4,7 @@
 import type { HostId, VmId } from '../../model/ids.ts';
 import { isDisarmed } from '../../model/settings/settings.ts';
 import type { RunningVm } from '../../runner/api.ts';
-import type { DowntimeContext } from './context.ts';
+import type { HostContext } from '../context/host.ts';
 import type { Drainer } from './drainer.ts';
 import { keepsFailing, MoveAttempts } from './move-attempts.ts';
 import type { Origin, Origins } from './origins.ts';
@@ -14,7 +14,7 @@ const giveUpAfterMs = 600_000;
 const settleMs = 30_000;
 
 export class Returns {
-  readonly #context: DowntimeContext;
+  readonly #context: HostContext;
   readonly #origins: Origins;
   readonly #drainer: Drainer;
   readonly #attempts: MoveAttempts;
@@ -23,7 +23,7 @@ export class Returns {
   readonly #abandoned = new Set<VmId>();
   #isRequesting = false;
 
-  constructor(context: DowntimeContext, origins: Origins, drainer: Drainer) {
+  constructor(context: HostContext, origins: Origins, drainer: Drainer) {
     this.#context = context;
     this.#origins = origins;
     this.#drainer = drainer;

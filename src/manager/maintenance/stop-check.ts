@@ -4,22 +4,22 @@ import { HoldfastError } from '../../model/errors.ts';
 import { drainText } from '../../model/ha/drain.ts';
 import type { HostId } from '../../model/ids.ts';
 import type { ObjectView } from '../../storage/api/storage.ts';
+import type { HostContext } from '../context/host.ts';
 import type { StopBlocker } from './api.ts';
-import type { DowntimeContext } from './context.ts';
 import { type AbsentHosts, evacuationBlocker, stopBlocker } from './stop-impact.ts';
 
-export function findHost({ ha }: DowntimeContext, name: string): HostId {
+export function findHost({ ha }: HostContext, name: string): HostId {
   const found = ha.hosts().find(({ host }) => host === name);
   if (found === undefined) throw new HoldfastError('unknown-host', `There is no host ${name}`);
   return found.host;
 }
 
-export function stopBlockers(context: DowntimeContext, hosts: readonly HostId[]): StopBlocker[] {
+export function stopBlockers(context: HostContext, hosts: readonly HostId[]): StopBlocker[] {
   const absent = absentHosts(context);
   return blockers(context, (name, object) => stopBlocker(name, object, hosts, absent));
 }
 
-export function evacuationBlockers(context: DowntimeContext, host: HostId): StopBlocker[] {
+export function evacuationBlockers(context: HostContext, host: HostId): StopBlocker[] {
   const absent = absentHosts(context);
   const all = context.storage.hosts().map((it) => it.host);
   const others = all.filter((it) => it !== host && !absent.has(it));
@@ -27,7 +27,7 @@ export function evacuationBlockers(context: DowntimeContext, host: HostId): Stop
 }
 
 function blockers(
-  { storage }: DowntimeContext,
+  { storage }: HostContext,
   check: (name: string, object: ObjectView) => StopBlocker | null,
 ): StopBlocker[] {
   return storage
@@ -41,7 +41,7 @@ function blockers(
     .sort((a, b) => (a.object < b.object ? -1 : 1));
 }
 
-function absentHosts({ storage, ha, settings }: DowntimeContext): AbsentHosts {
+function absentHosts({ storage, ha, settings }: HostContext): AbsentHosts {
   const absent = new Map<HostId, string>();
   for (const { host, drain } of ha.hosts()) {
     if (drain === 'shutdown') absent.set(host, drainText(drain));

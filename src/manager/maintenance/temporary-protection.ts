@@ -13,13 +13,13 @@ import {
 import type { VmId } from '../../model/ids.ts';
 import type { RunningVm } from '../../runner/api.ts';
 import type { VmView } from '../../storage/api/storage.ts';
-import type { DowntimeContext } from './context.ts';
+import type { HostContext } from '../context/host.ts';
 
 export class TemporaryProtection {
-  readonly #context: DowntimeContext;
+  readonly #context: HostContext;
   readonly #writing = new Set<VmId>();
 
-  constructor(context: DowntimeContext) {
+  constructor(context: HostContext) {
     this.#context = context;
   }
 

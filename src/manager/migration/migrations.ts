@@ -2,8 +2,7 @@
 
 import type { Moves } from '../../ha/migration/api.ts';
 import type { Migration, MigrationRequest } from '../../model/ha/migration.ts';
-import type { Upgrade } from '../settings/upgrade.ts';
-import type { VmViews } from '../vm/views.ts';
+import type { ManagerContext } from '../context/manager.ts';
 
 export interface Migrations extends Pick<Moves, 'list' | 'get' | 'wait'> {
   /** Resolves when the migration is queued, with those of the VM's `together` group after it. */
@@ -12,21 +11,18 @@ export interface Migrations extends Pick<Moves, 'list' | 'get' | 'wait'> {
   cancel(nameOrId: string): Promise<void>;
 }
 
-export function createMigrations(options: {
-  readonly moves: Moves;
-  readonly views: Pick<VmViews, 'find'>;
-  readonly upgrade: Pick<Upgrade, 'require'>;
-}): Migrations {
-  const { moves, views, upgrade } = options;
+export function createMigrations(context: ManagerContext): Migrations {
+  const { views, upgrade, forwarding } = context;
+  const { moves } = context.ha;
   return {
-    async start(nameOrId, request) {
+    start: forwarding.routed('startMigration', async (nameOrId, request) => {
       upgrade.require(2, 'Live migration');
       return moves.request(views.find(nameOrId).vm, 'user', request);
-    },
-    async cancel(nameOrId) {
+    }),
+    cancel: forwarding.routed('cancelMigration', async (nameOrId) => {
       upgrade.require(2, 'Live migration');
       await moves.cancel(views.find(nameOrId).vm);
-    },
+    }),
     list: () => moves.list(),
     get: (id) => moves.get(id),
     wait: (id) => moves.wait(id),

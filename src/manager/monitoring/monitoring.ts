@@ -3,39 +3,30 @@
 
 import { forEachOf, inSlices, type Work } from '../../ha/capacity/slices.ts';
 import type { VmId } from '../../model/ids.ts';
-import type { Timings } from '../../model/limits.ts';
-import { type ClusterSettings, isDisarmed } from '../../model/settings/settings.ts';
+import { isDisarmed } from '../../model/settings/settings.ts';
 import type { Clock } from '../../ports/clock.ts';
-import type { Storage } from '../../storage/api/storage.ts';
-import type { ClusterStatus, Monitoring, Snapshot, VmInfo } from '../api.ts';
 import type { Capacity } from '../capacity/capacity.ts';
-import { isOnHaNetwork, type VmViews } from '../vm/views.ts';
+import type { ManagerContext } from '../context/manager.ts';
+import type { Monitoring, Snapshot } from '../replies.ts';
+import type { VmInfo } from '../vm/info.ts';
+import { isOnHaNetwork } from '../vm/views.ts';
 import type { GuestMeasurement, ObjectTotals, Observation } from './api.ts';
-import { type ObservationSources, Observations } from './observations.ts';
+import { Observations } from './observations.ts';
 
 /** Well below Prometheus's default scrape timeout of 10 s. */
 const partTimeoutMs = 3000;
 
-interface MonitoringContext extends ObservationSources {
-  readonly self: string;
-  readonly storage: Storage;
-  readonly settings: ClusterSettings;
-  readonly timings: Timings;
-  readonly views: VmViews;
-  readonly capacity: Pick<Capacity, 'forecast'>;
-  readonly status: (vms: readonly VmInfo[]) => ClusterStatus;
-  readonly featureLevel: () => number;
-}
-
 export class HostMonitoring implements Monitoring {
-  readonly #context: MonitoringContext;
+  readonly #context: ManagerContext;
+  readonly #capacity: Capacity;
   readonly #observations: Observations;
   /** Guests whose usage is being read. A read that hangs is not repeated. */
   readonly #reading = new Set<VmId>();
   #snapshot: Promise<Snapshot> | null = null;
   #directory: 'unknown' | 'catchingUp' | 'current' = 'unknown';
 
-  constructor(context: MonitoringContext) {
+  constructor(context: ManagerContext, capacity: Capacity) {
+    this.#capacity = capacity;
     this.#context = context;
     this.#observations = new Observations(context);
   }
@@ -70,9 +61,9 @@ export class HostMonitoring implements Monitoring {
   }
 
   async #takeSnapshot(): Promise<Snapshot> {
-    const { ha, settings, clock, timings, capacity } = this.#context;
+    const { ha, settings, clock, timings } = this.#context;
     const [forecast, guests] = await Promise.all([
-      within(clock, partTimeoutMs, capacity.forecast()),
+      within(clock, partTimeoutMs, this.#capacity.forecast()),
       this.#measureGuests(),
     ]);
     const vms: VmInfo[] = [];
@@ -82,7 +73,7 @@ export class HostMonitoring implements Monitoring {
     return {
       status: { ...status, warnings: [...status.warnings, ...(forecast?.warnings ?? [])] },
       isArmed: !isDisarmed(settings, clock.wallTime()),
-      featureLevel: this.#context.featureLevel(),
+      featureLevel: this.#context.upgrade.level,
       onHaNetwork: new Set(reached.map(({ host }) => host)),
       toleratedHostFailures: forecast?.tolerance.hostFailures ?? null,
       vmsByPower: countBy(vms, ({ power }) => power),

@@ -3,12 +3,11 @@
 
 import { HoldfastError } from '../../model/errors.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
-import type { Peer } from '../../peer/peer.ts';
 import { type Message, type TypedPeer, typedPeer } from '../../peer/typed-peer.ts';
-import type { Clock, Timer } from '../../ports/clock.ts';
-import type { Runner, RunningVm } from '../../runner/api.ts';
-import { type ConsoleViews, hostOf } from '../console/views.ts';
-import type { Upgrade } from '../settings/upgrade.ts';
+import type { Timer } from '../../ports/clock.ts';
+import type { RunningVm } from '../../runner/api.ts';
+import type { VmContext } from '../context/vm.ts';
+import { hostOf } from '../vm/views.ts';
 
 const intervalMs = 10_000;
 const keptSamples = 90;
@@ -49,14 +48,6 @@ export interface VmStats {
   }>;
 }
 
-interface Context {
-  readonly peer: Peer;
-  readonly clock: Clock;
-  readonly runner: Pick<Runner, 'running' | 'usage' | 'diskIo'>;
-  readonly views: ConsoleViews;
-  readonly upgrade: Pick<Upgrade, 'require'>;
-}
-
 interface Series {
   readonly epoch: number;
   readonly samples: VmSample[];
@@ -65,18 +56,20 @@ interface Series {
 }
 
 export class VmSampler implements VmStats {
-  readonly #context: Context;
+  readonly #context: VmContext;
   readonly #peer: TypedPeer<StatsMessages>;
   #series = new Map<VmId, Series>();
   #timer: Timer;
 
-  constructor(context: Context) {
+  constructor(context: VmContext) {
     this.#context = context;
     this.#peer = typedPeer<StatsMessages>(context.peer);
-    this.#peer.on('stats.vm', (_from, { vm, after }, _payload, reply) =>
-      reply.ok(this.#series.get(vm)?.samples.filter(({ at }) => at > after) ?? []),
+    this.#peer.serve(
+      'stats.vm',
+      ({ vm, after }) => this.#series.get(vm)?.samples.filter(({ at }) => at > after) ?? [],
     );
     this.#timer = context.clock.after(intervalMs, () => this.#sample());
+    context.onStop(() => this.#timer.cancel());
   }
 
   async of(nameOrId: string, after: number): ReturnType<VmStats['of']> {
@@ -93,10 +86,6 @@ export class VmSampler implements VmStats {
         throw new HoldfastError('unreachable', text, { cause });
       });
     return { vm, name, host, intervalMs, samples };
-  }
-
-  stop(): void {
-    this.#timer.cancel();
   }
 
   #sample(): void {

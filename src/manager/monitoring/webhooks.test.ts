@@ -30,6 +30,7 @@ function fixture(require: () => void = () => {}) {
   const webhooks = new Webhooks({
     self: hostId('h1'),
     cluster: 'test',
+    onStop() {},
     clock,
     log,
     events,

@@ -5,16 +5,8 @@ import { HoldfastError } from '../../model/errors.ts';
 import type { ClusterEvent } from '../../model/events.ts';
 import type { HostId } from '../../model/ids.ts';
 import { assertSelectors, maxWebhooks, selects } from '../../model/monitoring/webhook.ts';
-import type {
-  ClusterSettings,
-  SettingValues,
-  SettingWrite,
-} from '../../model/settings/settings.ts';
-import type { Clock } from '../../ports/clock.ts';
-import type { Log } from '../../ports/log.ts';
-import type { WebhookSender } from '../../ports/webhooks.ts';
-import type { EventLog } from '../history/event-log.ts';
-import type { Upgrade } from '../settings/upgrade.ts';
+import type { SettingValues, SettingWrite } from '../../model/settings/settings.ts';
+import type { HostContext } from '../context/host.ts';
 import { type Attempt, DeliveryQueue, type DeliveryStatus } from './delivery-queue.ts';
 
 type Webhook = SettingValues['webhook'];
@@ -40,48 +32,36 @@ export interface WebhookTest {
   readonly error: string | null;
 }
 
-interface WebhookOptions {
-  readonly self: HostId;
-  readonly cluster: string;
-  readonly settings: ClusterSettings;
-  readonly upgrade: Pick<Upgrade, 'require'>;
-  readonly events: Pick<EventLog, 'emit' | 'onEvent'>;
-  readonly clock: Clock;
-  readonly log: Log;
-  /** Null: this host cannot make HTTP requests. */
-  readonly webhookSender: WebhookSender | null;
-}
-
 const idle: DeliveryStatus = { queued: 0, delivered: 0, failed: 0, dropped: 0, lastError: null };
 
 export class Webhooks {
-  readonly #options: WebhookOptions;
+  readonly #context: HostContext;
   readonly #queues = new Map<
     string,
     { readonly webhook: Webhook; readonly queue: DeliveryQueue }
   >();
-  readonly #unsubscribe: readonly (() => void)[];
   readonly #startedAt: number;
   #sequence = 0;
 
-  constructor(options: WebhookOptions) {
-    this.#options = options;
-    this.#startedAt = Math.round(options.clock.wallTime());
+  constructor(context: HostContext) {
+    this.#context = context;
+    this.#startedAt = Math.round(context.clock.wallTime());
     this.#followSettings();
-    this.#unsubscribe = [
-      options.settings.onChange(() => this.#followSettings()),
-      options.events.onEvent((event) => this.#enqueue(event)),
-    ];
+    context.onStop(context.settings.onChange(() => this.#followSettings()));
+    context.onStop(context.events.onEvent((event) => this.#enqueue(event)));
+    context.onStop(() => {
+      for (const { queue } of this.#queues.values()) queue.stop();
+    });
   }
 
   list(): WebhookInfo[] {
-    const all = [...this.#options.settings.all('webhook')];
+    const all = [...this.#context.settings.all('webhook')];
     return all.sort(([a], [b]) => (a < b ? -1 : 1)).map(([name, one]) => this.#info(name, one));
   }
 
   /** `url` must be normalised. Rejects with `name-in-use`, `bad-request`. */
   async create({ name, url, events }: WebhookRequest): Promise<WebhookInfo & SettingWrite> {
-    const { settings, upgrade, clock } = this.#options;
+    const { settings, upgrade, clock } = this.#context;
     upgrade.require(2, 'A webhook');
     assertSelectors(events);
     if (settings.get('webhook', name) !== null) {
@@ -96,21 +76,21 @@ export class Webhooks {
     const webhook = { url, events: [...new Set(events)], createdAt: Math.round(clock.wallTime()) };
     const written = await settings.set('webhook', webhook, name);
     this.#followSettings(); // the settings call their listeners later
-    this.#options.events.emit('webhook.created', `Webhook ${name} was created`);
+    this.#context.events.emit('webhook.created', `Webhook ${name} was created`);
     return { ...this.#info(name, webhook), ...written };
   }
 
   async remove(name: string): Promise<SettingWrite> {
     this.#find(name);
-    const written = await this.#options.settings.set('webhook', null, name);
+    const written = await this.#context.settings.set('webhook', null, name);
     this.#followSettings();
-    this.#options.events.emit('webhook.removed', `Webhook ${name} was removed`);
+    this.#context.events.emit('webhook.removed', `Webhook ${name} was removed`);
     return written;
   }
 
   /** Posts a test message once, ahead of the queue. */
   async test(name: string): Promise<WebhookTest> {
-    const { self, clock } = this.#options;
+    const { self, clock } = this.#context;
     const { url } = this.#find(name);
     const text = `This is a test of webhook ${name} from ${self}`;
     const event = { at: clock.wallTime(), host: self, type: 'webhook.test', text };
@@ -118,13 +98,8 @@ export class Webhooks {
     return { from: self, delivered: error === null, error };
   }
 
-  stop(): void {
-    for (const unsubscribe of this.#unsubscribe) unsubscribe();
-    for (const { queue } of this.#queues.values()) queue.stop();
-  }
-
   #find(name: string): Webhook {
-    const webhook = this.#options.settings.get('webhook', name);
+    const webhook = this.#context.settings.get('webhook', name);
     if (webhook !== null) return webhook;
     throw new HoldfastError('unknown-object', `There is no webhook ${name}`, {
       todo: '`holdfast webhook list` shows them.',
@@ -139,7 +114,7 @@ export class Webhooks {
 
   /** A webhook that was removed or replaced loses its queue. */
   #followSettings(): void {
-    const { settings, clock, log } = this.#options;
+    const { settings, clock, log } = this.#context;
     const wanted = settings.all('webhook');
     for (const [name, { webhook, queue }] of this.#queues) {
       if (JSON.stringify(wanted.get(name)) === JSON.stringify(webhook)) continue;
@@ -165,14 +140,15 @@ export class Webhooks {
   }
 
   #payload(webhook: string, event: { readonly at: number }): string {
-    const { self, cluster } = this.#options;
+    const { self, cluster } = this.#context;
     const id = `${self}-${this.#startedAt}-${++this.#sequence}`;
     return JSON.stringify({ ...event, at: Math.round(event.at), id, cluster, webhook });
   }
 
   async #attempt(url: string, json: string): Promise<Attempt> {
-    const sender = this.#options.webhookSender;
-    if (sender === null) return { error: 'this host cannot send requests', isRetryable: false };
+    const sender = this.#context.webhookSender;
+    if (sender === undefined)
+      return { error: 'this host cannot send requests', isRetryable: false };
     try {
       const status = await sender.post(url, json);
       if (status >= 200 && status < 300) return { error: null, isRetryable: false };

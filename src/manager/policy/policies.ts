@@ -15,8 +15,8 @@ import {
   type StoragePolicy,
 } from '../../model/policy.ts';
 import type { Log } from '../../ports/log.ts';
-import type { Policies, PolicyInfo } from '../api.ts';
 import { compareNames } from '../name-order.ts';
+import type { Policies, PolicyInfo } from './api.ts';
 import {
   chosenDefault,
   isUnsupported,

@@ -1,15 +1,13 @@
 // `vm suspend`, and what `vm start` and `vm stop` do with a suspended VM. A suspend is a task of the host that runs the VM.
 
 import { HoldfastError, isError } from '../../model/errors.ts';
+import type { HostId } from '../../model/ids.ts';
 import { checkpointOf, resumeOrDiscard } from '../../model/snapshots/saved-memory.ts';
 import type { Runner } from '../../runner/api.ts';
-import type { StorageCatalog } from '../../storage/api/storage.ts';
-import type { Manager } from '../api.ts';
+import type { ManagerContext } from '../context/manager.ts';
 import { duplicateText } from '../identity/duplicates.ts';
 import type { TaskDefinition } from '../tasks/definition.ts';
-import type { TaskDispatcher } from '../tasks/dispatcher.ts';
-import type { VmPower } from '../vm/power/power.ts';
-import type { VmViews } from '../vm/views.ts';
+import type { VmInfo } from '../vm/info.ts';
 
 function suspendTask(
   runner: Pick<Runner, 'suspensions'>,
@@ -36,22 +34,20 @@ function suspendTask(
   };
 }
 
-export function createSuspension(options: {
-  readonly dispatcher: TaskDispatcher;
-  readonly storage: StorageCatalog;
-  readonly runner: Pick<Runner, 'suspensions'>;
-  readonly views: VmViews;
-  readonly power: VmPower;
-}): Pick<Manager, 'suspendVm' | 'startVm' | 'stopVm'> {
-  const { dispatcher, storage, runner, views, power } = options;
+export function createSuspension(context: ManagerContext) {
+  const { dispatcher, storage, runner, views, power } = context;
   const suspend = dispatcher.define(suspendTask(runner));
   const isSuspended = (nameOrId: string) => checkpointOf(views.find(nameOrId).spec) !== null;
 
   return {
-    suspendVm: (nameOrId, user) => suspend.request(nameOrId, user, () => ({})),
+    suspend: (nameOrId: string, user: string | null) => suspend.request(nameOrId, user, () => ({})),
 
-    async startVm(nameOrId, { on, onlyIfSuspended = false }) {
-      if (onlyIfSuspended) {
+    /** Resolves when the guest's process runs. `on`: the host to start it on. */
+    async start(
+      nameOrId: string,
+      how: { on?: HostId; onlyIfSuspended?: boolean },
+    ): Promise<VmInfo> {
+      if (how.onlyIfSuspended) {
         await storage.caughtUp();
         const view = views.find(nameOrId);
         if (!isSuspended(view.vm) && views.running(view) === null) {
@@ -59,14 +55,15 @@ export function createSuspension(options: {
           throw new HoldfastError('conflict', `VM ${view.name} is not suspended`, { todo });
         }
       }
-      const started = await power.start(nameOrId, on);
+      const started = await power.start(nameOrId, how.on);
       // Only a VM with a network card can disturb its twin, and the search goes through all VMs.
       const duplicate = started.spec.nics && duplicateText(started, storage.vms());
       if (!duplicate) return started;
       return { ...started, warning: [duplicate, started.warning ?? []].flat().join('. ') };
     },
 
-    async stopVm(nameOrId, { force }) {
+    /** Kills the guest after a grace period, or at once with `force`, which also discards saved memory. */
+    async stop(nameOrId: string, { force }: { force: boolean }): Promise<VmInfo> {
       const { vm, name } = views.find(nameOrId);
       const stopped = await power.stop(vm, force).catch((error: unknown) => {
         if (!isError(error, 'not-running') || !isSuspended(vm)) throw error;

@@ -1,17 +1,15 @@
 // `holdfast ha status|disarm|arm|timing`: reads and writes the settings `disarmed` and `timingProfile`. Each host acts
 // on them by itself.
 
-import type { Ha, Waiting } from '../../ha/api.ts';
+import type { Waiting } from '../../ha/api.ts';
 import type { HostId } from '../../model/ids.ts';
 import {
-  type ClusterSettings,
   isDisarmed,
   type SettingValues,
   type SettingWrite,
 } from '../../model/settings/settings.ts';
 import { type TimingProfile, timingProfileOf } from '../../model/settings/timing-profile.ts';
-import type { Clock } from '../../ports/clock.ts';
-import type { Upgrade } from '../settings/upgrade.ts';
+import type { HostContext } from '../context/host.ts';
 
 export interface HaStatus {
   readonly armed: boolean;
@@ -32,13 +30,8 @@ export interface HaControl {
   setTimingProfile(profile: TimingProfile): Promise<HaStatus & SettingWrite>;
 }
 
-export function createHaControl(options: {
-  readonly ha: Pick<Ha, 'master' | 'waiting'>;
-  readonly settings: ClusterSettings;
-  readonly upgrade: Pick<Upgrade, 'require'>;
-  readonly clock: Pick<Clock, 'wallTime'>;
-}): HaControl {
-  const { ha, settings, upgrade, clock } = options;
+export function createHaControl(context: HostContext): HaControl {
+  const { ha, settings, upgrade, clock } = context;
   const inForce = () => (isDisarmed(settings, clock.wallTime()) ? settings.get('disarmed') : null);
 
   function status(): HaStatus {

@@ -7,8 +7,8 @@ import type { Emit } from '../../model/events.ts';
 import type { Build, Levels } from '../../model/feature-level.ts';
 import type { HostId } from '../../model/ids.ts';
 import type { JsonValue } from '../../model/json.ts';
+import { AnyNetwork } from '../../peer/any-network.ts';
 import type { Peer } from '../../peer/peer.ts';
-import { type TypedPeer, typedPeer } from '../../peer/typed-peer.ts';
 import { pause } from '../../ports/clock.ts';
 import { firstReleaseReport, type LevelReport, readReport } from './level-report.ts';
 import { LevelSetting, type LevelSettingOptions } from './level-setting.ts';
@@ -53,7 +53,7 @@ export interface UpgradeOptions extends Omit<LevelSettingOptions, 'onSaved'> {
 
 export class ClusterUpgrade implements Upgrade {
   readonly #options: UpgradeOptions;
-  readonly #peers: readonly TypedPeer<UpgradeMessages>[];
+  readonly #network: AnyNetwork<UpgradeMessages>;
   readonly #setting: LevelSetting;
   /** The last report that came with each host's member list. */
   readonly #reports = new Map<HostId, LevelReport>();
@@ -61,7 +61,7 @@ export class ClusterUpgrade implements Upgrade {
 
   constructor(options: UpgradeOptions) {
     this.#options = options;
-    this.#peers = options.peers.map((peer) => typedPeer<UpgradeMessages>(peer));
+    this.#network = new AnyNetwork(options.peers);
     this.#setting = new LevelSetting({
       ...options,
       onSaved: () => {
@@ -69,9 +69,7 @@ export class ClusterUpgrade implements Upgrade {
         this.checkUnanimity();
       },
     });
-    for (const peer of this.#peers) {
-      peer.on('cluster.level', (_from, _body, _payload, reply) => reply.ok(this.report()));
-    }
+    this.#network.serve('cluster.level', () => this.report());
   }
 
   get level(): number {
@@ -176,14 +174,13 @@ export class ClusterUpgrade implements Upgrade {
   }
 
   #lastKnown(name: HostId): MemberView {
-    const reachable = this.#peers.some((peer) => peer.isConnected(name));
-    return { name, reachable, report: this.#reportOf(name) };
+    return { name, reachable: this.#network.reaches(name), report: this.#reportOf(name) };
   }
 
   /** Asks a host now, because its last report may be from before a crash or a rollback. */
   async #probe(name: HostId): Promise<MemberView> {
     const answers = await Promise.all(
-      this.#peers.map((peer) =>
+      this.#network.peers.map((peer) =>
         peer
           .ask(name, 'cluster.level', null, probeTimeoutMs)
           .then(readReport, (error: unknown) =>

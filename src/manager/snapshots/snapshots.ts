@@ -11,14 +11,10 @@ import {
 } from '../../model/snapshots/edits.ts';
 import { maxDescriptionLength } from '../../model/snapshots/snapshot.ts';
 import type { VmSnapshot } from '../../model/vm/vm.ts';
-import type { Runner } from '../../runner/api.ts';
-import type { StorageCatalog } from '../../storage/api/storage.ts';
-import type { IdentityClaims } from '../identity/claims.ts';
+import type { ManagerContext } from '../context/manager.ts';
 import { IdentityInUse, identityOf } from '../identity/identity.ts';
 import type { TaskDefinition } from '../tasks/definition.ts';
-import type { TaskDispatcher } from '../tasks/dispatcher.ts';
 import { refused } from '../vm/refused.ts';
-import type { VmViews } from '../vm/views.ts';
 
 export interface VmSnapshots {
   /** The oldest first. */
@@ -27,14 +23,6 @@ export interface VmSnapshots {
   revert(vm: string, name: string, removeLater: boolean, user: string | null): Promise<Task>;
   /** The task ends when the snapshot is gone. Cancelling it stops the removal, and another call resumes that. */
   remove(vm: string, name: string, user: string | null): Promise<Task>;
-}
-
-interface Options {
-  readonly dispatcher: TaskDispatcher;
-  readonly storage: StorageCatalog;
-  readonly runner: Pick<Runner, 'snapshots'>;
-  readonly identities: IdentityClaims;
-  readonly views: VmViews;
 }
 
 type SnapshotTask<Change> = TaskDefinition<{ readonly change: Change }, { snapshot: string }>;
@@ -46,25 +34,30 @@ const common = {
   whileOff: 'lockHolder',
 } as const;
 
-export function createSnapshots(options: Options): VmSnapshots {
-  const { dispatcher, storage, views } = options;
-  const create = dispatcher.define(createTask(options));
-  const revert = dispatcher.define(revertTask(options));
-  const remove = dispatcher.define(removeTask(options));
+export function createSnapshots(context: ManagerContext): VmSnapshots {
+  const { dispatcher, storage, views } = context;
+  const { routed } = context.forwarding;
+  const create = dispatcher.define(createTask(context));
+  const revert = dispatcher.define(revertTask(context));
+  const remove = dispatcher.define(removeTask(context));
   return {
-    async list(nameOrId) {
+    list: routed('listSnapshots', async (nameOrId) => {
       await storage.caughtUp();
       return views.find(nameOrId).spec.snapshots ?? [];
-    },
-    create: (vm, request, user) =>
+    }),
+    create: routed('createSnapshot', (vm, request, user) =>
       create.request(vm, user, () => ({ change: { create: request } })),
-    revert: (vm, name, removeLater, user) =>
+    ),
+    revert: routed('revertSnapshot', (vm, name, removeLater, user) =>
       revert.request(vm, user, () => ({ change: { revert: name, removeLater } })),
-    remove: (vm, name, user) => remove.request(vm, user, () => ({ change: { remove: name } })),
+    ),
+    remove: routed('removeSnapshot', (vm, name, user) =>
+      remove.request(vm, user, () => ({ change: { remove: name } })),
+    ),
   };
 }
 
-function createTask({ runner }: Options): SnapshotTask<{ create: SnapshotRequest }> {
+function createTask({ runner }: ManagerContext): SnapshotTask<{ create: SnapshotRequest }> {
   return {
     ...common,
     kind: 'snapshot.create',
@@ -95,7 +88,7 @@ function createTask({ runner }: Options): SnapshotTask<{ create: SnapshotRequest
 function revertTask({
   runner,
   identities,
-}: Options): SnapshotTask<{ revert: string; removeLater: boolean }> {
+}: ManagerContext): SnapshotTask<{ revert: string; removeLater: boolean }> {
   return {
     ...common,
     kind: 'snapshot.revert',
@@ -122,7 +115,7 @@ function revertTask({
   };
 }
 
-function removeTask({ runner }: Options): SnapshotTask<{ remove: string }> {
+function removeTask({ runner }: ManagerContext): SnapshotTask<{ remove: string }> {
   return {
     ...common,
     kind: 'snapshot.remove',

@@ -4,25 +4,16 @@
 
 import { asHoldfastError, HoldfastError, isError } from '../../model/errors.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
-import type { Timings } from '../../model/limits.ts';
 import { hasVmMoved } from '../../model/operations/control.ts';
 import type { Task } from '../../model/operations/task.ts';
-import { failing } from '../../peer/replies.ts';
 import { type Message, type TypedPeer, typedPeer } from '../../peer/typed-peer.ts';
-import type { Clock } from '../../ports/clock.ts';
-import type { StorageCatalog, VmView } from '../../storage/api/storage.ts';
+import type { VmView } from '../../storage/api/storage.ts';
+import type { VmContext } from '../context/vm.ts';
 import type { VmAction } from '../messages.ts';
 import type { DefinedTask, TaskDefinition } from './definition.ts';
-import { type ObjectLister, warnIfDegraded } from './degraded-warning.ts';
-import {
-  assertMayLock,
-  hostFor,
-  isInTransit,
-  type PlacementContext,
-  workerOn,
-} from './placement.ts';
+import { warnIfDegraded } from './degraded-warning.ts';
+import { assertMayLock, hostFor, isInTransit, workerOn } from './placement.ts';
 import type { StartedTask, TaskControl, TaskSpec } from './registry.ts';
-import type { Tasks } from './tasks.ts';
 
 /** What a message has besides the fields of its order. */
 interface Envelope extends VmAction, Pick<TaskSpec, 'user' | 'continues'> {
@@ -37,22 +28,21 @@ interface Job<Order extends object = object, Result = unknown> {
   readonly continues?: TaskSpec['continues'];
 }
 
-interface DispatcherOptions extends PlacementContext {
-  readonly storage: StorageCatalog & ObjectLister;
-  readonly tasks: Tasks;
-  readonly clock: Clock;
-  readonly timings: Timings;
-}
-
 export class TaskDispatcher {
-  readonly #options: DispatcherOptions;
+  readonly #context: VmContext;
   readonly #peer: TypedPeer<Record<string, Message<Envelope, Task>>>;
   readonly #definitions: Job['definition'][] = [];
   readonly #endingWithDaemon = new Set<TaskControl>();
 
-  constructor(options: DispatcherOptions) {
-    this.#options = options;
-    this.#peer = typedPeer(options.peer);
+  constructor(context: VmContext) {
+    this.#context = context;
+    this.#peer = typedPeer(context.peer);
+    context.onStop(() => {
+      for (const task of this.#endingWithDaemon) {
+        if (!task.isCommitted())
+          task.control.cancel(`the daemon of ${this.#peer.self} is stopping`);
+      }
+    });
   }
 
   define<Order extends object, Result>(
@@ -60,9 +50,7 @@ export class TaskDispatcher {
   ): DefinedTask<Order, Result> {
     const { message } = definition;
     if (!this.#definitions.some((other) => other.message === message)) {
-      this.#peer.on(message, (_from, body, _payload, reply) => {
-        this.#receive(message, body).then((task) => reply.ok(task), failing(reply));
-      });
+      this.#peer.serve(message, (body) => this.#receive(message, body));
     }
     this.#definitions.push(definition);
     return {
@@ -81,27 +69,21 @@ export class TaskDispatcher {
     { level, feature }: Pick<Job['definition'], 'level' | 'feature'>,
     nameOrId: string,
   ): Promise<VmView> {
-    const { upgrade, storage, views } = this.#options;
+    const { upgrade, storage, views } = this.#context;
     upgrade.require(level, feature);
     await storage.caughtUp(); // a host that has just started may not know that the VM was powered on
     return views.find(nameOrId);
   }
 
-  stop(): void {
-    for (const task of this.#endingWithDaemon) {
-      if (!task.isCommitted()) task.control.cancel(`the daemon of ${this.#peer.self} is stopping`);
-    }
-  }
-
   async #place({ definition, vm, order }: Job): Promise<HostId> {
-    const { views } = this.#options;
+    const { views } = this.#context;
     const view = views.find(vm);
     await definition.check?.(view, order, views.running(view) !== null);
-    return hostFor(this.#options, views.find(vm), definition.whileOff);
+    return hostFor(this.#context, views.find(vm), definition.whileOff);
   }
 
   #send(host: HostId, { definition, vm, order, user, continues }: Job): Promise<Task> {
-    const { storage, timings } = this.#options;
+    const { storage, timings } = this.#context;
     const knowledge = storage.exportEntries(vm);
     const body = { ...order, vm, knowledge, user, ...(continues && { continues }) };
     return this.#peer.ask(host, definition.message, body, timings.changeTimeoutMs);
@@ -115,19 +97,19 @@ export class TaskDispatcher {
     if (definition === undefined) {
       throw new HoldfastError('upgrade-required', `${this.#peer.self} does not know this task`);
     }
-    this.#options.storage.importEntries(knowledge);
+    this.#context.storage.importEntries(knowledge);
     return this.#begin({ definition, vm, order, user, continues });
   }
 
   async #begin(job: Job): Promise<Task> {
     await this.#admit(job);
-    return this.#options.tasks.get(this.#start(job).id);
+    return this.#context.tasks.get(this.#start(job).id);
   }
 
   async #admit({ definition, vm, order }: Job): Promise<void> {
-    const view = this.#options.views.find(vm);
+    const view = this.#context.views.find(vm);
     await assertMayLock(
-      this.#options,
+      this.#context,
       view,
       definition.isBegun?.(view, order),
       definition.toleratesLostDisks,
@@ -136,7 +118,7 @@ export class TaskDispatcher {
   }
 
   #start<Order extends object, Result>(job: Job<Order, Result>): StartedTask<Result> {
-    const { views, tasks } = this.#options;
+    const { views, tasks } = this.#context;
     const { definition, order, user, continues } = job;
     const view = views.find(job.vm);
     const spec: TaskSpec = {
@@ -158,7 +140,7 @@ export class TaskDispatcher {
         .finally(() => this.#endingWithDaemon.delete(task));
       if ('successor' in outcome) return (await tasks.resultOf(outcome.successor)) as Result;
       const owner = definition.addsObjectsTo?.(view, outcome.result);
-      if (owner !== undefined) warnIfDegraded(this.#options.storage, owner, task);
+      if (owner !== undefined) warnIfDegraded(this.#context.storage, owner, task);
       return outcome.result;
     });
   }
@@ -167,7 +149,7 @@ export class TaskDispatcher {
     job: Job<Order, Result>,
     task: TaskControl,
   ): Promise<{ readonly result: Result } | { readonly successor: Task }> {
-    const { views, clock } = this.#options;
+    const { views, clock } = this.#context;
     let giveUpAtMs: number | null = null;
     for (;;) {
       try {
@@ -176,7 +158,7 @@ export class TaskDispatcher {
         const hasMoved = hasVmMoved(error);
         if (task.isCommitted() || !(hasMoved || isError(error, 'lock-held'))) throw error;
         // Work on another host ends by itself. Any other lock is waited for only until a failover would be over.
-        const isExplained = hasMoved || workerOn(this.#options, views.find(job.vm)) !== null;
+        const isExplained = hasMoved || workerOn(this.#context, views.find(job.vm)) !== null;
         if (giveUpAtMs === null || isExplained) giveUpAtMs = clock.now() + this.#patienceMs;
         if (clock.now() > giveUpAtMs) throw error;
       }
@@ -189,17 +171,17 @@ export class TaskDispatcher {
   }
 
   get #patienceMs(): number {
-    const { leaseDurationMs, changeTimeoutMs } = this.#options.timings;
+    const { leaseDurationMs, changeTimeoutMs } = this.#context.timings;
     return 2 * leaseDurationMs + changeTimeoutMs;
   }
 
   async #awaitVm(vm: VmId, { control }: TaskControl, giveUpAtMs: number): Promise<void> {
-    const { views, tasks, clock } = this.#options;
+    const { views, tasks, clock } = this.#context;
     do {
-      control.reportWait(waitText(this.#options, views.find(vm)));
+      control.reportWait(waitText(this.#context, views.find(vm)));
       await tasks.pause();
       control.assertWanted();
-    } while (isInTransit(this.#options, views.find(vm)) && clock.now() <= giveUpAtMs);
+    } while (isInTransit(this.#context, views.find(vm)) && clock.now() <= giveUpAtMs);
   }
 
   async #handOver(host: HostId, job: Job, task: TaskControl): Promise<Task> {
@@ -213,12 +195,12 @@ export class TaskDispatcher {
     });
     task.handOver(successor);
     // It was cancelled while the order was on its way. If that is too late now, the task says so.
-    if (control.cancellation !== null) await this.#options.tasks.cancel(id).catch(() => undefined);
+    if (control.cancellation !== null) await this.#context.tasks.cancel(id).catch(() => undefined);
     return successor;
   }
 }
 
-function waitText(context: PlacementContext, view: VmView): string {
+function waitText(context: VmContext, view: VmView): string {
   const worker = workerOn(context, view);
   if (worker === null) return 'it is changing its host or its power state';
   return context.views.servedBy(view) ?? `${worker} is working on it`;

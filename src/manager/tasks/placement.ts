@@ -1,42 +1,22 @@
 // Which host runs a task about a VM. The answer is advisory: the VM's lock decides, and a task that finds itself on the
 // wrong host is placed again.
 
-import type { Ha } from '../../ha/api.ts';
 import type { HostId } from '../../model/ids.ts';
-import type { Peer } from '../../peer/peer.ts';
-import type { Runner } from '../../runner/api.ts';
 import type { VmView } from '../../storage/api/storage.ts';
-import type { DiskServices } from '../disk/export.ts';
-import type { Upgrade } from '../settings/upgrade.ts';
-import { assertAccessible, type InUseChecks } from '../vm/in-use.ts';
-import type { VmViews } from '../vm/views.ts';
+import type { VmContext } from '../context/vm.ts';
+import { assertAccessible } from '../vm/in-use.ts';
 
 /** From this feature level on, a host queues the tasks for a stopped VM that it is working on. */
 const queueLevel = 3;
 
-export interface PlacementContext {
-  /** This host's peer on the HA network. */
-  readonly peer: Peer;
-  readonly ha: Pick<Ha, 'protectionStatus'>;
-  readonly runner: Pick<Runner, 'isHere' | 'operations'>;
-  readonly views: VmViews;
-  readonly diskServices: Pick<DiskServices, 'isExported'>;
-  readonly inUse: InUseChecks;
-  readonly upgrade: Pick<Upgrade, 'level' | 'require'>;
-}
-
-export function hostFor(
-  context: PlacementContext,
-  view: VmView,
-  whileOff: 'lockHolder' | 'here',
-): HostId {
+export function hostFor(context: VmContext, view: VmView, whileOff: 'lockHolder' | 'here'): HostId {
   const { peer, views, upgrade } = context;
   const mayQueue = whileOff === 'lockHolder' && upgrade.level >= queueLevel;
   return views.running(view)?.host ?? (mayQueue ? workerOn(context, view) : null) ?? peer.self;
 }
 
 /** The other host that has locked the stopped VM to work on it; null if there is none within reach. */
-export function workerOn({ peer }: PlacementContext, { lock }: VmView): HostId | null {
+export function workerOn({ peer }: VmContext, { lock }: VmView): HostId | null {
   const { holder, use } = lock;
   const isOther = holder !== null && holder !== peer.self && peer.isConnected(holder);
   return isOther && use === 'serve' ? holder : null;
@@ -44,7 +24,7 @@ export function workerOn({ peer }: PlacementContext, { lock }: VmView): HostId |
 
 /** Throws if the VM is off, and this host must not lock it. */
 export async function assertMayLock(
-  { runner, views, diskServices, inUse }: PlacementContext,
+  { runner, views, diskServices, inUse }: VmContext,
   view: VmView,
   isBegun = false,
   toleratesLostDisks = false,
@@ -58,7 +38,7 @@ export async function assertMayLock(
 }
 
 /** Whether the VM is between two hosts or states, or the reports have not caught up with its lock. */
-export function isInTransit({ peer, ha, runner, views }: PlacementContext, view: VmView): boolean {
+export function isInTransit({ peer, ha, runner, views }: VmContext, view: VmView): boolean {
   const { vm, lock } = view;
   const at = views.running(view);
   if (at === null) {

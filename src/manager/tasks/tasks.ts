@@ -1,7 +1,6 @@
 // The tasks of the whole cluster, through any host: those in each host's registry, and the migrations.
 
-import type { Moves } from '../../ha/migration/api.ts';
-import { asHoldfastError, type ErrorCode, HoldfastError, isError } from '../../model/errors.ts';
+import { asHoldfastError, errorFrom, HoldfastError, isError } from '../../model/errors.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
 import {
   hasTaskEnded,
@@ -9,9 +8,9 @@ import {
   type Task,
   taskLimits,
 } from '../../model/operations/task.ts';
-import type { Peer } from '../../peer/peer.ts';
-import { type TypedPeer, typedPeer } from '../../peer/typed-peer.ts';
-import { type Clock, pause } from '../../ports/clock.ts';
+import { AnyNetwork } from '../../peer/any-network.ts';
+import { pause } from '../../ports/clock.ts';
+import type { HostContext } from '../context/host.ts';
 import type { TaskMessages } from './messages.ts';
 import { migrationTask } from './migration-task.ts';
 import {
@@ -25,20 +24,6 @@ import {
   unknownTask,
 } from './registry.ts';
 
-type Name = keyof TaskMessages;
-type Request<Type extends Name> = TaskMessages[Type]['request'];
-type Response<Type extends Name> = TaskMessages[Type]['response'];
-
-interface TasksOptions {
-  readonly self: HostId;
-  readonly clock: Clock;
-  /** In the order of preference. */
-  readonly peers: readonly Peer[];
-  readonly hosts: () => readonly HostId[];
-  readonly moves: Pick<Moves, 'list' | 'get' | 'cancel'>;
-  readonly featureLevel: () => number;
-}
-
 export interface TaskList {
   readonly tasks: readonly Task[];
   readonly missing: readonly MissingHost[];
@@ -47,34 +32,37 @@ export interface TaskList {
 export class Tasks {
   /** Registers an operation of this host. */
   readonly start: TaskRegistry['start'];
-  readonly #options: TasksOptions;
+  readonly #context: HostContext;
   readonly #own: TaskRegistry;
-  readonly #peers: readonly TypedPeer<TaskMessages>[];
+  readonly #network: AnyNetwork<TaskMessages>;
   readonly #following = new Map<string, StartedTask<object>>();
   #isStopped = false;
 
-  constructor(options: TasksOptions) {
-    this.#options = options;
-    const own = new TaskRegistry(options.self, options.clock);
+  constructor(context: HostContext) {
+    this.#context = context;
+    const own = new TaskRegistry(context.self, context.clock);
     this.#own = own;
     this.start = own.start.bind(own);
-    this.#peers = options.peers.map((peer) => typedPeer<TaskMessages>(peer));
-    this.#serve('tasks.list', async () => this.#listOwn());
-    this.#serve('tasks.get', ({ id }) => this.#answer('tasks.get', id));
-    this.#serve('tasks.cancel', ({ id }) => this.#answer('tasks.cancel', id));
+    this.#network = new AnyNetwork(context.peers);
+    this.#network.serve('tasks.list', async () => this.#listOwn());
+    this.#network.serve('tasks.get', ({ id }) => this.#answer('tasks.get', id));
+    this.#network.serve('tasks.cancel', ({ id }) => this.#answer('tasks.cancel', id));
+    context.onStop(() => {
+      this.#isStopped = true;
+    });
   }
 
   /** In no particular order. */
   async list(): Promise<TaskList> {
-    const { self, hosts, moves } = this.#options;
+    const { self, ha } = this.#context;
     const missing: MissingHost[] = [];
     const askHost = (host: HostId): Promise<readonly Task[]> =>
       this.#ask(host, 'tasks.list', null).catch((error: unknown) => {
         missing.push({ host, text: `${asHoldfastError(error).message}.` });
         return [];
       });
-    const others = hosts().filter((host) => host !== self);
-    const [migrations, ...lists] = await Promise.all([moves.list(), ...others.map(askHost)]);
+    const others = this.#hosts().filter((host) => host !== self);
+    const [migrations, ...lists] = await Promise.all([ha.moves.list(), ...others.map(askHost)]);
     return {
       tasks: [...this.#listOwn(), ...lists.flat(), ...migrations.map(migrationTask)],
       missing: missing.sort((a, b) => (a.host < b.host ? -1 : 1)),
@@ -83,7 +71,7 @@ export class Tasks {
 
   async get(id: string): Promise<Task> {
     if (hostOfTask(id) !== null) return this.#find(id);
-    return this.#options.moves.get(id).then(migrationTask, (error: unknown) => {
+    return this.#context.ha.moves.get(id).then(migrationTask, (error: unknown) => {
       throw isError(error, 'unknown-object') ? unknownTask(id) : error;
     });
   }
@@ -93,13 +81,13 @@ export class Tasks {
     const task = await this.get(id);
     if (hostOfTask(id) !== null) return this.#askAbout(task, 'tasks.cancel');
     if (task.cancelRole === null || task.vm === null) throw notCancellable(task);
-    await this.#options.moves.cancel(task.vm);
+    await this.#context.ha.moves.cancel(task.vm);
     return this.get(id);
   }
 
   /** Follows a task of another host to its end, and settles as it does. */
   async resultOf(first: Task): Promise<unknown> {
-    const { clock } = this.#options;
+    const { clock } = this.#context;
     let task = first;
     for (let answeredAtMs = clock.now(); !hasTaskEnded(task); ) {
       await this.pause();
@@ -113,18 +101,17 @@ export class Tasks {
       }
     }
     if (task.error === null) return task.result;
-    const { code, message, todo } = task.error;
-    throw new HoldfastError(code as ErrorCode, message, { todo });
+    throw errorFrom(task.error);
   }
 
   /** The time between two looks at something that a task waits for. Rejects if the daemon stops. */
   async pause(): Promise<void> {
-    await pause(this.#options.clock, taskLimits.pollMs);
+    await pause(this.#context.clock, taskLimits.pollMs);
     if (this.#isStopped) throw new HoldfastError('stopped', 'The daemon is stopping');
   }
 
   get host(): HostId {
-    return this.#options.self;
+    return this.#context.self;
   }
 
   /** One of this host's own tasks that is working on the VM. */
@@ -157,14 +144,10 @@ export class Tasks {
     const tick = (): void => {
       if (this.#isStopped) return;
       report();
-      timer = this.#options.clock.after(taskLimits.pollMs, tick);
+      timer = this.#context.clock.after(taskLimits.pollMs, tick);
     };
-    let timer = this.#options.clock.after(0, tick);
+    let timer = this.#context.clock.after(0, tick);
     return work.finally(() => timer.cancel());
-  }
-
-  stop(): void {
-    this.#isStopped = true;
   }
 
   async #poll(
@@ -184,6 +167,10 @@ export class Tasks {
     }
   }
 
+  #hosts(): HostId[] {
+    return this.#context.ha.hosts().map(({ host }) => host);
+  }
+
   #listOwn(): Task[] {
     const all = this.#own.list();
     all.sort((a, b) => Number(hasTaskEnded(a)) - Number(hasTaskEnded(b)));
@@ -192,15 +179,15 @@ export class Tasks {
 
   /** Asks the host on which the task began. If that is down or has restarted, the task may have left it in time. */
   async #find(id: string): Promise<Task> {
-    const { self, hosts } = this.#options;
+    const { self } = this.#context;
     if (this.#own.has(id) && this.#own.successorOf(id) === null) return this.#own.get(id);
-    const first = [self, ...hosts()].find((host) => host === hostOfTask(id));
+    const first = [self, ...this.#hosts()].find((host) => host === hostOfTask(id));
     if (first === undefined) throw unknownTask(id);
     const ask = (host: HostId): Promise<Task> => this.#askAbout({ host, id }, 'tasks.get');
     try {
       return await ask(first);
     } catch (error) {
-      const others = hosts().filter((host) => host !== first);
+      const others = this.#hosts().filter((host) => host !== first);
       return Promise.any(others.map(ask)).catch(() => {
         throw error;
       });
@@ -208,7 +195,7 @@ export class Tasks {
   }
 
   #askAbout({ host, id }: TaskAddress, type: 'tasks.get' | 'tasks.cancel'): Promise<Task> {
-    return host === this.#options.self ? this.#answer(type, id) : this.#ask(host, type, { id });
+    return host === this.#context.self ? this.#answer(type, id) : this.#ask(host, type, { id });
   }
 
   async #answer(type: 'tasks.get' | 'tasks.cancel', id: string): Promise<Task> {
@@ -217,37 +204,15 @@ export class Tasks {
     return type === 'tasks.get' ? this.#own.get(id) : this.#own.cancel(id);
   }
 
-  #serve<Type extends Name>(
-    type: Type,
-    handle: (body: Request<Type>) => Promise<Response<Type>>,
-  ): void {
-    for (const peer of this.#peers) {
-      peer.on(type, (_from, body, _payload, reply) => {
-        handle(body).then(
-          (response) => reply.ok(response),
-          (error: unknown) => reply.fail(asHoldfastError(error, 'internal')),
-        );
-      });
-    }
-  }
-
-  async #ask<Type extends Name>(
+  async #ask<Name extends keyof TaskMessages>(
     host: HostId,
-    type: Type,
-    body: Request<Type>,
-  ): Promise<Response<Type>> {
-    if (this.#options.featureLevel() < taskLimits.level) {
+    type: Name,
+    body: TaskMessages[Name]['request'],
+  ) {
+    if (this.#context.upgrade.level < taskLimits.level) {
       const text = `${host} was not asked: the tasks of other hosts need \`holdfast cluster upgrade finish\``;
       throw new HoldfastError('upgrade-required', text);
     }
-    for (const peer of this.#peers) {
-      if (!peer.isConnected(host)) continue;
-      try {
-        return await peer.ask(host, type, body, taskLimits.requestTimeoutMs);
-      } catch (error) {
-        if (!isError(error, 'timeout') && !isError(error, 'unreachable')) throw error;
-      }
-    }
-    throw new HoldfastError('unreachable', `${host} does not answer`);
+    return this.#network.ask(host, type, body, taskLimits.requestTimeoutMs);
   }
 }

@@ -1,23 +1,15 @@
 // Changes the definition of an existing VM. All changes of one request are one change of the VM's record. Name, rules
 // and protection take effect at once; the fields of `startFields` at the VM's next start.
 
-import type { Ha } from '../../ha/api.ts';
 import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
-import type { Emit } from '../../model/events.ts';
-import type { HostId, VmId } from '../../model/ids.ts';
+import type { VmId } from '../../model/ids.ts';
 import { limits } from '../../model/limits.ts';
 import { withNextGeneration } from '../../model/snapshots/consistency.ts';
 import { cpusOf, maxTags } from '../../model/vm/machine-settings.ts';
 import { cdromName, cdromOf, type VmSpec } from '../../model/vm/vm.ts';
-import type { Runner } from '../../runner/api.ts';
-import type {
-  SpecEditor,
-  StorageCatalog,
-  StorageLocks,
-  VmView,
-} from '../../storage/api/storage.ts';
-import type { Policies, VmChange } from '../api.ts';
+import type { SpecEditor, VmView } from '../../storage/api/storage.ts';
 import { assertMayBeTemplate, endStaleLock } from '../clone/template-mark.ts';
+import type { VmContext } from '../context/vm.ts';
 import {
   assertMayChangeFirmware,
   objectsForChange,
@@ -25,10 +17,9 @@ import {
   withChangedFirmware,
 } from '../firmware/change.ts';
 import { assertFirmware } from '../firmware/request.ts';
-import type { IdentityClaims } from '../identity/claims.ts';
 import { identityOf, ownersAmong } from '../identity/identity.ts';
 import type { Claim } from '../identity/messages.ts';
-import type { Upgrade } from '../settings/upgrade.ts';
+import type { VmChange } from '../requests.ts';
 import { specCheck, type VmCondition } from './condition.ts';
 import { assertApicIds, hypervisorsOf, maxNarrowMemoryBytes } from './devices/cpu.ts';
 import {
@@ -46,7 +37,6 @@ import {
   withChangedHardware,
   withSpareNicPorts,
 } from './hardware.ts';
-import type { InUseChecks } from './in-use.ts';
 import { changedNics, type NicChanges } from './nics.ts';
 import {
   assertFitsOtherRules,
@@ -57,7 +47,6 @@ import {
 import { refused } from './refused.ts';
 import { assertBootOrder, assertNotMedium, assertRules } from './rules.ts';
 import { assertName, within, withinSize } from './spec.ts';
-import type { VmViews } from './views.ts';
 
 export interface VmChanges {
   change(view: VmView, change: VmChange, condition?: VmCondition): Promise<void>;
@@ -67,19 +56,8 @@ export interface VmChanges {
   setCdromEjected(view: VmView, change: CdromChange, condition?: VmCondition): Promise<void>;
 }
 
-export function createVmChanges(options: {
-  readonly storage: StorageCatalog & StorageLocks;
-  readonly ha: Ha;
-  readonly runner: Runner;
-  readonly upgrade: Upgrade;
-  readonly policies: Policies;
-  readonly views: VmViews;
-  readonly inUse: InUseChecks;
-  readonly identities: IdentityClaims;
-  readonly emit: Emit;
-  readonly isWitness: (host: HostId) => boolean;
-}): VmChanges {
-  const { storage, ha, runner, upgrade, identities, emit } = options;
+export function createVmChanges(context: VmContext): VmChanges {
+  const { storage, ha, runner, upgrade, identities, emit } = context;
 
   /** Otherwise a typo would be noticed only at the VM's next start. */
   async function assertBootable(boot: string): Promise<void> {
@@ -116,7 +94,7 @@ export function createVmChanges(options: {
     const { firmware: _f, secureBoot: _s, tpm: _t, resetEfivars: _r, ...values } = withFirmware;
     const plain = { ...(values.topology ? { cpus: cpusOf(values.topology) } : {}), ...values };
     const hosts = ha.hosts();
-    const hypervisors = hypervisorsOf(hosts, options);
+    const hypervisors = hypervisorsOf(hosts, context);
     const touchesNics = nics !== undefined || addNics !== undefined;
     const owners = ownersAmong(touchesNics ? storage.vms().filter((one) => one.vm !== vm) : []);
     return (current) => {
@@ -182,8 +160,8 @@ export function createVmChanges(options: {
     if (wanted.boot !== undefined) await assertBootable(wanted.boot);
     await storage.caughtUp(); // for the names and MAC addresses of other VMs
     assertValues(vm, wanted);
-    if (touchesFirmware(wanted)) await assertMayChangeFirmware(options, vm);
-    if (wanted.template === true) assertMayBeTemplate(options, vm);
+    if (touchesFirmware(wanted)) await assertMayChangeFirmware(context, vm);
+    if (wanted.template === true) assertMayBeTemplate(context, vm);
     return editor(vm, wanted);
   }
 
@@ -195,14 +173,14 @@ export function createVmChanges(options: {
     const { skipRuleCheck = false, ...wanted } = request;
     const edit = await checkedEditor(vm, wanted);
     if (!skipRuleCheck && contradictingFields.some((field) => wanted[field] != null)) {
-      await assertFitsOtherRules(options, { ...edit(storage.vm(vm)?.spec ?? spec), vm });
+      await assertFitsOtherRules(context, { ...edit(storage.vm(vm)?.spec ?? spec), vm });
     }
     const check = specCheck(vm, condition);
     if (wanted.template === true) await endStaleLock(storage, vm);
     const claim = claimOf(vm, wanted, () => edit(storage.vm(vm)?.spec ?? spec));
     await identities.holding(claim, async () => {
       if (!touchesFirmware(wanted)) return storage.changeSpec(vm, edit, check);
-      const common = await options.policies.resolve('policy', undefined);
+      const common = await context.policies.resolve('policy', undefined);
       const objects = (current: VmSpec) => {
         check?.(current);
         edit(current); // refuses before anything is created

@@ -1,18 +1,14 @@
 // Turns a request into the complete definition of a new VM, and creates the VM.
 
-import type { Ha } from '../../ha/api.ts';
-import type { Emit } from '../../model/events.ts';
-import type { HostId, VmId } from '../../model/ids.ts';
+import type { VmId } from '../../model/ids.ts';
 import { consistencyLevel, withNextGeneration } from '../../model/snapshots/consistency.ts';
 import { isFirmwareState } from '../../model/vm/firmware.ts';
 import { pathDisks, rbdDisks, type VmSpec } from '../../model/vm/vm.ts';
-import type { Runner } from '../../runner/api.ts';
-import type { Creation, StorageCatalog } from '../../storage/api/storage.ts';
-import type { Policies, VmRequest } from '../api.ts';
+import type { Creation } from '../../storage/api/storage.ts';
 import { withDiskLayout, withDiskPlaces } from '../clone/layout.ts';
-import type { IdentityClaims } from '../identity/claims.ts';
+import type { VmContext } from '../context/vm.ts';
 import { identityOf, ownersAmong } from '../identity/identity.ts';
-import type { Upgrade } from '../settings/upgrade.ts';
+import type { VmRequest } from '../requests.ts';
 import { assertCloudInit } from './cloud-init.ts';
 import { hypervisorsOf } from './devices/cpu.ts';
 import { assertMachineLevel } from './devices/machine.ts';
@@ -54,17 +50,8 @@ const levelOneFeatures = {
   machineType: 'A machine type',
 } as const;
 
-export function createVmCreation(options: {
-  readonly storage: StorageCatalog;
-  readonly ha: Ha;
-  readonly runner: Runner;
-  readonly policies: Policies;
-  readonly upgrade: Upgrade;
-  readonly identities: IdentityClaims;
-  readonly emit: Emit;
-  readonly isWitness: (host: HostId) => boolean;
-}): VmCreation {
-  const { storage, ha, runner, policies, upgrade, emit } = options;
+export function createVmCreation(context: VmContext): VmCreation {
+  const { storage, ha, runner, policies, upgrade, emit } = context;
 
   /** Adds what exists from feature level 1 on. `vm` is set if the VM has network cards or images. */
   function withDevices(base: VmSpec, request: VmRequest, vm: VmId | undefined): VmSpec {
@@ -81,7 +68,7 @@ export function createVmCreation(options: {
     const hosts = ha.hosts();
     const spec = withSpareNicPorts(
       withDiskPlaces(
-        withNewHardware({ ...base, ...devices }, request, hypervisorsOf(hosts, options)),
+        withNewHardware({ ...base, ...devices }, request, hypervisorsOf(hosts, context)),
         layout,
       ),
       upgrade.level,
@@ -110,7 +97,7 @@ export function createVmCreation(options: {
     assertMachineLevel(base, upgrade);
     if (base.uuid !== undefined) {
       await storage.caughtUp();
-      options.identities.check({ vm: null, name: base.name, values: identityOf(base) });
+      context.identities.check({ vm: null, name: base.name, values: identityOf(base) });
     }
     await assertNotMedium(base.boot, runner);
     if (pathDisks(base.disks).length > 0) await assertPathFormats(request.disks, runner);
@@ -132,12 +119,12 @@ export function createVmCreation(options: {
   ): Promise<VmId> {
     const { spec, id } = await define(request, origin);
     if (request.skipRuleCheck !== true) {
-      await assertFitsOtherRules(options, { ...spec, vm: spec.name as VmId });
+      await assertFitsOtherRules(context, { ...spec, vm: spec.name as VmId });
     }
     // What is derived from the VM's random id needs no claim.
     const isGiven = spec.uuid !== undefined || request.nics?.some(({ mac }) => mac !== undefined);
     const claim = { vm: null, name: spec.name, values: isGiven ? identityOf(spec) : [] };
-    const vm = await options.identities.holding(claim, () =>
+    const vm = await context.identities.holding(claim, () =>
       storage.createVm({ ...spec, ...keyOf(request) }, request, {
         ...(id === undefined ? {} : { vm: id }),
         ...(fill === undefined ? {} : { fill, mayOvercommit }),

@@ -4,18 +4,10 @@
 // that finds the VM unfinished and its lease expired.
 
 import { HoldfastError } from '../../model/errors.ts';
-import type { Epoch, HostId, VmId } from '../../model/ids.ts';
-import type { Timings } from '../../model/limits.ts';
-import type { Clock, Timer } from '../../ports/clock.ts';
-import type {
-  OpenDisks,
-  StorageCatalog,
-  StorageDisks,
-  StorageInventory,
-  StorageLocks,
-} from '../../storage/api/storage.ts';
-import type { ExportDisks } from '../ceph/image-exports.ts';
-import type { EventLog } from '../history/event-log.ts';
+import type { Epoch, VmId } from '../../model/ids.ts';
+import type { Timer } from '../../ports/clock.ts';
+import type { OpenDisks } from '../../storage/api/storage.ts';
+import type { HostContext } from '../context/host.ts';
 
 const notCreated = 'the VM was not created';
 
@@ -41,8 +33,6 @@ export interface VmImports {
   begin(
     create: (fill: (vm: VmId, epoch: Epoch) => Promise<void>) => Promise<unknown>,
   ): Promise<VmImport>;
-  /** Aborts all imports, because the daemon stops. What is not removed in time is removed later. */
-  stop(): void;
 }
 
 /** One import, from the moment its disks exist. */
@@ -65,15 +55,8 @@ class Filling {
   }
 }
 
-export function createVmImports(options: {
-  readonly self: HostId;
-  readonly storage: StorageCatalog & StorageInventory & StorageLocks & Pick<StorageDisks, 'space'>;
-  readonly exportDisks: ExportDisks;
-  readonly events: EventLog;
-  readonly clock: Clock;
-  readonly timings: Timings;
-}): VmImports {
-  const { self, storage, clock, timings } = options;
+export function createVmImports(context: HostContext): VmImports {
+  const { self, storage, clock, timings } = context;
   const fillings = new Map<VmId, Filling>();
   let isListening = false;
 
@@ -91,7 +74,7 @@ export function createVmImports(options: {
       lost: (vm) => fillings.get(vm)?.abort(cutOff()),
     });
     // A guest's writes wait for free space, or continue with fewer replicas. Neither is what an import is for.
-    options.events.onEvent(({ type, vm, vmName }) => {
+    context.events.onEvent(({ type, vm, vmName }) => {
       if (type !== 'storage.full' || vm === undefined) return;
       const todo =
         'See `holdfast host list`. Free space or add a device, and run the command again.';
@@ -139,7 +122,7 @@ export function createVmImports(options: {
     );
     fillings.set(vm, filling);
     try {
-      const opened = await options.exportDisks(vm, {
+      const opened = await context.exportDisks(vm, {
         epoch,
         guestRuns: false,
         onWritesLost,
@@ -162,6 +145,12 @@ export function createVmImports(options: {
     }
   }
 
+  // What is not removed in time is removed later.
+  context.onStop(() => {
+    const reason = new HoldfastError('stopped', `The daemon of ${self} is stopping`);
+    for (const filling of fillings.values()) filling.abort(reason);
+  });
+
   return {
     begin: (create) =>
       new Promise((resolve, reject) => {
@@ -177,9 +166,5 @@ export function createVmImports(options: {
         ).then(() => undefined);
         done.catch(reject);
       }),
-    stop() {
-      const reason = new HoldfastError('stopped', `The daemon of ${self} is stopping`);
-      for (const filling of fillings.values()) filling.abort(reason);
-    },
   };
 }

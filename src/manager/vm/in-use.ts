@@ -1,10 +1,10 @@
 // Checks that a VM is not in use, for the requests that need it powered off: start, disk export and removal.
 
-import type { Ha } from '../../ha/api.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import { stillProtectedError } from '../../model/ha/protection.ts';
 import { chainOf } from '../../model/snapshots/chain.ts';
-import type { StorageInventory, StorageLocks, VmView } from '../../storage/api/storage.ts';
+import type { StorageInventory, VmView } from '../../storage/api/storage.ts';
+import type { HostContext } from '../context/host.ts';
 import type { Place, VmViews } from './views.ts';
 
 export interface InUseChecks {
@@ -16,12 +16,7 @@ export interface InUseChecks {
   assertNotProtected(view: VmView): void;
 }
 
-export function createInUseChecks(options: {
-  readonly storage: Pick<StorageLocks, 'lockStatus'>;
-  readonly ha: Ha;
-  readonly views: VmViews;
-}): InUseChecks {
-  const { storage, ha, views } = options;
+export function createInUseChecks({ storage, ha }: HostContext, views: VmViews): InUseChecks {
   return {
     async isOffUnrecorded({ vm, accessible }, { guest }) {
       if (guest.state !== 'stopping' || !accessible.accessible) return false;

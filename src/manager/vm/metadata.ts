@@ -14,15 +14,17 @@ import type {
   StorageMetadata,
   VmView,
 } from '../../storage/api/storage.ts';
-import type { Manager, MetadataOutcome, MetadataReply, MetadataRequest } from '../api.ts';
 import { serveService } from '../disk/export.ts';
+import type { MetadataOutcome, MetadataReply } from '../replies.ts';
+import type { MetadataRequest } from '../requests.ts';
 
 const ownServices: readonly string[] = [haService, runnerService, serveService, scheduleService];
 
 export function createVmMetadata(
   storage: StorageCatalog & StorageMetadata,
   find: (nameOrId: string) => VmView,
-): Pick<Manager, 'metadata' | 'readMetadata' | 'setMetadata'> {
+) {
+  /** For the VMs named, or for all that are accessible. Throws `unknown-vm`. */
   function metadata(service: string, key: string, names?: readonly string[]): MetadataReply {
     // Each VM once: a value may be large, and a short query can name its VM thousands of times.
     const unique = new Map([...new Set(names)].map(find).map((view) => [view.vm, view]));
@@ -50,6 +52,7 @@ export function createVmMetadata(
     };
   }
 
+  /** Applies each change independently of the others. The outcomes are in the order of the requests. */
   async function setMetadata(changes: readonly MetadataRequest[]): Promise<MetadataOutcome[]> {
     const outcomes = changes.map(({ vm }) => done(vm));
     const possible: { readonly at: number; readonly change: MetadataChange }[] = [];
@@ -69,7 +72,7 @@ export function createVmMetadata(
     return outcomes;
   }
 
-  return { metadata, readMetadata: async (...query) => metadata(...query), setMetadata };
+  return { metadata, setMetadata };
 }
 
 function changeOf(vm: VmId, request: MetadataRequest): MetadataChange {

@@ -5,7 +5,7 @@ import { HoldfastError } from '../../model/errors.ts';
 import { vmId } from '../../model/ids.ts';
 import { defaultPolicy } from '../../model/policy.ts';
 import type { Nic } from '../../model/vm/nic.ts';
-import type { VmRequest } from '../api.ts';
+import type { VmRequest } from '../requests.ts';
 import { assertCloudInit } from './cloud-init.ts';
 import { changedNics } from './nics.ts';
 import { assertBootOrder, assertRules } from './rules.ts';

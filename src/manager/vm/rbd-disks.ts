@@ -9,7 +9,7 @@ import { isRbdDisk, rbdDisks, type VmSpec } from '../../model/vm/vm.ts';
 import { assertAdoptable } from '../../runner/ceph/image-ownership.ts';
 import type { Storages } from '../../runner/ceph/storages.ts';
 import type { VmView } from '../../storage/api/storage.ts';
-import type { DiskRequest, VmRequest } from '../api.ts';
+import type { DiskRequest, VmRequest } from '../requests.ts';
 import { refused } from './refused.ts';
 
 /** Settings that only the built-in store has choose it, whatever the default is. */

@@ -20,23 +20,15 @@ import {
   type VmSpec,
 } from '../../model/vm/vm.ts';
 import type { ServedDisk } from '../../ports/guests.ts';
-import type { Runner } from '../../runner/api.ts';
-import type { SalvagedDisk, Storage, VmSurvey, VmView } from '../../storage/api/storage.ts';
-import type { RecoveredVm, RecoveryRequest, VmRecoverer, VmRequest, VmSurvivors } from '../api.ts';
+import type { SalvagedDisk, VmSurvey, VmView } from '../../storage/api/storage.ts';
+import type { ManagerContext } from '../context/manager.ts';
+import type { RecoveredVm, VmSurvivors } from '../replies.ts';
+import type { RecoveryRequest, VmRequest } from '../requests.ts';
 import { cancellableFill } from '../tasks/cancellable-fill.ts';
-import type { CreateVm } from './create.ts';
 import { renumberedBootOrder } from './devices/machine.ts';
-import type { VmImports } from './import.ts';
-import type { VmViews } from './views.ts';
 
-export function createVmRecoverer(options: {
-  readonly storage: Storage;
-  readonly runner: Pick<Runner, 'flatten'>;
-  readonly views: Pick<VmViews, 'find' | 'again' | 'running'>;
-  readonly imports: VmImports;
-  readonly create: CreateVm;
-}): VmRecoverer {
-  const { storage, runner, views, imports, create } = options;
+export function createVmRecoverer(context: ManagerContext) {
+  const { storage, runner, views, imports, creation } = context;
 
   function refusalFor(view: VmView, { disks, outdatedHosts }: VmSurvey): string | null {
     const { vm, name, lifecycle, accessible } = view;
@@ -90,7 +82,9 @@ export function createVmRecoverer(options: {
       throw new HoldfastError('bad-request', text, { todo: '' });
     }
     const request = requestLike(views.find(vm).spec, survey, wanted);
-    const work = await imports.begin((fill) => create(request, fill, survey.overcommitted));
+    const work = await imports.begin((fill) =>
+      creation.create(request, fill, survey.overcommitted),
+    );
     let isOver = false;
     let disks: readonly SalvagedDisk[] = [];
     const salvage = cancellableFill(request.name, control, async () => {
@@ -112,7 +106,7 @@ export function createVmRecoverer(options: {
     return { vm: views.again(work.vm), disks };
   }
 
-  return { survivors: async (nameOrId) => (await examine(nameOrId)).survivors, recoverVm };
+  return { survivors: async (nameOrId: string) => (await examine(nameOrId)).survivors, recoverVm };
 }
 
 /** The network cards get new MAC addresses and the VM a new UUID, because the original still has its own. */

@@ -4,7 +4,7 @@ import type { HaHostView } from '../../ha/api.ts';
 import { formatProblem } from '../../model/vm/image-signature.ts';
 import { type Boot, cdromOf, type VmSpec } from '../../model/vm/vm.ts';
 import type { Runner } from '../../runner/api.ts';
-import type { DiskRequest } from '../api.ts';
+import type { DiskRequest } from '../requests.ts';
 import { refused } from './refused.ts';
 
 export function assertRules(

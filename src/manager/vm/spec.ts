@@ -26,9 +26,10 @@ import {
   type VmSpec,
 } from '../../model/vm/vm.ts';
 import type { VmView } from '../../storage/api/storage.ts';
-import type { DiskRequest, Policies, VmRequest } from '../api.ts';
 import { asScratchRequest } from '../disk/scratch.ts';
 import { assertFirmware, firmwareObjects } from '../firmware/request.ts';
+import type { Policies } from '../policy/api.ts';
+import type { DiskRequest, VmRequest } from '../requests.ts';
 import { assertApicIds } from './devices/cpu.ts';
 import { assertDiskSettings, assertTopology } from './devices/machine.ts';
 import { refused } from './refused.ts';

@@ -1,7 +1,7 @@
 // VMs as users see them. Each view is built on demand from the VM's objects, the hosts' reports of their guests, and
 // HA's wait list.
 
-import type { Ha, HaHostView, RunningVm } from '../../ha/api.ts';
+import type { HaHostView, RunningVm } from '../../ha/api.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import type { Migration } from '../../model/ha/migration.ts';
 import type { ProtectionStatus } from '../../model/ha/protection.ts';
@@ -10,13 +10,8 @@ import { type JsonValue, sameJson } from '../../model/json.ts';
 import type { Timings } from '../../model/limits.ts';
 import { checkpointOf } from '../../model/snapshots/saved-memory.ts';
 import { type PowerState, startFields } from '../../model/vm/vm.ts';
-import type {
-  Accessibility,
-  StorageAccess,
-  StorageCatalog,
-  StorageRedundancy,
-  VmView,
-} from '../../storage/api/storage.ts';
+import type { Accessibility, VmView } from '../../storage/api/storage.ts';
+import type { HostContext } from '../context/host.ts';
 import type { DiskServices } from '../disk/export.ts';
 import type { PendingChange, VmInfo } from './info.ts';
 
@@ -51,13 +46,8 @@ export interface VmViews {
   servedBy(view: VmView): string | null;
 }
 
-export function createVmViews(options: {
-  readonly storage: StorageAccess & StorageCatalog & StorageRedundancy;
-  readonly ha: Ha;
-  readonly diskServices: DiskServices;
-  readonly timings: Timings;
-}): VmViews {
-  const { storage, ha, diskServices } = options;
+export function createVmViews(context: HostContext, diskServices: DiskServices): VmViews {
+  const { storage, ha } = context;
 
   function haSnapshot(): HaSnapshot {
     return {
@@ -100,7 +90,7 @@ export function createVmViews(options: {
   function powerOf(view: VmView, at: Place | null, now = haSnapshot()): PowerState {
     if (at !== null) return at.guest.state;
     const holder = holderOf(view, now);
-    const isKnown = holder === null ? isLockKnown(view) : isOnHaNetwork(holder, options.timings);
+    const isKnown = holder === null ? isLockKnown(view) : isOnHaNetwork(holder, context.timings);
     return isKnown ? 'off' : 'unknown';
   }
 
@@ -263,4 +253,11 @@ export function isOnline(host: HaHostView): boolean {
  * cannot be sent requests. */
 export function isOnHaNetwork({ silentForMs }: HaHostView, { failAfterMs }: Timings): boolean {
   return silentForMs !== null && silentForMs < failAfterMs;
+}
+
+/** Returns the host that runs the VM. The lock often names it before its first report arrives. */
+export function hostOf(views: VmViews, view: VmView): HostId | null {
+  const place = views.running(view);
+  if (place !== null) return place.host;
+  return view.lock.use === undefined ? views.info(view).host : null;
 }

@@ -4,7 +4,7 @@ import type { HostId } from '../../model/ids.ts';
 import { blackHoleText } from '../../model/link-health.ts';
 import { roundSize } from '../../model/quantities.ts';
 import type { Warning } from '../../model/warnings.ts';
-import type { ClusterStatus, HostInfo } from '../api.ts';
+import type { ClusterStatus, HostInfo } from '../replies.ts';
 
 export function hostWarnings({
   master,

@@ -1,7 +1,7 @@
 // Warnings about planned downtime. It is intended, but the cluster should not be left in it.
 
 import type { Warning } from '../../model/warnings.ts';
-import type { HostInfo } from '../api.ts';
+import type { HostInfo } from '../replies.ts';
 
 export function downtimeWarnings(hosts: readonly HostInfo[], isShutDown: boolean): Warning[] {
   const warnings = hosts.flatMap(hostWarning);

@@ -3,7 +3,8 @@
 
 import { type GuestCpu, guestCpuOf, unmetCpu } from '../../model/cpu/cpu.ts';
 import type { Warning } from '../../model/warnings.ts';
-import type { HostInfo, VmInfo } from '../api.ts';
+import type { HostInfo } from '../replies.ts';
+import type { VmInfo } from '../vm/info.ts';
 import { maxVmsPerCode } from './vms.ts';
 
 interface Group {

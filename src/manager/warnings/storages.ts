@@ -3,7 +3,7 @@
 import { isNotProbed, problemText, type StorageProblem } from '../../model/storage/problem.ts';
 import { remedyOf } from '../../model/storage/remedy.ts';
 import type { Warning } from '../../model/warnings.ts';
-import type { HostInfo } from '../api.ts';
+import type { HostInfo } from '../replies.ts';
 
 export function storageWarnings(hosts: readonly HostInfo[]): Warning[] {
   // What other hosts have reported last is out of date.

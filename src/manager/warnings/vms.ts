@@ -2,7 +2,7 @@
 
 import type { Waiting } from '../../ha/api.ts';
 import { type Warning, type WarningCode, warningCodes } from '../../model/warnings.ts';
-import type { VmInfo } from '../api.ts';
+import type { VmInfo } from '../vm/info.ts';
 
 export const maxVmsPerCode = 5;
 

@@ -4,9 +4,10 @@
 import type { RuleViolation } from '../../ha/migration/api.ts';
 import type { HostId } from '../../model/ids.ts';
 import type { Warning } from '../../model/warnings.ts';
-import type { ClusterStatus, VmInfo } from '../api.ts';
 import type { ScheduleInfo } from '../backup/schedules/api.ts';
 import { duplicateWarnings } from '../identity/duplicates.ts';
+import type { ClusterStatus } from '../replies.ts';
+import type { VmInfo } from '../vm/info.ts';
 import { backupWarnings } from './backups.ts';
 import { caKeyWarnings } from './ca-key.ts';
 import { hostWarnings } from './hosts.ts';

@@ -3,37 +3,30 @@
 // in one network.
 
 import { HoldfastError, isError } from '../../model/errors.ts';
-import type { HostId, VmId } from '../../model/ids.ts';
+import type { VmId } from '../../model/ids.ts';
 import type { VmExplanation } from '../../model/monitoring/explanation.ts';
-import { failing } from '../../peer/replies.ts';
+import type { ManagerContext } from '../context/manager.ts';
 import type { ClusterNetworks, Explainer, HostExplanation } from './api.ts';
 import { explainHost } from './explain-host.ts';
 import { explainVm } from './explain-vm.ts';
 import type { Observation } from './messages.ts';
 import { networksOf } from './networks.ts';
-import { type SurveyOptions, Surveyor, viewpointOf } from './survey.ts';
-import { type VmFactSources, vmFacts } from './vm-facts.ts';
+import { Surveyor, viewpointOf } from './survey.ts';
+import { vmFacts } from './vm-facts.ts';
 
 /** Longer than a survey and a query of the lock together. */
 const explainTimeoutMs = 6000;
 
-type ExplainerOptions = SurveyOptions &
-  VmFactSources & { readonly isWitness: (host: HostId) => boolean };
-
-export function createExplainer(options: ExplainerOptions): Explainer {
-  const { views, ha, storage, settings, clock, timings } = options;
-  const surveyor = new Surveyor(options);
+export function createExplainer(context: ManagerContext): Explainer {
+  const { views, ha, storage, settings, clock, timings } = context;
+  const surveyor = new Surveyor(context);
 
   async function explainHere(vm: VmId): Promise<VmExplanation> {
     const survey = await surveyor.survey({ vm });
-    return explainVm(await vmFacts(options, views.find(vm), survey));
+    return explainVm(await vmFacts(context, views.find(vm), survey));
   }
 
-  for (const peer of surveyor.peers) {
-    peer.on('why.explainVm', (_from, { vm }, _payload, reply) => {
-      explainHere(vm).then((explanation) => reply.ok(explanation), failing(reply));
-    });
-  }
+  for (const peer of surveyor.peers) peer.serve('why.explainVm', ({ vm }) => explainHere(vm));
 
   /** Another host may know a VM that this one does not. */
   function idOrName(nameOrId: string): string {
@@ -67,11 +60,11 @@ export function createExplainer(options: ExplainerOptions): Explainer {
       const todo = `${here.limitation} The VM may exist in another part.`;
       throw new HoldfastError('unknown-vm', `${own.by} knows no VM ${nameOrId}`, { todo });
     }
-    return explainVm(await vmFacts(options, views.find(subject), survey));
+    return explainVm(await vmFacts(context, views.find(subject), survey));
   }
 
   function member(name: string) {
-    const found = options.hosts().find((host) => host.name === name);
+    const found = context.hosts().find((host) => host.name === name);
     if (found !== undefined) return found;
     throw new HoldfastError('unknown-host', `The cluster has no host ${name}`);
   }
@@ -87,8 +80,8 @@ export function createExplainer(options: ExplainerOptions): Explainer {
       timings,
       report,
       host: report?.self ?? member(name),
-      hosts: options.hosts(),
-      isWitness: options.isWitness(name),
+      hosts: context.hosts(),
+      isWitness: context.isWitness(name),
       silentForMs: ha.hosts().find((it) => it.host === name)?.silentForMs ?? null,
       maintenance: settings.get('maintenance', name),
       shutdown: settings.get('shutdown'),
@@ -100,8 +93,8 @@ export function createExplainer(options: ExplainerOptions): Explainer {
   let surveying: Promise<ClusterNetworks> | null = null;
   function networks(): Promise<ClusterNetworks> {
     surveying ??= surveyor
-      .survey({ host: options.peer.self })
-      .then((survey) => networksOf(survey, options.isWitness))
+      .survey({ host: context.peer.self })
+      .then((survey) => networksOf(survey, context.isWitness))
       .finally(() => {
         surveying = null;
       });

@@ -3,7 +3,7 @@
 import type { Timings } from '../../model/limits.ts';
 import type { Finding, HostReason, Intake } from '../../model/monitoring/explanation.ts';
 import type { SettingValues } from '../../model/settings/settings.ts';
-import type { HostInfo } from '../api.ts';
+import type { HostInfo } from '../replies.ts';
 import type { Observation } from './messages.ts';
 import type { Survey } from './survey.ts';
 

@@ -5,7 +5,7 @@ import type { EventType } from '../../model/events.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
 import type { VmExplanation } from '../../model/monitoring/explanation.ts';
 import type { Message } from '../../peer/typed-peer.ts';
-import type { HostInfo } from '../api.ts';
+import type { HostInfo } from '../replies.ts';
 
 export interface WhyMessages {
   /** Asks what the receiver sees of the cluster, and of one VM or host. */

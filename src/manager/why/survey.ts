@@ -1,39 +1,19 @@
 // Collects what each reachable host sees. A host that is missing on the HA network is asked over the storage network,
 // so an answer can look into another partition.
 
-import type { Ha } from '../../ha/api.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import type { ClusterEvent } from '../../model/events.ts';
 import type { HostId } from '../../model/ids.ts';
-import type { Timings } from '../../model/limits.ts';
 import type { Viewpoint } from '../../model/monitoring/explanation.ts';
-import type { Peer } from '../../peer/peer.ts';
 import { type TypedPeer, typedPeer } from '../../peer/typed-peer.ts';
-import type { Clock } from '../../ports/clock.ts';
-import type { StorageAccess, VmView } from '../../storage/api/storage.ts';
-import type { HostInfo } from '../api.ts';
-import type { EventLog } from '../history/event-log.ts';
-import type { Upgrade } from '../settings/upgrade.ts';
-import { isOnHaNetwork, type VmViews } from '../vm/views.ts';
+import type { VmView } from '../../storage/api/storage.ts';
+import type { ManagerContext } from '../context/manager.ts';
+import { isOnHaNetwork } from '../vm/views.ts';
 import type { Observation, Subject, VmObservation, WhyMessages } from './messages.ts';
 
 const observeTimeoutMs = 1000;
 /** The feature level from which hosts ask each other. */
 const surveyLevel = 2;
-
-export interface SurveyOptions {
-  /** This host's peers on the HA network and on the storage network. */
-  readonly peer: Peer;
-  readonly storagePeer: Peer;
-  readonly ha: Ha;
-  readonly storage: StorageAccess;
-  readonly views: VmViews;
-  readonly events: EventLog;
-  readonly upgrade: Pick<Upgrade, 'level'>;
-  readonly clock: Clock;
-  readonly timings: Timings;
-  readonly hosts: () => readonly HostInfo[];
-}
 
 export interface Survey {
   readonly own: Observation;
@@ -46,18 +26,16 @@ export interface Survey {
 
 export class Surveyor {
   readonly peers: readonly [ha: TypedPeer<WhyMessages>, storage: TypedPeer<WhyMessages>];
-  readonly #options: SurveyOptions;
+  readonly #context: ManagerContext;
 
-  constructor(options: SurveyOptions) {
-    this.#options = options;
-    this.peers = [typedPeer(options.peer), typedPeer(options.storagePeer)];
-    for (const peer of this.peers) {
-      peer.on('why.observe', (_from, subject, _payload, reply) => reply.ok(this.#observe(subject)));
-    }
+  constructor(context: ManagerContext) {
+    this.#context = context;
+    this.peers = [typedPeer(context.peer), typedPeer(context.storagePeer)];
+    for (const peer of this.peers) peer.serve('why.observe', (subject) => this.#observe(subject));
   }
 
   async survey(subject: Subject): Promise<Survey> {
-    const { ha, upgrade } = this.#options;
+    const { ha, upgrade } = this.#context;
     const before = this.#observe(subject);
     const hasAsked = upgrade.level >= surveyLevel;
     const reached = hasAsked ? new Set([...before.ha, ...before.storage]) : new Set<HostId>();
@@ -77,18 +55,18 @@ export class Surveyor {
   /** The HA network, unless the host is silent there and the storage network reaches it. */
   peerFor(host: HostId, own: Observation): TypedPeer<WhyMessages> {
     const [ha, storage] = this.peers;
-    const { suspectAfterMs } = this.#options.timings;
-    const silentForMs = this.#options.ha.hosts().find((it) => it.host === host)?.silentForMs;
+    const { suspectAfterMs } = this.#context.timings;
+    const silentForMs = this.#context.ha.hosts().find((it) => it.host === host)?.silentForMs;
     const isOnHa = (silentForMs ?? suspectAfterMs) < suspectAfterMs && ha.isConnected(host);
     return !isOnHa && own.storage.includes(host) ? storage : ha;
   }
 
   #observe(subject: Subject): Observation {
-    const { peer, ha, storage, timings, clock, hosts } = this.#options;
+    const { peer, ha, storage, timings, clock, hosts } = this.#context;
     const by = peer.self;
     const vm = 'vm' in subject ? this.#observeVm(subject.vm) : null;
     const isSelf = 'host' in subject && subject.host === by;
-    const log = this.#options.events.all();
+    const log = this.#context.events.all();
     // Every host logs the quarantines of all hosts.
     const isOwn = ({ type, text }: ClusterEvent) =>
       type !== 'host.quarantined' || text.startsWith(`${by} `);
@@ -107,7 +85,7 @@ export class Surveyor {
   }
 
   #observeVm(nameOrId: string): VmObservation | null {
-    const { views, ha } = this.#options;
+    const { views, ha } = this.#context;
     try {
       const view = views.find(nameOrId);
       return { id: view.vm, insight: this.#insight(view), failover: ha.failoverOf(view.vm) };
@@ -119,7 +97,7 @@ export class Surveyor {
 
   /** Access to the record counts most, because without it a host cannot tell a stale guest from the VM. */
   #insight(view: VmView): number {
-    const { storage, views } = this.#options;
+    const { storage, views } = this.#context;
     const hasRecord = storage.accessibility([view.vm], 'namespace').get(view.vm)?.accessible;
     const hasGuest = views.running(view) !== null;
     return (

@@ -7,19 +7,14 @@ import { type GuestCpu } from '../../model/cpu/cpu.ts';
 import { restartFacts } from '../../model/ha/protection.ts';
 import type { HostId } from '../../model/ids.ts';
 import type { Timings } from '../../model/limits.ts';
-import {
-  type ClusterSettings,
-  isDisarmed,
-  type SettingValues,
-} from '../../model/settings/settings.ts';
+import { isDisarmed, type SettingValues } from '../../model/settings/settings.ts';
 import type { VmSpec } from '../../model/vm/vm.ts';
-import type { Clock } from '../../ports/clock.ts';
-import type { ObjectView, Storage, VmView } from '../../storage/api/storage.ts';
-import type { AdmissionControl, AdmissionPreview } from '../capacity/admission.ts';
+import type { ObjectView, VmView } from '../../storage/api/storage.ts';
+import type { AdmissionPreview } from '../capacity/admission.ts';
+import type { ManagerContext } from '../context/manager.ts';
 import { noteOf } from '../disk/export.ts';
-import { type Hypervisors, hypervisorsOf, suggestedCpu } from '../vm/devices/cpu.ts';
+import { hypervisorsOf, suggestedCpu } from '../vm/devices/cpu.ts';
 import type { VmInfo } from '../vm/info.ts';
-import type { VmViews } from '../vm/views.ts';
 import type { Survey } from './survey.ts';
 
 /** `failure` and `downForMs` are null if the master could not be asked. */
@@ -61,26 +56,14 @@ export interface VmFacts {
   readonly shutdown: SettingValues['shutdown'] | null;
 }
 
-export interface VmFactSources {
-  readonly upgrade: Hypervisors['upgrade'];
-  readonly isWitness: (host: HostId) => boolean;
-  readonly storage: Storage;
-  readonly ha: Ha;
-  readonly views: VmViews;
-  readonly admission: AdmissionControl;
-  readonly settings: ClusterSettings;
-  readonly clock: Clock;
-  readonly timings: Timings;
-}
-
 export async function vmFacts(
-  sources: VmFactSources,
+  context: ManagerContext,
   vm: VmView,
   survey: Survey,
 ): Promise<VmFacts> {
-  const { storage, ha, views, settings, clock, timings } = sources;
-  const leaseLeftMs = await leaseLeft(sources, vm);
-  const start = await tryStart(sources, vm);
+  const { storage, ha, views, settings, clock, timings } = context;
+  const leaseLeftMs = await leaseLeft(context, vm);
+  const start = await tryStart(context, vm);
   const view = views.find(vm.vm); // it may have changed meanwhile
   const place = views.running(view);
   const hosts = ha.hosts();
@@ -108,7 +91,7 @@ export async function vmFacts(
     need: placeable(restartFacts(view.spec, view.needs), (name) =>
       hosts.some(({ host }) => host === name),
     ),
-    betterCpu: suggestedCpu(view.spec, hypervisorsOf(hosts, sources)),
+    betterCpu: suggestedCpu(view.spec, hypervisorsOf(hosts, context)),
     specs: new Map(
       rivals.flatMap((it) => storage.vm(it.vm) ?? []).map((it) => [it.vm, it.spec] as const),
     ),
@@ -119,7 +102,7 @@ export async function vmFacts(
   };
 }
 
-async function leaseLeft({ storage, views }: VmFactSources, view: VmView): Promise<number | null> {
+async function leaseLeft({ storage, views }: ManagerContext, view: VmView): Promise<number | null> {
   if (view.lock.holder === null || views.running(view) !== null) return 0;
   if (storage.accessibility([view.vm], 'namespace').get(view.vm)?.accessible !== true) return null;
   return storage.lockStatus(view.vm).then(
@@ -129,7 +112,7 @@ async function leaseLeft({ storage, views }: VmFactSources, view: VmView): Promi
 }
 
 async function tryStart(
-  { ha, views, admission }: VmFactSources,
+  { ha, views, admission }: ManagerContext,
   view: VmView,
 ): Promise<AdmissionPreview | null> {
   if (view.lifecycle !== 'ready' || views.running(view) !== null) return null;

@@ -16,9 +16,8 @@ export function loneHistory(
   const peer = {
     self,
     isConnected: (host) => host === self,
-    on: (type, handler) => handlers.set(type, handler),
-    ask: (_to, type, body) =>
-      new Promise((ok, fail) => handlers.get(type)(self, body, null, { ok, fail })),
+    serve: (type, handler) => handlers.set(type, handler),
+    ask: async (_to, type, body) => handlers.get(type)(body, { from: self }),
   } as unknown as Peer;
   return new ClusterHistory({
     self,

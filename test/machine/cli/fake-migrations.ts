@@ -15,8 +15,8 @@ export function loneTasks(moves: Migrations): Tasks {
     after: () => ({ cancel() {} }),
     defer: queueMicrotask,
   };
-  const alone = { self: hostId('host-1'), peers: [], hosts: () => [], featureLevel: () => 2 };
-  return new Tasks({ ...alone, clock, moves });
+  const alone = { self: hostId('host-1'), peers: [], upgrade: { level: 2 }, onStop() {} };
+  return new Tasks({ ...alone, clock, ha: { moves, hosts: () => [] } });
 }
 
 export class FakeMigrations implements Migrations {

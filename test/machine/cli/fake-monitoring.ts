@@ -42,6 +42,7 @@ export function loneWebhooks(): Webhooks {
   return new Webhooks({
     self: hostId('host-1'),
     cluster: 'test',
+    onStop() {},
     log: new SilentLog(),
     settings: memorySettings(),
     upgrade: { require() {} },

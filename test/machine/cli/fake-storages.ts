@@ -14,7 +14,7 @@ const capabilities = {
 
 export function loneStorages(hosts: () => readonly HostInfo[]): NamedStorages {
   const settings = memorySettings();
-  const peer = { self: hostId('host-1'), on() {} } as unknown as Peer;
+  const peer = { self: hostId('host-1'), serve() {} } as unknown as Peer;
   const provider = {
     check: async () => ({ fsid: '00000000-0000-4000-8000-00000000cef0', denied: [] }),
     usage: async () => ({ storedBytes: 2 ** 30, availableBytes: 2 ** 40 }),
@@ -23,15 +23,17 @@ export function loneStorages(hosts: () => readonly HostInfo[]): NamedStorages {
   return new NamedStorages({
     settings,
     peer,
-    storagePeer: peer,
+    peers: [peer],
     clock: createClock(),
     hosts: () => hosts().map((host) => ({ ...host, capabilities })),
     ceph: { connect: () => provider },
-    hasRbdDriver: () => true,
+    guests: { capabilities: () => ({ hasRbdDriver: true }) },
     isWitness: (host) => host !== peer.self,
-    storages: {
-      provider: () => provider,
-      defaultStorage: () => settings.get('defaultStorage')?.name ?? null,
+    runner: {
+      storages: {
+        provider: () => provider,
+        defaultStorage: () => settings.get('defaultStorage')?.name ?? null,
+      },
     },
     storage: { vms: () => [], caughtUp: async () => {} },
     upgrade: { require() {} },

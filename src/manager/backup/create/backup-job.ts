@@ -5,26 +5,10 @@ import type { CapturedDisk, VmCapture } from '../../../model/capture/capture.ts'
 import { asHoldfastError, HoldfastError } from '../../../model/errors.ts';
 import type { HostId } from '../../../model/ids.ts';
 import { hardDisks, isScratch } from '../../../model/vm/vm.ts';
-import type {
-  BackupRepositories,
-  OnProgress,
-  RepositoryJob,
-  SourceDisk,
-} from '../../../ports/backup-repositories.ts';
-import type { Random } from '../../../ports/random.ts';
-import type { Captures } from '../../capture/api.ts';
+import type { OnProgress, RepositoryJob, SourceDisk } from '../../../ports/backup-repositories.ts';
+import type { ManagerContext } from '../../context/manager.ts';
 import type { TaskControl } from '../../tasks/registry.ts';
-import type { VmViews } from '../../vm/views.ts';
 import type { BackupOrder, CreatedBackup } from '../order.ts';
-
-export interface BackupParts {
-  readonly self: HostId;
-  readonly cluster: string;
-  readonly random: Pick<Random, 'id'>;
-  readonly views: Pick<VmViews, 'find'>;
-  readonly captures: Captures;
-  readonly repositories?: BackupRepositories | undefined;
-}
 
 export function requireRepositories<Port>({
   self,
@@ -38,13 +22,13 @@ export function requireRepositories<Port>({
 }
 
 export class BackupJob {
-  readonly #parts: BackupParts;
+  readonly #context: ManagerContext;
   readonly #order: BackupOrder;
   #reason: HoldfastError | null = null;
   #writing: RepositoryJob<Backup> | null = null;
 
-  constructor(parts: BackupParts, order: BackupOrder) {
-    this.#parts = parts;
+  constructor(context: ManagerContext, order: BackupOrder) {
+    this.#context = context;
     this.#order = order;
   }
 
@@ -55,7 +39,7 @@ export class BackupJob {
 
   async run(task: TaskControl): Promise<CreatedBackup> {
     const { vm, directory, repositoryId: trackFor } = this.#order;
-    const { views, captures } = this.#parts;
+    const { views, captures } = this.#context;
     const { control } = task;
     control.onCancel((reason) => this.#abort(reason));
     await this.#checkRepository();
@@ -94,9 +78,9 @@ export class BackupJob {
   /** Before the guest is frozen. */
   async #checkRepository(): Promise<void> {
     try {
-      await requireRepositories(this.#parts).open(this.#address, { create: false });
+      await requireRepositories(this.#context).open(this.#address, { create: false });
     } catch (cause) {
-      const { self } = this.#parts;
+      const { self } = this.#context;
       const { code, message, todo } = asHoldfastError(cause);
       const mount = `The host that runs the VM writes the backup. Check that ${self} has mounted the share.`;
       const hint = code === 'repository-unusable' ? mount : todo;
@@ -105,7 +89,7 @@ export class BackupJob {
   }
 
   async #write(capture: VmCapture, task: TaskControl): Promise<Backup> {
-    const { cluster, random } = this.#parts;
+    const { cluster, random } = this.#context;
     const { vm, spec: definition, takenAt: createdAt, consistency } = capture;
     if (this.#reason !== null) throw this.#reason;
     const header = {
@@ -120,7 +104,7 @@ export class BackupJob {
     const source = { header, definition, disks: capture.disks.map(sourceOf) };
     const onProgress: OnProgress = (done) =>
       task.control.reportBytes(done.doneBytes, done.totalBytes);
-    const repositories = requireRepositories(this.#parts);
+    const repositories = requireRepositories(this.#context);
     this.#writing = repositories.write(this.#address, source, onProgress, () => capture.verify());
     void capture.broken.then((reason) => this.#abort(reason));
     return this.#writing.done;

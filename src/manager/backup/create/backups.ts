@@ -1,20 +1,12 @@
 // The task of a backup, for `backup create` and for schedules.
 
-import type { Emit } from '../../../model/events.ts';
 import type { Task } from '../../../model/operations/task.ts';
 import { roundSize } from '../../../model/quantities.ts';
+import type { ManagerContext } from '../../context/manager.ts';
 import type { TaskDefinition } from '../../tasks/definition.ts';
-import type { TaskDispatcher } from '../../tasks/dispatcher.ts';
 import { assertAccessible } from '../../vm/in-use.ts';
-import type { VmViews } from '../../vm/views.ts';
 import type { BackupOrder, BackupRequest, CreatedBackup, RunBackup } from '../order.ts';
-import { BackupJob, type BackupParts, requireRepositories } from './backup-job.ts';
-
-interface BackupsOptions extends BackupParts {
-  readonly dispatcher: TaskDispatcher;
-  readonly views: VmViews;
-  readonly emit: Emit;
-}
+import { BackupJob, requireRepositories } from './backup-job.ts';
 
 interface Backups {
   /** Creates the repository if it is new. */
@@ -22,16 +14,16 @@ interface Backups {
   readonly run: RunBackup;
 }
 
-export function createBackups(options: BackupsOptions): Backups {
-  const { dispatcher, self, views } = options;
-  const backup = dispatcher.define(backupTask(options));
+export function createBackups(context: ManagerContext): Backups {
+  const { dispatcher, self, views } = context;
+  const backup = dispatcher.define(backupTask(context));
   return {
     create: (nameOrId, { repository: path, keyFile = null }, user) =>
       backup.request(nameOrId, user, async (view) => {
         const { vm } = view;
         if ((views.running(view)?.host ?? self) === self) assertAccessible(view);
         const at = keyFile === null ? { path } : { path, keyFile };
-        const { id } = await requireRepositories(options).open(at, { create: true });
+        const { id } = await requireRepositories(context).open(at, { create: true });
         return { order: { vm, directory: path, repositoryId: id, keyFile, schedule: null, user } };
       }),
     run: (order) => backup.startHere(order.vm, { order }),
@@ -39,9 +31,9 @@ export function createBackups(options: BackupsOptions): Backups {
 }
 
 function backupTask(
-  options: BackupsOptions,
+  context: ManagerContext,
 ): TaskDefinition<{ order: BackupOrder }, CreatedBackup> {
-  const { emit } = options;
+  const { emit } = context;
   return {
     kind: 'backup.create',
     level: 2,
@@ -57,7 +49,7 @@ function backupTask(
       bytesVerb: 'backed up',
     }),
     async work({ vm, name }, { order }, task) {
-      const made = await new BackupJob(options, order).run(task);
+      const made = await new BackupJob(context, order).run(task);
       const { id: backup, consistency, readBytes, storedBytes } = made;
       const details = { backup, schedule: order.schedule, consistency, readBytes, storedBytes };
       emit('backup.created', createdText(made), { vm, name }, details);

@@ -1,21 +1,14 @@
 // `backup list`, `verify`, `prune` and `restore`. A request is checked against the repository, and then becomes a task.
 
-import type { Ha } from '../../../ha/api.ts';
 import type { BackupList, RepositoryAddress, VerifyResult } from '../../../model/backup/backup.ts';
 import { asHoldfastError, HoldfastError } from '../../../model/errors.ts';
-import type { Emit } from '../../../model/events.ts';
-import type { HostId } from '../../../model/ids.ts';
 import type { Task } from '../../../model/operations/task.ts';
 import type { BackupRepositories, RepositoryJob } from '../../../ports/backup-repositories.ts';
-import type { Runner } from '../../../runner/api.ts';
-import type { StorageCatalog } from '../../../storage/api/storage.ts';
 import type { VmCopy } from '../../clone/vm-copy.ts';
-import type { Upgrade } from '../../settings/upgrade.ts';
-import { type ObjectLister, warnIfDegraded } from '../../tasks/degraded-warning.ts';
+import type { ManagerContext } from '../../context/manager.ts';
+import type { Remote } from '../../forward/forwarding.ts';
+import { warnIfDegraded } from '../../tasks/degraded-warning.ts';
 import type { TaskControl, TaskSpec } from '../../tasks/registry.ts';
-import type { Tasks } from '../../tasks/tasks.ts';
-import type { VmCreation } from '../../vm/create.ts';
-import type { VmImports } from '../../vm/import.ts';
 import type {
   BackupSelection,
   PruneRequest,
@@ -28,30 +21,23 @@ import { type RestoreOrder, restoreVm, withFreeIdentity } from './restore-job.ts
 import { planRestore } from './restore-plan.ts';
 import { assertPruneRequest, backupsOf, selected, toPrune } from './selection.ts';
 
-interface Options {
-  readonly self: HostId;
-  readonly repositories?: BackupRepositories | undefined;
-  readonly storage: Pick<StorageCatalog, 'caughtUp' | 'trialPlacement' | 'vmsNamed'> & ObjectLister;
-  readonly ha: Pick<Ha, 'hosts'>;
-  readonly runner: Pick<Runner, 'storages'>;
-  readonly creation: VmCreation;
-  readonly imports: VmImports;
-  readonly tasks: Tasks;
-  readonly upgrade: Pick<Upgrade, 'require'>;
-  readonly emit: Emit;
-}
-
 /** The result of a task must be small. */
 const maxListedIds = 1000;
 
 const counted = (count: number): string => (count === 1 ? '1 backup' : `${count} backups`);
 
 export class RepositoryTasks implements RepositoryAdmin {
-  readonly #options: Options;
+  readonly #context: ManagerContext;
+  readonly #restoreOn: Remote<[order: RestoreOrder, user: string | null], Task>;
   readonly #jobs = new Set<RepositoryJob<unknown>>();
 
-  constructor(options: Options) {
-    this.#options = options;
+  constructor(context: ManagerContext) {
+    this.#context = context;
+    this.#restoreOn = context.forwarding.offer('beginRestore', this.#beginRestore.bind(this));
+    // Restores end with their imports.
+    context.onStop(() => {
+      for (const job of this.#jobs) job.cancel();
+    });
   }
 
   async list(request: BackupSelection): Promise<BackupList> {
@@ -89,7 +75,7 @@ export class RepositoryTasks implements RepositoryAdmin {
         const removed = ids.length;
         if (!dryRun && removed > 0) {
           const text = `Removed ${counted(removed)} from ${at.path}`;
-          this.#options.emit('backup.pruned', text, undefined, { removed, freedBytes });
+          this.#context.emit('backup.pruned', text, undefined, { removed, freedBytes });
         }
         const kept = list.backups.length + list.unreadable.length - removed;
         return { dryRun, removed, kept, freedBytes, backups: ids.slice(0, maxListedIds) };
@@ -97,21 +83,26 @@ export class RepositoryTasks implements RepositoryAdmin {
     );
   }
 
+  /** It is forwarded like a creation. */
   async restore(
     id: string,
     request: RestoreRequest,
     check: RequestCheck,
     user: string | null,
   ): Promise<Task> {
-    return this.beginRestore(await this.orderRestore(id, request, check), user);
+    const order = await this.#orderRestore(id, request, check);
+    return this.#beginRestore(order, user).catch(async (error: unknown) => {
+      const host = await this.#context.forwarding.creatorAfter(error, order.copy.request);
+      return this.#restoreOn(host, order, user);
+    });
   }
 
-  async orderRestore(
+  async #orderRestore(
     id: string,
     request: RestoreRequest,
     check: RequestCheck,
   ): Promise<RestoreOrder> {
-    const { ha, runner } = this.#options;
+    const { ha, runner } = this.#context;
     const at = addressOf(request);
     const detail = await this.#repositories.read(at, id);
     const hasStorage = (name: string): boolean => !runner.storages.isUndefined(name);
@@ -123,9 +114,9 @@ export class RepositoryTasks implements RepositoryAdmin {
   }
 
   /** If it rejects, nothing has been created. */
-  async beginRestore(order: RestoreOrder, user: string | null): Promise<Task> {
-    const { storage, creation, imports, tasks, emit } = this.#options;
-    const parts = { repositories: this.#repositories, imports, create: creation.create };
+  async #beginRestore(order: RestoreOrder, user: string | null): Promise<Task> {
+    const { storage, tasks, emit } = this.#context;
+    const repositories = this.#repositories;
     await storage.caughtUp();
     await withFreeIdentity(order, (copy) => this.#assertCreatable(copy));
     const { id } = order.backup;
@@ -140,7 +131,7 @@ export class RepositoryTasks implements RepositoryAdmin {
     };
     const started = tasks.start(spec, (task) =>
       withFreeIdentity(order, async (copy) => {
-        const vm = await restoreVm(parts, { ...order, copy }, task.control);
+        const vm = await restoreVm(this.#context, repositories, { ...order, copy }, task.control);
         task.setVm({ vm, name });
         warnIfDegraded(storage, vm, task);
         const text = `VM ${name} was restored from backup ${id} in ${order.at.path}`;
@@ -151,20 +142,15 @@ export class RepositoryTasks implements RepositoryAdmin {
     return tasks.get(started.id);
   }
 
-  /** Restores end with their imports. */
-  stop(): void {
-    for (const job of this.#jobs) job.cancel();
-  }
-
   get #repositories(): BackupRepositories {
-    const { self, repositories, upgrade } = this.#options;
+    const { self, repositories, upgrade } = this.#context;
     upgrade.require(2, 'A backup repository');
     if (repositories !== undefined) return repositories;
     throw new HoldfastError('repository-unusable', `${self} has no file system`, { todo: '' });
   }
 
   async #assertCreatable({ request, layout }: VmCopy): Promise<void> {
-    const { storage, creation } = this.#options;
+    const { storage, creation } = this.#context;
     if (storage.vmsNamed(request.name).length > 0) {
       throw new HoldfastError('name-in-use', `There is a VM named ${request.name} already`, {
         todo: 'A restore replaces nothing. Give another name with --as, or remove that VM first.',
@@ -183,7 +169,7 @@ export class RepositoryTasks implements RepositoryAdmin {
     const { damaged, problems } = result;
     if (damaged.length > 0) {
       const text = `Found damage in ${counted(damaged.length)} in ${path}: ${problems[0]?.text}`;
-      this.#options.emit('backup.damaged', text, undefined, { damaged: damaged.length });
+      this.#context.emit('backup.damaged', text, undefined, { damaged: damaged.length });
     }
     return {
       backups: result.backups,
@@ -199,7 +185,7 @@ export class RepositoryTasks implements RepositoryAdmin {
     begin: (task: TaskControl) => RepositoryJob<Result>,
     conclude: (result: Result) => object,
   ): Promise<Task> {
-    const { tasks } = this.#options;
+    const { tasks } = this.#context;
     const { id } = tasks.start(spec, async (task) => {
       const job = begin(task);
       task.control.onCancel(() => job.cancel());

@@ -6,16 +6,9 @@ import type { VmId } from '../../../model/ids.ts';
 import type { Control } from '../../../model/operations/control.ts';
 import type { BackupRepositories, OnProgress } from '../../../ports/backup-repositories.ts';
 import { createCopy, type VmCopy } from '../../clone/vm-copy.ts';
+import type { ManagerContext } from '../../context/manager.ts';
 import { IdentityInUse } from '../../identity/identity.ts';
 import { cancellableFill, type Fill } from '../../tasks/cancellable-fill.ts';
-import type { CreateVm } from '../../vm/create.ts';
-import type { VmImports } from '../../vm/import.ts';
-
-interface RestoreParts {
-  readonly repositories: BackupRepositories;
-  readonly imports: VmImports;
-  readonly create: CreateVm;
-}
 
 export interface RestoreOrder {
   readonly at: RepositoryAddress;
@@ -44,7 +37,8 @@ export async function withFreeIdentity<Result>(
 }
 
 export function restoreVm(
-  parts: RestoreParts,
+  context: ManagerContext,
+  repositories: BackupRepositories,
   { at, backup, copy }: RestoreOrder,
   control: Control,
 ): Promise<VmId> {
@@ -55,7 +49,7 @@ export function restoreVm(
       const socketPath = work.disks.find(({ name }) => name === disk.name)?.socket;
       return socketPath === undefined ? [] : { ...disk, socketPath, exportName: disk.name };
     });
-    const job = parts.repositories.restore(at, backup.id, targets, onProgress);
+    const job = repositories.restore(at, backup.id, targets, onProgress);
     work.done.catch(() => job.cancel());
     await job.done.catch((cause: unknown) => {
       const { code, message, todo } = asHoldfastError(cause);
@@ -63,5 +57,5 @@ export function restoreVm(
       throw new HoldfastError(code, text, { cause, todo });
     });
   };
-  return createCopy(parts, copy, cancellableFill(copy.request.name, control, fill));
+  return createCopy(context, copy, cancellableFill(copy.request.name, control, fill));
 }

@@ -4,8 +4,8 @@ import { type Schedule, scheduleService, schedulesKey } from '../../../model/bac
 import { isError } from '../../../model/errors.ts';
 import type { VmId } from '../../../model/ids.ts';
 import { type JsonValue, sameJson } from '../../../model/json.ts';
-import { type Clock, pause } from '../../../ports/clock.ts';
-import type { StorageMetadata } from '../../../storage/api/storage.ts';
+import { pause } from '../../../ports/clock.ts';
+import type { HostContext } from '../../context/host.ts';
 
 const attempts = 5;
 const retryAfterMs = 200;
@@ -15,10 +15,7 @@ export interface VmSchedule {
   readonly schedule: Schedule;
 }
 
-export interface RecordsContext {
-  readonly storage: StorageMetadata;
-  readonly clock: Clock;
-}
+type RecordsContext = Pick<HostContext, 'storage' | 'clock'>;
 
 export function readSchedules(context: RecordsContext, vms?: readonly VmId[]): VmSchedule[] {
   const { values, lastKnown } = context.storage.getMetadata(scheduleService, schedulesKey, vms);

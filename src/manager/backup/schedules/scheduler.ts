@@ -49,13 +49,16 @@ export class Scheduler {
 
   constructor(context: ScheduleContext) {
     this.#context = context;
-    context.storage.watchMetadata(scheduleService, () => this.#wake());
-    if (readSchedules(context).length > 0) this.#wake();
   }
 
-  stop(): void {
-    this.#isStopped = true;
-    this.#timer?.cancel();
+  start(): void {
+    const context = this.#context;
+    context.storage.watchMetadata(scheduleService, () => this.#wake());
+    if (readSchedules(context).length > 0) this.#wake();
+    context.onStop(() => {
+      this.#isStopped = true;
+      this.#timer?.cancel();
+    });
   }
 
   #wake(): void {
@@ -66,12 +69,12 @@ export class Scheduler {
   }
 
   #poll(): void {
-    const { clock, upSinceMs, featureLevel } = this.#context;
+    const { clock, upSinceMs, upgrade } = this.#context;
     this.#isWaking = false;
     const all = readSchedules(this.#context);
     if (all.length === 0) return;
     this.#timer = clock.after(pollIntervalMs, () => this.#poll());
-    if (featureLevel() >= 2 && clock.now() - upSinceMs() >= settleMs) this.#visit(all);
+    if (upgrade.level >= 2 && clock.now() - upSinceMs() >= settleMs) this.#visit(all);
   }
 
   #visit(all: readonly VmSchedule[]): void {

@@ -11,6 +11,7 @@ import { parseCalendar } from '../../../model/calendar/calendar.ts';
 import { HoldfastError } from '../../../model/errors.ts';
 import { labelRule } from '../../../model/names.ts';
 import type { VmView } from '../../../storage/api/storage.ts';
+import type { Forwarding } from '../../forward/forwarding.ts';
 import { assertAccessible } from '../../vm/in-use.ts';
 import { refused } from '../../vm/refused.ts';
 import { requireRepositories } from '../create/backup-job.ts';
@@ -38,17 +39,23 @@ function infoOf({ vm, name }: VmView, schedule: Schedule, now: number): Schedule
   return { vm, vmName: name, ...shown, state: stateOf(schedule, now) };
 }
 
-export class Schedules implements BackupSchedules {
+export function createSchedules(context: ScheduleContext, { routed }: Forwarding): BackupSchedules {
+  new Scheduler(context).start();
+  const schedules = new Schedules(context);
+  return {
+    list: (vm) => schedules.list(vm),
+    own: () => scheduleInfos(context, onDutyHere(context)),
+    set: routed('setSchedule', schedules.set.bind(schedules)),
+    run: routed('runSchedule', schedules.run.bind(schedules)),
+    remove: routed('removeSchedule', schedules.remove.bind(schedules)),
+  };
+}
+
+class Schedules {
   readonly #context: ScheduleContext;
-  readonly #scheduler: Scheduler;
 
   constructor(context: ScheduleContext) {
     this.#context = context;
-    this.#scheduler = new Scheduler(context);
-  }
-
-  stop(): void {
-    this.#scheduler.stop();
   }
 
   async list(nameOrId?: string): Promise<readonly ScheduleInfo[]> {
@@ -59,10 +66,6 @@ export class Schedules implements BackupSchedules {
     }
     const all = scheduleInfos(this.#context);
     return all.sort((a, b) => Number(a.vmName > b.vmName) - Number(a.vmName < b.vmName));
-  }
-
-  own(): readonly ScheduleInfo[] {
-    return scheduleInfos(this.#context, onDutyHere(this.#context));
   }
 
   async set(nameOrId: string, name: string, settings: ScheduleSettings): Promise<ScheduleInfo> {

@@ -2,27 +2,24 @@
 
 import { asHoldfastError, HoldfastError, isError } from '../../../model/errors.ts';
 import type { VmView } from '../../../storage/api/storage.ts';
-import type { Manager, VmChange } from '../../api.ts';
-import type { VmChanges } from '../change.ts';
+import type { ManagerContext } from '../../context/manager.ts';
+import type { VmChange } from '../../requests.ts';
+import type { VmCondition } from '../condition.ts';
+import type { VmInfo } from '../info.ts';
 import type { createVmControl } from '../power/control.ts';
-import type { VmViews } from '../views.ts';
+import type { CdromChange } from './machine.ts';
 
 type Control = ReturnType<typeof createVmControl>;
 
-export function createLiveChanges(parts: {
-  readonly views: VmViews;
-  readonly changes: VmChanges;
-  readonly control: Control;
-}): Pick<Manager, 'changeVm' | 'setCdromEjected'> {
-  const { views, changes, control } = parts;
+export function createLiveChanges({ views, changes }: ManagerContext, control: Control) {
   return {
-    async changeVm(nameOrId, change, condition) {
+    async changeVm(nameOrId: string, change: VmChange, condition?: VmCondition): Promise<VmInfo> {
       const view = views.find(nameOrId);
       await changes.change(view, change, condition);
       const warning = await syncDevices(views.find(view.vm), change, control);
       return { ...views.again(view.vm), ...warning };
     },
-    async setCdromEjected(nameOrId, change, condition) {
+    async setCdromEjected(nameOrId: string, change: CdromChange, condition?: VmCondition) {
       const { vm, name } = views.find(nameOrId);
       await changes.setCdromEjected(views.find(vm), change, condition);
       await control(views.find(vm), 'syncCdrom').catch((error: unknown) => {

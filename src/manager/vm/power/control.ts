@@ -1,17 +1,13 @@
 // Forwards reboot, reset and device changes to the host that runs the VM.
 
-import type { Ha } from '../../../ha/api.ts';
 import { haLimits } from '../../../ha/limits.ts';
 import { asHoldfastError, HoldfastError } from '../../../model/errors.ts';
-import type { Timings } from '../../../model/limits.ts';
-import type { Peer } from '../../../peer/peer.ts';
-import { failing } from '../../../peer/replies.ts';
 import { typedPeer } from '../../../peer/typed-peer.ts';
-import type { Clock } from '../../../ports/clock.ts';
 import type { GuestControl } from '../../../runner/api.ts';
-import type { StorageCatalog, VmView } from '../../../storage/api/storage.ts';
+import type { VmView } from '../../../storage/api/storage.ts';
+import type { VmContext } from '../../context/vm.ts';
 import type { ManagerMessages } from '../../messages.ts';
-import type { VmViews } from '../views.ts';
+import { assertRequestIsFresh } from '../../stalls.ts';
 
 type Action = keyof GuestControl;
 
@@ -19,29 +15,18 @@ const actions: readonly Action[] = ['reboot', 'reset', 'syncCdrom', 'syncDevices
 const answerTimeoutMs = haLimits.longestStartMs;
 
 /** The returned function rejects with `not-running` if no host runs the VM. Only `syncDevices` has a result. */
-export function createVmControl(options: {
-  readonly peer: Peer;
-  readonly storage: StorageCatalog;
-  readonly ha: Ha;
-  readonly runner: GuestControl;
-  readonly views: VmViews;
-  readonly clock: Clock;
-  readonly timings: Timings;
-}): (view: VmView, action: Action) => Promise<readonly string[]> {
-  const { storage, ha, runner, views, clock, timings } = options;
-  const peer = typedPeer<ManagerMessages>(options.peer);
+export function createVmControl(
+  context: VmContext,
+): (view: VmView, action: Action) => Promise<readonly string[]> {
+  const { storage, runner, views, timings } = context;
+  const peer = typedPeer<ManagerMessages>(context.peer);
 
   for (const action of actions) {
-    peer.on(`manager.${action}`, (_from, { vm, knowledge }, _payload, reply) => {
-      // After a stall, drop queued requests: the caller may have given up long ago.
-      if (ha.hasStalledSince(clock.now())) {
-        throw new HoldfastError('unreachable', `The daemon of ${peer.self} was stalled; try again`);
-      }
+    peer.serve(`manager.${action}`, async ({ vm, knowledge }) => {
+      assertRequestIsFresh(context);
       storage.importEntries(knowledge);
-      runner[action](vm).then((problems) => {
-        const result = problems ? { vm, problems, knowledge: storage.exportEntries(vm) } : null;
-        reply.ok(result);
-      }, failing(reply));
+      const problems = await runner[action](vm);
+      return problems ? { vm, problems, knowledge: storage.exportEntries(vm) } : null;
     });
   }
 

@@ -1,64 +1,44 @@
 // The receiving end of start and stop requests: hands them to this host's runner. It also passes on the power-offs that
 // the runner cannot record.
 
-import type { Ha, HaHostView } from '../../../ha/api.ts';
+import type { HaHostView } from '../../../ha/api.ts';
 import { HoldfastError, isError } from '../../../model/errors.ts';
-import type { Timings } from '../../../model/limits.ts';
-import type { Peer } from '../../../peer/peer.ts';
-import { failing } from '../../../peer/replies.ts';
 import { typedPeer } from '../../../peer/typed-peer.ts';
-import type { Clock } from '../../../ports/clock.ts';
-import type { Runner } from '../../../runner/api.ts';
-import type { StorageCatalog } from '../../../storage/api/storage.ts';
+import type { HostContext } from '../../context/host.ts';
 import type { ManagerMessages } from '../../messages.ts';
-import type { Upgrade } from '../../settings/upgrade.ts';
+import { assertRequestIsFresh } from '../../stalls.ts';
 import { isOnHaNetwork, isOnline } from '../views.ts';
 
-export function servePowerRequests(options: {
-  readonly peer: Peer;
-  readonly storage: Pick<StorageCatalog, 'importEntries' | 'exportEntries' | 'vm'>;
-  readonly upgrade: Pick<Upgrade, 'level'>;
-  readonly ha: Ha;
-  readonly runner: Runner;
-  readonly clock: Clock;
-  readonly timings: Timings;
-}): void {
-  const { storage, ha, runner, clock, timings } = options;
-  const peer = typedPeer<ManagerMessages>(options.peer);
+export function servePowerRequests(context: HostContext): void {
+  const { storage, ha, runner, timings } = context;
+  const peer = typedPeer<ManagerMessages>(context.peer);
   const self = peer.self;
 
-  peer.on('manager.start', (from, { vm, knowledge }, _payload, reply) => {
-    // After a stall, drop queued requests: the caller may have retried elsewhere.
-    if (ha.hasStalledSince(clock.now())) {
-      reply.fail(new HoldfastError('unreachable', `The daemon of ${self} was stalled; try again`));
-      return;
-    }
+  peer.serve('manager.start', async ({ vm, knowledge }, { from, isAwaited }) => {
+    assertRequestIsFresh(context);
     storage.importEntries(knowledge);
     // The runner lists the VM before this handler returns, so of two rivals that arrive at once, the second is refused.
-    const refusal = options.upgrade.level >= 2 ? ha.ruleRefusal(vm) : null;
+    const refusal = context.upgrade.level >= 2 ? ha.ruleRefusal(vm) : null;
     if (refusal !== null) {
       const text = `VM ${storage.vm(vm)?.name ?? vm} cannot start on ${self}: ${refusal}`;
-      reply.fail(new HoldfastError('rule-violation', text));
-      return;
+      throw new HoldfastError('rule-violation', text);
     }
     const isRequester = (one: HaHostView) => one.host === from && isOnHaNetwork(one, timings);
-    const isWanted = () => from === self || (reply.isAwaited() && ha.hosts().some(isRequester));
-    runner.start(vm, { byHa: false, isWanted }).then((epoch) => reply.ok(epoch), failing(reply));
+    const isWanted = () => from === self || (isAwaited() && ha.hosts().some(isRequester));
+    return await runner.start(vm, { byHa: false, isWanted });
   });
 
-  peer.on('manager.makeWay', (_from, { vm }, _payload, reply) => {
-    const answer = () => reply.ok({ vm, knowledge: storage.exportEntries(vm) });
-    runner.operations.makeWay(vm, 'start').then(answer, failing(reply));
+  peer.serve('manager.makeWay', async ({ vm }) => {
+    await runner.operations.makeWay(vm, 'start');
+    return { vm, knowledge: storage.exportEntries(vm) };
   });
 
-  peer.on('manager.stop', (_from, { vm, force }, _payload, reply) => {
-    const answer = () => reply.ok(runner.isHere(vm) ? 'stopping' : 'off');
-    runner.stopVm(vm, { force }).then(answer, failing(reply));
+  peer.serve('manager.stop', async ({ vm, force }) => {
+    await runner.stopVm(vm, { force });
+    return runner.isHere(vm) ? 'stopping' : 'off';
   });
 
-  peer.on('manager.keepOff', (_from, { vm, epoch }, _payload, reply) => {
-    runner.keepOff(vm, epoch).then(() => reply.ok(null), failing(reply));
-  });
+  peer.serve('manager.keepOff', ({ vm, epoch }) => runner.keepOff(vm, epoch));
 
   runner.onUnrecorded(async (vm, epoch) => {
     for (const { host } of ha.hosts().filter((one) => one.host !== self && isOnline(one))) {

@@ -9,22 +9,21 @@ import { asHoldfastError, HoldfastError, isError } from '../../../model/errors.t
 import { drainText } from '../../../model/ha/drain.ts';
 import { footprintText, hypervisorOf } from '../../../model/ha/footprint.ts';
 import type { Epoch, HostId, VmId } from '../../../model/ids.ts';
-import type { Timings } from '../../../model/limits.ts';
 import { checkpointOf } from '../../../model/snapshots/saved-memory.ts';
 import { imageProblem, isNotProbed, noAccessText } from '../../../model/storage/problem.ts';
 import { unmetRequirement, unmetText } from '../../../model/vm/capabilities.ts';
 import { assertNoTemplate } from '../../../model/vm/template.ts';
 import { imagesOf, requirementsOf } from '../../../model/vm/vm.ts';
-import type { Peer } from '../../../peer/peer.ts';
 import { type TypedPeer, typedPeer } from '../../../peer/typed-peer.ts';
-import { type Clock, pause } from '../../../ports/clock.ts';
-import type { Runner } from '../../../runner/api.ts';
-import type { StorageAccess, StorageCatalog, VmView } from '../../../storage/api/storage.ts';
+import { pause } from '../../../ports/clock.ts';
+import type { VmView } from '../../../storage/api/storage.ts';
 import type { AdmissionControl, AdmittedStart, Placement } from '../../capacity/admission.ts';
+import type { VmContext } from '../../context/vm.ts';
 import type { ManagerMessages } from '../../messages.ts';
-import { assertAccessible, type InUseChecks } from '../in-use.ts';
+import { assertAwakeSince } from '../../stalls.ts';
+import { assertAccessible } from '../in-use.ts';
 import type { VmInfo } from '../info.ts';
-import { isOnline, type VmViews } from '../views.ts';
+import { isOnline } from '../views.ts';
 
 const responseTimeoutMs = haLimits.longestStartMs;
 /** A resume is given the time to load its memory at this speed. */
@@ -33,31 +32,19 @@ const firstProbeWaitMs = 4000;
 /** An operation that has waited on a third host may take the lock before the start does. */
 const maxLockAttempts = 5;
 
-interface VmPowerOptions {
-  readonly peer: Peer;
-  readonly storage: StorageAccess & StorageCatalog;
-  readonly ha: Ha;
-  readonly runner: Pick<Runner, 'isHere'>;
-  readonly views: VmViews;
-  readonly inUse: InUseChecks;
-  readonly admission: AdmissionControl;
-  readonly clock: Clock;
-  readonly timings: Timings;
-  /** Throws if this host has stalled since. */
-  readonly assertAwakeSince: (atMs: number) => void;
-}
-
 export class VmPower {
-  readonly #options: VmPowerOptions;
+  readonly #context: VmContext;
+  readonly #admission: AdmissionControl;
   readonly #peer: TypedPeer<ManagerMessages>;
 
-  constructor(options: VmPowerOptions) {
-    this.#options = options;
-    this.#peer = typedPeer<ManagerMessages>(options.peer);
+  constructor(context: VmContext, admission: AdmissionControl) {
+    this.#admission = admission;
+    this.#context = context;
+    this.#peer = typedPeer<ManagerMessages>(context.peer);
   }
 
-  async start(nameOrId: string, on: HostId | undefined): Promise<VmInfo> {
-    const { ha, views, inUse, admission } = this.#options;
+  async start(nameOrId: string, on?: HostId): Promise<VmInfo> {
+    const { ha, views, inUse } = this.#context;
     const view = views.find(nameOrId);
     assertNoTemplate(view.spec);
     const at = views.running(view);
@@ -74,7 +61,7 @@ export class VmPower {
     }
     await this.#awaitFirstProbes(view);
     if (on !== undefined)
-      return this.#startOn(view.vm, on, admission.isOn ? await this.#admit(view, on) : null);
+      return this.#startOn(view.vm, on, this.#admission.isOn ? await this.#admit(view, on) : null);
     // A host refuses the VM if it has just admitted a rival that this host does not know of yet, or if its
     // processor cannot continue from the VM's saved memory.
     const refusing: HostId[] = [];
@@ -83,7 +70,7 @@ export class VmPower {
     for (;;) {
       const best = place([]);
       if (best === null) throw refusal ?? withDrains(noHost(view, ha), ha);
-      const admitted = admission.isOn ? await this.#admit(view, best, place) : null;
+      const admitted = this.#admission.isOn ? await this.#admit(view, best, place) : null;
       const target = admitted?.host ?? best;
       try {
         return await this.#startOn(view.vm, target, admitted);
@@ -98,7 +85,7 @@ export class VmPower {
 
   /** A storage that was added a moment ago, or a host that has just started, has no result to report yet. */
   async #awaitFirstProbes({ spec }: VmView): Promise<void> {
-    const { ha, clock } = this.#options;
+    const { ha, clock } = this.#context;
     const images = imagesOf(spec.disks);
     const isPending = ({ offer }: Target): boolean => {
       const found = imageProblem(images, offer?.storages);
@@ -124,13 +111,13 @@ export class VmPower {
   }
 
   async #askToStart(vm: VmId, target: HostId, attempt = 1): Promise<Epoch> {
-    const { views, inUse } = this.#options;
+    const { views, inUse } = this.#context;
     const { lock } = views.find(vm);
     try {
       if (lock.holder !== null && lock.use === 'serve') await this.#makeWay(vm, lock.holder);
       await inUse.assertNotExported(views.find(vm));
-      const request = { vm, knowledge: this.#options.storage.exportEntries(vm) };
-      const saved = checkpointOf(this.#options.storage.vm(vm)?.spec ?? {});
+      const request = { vm, knowledge: this.#context.storage.exportEntries(vm) };
+      const saved = checkpointOf(this.#context.storage.vm(vm)?.spec ?? {});
       const timeoutMs =
         responseTimeoutMs + Math.ceil((saved?.sizeBytes ?? 0) / slowestLoadBytesPerMs);
       return await this.#peer.ask(target, 'manager.start', request, timeoutMs);
@@ -144,7 +131,7 @@ export class VmPower {
 
   /** If the holder is down or of an older release, the lock alone decides. */
   async #makeWay(vm: VmId, holder: HostId): Promise<void> {
-    const { ha, storage } = this.#options;
+    const { ha, storage } = this.#context;
     if (!ha.hosts().some((one) => one.host === holder && isOnline(one))) return;
     try {
       const { knowledge } = await this.#peer.ask(
@@ -161,12 +148,12 @@ export class VmPower {
   }
 
   async #admit(view: VmView, host: HostId, place?: Placement): Promise<AdmittedStart> {
-    const { admission, ha, clock, assertAwakeSince } = this.#options;
+    const { ha, clock } = this.#context;
     const askedAtMs = clock.now();
     let admitted: AdmittedStart | undefined;
     try {
-      admitted = await admission.admit(view, host, place);
-      assertAwakeSince(askedAtMs);
+      admitted = await this.#admission.admit(view, host, place);
+      assertAwakeSince(this.#context, askedAtMs);
       return admitted;
     } catch (error) {
       admitted?.end(false);
@@ -177,7 +164,7 @@ export class VmPower {
 
   /** Returns a VM whose guest `host` has just launched. That host's VM list may still say `starting`, or lack the VM. */
   #started(vm: VmId, host: HostId, epoch: Epoch): VmInfo {
-    const { views } = this.#options;
+    const { views } = this.#context;
     const { suspended: _, ...info } = views.again(vm);
     const guest = views.running(views.find(vm))?.guest;
     const isReported = guest !== undefined && guest.epoch >= epoch && guest.state !== 'starting';
@@ -189,15 +176,15 @@ export class VmPower {
   }
 
   async stop(nameOrId: string, force: boolean): Promise<VmInfo> {
-    const { storage, ha, runner, views, clock, timings, assertAwakeSince } = this.#options;
+    const { storage, ha, runner, views, clock, timings } = this.#context;
     const { vm } = views.find(nameOrId);
-    this.#options.admission.forget(vm);
+    this.#admission.forget(vm);
     let deadlineMs = Number.POSITIVE_INFINITY; // set at the first failure: a guest may take long before that
     let isCaughtUp = false;
     let mayBeStopped = false; // a host was asked to stop the VM, and the outcome is unknown
     const askedAtMs = clock.now();
     for (;;) {
-      assertAwakeSince(askedAtMs); // the VM may have been stopped and started again since
+      assertAwakeSince(this.#context, askedAtMs); // the VM may have been stopped and started again since
       const view = views.find(vm);
       const at = views.running(view);
       // HA may be trying to start the VM. Any host can record that it is to stay off.
@@ -236,7 +223,7 @@ export class VmPower {
 
   /** Whether HA was starting the VM on another host when `at` stopped it. Then it must be stopped there, too. */
   #isStartedElsewhere(vm: VmId, at: HostId): boolean {
-    const { storage, views } = this.#options;
+    const { storage, views } = this.#context;
     const view = storage.vm(vm);
     const { holder = null, use } = view?.lock ?? {};
     if (holder !== null && holder !== at && use !== 'repair') return true;
@@ -247,14 +234,14 @@ export class VmPower {
   /** Has another host record a power-off that `at` cannot record, because `at` may be shut down next. That succeeds
    * once the lease of `at` has expired. Returns whether the power-off is recorded. */
   async #recordElsewhere(vm: VmId, at: HostId): Promise<boolean> {
-    const { ha, clock, timings, assertAwakeSince } = this.#options;
+    const { ha, clock, timings } = this.#context;
     const askedAtMs = clock.now();
     const deadlineMs = askedAtMs + 2 * timings.leaseDurationMs;
     let isHeld = true;
     while (isHeld && !this.#isStartedElsewhere(vm, at) && clock.now() <= deadlineMs) {
       isHeld = false;
       for (const { host } of ha.hosts().filter((one) => one.host !== at && isOnline(one))) {
-        assertAwakeSince(askedAtMs);
+        assertAwakeSince(this.#context, askedAtMs);
         try {
           await this.#peer.ask(host, 'manager.stop', { vm, force: true }, responseTimeoutMs);
           return true;
@@ -271,12 +258,12 @@ export class VmPower {
   #notRunning(view: VmView): HoldfastError {
     const { holder } = view.lock;
     // The record alone tells whether it is off, whatever has become of its disks.
-    const record = this.#options.storage.accessibility([view.vm], 'namespace').get(view.vm);
+    const record = this.#context.storage.accessibility([view.vm], 'namespace').get(view.vm);
     if (view.spec.protected && record?.accessible === false) {
       const text = `VM ${view.name} cannot be marked as powered off now, so HA may restart it`;
       return new HoldfastError('inaccessible', `${text}: ${record.text}`);
     }
-    if (this.#options.views.powerWhenNotRunning(view) === 'off') {
+    if (this.#context.views.powerWhenNotRunning(view) === 'off') {
       return new HoldfastError('not-running', `VM ${view.name} is not running`);
     }
     const text =

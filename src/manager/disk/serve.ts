@@ -1,30 +1,44 @@
-// `disk serve --snapshot`: exports a disk as a snapshot has it, read-only, from the host that runs the VM, or from any
-// host if it is off.
+// `disk serve`: exports a disk of a VM that is off. With `--snapshot` the export is read-only, and the VM may run here.
 
 import { HoldfastError } from '../../model/errors.ts';
-import type { HostId } from '../../model/ids.ts';
 import { readySnapshot } from '../../model/snapshots/chain.ts';
-import type { Runner } from '../../runner/api.ts';
-import type {
-  StorageCatalog,
-  StorageInventory,
-  StorageMetadata,
-  VmView,
-} from '../../storage/api/storage.ts';
-import { assertReadable, type InUseChecks } from '../vm/in-use.ts';
-import type { VmViews } from '../vm/views.ts';
+import { rbdDisks } from '../../model/vm/vm.ts';
+import type { VmView } from '../../storage/api/storage.ts';
+import type { VmContext } from '../context/vm.ts';
+import { assertReadable } from '../vm/in-use.ts';
+import { assertObjectDisk } from '../vm/spec.ts';
 import { type DiskService, type DiskServiceRequest, recordExport } from './export.ts';
 
-interface Options {
-  readonly self: HostId;
-  readonly storage: StorageCatalog & StorageInventory & StorageMetadata;
-  readonly runner: Pick<Runner, 'snapshots'>;
-  readonly views: Pick<VmViews, 'running'>;
-  readonly inUse: InUseChecks;
+/** Rejects with `already-running` or `lock-held` if the VM is not powered off. */
+export async function serveDisk(
+  context: VmContext,
+  nameOrId: string,
+  request: DiskServiceRequest,
+): Promise<DiskService> {
+  const { storage, views, inUse, diskServices } = context;
+  await storage.caughtUp(); // a host that has just started may not know that the VM was powered on
+  const view = views.find(nameOrId);
+  const { snapshot } = request;
+  if (snapshot !== undefined) {
+    return serveSnapshot(context, view, { ...request, snapshot });
+  }
+  const isImage = rbdDisks(view.spec.disks).some(({ name }) => name === request.disk);
+  if (!isImage) assertObjectDisk(view, request.disk);
+  const at = views.running(view);
+  if (at !== null && !(await inUse.isOffUnrecorded(view, at))) {
+    throw new HoldfastError(
+      'already-running',
+      `VM ${view.name} is ${at.guest.state} on ${at.host}; a disk is served only while its VM is off`,
+    );
+  }
+  await inUse.assertNotExported(view);
+  inUse.assertNotProtected(view);
+  assertReadable(storage, view, request.disk);
+  return diskServices.serve(view, request);
 }
 
-export async function serveSnapshot(
-  { self, storage, runner, views, inUse }: Options,
+async function serveSnapshot(
+  { self, storage, runner, views, inUse }: VmContext,
   view: VmView,
   request: DiskServiceRequest & { readonly snapshot: string },
 ): Promise<DiskService> {

@@ -1,0 +1,60 @@
+// What the manager gets from its host. Each part takes one of three contexts, which extend each other: this one, vm.ts,
+// or manager.ts. A part that a context contains takes the one before.
+
+import type { Ha } from '../../ha/api.ts';
+import type { Emit } from '../../model/events.ts';
+import type { HostId } from '../../model/ids.ts';
+import type { Timings } from '../../model/limits.ts';
+import type { ClusterSettings } from '../../model/settings/settings.ts';
+import type { Peer } from '../../peer/peer.ts';
+import type { HostPorts } from '../../ports/ports.ts';
+import type { Runner } from '../../runner/api.ts';
+import type { CopyExport } from '../../storage/api/export-copy.ts';
+import type { Storage } from '../../storage/api/storage.ts';
+import type { ExportDisks } from '../ceph/image-exports.ts';
+import type { EventLog } from '../history/event-log.ts';
+import type { Policies } from '../policy/api.ts';
+import type { Upgrade } from '../settings/upgrade.ts';
+
+type Ports = Pick<
+  HostPorts,
+  'clock' | 'random' | 'log' | 'guests' | 'consoles' | 'ceph' | 'repositories' | 'webhookSender'
+>;
+
+export interface HostContext extends Ports {
+  readonly self: HostId;
+  readonly cluster: string;
+  readonly timings: Timings;
+  readonly events: EventLog;
+  readonly emit: Emit;
+  /** This host's peer on the HA network. */
+  readonly peer: Peer;
+  readonly storagePeer: Peer;
+  /** Both, in the order of preference. */
+  readonly peers: readonly Peer[];
+  readonly storage: Storage;
+  readonly runner: Runner;
+  readonly ha: Ha;
+  readonly settings: ClusterSettings;
+  readonly upgrade: Upgrade;
+  readonly policies: Policies;
+  readonly exportDisks: ExportDisks;
+  readonly copyExport: CopyExport;
+  /** All hosts of the cluster, this one included. HA knows them only once it has started. */
+  readonly members: () => readonly HostId[];
+  readonly isWitness: (host: HostId) => boolean;
+  /** Whether no host could ever join again without this one. */
+  readonly isLastIssuer: (host: HostId) => boolean;
+  /** The hosts that have the key of the cluster CA; null if the cluster has no CA. */
+  readonly caKeyHolders: () => readonly HostId[] | null;
+  readonly removeHost: (host: HostId) => Promise<void>;
+  /** Since when this host listens to the others. */
+  readonly upSinceMs: () => number;
+  /** Calls back when the daemon stops. The runner and the store stay up until the result has settled. */
+  readonly onStop: (stop: () => void | Promise<void>) => void;
+}
+
+/** For a part that logs under its own name. */
+export function loggingAs<Context extends HostContext>(context: Context, name: string): Context {
+  return { ...context, log: context.log.child(name) };
+}

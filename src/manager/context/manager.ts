@@ -1,0 +1,30 @@
+// The context of a feature: the host, and all parts of the manager that features share.
+
+import { AdmissionControl } from '../capacity/admission.ts';
+import { createCaptures } from '../capture/captures.ts';
+import { Forwarding } from '../forward/forwarding.ts';
+import { createStatus } from '../status.ts';
+import { TaskDispatcher } from '../tasks/dispatcher.ts';
+import { createVmChanges } from '../vm/change.ts';
+import { createVmCreation } from '../vm/create.ts';
+import { VmPower } from '../vm/power/power.ts';
+import type { HostContext } from './host.ts';
+import { createVmContext } from './vm.ts';
+
+export type ManagerContext = ReturnType<typeof createManagerContext>;
+
+export function createManagerContext(host: HostContext) {
+  const context = createVmContext(host);
+  const admission = new AdmissionControl(context);
+  return {
+    ...context,
+    ...createStatus(context),
+    admission,
+    power: new VmPower(context, admission),
+    creation: createVmCreation(context),
+    changes: createVmChanges(context),
+    captures: createCaptures(context),
+    dispatcher: new TaskDispatcher(context),
+    forwarding: new Forwarding(context),
+  };
+}

@@ -1,0 +1,26 @@
+// The context of the parts that look at VMs.
+
+import { createDiskServices } from '../disk/export.ts';
+import { IdentityClaims } from '../identity/claims.ts';
+import { Tasks } from '../tasks/tasks.ts';
+import { createVmImports } from '../vm/import.ts';
+import { createInUseChecks } from '../vm/in-use.ts';
+import { createVmViews } from '../vm/views.ts';
+import type { HostContext } from './host.ts';
+import { loggingAs } from './host.ts';
+
+export type VmContext = ReturnType<typeof createVmContext>;
+
+export function createVmContext(host: HostContext) {
+  const diskServices = createDiskServices(loggingAs(host, 'disks'));
+  const views = createVmViews(host, diskServices);
+  return {
+    ...host,
+    diskServices,
+    views,
+    inUse: createInUseChecks(host, views),
+    identities: new IdentityClaims(host),
+    imports: createVmImports(host),
+    tasks: new Tasks(host),
+  };
+}

@@ -1,0 +1,140 @@
+// The requests that create, show, change, power and remove a VM. They take its name or id, and throw `unknown-vm`.
+
+import { collect, inSlices } from '../../ha/capacity/slices.ts';
+import { HoldfastError } from '../../model/errors.ts';
+import { readRestartReason, restartKey } from '../../model/ha/restart.ts';
+import type { VmId } from '../../model/ids.ts';
+import { isDisarmed } from '../../model/settings/settings.ts';
+import { diskHistoryLevel } from '../../model/snapshots/disk-history.ts';
+import type { Boot } from '../../model/vm/vm.ts';
+import { runnerService } from '../../model/vm/vm.ts';
+import type { VmView } from '../../storage/api/storage.ts';
+import type { ManagerContext } from '../context/manager.ts';
+import { runThere } from '../forward/forwarding.ts';
+import { routedRemove, routedShow, routedStop } from '../forward/special-cases.ts';
+import { sortedByName } from '../name-order.ts';
+import type { VmDetail } from '../replies.ts';
+import type { VmRequest } from '../requests.ts';
+import { createSuspension } from '../saved-memory/suspension.ts';
+import { specCheck, type VmCondition } from './condition.ts';
+import { createLiveChanges } from './devices/live-change.ts';
+import { IdempotentCreation } from './idempotency.ts';
+import { finishedImport } from './import.ts';
+import type { VmInfo } from './info.ts';
+import { createVmControl } from './power/control.ts';
+import { servePowerRequests } from './power/power-server.ts';
+import { assertObjectDisk } from './spec.ts';
+
+export function createVmRequests(context: ManagerContext) {
+  const { clock, views, changes } = context;
+  const { routed } = context.forwarding;
+  const control = createVmControl(context);
+  const live = createLiveChanges(context, control);
+  const power = createSuspension(context);
+  const detail = (vm: string) => detailOf(context, views.find(vm));
+  servePowerRequests(context);
+
+  /** Returns the VM as it is after the work. */
+  async function after(
+    nameOrId: string,
+    work: (view: VmView) => Promise<unknown>,
+  ): Promise<VmInfo> {
+    const view = views.find(nameOrId);
+    await work(view);
+    return views.again(view.vm);
+  }
+
+  return {
+    ...creationRequests(context),
+    vms: () => sortedByName(views.infos()),
+    /** Like `vms`, but other work runs in between. */
+    listVms: async () => sortedByName(await inSlices(clock, collect(views.eachInfo()))),
+    vm: detail,
+    /** Like `vm`, but answered by a host that reaches the VM's objects if this one does not. */
+    showVm: routedShow(context, detail),
+    startVm: routed('startVm', power.start),
+    stopVm: routedStop(context, power.stop),
+    suspendVm: routed('suspendVm', power.suspend),
+    /** Shuts the guest down and starts the VM again, so that pending changes take effect. */
+    rebootVm: routed('rebootVm', (vm) => after(vm, (view) => control(view, 'reboot'))),
+    resetVm: routed('resetVm', (vm) => after(vm, (view) => control(view, 'reset'))),
+    changeVm: routed('changeVm', live.changeVm),
+    setCdromEjected: routed('setCdromEjected', live.setCdromEjected),
+    setBoot: routed('setBoot', (vm, boot: Boot, condition?: VmCondition) =>
+      after(vm, (view) => changes.setBoot(view, boot, condition)),
+    ),
+    setRequired: routed('setRequired', setRequired.bind(null, context)),
+    removeVm: routedRemove(context, removeVm.bind(null, context)),
+  };
+}
+
+function creationRequests({ storage, views, creation, imports, forwarding }: ManagerContext) {
+  const keys = new IdempotentCreation(storage);
+  const again = (vm: VmId) => views.again(vm);
+  const create = (request: VmRequest) =>
+    keys.once(request.idempotency, async () => again(await creation.create(request)), again);
+  const createOn = forwarding.offer('createVm', create);
+  return {
+    createVm: (request: VmRequest) =>
+      create(request).catch(async (error: unknown) =>
+        createOn(await forwarding.creatorAfter(error, request), request),
+      ),
+    /** Begins to create a VM whose disks the caller fills, on this machine. Resolves when they can be written. */
+    importVm(request: VmRequest) {
+      const begin = () => imports.begin((fill) => creation.create(request, fill));
+      return keys
+        .once(request.idempotency, begin, finishedImport)
+        .catch(async (error: HoldfastError) => {
+          throw runThere(error, await forwarding.creatorAfter(error, request));
+        });
+    },
+  };
+}
+
+/** Sets whether the VM needs this disk to be started and to be accessible. */
+async function setRequired(
+  { storage, views, upgrade }: ManagerContext,
+  nameOrId: string,
+  disk: string,
+  required: boolean,
+  condition?: VmCondition,
+): Promise<VmInfo> {
+  const view = views.find(nameOrId);
+  assertObjectDisk(view, disk);
+  if (!required && view.spec.snapshots && disk.startsWith('disk')) {
+    upgrade.require(diskHistoryLevel, 'An optional disk with snapshots');
+  }
+  await storage.changeSpec(view.vm, { disk, required }, specCheck(view.vm, condition));
+  return views.again(view.vm);
+}
+
+async function removeVm(
+  context: ManagerContext,
+  nameOrId: string,
+  condition?: VmCondition,
+): Promise<void> {
+  const { storage, runner, views, inUse, emit } = context;
+  const view = views.find(nameOrId);
+  const at = views.running(view);
+  // A power-off that cannot be recorded now may never be: the store decides whether the VM can be removed.
+  const isOff = at?.guest.state === 'stopping' && !view.accessible.accessible;
+  if (at !== null && !isOff && !(await inUse.isOffUnrecorded(view, at))) {
+    throw new HoldfastError('lock-held', `VM ${view.name} is ${at.guest.state} on ${at.host}`, {
+      todo: `Stop it first: \`holdfast vm stop ${view.name}\`.`,
+    });
+  }
+  await inUse.assertNotExported(view);
+  inUse.assertNotProtected(view);
+  await runner.diskMoves.collect(view.vm);
+  await storage.removeVm(view.vm, specCheck(view.vm, condition));
+  emit('vm.removed', `VM ${view.name} was removed`, { vm: view.vm, name: view.name });
+}
+
+function detailOf({ storage, views, settings, clock }: ManagerContext, view: VmView): VmDetail {
+  const { values } = storage.getMetadata(runnerService, restartKey, [view.vm]);
+  const restart = readRestartReason(values[0]?.value);
+  const vm = views.info(view);
+  const isAtRisk = vm.protection.status === 'protected' && isDisarmed(settings, clock.wallTime());
+  const note = vm.note ?? (isAtRisk ? 'HA is disarmed, and would not restart it' : null);
+  return { ...vm, note, restart, objects: storage.objects(view.vm) };
+}

@@ -1,0 +1,37 @@
+// A protocol whose requests may be repeated, and so can take whichever network reaches the host.
+
+import { HoldfastError, isError } from '../model/errors.ts';
+import type { HostId } from '../model/ids.ts';
+import type { Peer } from './api.ts';
+import type { MessageMap, TypedPeer } from './typed-peer.ts';
+import { typedPeer } from './typed-peer.ts';
+
+export class AnyNetwork<M extends MessageMap<M>> {
+  /** In the order of preference. */
+  readonly peers: readonly TypedPeer<M>[];
+
+  constructor(peers: readonly Peer[]) {
+    this.peers = peers.map((peer) => typedPeer<M>(peer));
+  }
+
+  reaches(host: HostId): boolean {
+    return this.peers.some((peer) => peer.isConnected(host));
+  }
+
+  readonly serve: TypedPeer<M>['serve'] = (...service) => {
+    for (const peer of this.peers) peer.serve(...service);
+  };
+
+  /** Rejects with the host's refusal, or with `unreachable` if it answers on no network. */
+  readonly ask: TypedPeer<M>['ask'] = async (host, ...request) => {
+    for (const peer of this.peers) {
+      if (!peer.isConnected(host)) continue;
+      try {
+        return await peer.ask(host, ...request);
+      } catch (error) {
+        if (!isError(error, 'timeout') && !isError(error, 'unreachable')) throw error;
+      }
+    }
+    throw new HoldfastError('unreachable', `${host} does not answer`);
+  };
+}
