@@ -10,7 +10,7 @@ const smallTail = 64;
 const maxRounds = 8;
 
 /** Rejects if anything fails. The caller must then dispose of the file. */
-export async function writeCheckpoint(options: {
+export async function writeCompacted(options: {
   readonly disk: LocalDisk;
   readonly name: string;
   readonly generation: number;

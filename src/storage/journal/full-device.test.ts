@@ -7,7 +7,7 @@ import { hostId } from '../../model/ids.ts';
 import { type JournalBounds, openJournal } from './journal.ts';
 
 // A sixteenth of the default sizes (8 MiB and 4 MiB).
-const bounds = { checkpointBytes: 512 * 1024, spareBytes: 256 * 1024 };
+const bounds = { compactionBytes: 512 * 1024, spareBytes: 256 * 1024 };
 
 /** A journal that keeps a single entry, and has its own space. */
 async function opened(bounds: Partial<JournalBounds> = {}) {
@@ -66,7 +66,7 @@ it('uses what is left of its own space where somebody has removed a part of it',
 });
 
 it('leaves no old journals behind where somebody has removed a part of its own space', async () => {
-  const { clock, disk, journal, entry, spare } = await opened({ checkpointBytes: 64 * 1024 });
+  const { clock, disk, journal, entry, spare } = await opened({ compactionBytes: 64 * 1024 });
   disk.files.delete(spare[0] as string);
   for (let count = 0; count < 2000; count += 1) {
     journal.append(entry, () => {});

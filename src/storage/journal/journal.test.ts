@@ -210,7 +210,7 @@ describe('loss of power', () => {
     await fc.assert(
       fc.asyncProperty(fc.integer(), fc.integer({ min: 0, max: 40 }), async (seed, appends) => {
         const random = new SeededRandom(seed);
-        const bench = new Bench({ checkpointBytes: 4096, checkpointFactor: 2, batchBytes: 600 });
+        const bench = new Bench({ compactionBytes: 4096, compactionFactor: 2, batchBytes: 600 });
         await bench.start();
         for (let run = 0; run < 3; run += 1) {
           for (let index = 0; index < appends; index += 1) {
@@ -237,7 +237,7 @@ describe('loss of power', () => {
         await bench.clock.run(2);
       }
     };
-    const bounds = { checkpointBytes: 2048, checkpointFactor: 1 };
+    const bounds = { compactionBytes: 2048, compactionFactor: 1 };
     const measure = new Bench(bounds);
     const cuts: number[] = [];
     measure.disk.fault = ({ kind, file, bytes }) => {
@@ -401,7 +401,7 @@ describe('damage', () => {
   it.each(['a', 'b'])(
     'of superblock copy %s is survived after the journal was compacted',
     async (copy) => {
-      const bench = new Bench({ checkpointBytes: 4096 });
+      const bench = new Bench({ compactionBytes: 4096 });
       await bench.start();
       await bench.putAll(100);
       expect(bench.journal.superblock.state.journalGeneration).toBeGreaterThan(2);
@@ -447,8 +447,8 @@ describe('damage', () => {
     expect(bench.journal.failure).toBe(error);
   });
 
-  it('finds out that it was removed also where a checkpoint has come first', async () => {
-    const bench = new Bench({ checkpointBytes: 2048, checkpointFactor: 1 });
+  it('finds out that it was removed also where a compaction has come first', async () => {
+    const bench = new Bench({ compactionBytes: 2048, compactionFactor: 1 });
     await bench.start();
     await bench.putAll(2);
     const { disk } = bench;
@@ -582,8 +582,8 @@ describe('a device that fails', () => {
     },
   );
 
-  it('full during a checkpoint: the old journal goes on, and the checkpoint is made later', async () => {
-    const bench = new Bench({ checkpointBytes: 2048, checkpointFactor: 1 });
+  it('full during a compaction: the old journal goes on, and the compaction is made later', async () => {
+    const bench = new Bench({ compactionBytes: 2048, compactionFactor: 1 });
     await bench.start();
     bench.disk.fault = ({ kind, file }) =>
       kind === 'write' && file === journalFile(folder, 2)
@@ -674,9 +674,9 @@ describe('a device that fails', () => {
   });
 });
 
-describe('a checkpoint', () => {
+describe('a compaction', () => {
   it('bounds the file, loses no append made meanwhile, and delays none for long', async () => {
-    const bench = new Bench({ checkpointBytes: 64 * 1024, checkpointFactor: 2, batchBytes: 4096 });
+    const bench = new Bench({ compactionBytes: 64 * 1024, compactionFactor: 2, batchBytes: 4096 });
     await bench.start();
     let slowestMs = 0;
     let acknowledged = 0;
@@ -693,7 +693,7 @@ describe('a checkpoint', () => {
     expect(acknowledged).toBe(3000);
     expect(bench.journal.superblock.state.journalGeneration).toBeGreaterThan(5);
     expect(bench.disk.usedBytes()).toBeLessThan(80 * 1024);
-    // An append waits at most for the sync of its own batch, two at the end of the checkpoint and one of the
+    // An append waits at most for the sync of its own batch, two at the end of the compaction and one of the
     // superblock.
     expect(slowestMs).toBeLessThan(4);
     bench.disk.cutPower();

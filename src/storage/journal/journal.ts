@@ -1,6 +1,6 @@
 // An append-only journal with group commit. It makes an acceptor's answer true after a crash. While one batch is being
 // written and synced, further entries collect for the next one, so many registers share one sync. Entries are opaque.
-// The owner keeps the state that they build, and must be able to list it (`live`) for a checkpoint. See
+// The owner keeps the state that they build, and must be able to list it (`live`) for a compaction. See
 // docs/internals/protocols/register.md, "The journal".
 //
 // This is not a log of operations: an entry that failed may still turn out to be durable. So repeating or keeping an
@@ -12,7 +12,7 @@ import type { Clock, Timer } from '../../ports/clock.ts';
 import { DiskError, type DiskFile } from '../../ports/disk.ts';
 import { syncFile } from '../../ports/disk-calls.ts';
 import { encodeBatch } from './batch.ts';
-import { writeCheckpoint } from './compaction.ts';
+import { writeCompacted } from './compaction.ts';
 import { damaged, fromDisk } from './disk-errors.ts';
 import { type Recovered, recover } from './recovery.ts';
 import { SpareSpace } from './spare-space.ts';
@@ -28,10 +28,10 @@ export interface EntrySource {
 }
 
 export interface JournalBounds {
-  /** A checkpoint is due when the file is larger than both this ... */
-  readonly checkpointBytes: number;
-  /** ... and this many times the size that the last checkpoint left. */
-  readonly checkpointFactor: number;
+  /** A compaction is due when the file is larger than both this ... */
+  readonly compactionBytes: number;
+  /** ... and this many times the size that the last compaction left. */
+  readonly compactionFactor: number;
   /** Size limit of one batch. A single larger entry makes a batch of its own. */
   readonly batchBytes: number;
   /** Space that the journal keeps for itself on its device. */
@@ -41,8 +41,8 @@ export interface JournalBounds {
 }
 
 const defaultBounds: JournalBounds = {
-  checkpointBytes: 8 * 1024 * 1024,
-  checkpointFactor: 4,
+  compactionBytes: 8 * 1024 * 1024,
+  compactionFactor: 4,
   batchBytes: 1024 * 1024,
   spareBytes: 4 * 1024 * 1024,
   spareAfterMs: 600_000,
@@ -172,17 +172,17 @@ class GroupCommitJournal implements Journal {
   /** When the batch in flight began, and how long the ones before it took. */
   #begunAtMs = 0;
   #lastCommitMs = 0;
-  /** The size that the last checkpoint left, and the size at which a failed checkpoint is tried again. */
+  /** The size that the last compaction left, and the size at which a failed compaction is tried again. */
   #baseBytes = 0;
   #retryBytes = 0;
-  /** Whether the device has been full since the last checkpoint. */
+  /** Whether the device has been full since the last compaction. */
   #isShort = false;
-  /** Entries that became durable since the present checkpoint began; null if there is none. */
+  /** Entries that became durable since the present compaction began; null if there is none. */
   #tail: Uint8Array[] | null = null;
-  #checkpoint: Promise<void> = Promise.resolve();
+  #compaction: Promise<void> = Promise.resolve();
   /** Resolves when the previous file has been put away. */
   #retired: Promise<void> = Promise.resolve();
-  /** Called when no batch is in flight, while the checkpoint holds the next one back. */
+  /** Called when no batch is in flight, while the compaction holds the next one back. */
   #idle: (() => void) | null = null;
   #held = false;
   #closing: (() => void) | null = null;
@@ -336,7 +336,7 @@ class GroupCommitJournal implements Journal {
     this.#lastCommitMs = Math.max(this.#clock.now() - this.#begunAtMs, this.#lastCommitMs / 2);
     if (this.#tail !== null) for (const one of batch.bytes) this.#tail.push(one);
     this.#settle(batch, null);
-    this.#considerCheckpoint();
+    this.#considerCompaction();
   }
 
   #settle(batch: Batch, error: HoldfastError | null): void {
@@ -357,17 +357,17 @@ class GroupCommitJournal implements Journal {
     return fromDisk(error, `writing ${journalFile(this.#at.folder, this.#generation)}`);
   }
 
-  #considerCheckpoint(): void {
-    const { checkpointBytes, checkpointFactor, spareBytes } = this.#bounds;
+  #considerCompaction(): void {
+    const { compactionBytes, compactionFactor, spareBytes } = this.#bounds;
     if (this.#tail !== null || this.#closing !== null || this.failure !== null) return;
     // On a device that stays full the journal lives on its spare space, so it must soon take back what it can.
     const dueBytes = this.#isShort
       ? this.#baseBytes + spareBytes / 4
-      : Math.max(checkpointBytes, checkpointFactor * this.#baseBytes);
+      : Math.max(compactionBytes, compactionFactor * this.#baseBytes);
     if (this.#offset < dueBytes) return;
     if (this.#offset < this.#retryBytes) return;
     this.#tail = [];
-    this.#checkpoint = this.#runCheckpoint().finally(() => {
+    this.#compaction = this.#runCompaction().finally(() => {
       this.#tail = null;
       this.#held = false;
       this.#idle = null;
@@ -376,14 +376,14 @@ class GroupCommitJournal implements Journal {
   }
 
   /** Never rejects. A failure before the switch leaves everything as it was. */
-  async #runCheckpoint(): Promise<void> {
+  async #runCompaction(): Promise<void> {
     this.#lastGeneration += 1;
     const generation = this.#lastGeneration;
     const name = journalFile(this.#at.folder, generation);
     const { disk, log } = this.#at;
     let written: { file: DiskFile; offset: number; sequence: number };
     try {
-      written = await writeCheckpoint({
+      written = await writeCompacted({
         disk,
         name,
         generation,
@@ -394,9 +394,9 @@ class GroupCommitJournal implements Journal {
         spare: this.#spare,
       });
     } catch (error) {
-      const { checkpointBytes, spareBytes } = this.#bounds;
-      this.#retryBytes = this.#offset + (this.#isShort ? spareBytes / 8 : checkpointBytes / 4);
-      log.warn('a checkpoint of the journal was aborted', { reason: String(error) });
+      const { compactionBytes, spareBytes } = this.#bounds;
+      this.#retryBytes = this.#offset + (this.#isShort ? spareBytes / 8 : compactionBytes / 4);
+      log.warn('a compaction of the journal was aborted', { reason: String(error) });
       await this.#spare.take(name).catch(() => {});
       return;
     }
@@ -438,7 +438,7 @@ class GroupCommitJournal implements Journal {
       .catch(() => {});
   }
 
-  /** Resolves when no batch is in flight; none begins until the checkpoint has ended. */
+  /** Resolves when no batch is in flight; none begins until the compaction has ended. */
   #hold(): Promise<void> {
     this.#held = true;
     if (!this.#inFlight) return Promise.resolve();
@@ -464,7 +464,7 @@ class GroupCommitJournal implements Journal {
   }
 
   async #finish(): Promise<void> {
-    await this.#checkpoint;
+    await this.#compaction;
     await this.#retired;
     await this.#spare.stop();
     this.#failQueue(stopped());

@@ -315,7 +315,7 @@ describe('changes of records', () => {
   it.each(['small files', 'large files'])(
     'keep each promise through crashes, full disks and compaction (%s)',
     async (kind) => {
-      const small = { checkpointBytes: 2048, checkpointFactor: 1, batchBytes: 1024 };
+      const small = { compactionBytes: 2048, compactionFactor: 1, batchBytes: 1024 };
       const counts = new Map<string, number>();
       for (let seed = 0; seed < Number(process.env['SEEDS'] ?? 150); seed += 1) {
         const bench = new Bench(`${kind} ${seed}`, kind === 'small files' ? small : {});

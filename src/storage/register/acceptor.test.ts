@@ -322,7 +322,7 @@ describe('learning', () => {
     expect(bench.after(5)).toEqual(['notVoter']);
   });
 
-  it('keeps forgotten ids through a checkpoint', async () => {
+  it('keeps forgotten ids through a compaction', async () => {
     const bench = await new Bench().start();
     bench.acceptor.forget(object, (error) => expect(error).toBe(null));
     // The journal is compacted at 8 MiB.

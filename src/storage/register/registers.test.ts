@@ -285,7 +285,7 @@ describe('the register is linearizable', () => {
   }, 120_000);
 
   it('with a journal that is compacted all the time', async () => {
-    const bounds = { checkpointBytes: 4096, checkpointFactor: 1, batchBytes: 2048 };
+    const bounds = { compactionBytes: 4096, compactionFactor: 1, batchBytes: 2048 };
     for (let seed = 2000; seed < 2040; seed += 1) {
       expect((await live({ seed, bounds })).problem, `seed ${seed}`).toBe(null);
     }
