@@ -36,10 +36,9 @@ export const haLimits = {
   /** How long the answer to any start is awaited at most. It exceeds the sum of the target's own limits for preparing,
    * launching and continuing the guest's process, so that the target reports the outcome. */
   longestStartMs: 120_000,
-  /** Timeout of `ha.canReach`, which is answered from memory. It is doubled, up to the second value, each time that a
+  /** Timeout of `ha.canReach`, which is answered from memory. It is doubled each time that a
    * host which may be needed has not answered in time: the network may be slow. */
-  reachTimeoutMs: 300,
-  reachTimeoutMaxMs: 1200,
+  reachTimeout: { minMs: 300, maxMs: 1200 },
   /** How long the answer to `ha.canReach` may be used. */
   reachFreshMs: 2000,
   /** Interval at which the master polls a proxy agent. */
@@ -71,8 +70,7 @@ export const haLimits = {
   dismissMs: 5000,
 
   /** Back-off after failed starts. */
-  retryMinMs: 1000,
-  retryMaxMs: 30_000,
+  retry: { minMs: 1000, maxMs: 30_000 },
   /** A guest counts as having exited soon if its last sign of life came less than this after its start. */
   settledMs: 60_000,
   /** The failed attempts of a VM that has run for this long are forgotten. A hang in its first minute is known by
@@ -84,8 +82,7 @@ export const haLimits = {
   saveRetryMs: 5000,
   /** After this many guests in a row that exited soon, the VM is in a crash loop and the back-off becomes long. */
   quickFailures: 3,
-  quickPauseMinMs: 30_000,
-  quickPauseMaxMs: 300_000,
+  quickPause: { minMs: 30_000, maxMs: 300_000 },
 
   /** A guest that hangs is restarted this often within `hungWindowMs`, and then left alone. */
   hungRestarts: 3,
@@ -95,8 +92,7 @@ export const haLimits = {
   hungTimeoutMs: 10_000,
 
   /** Back-off after failed writes of the protection state. */
-  protectRetryMinMs: 500,
-  protectRetryMaxMs: 8000,
+  protectRetry: { minMs: 500, maxMs: 8000 },
   protectTimeoutMs: 2000,
   /** Pause between two reports of the same VM to the same master. */
   reportAgainMs: 5000,

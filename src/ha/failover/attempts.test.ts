@@ -8,7 +8,7 @@ import { AttemptLog } from './attempts.ts';
 const v = vmId('v');
 const h1 = hostId('h1');
 const h2 = hostId('h2');
-const { forgetMs, quickPauseMinMs, saveRetryMs: saveAgainMs, settledMs, sweepMs } = haLimits;
+const { forgetMs, quickPause, saveRetryMs: saveAgainMs, settledMs, sweepMs } = haLimits;
 
 /** Lets `count` guests in a row end soon after their starts; returns the pauses. */
 function endings(log: AttemptLog, count: number): number[] {
@@ -20,8 +20,8 @@ function endings(log: AttemptLog, count: number): number[] {
 
 test('pauses begin with the third guest that ended soon, and grow', () => {
   expect(endings(new AttemptLog(), 5)).toEqual([
-    ...[0, 0, quickPauseMinMs],
-    ...[2 * quickPauseMinMs, 4 * quickPauseMinMs],
+    ...[0, 0, quickPause.minMs],
+    ...[2 * quickPause.minMs, 4 * quickPause.minMs],
   ]);
 });
 
@@ -31,7 +31,7 @@ test('the death of its host is not its guest’s doing, nor does it begin the co
   log.started(v, 10_000);
   expect(log.missing(v, 'host', 11_000)).toBe(0);
   log.started(v, 12_000);
-  expect(log.missing(v, 'guest', 13_000)).toBe(2 * quickPauseMinMs);
+  expect(log.missing(v, 'guest', 13_000)).toBe(2 * quickPause.minMs);
 });
 
 test('who has run for a minute begins anew', () => {
@@ -61,7 +61,7 @@ test('each change is recorded, once, again if it could not be, and the end of it
 test('what another master recorded is gone on with, and removed when the VM has run for long enough', () => {
   const log = new AttemptLog();
   log.load(v, { failed: 2, endedSoon: 3 }, 0);
-  expect([log.failed(v), log.missing(v, 'unknown', 1000)]).toEqual([2, quickPauseMinMs]);
+  expect([log.failed(v), log.missing(v, 'unknown', 1000)]).toEqual([2, quickPause.minMs]);
   log.startFailed(v, h1, 2000);
   expect(log.toSave(2000)).toEqual([{ vm: v, attempts: { failed: 3, endedSoon: 3 } }]);
   const running = new AttemptLog();

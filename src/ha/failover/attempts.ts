@@ -7,6 +7,7 @@
 import type { ProtectionState } from '../../model/ha/protection.ts';
 import { type Attempts, isInForce, noAttempts, type RestartError } from '../../model/ha/restart.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
+import { backoffMs } from '../../model/primitives/backoff.ts';
 import type { HaRules } from '../../model/vm/vm.ts';
 import { haLimits } from '../limits.ts';
 
@@ -123,7 +124,7 @@ export class AttemptLog {
     if (started ? loss !== 'guest' : loss === 'host') return 0;
     const over = row.attempts.endedSoon - haLimits.quickFailures;
     if (over < 0) return 0;
-    return Math.min(haLimits.quickPauseMaxMs, haLimits.quickPauseMinMs * 2 ** over);
+    return backoffMs(haLimits.quickPause, over);
   }
 
   /** The VM is no longer missing: a host runs it, or it should not run. */

@@ -228,7 +228,7 @@ describe('locks', () => {
     it.take('askLock');
     it.machine.lockAnswered(v, { ok: false, code: 'timeout', text: 'slow' }, 0);
     expect(it.waits()[0]).toContain('v retry');
-    expect(it.go(haLimits.retryMinMs).take('askLock')).toHaveLength(1);
+    expect(it.go(haLimits.retry.minMs).take('askLock')).toHaveLength(1);
   });
 
   test('voters never reached -> wait list without an alarm, until they say that the lock is free', () => {
@@ -249,7 +249,7 @@ describe('locks', () => {
     const it = new Bench().want(candidate('v', { isLastKnown: true }));
     it.machine.lockAnswered(v, { ok: false, code: 'inaccessible', text: 'no' }, 0);
     it.locks.set(v, { holder: h1, epoch: epoch(1), holderIs: 'elsewhere' });
-    it.go(haLimits.retryMinMs).lockAnswer(4000);
+    it.go(haLimits.retry.minMs).lockAnswer(4000);
     expect(it.waits()).toEqual(['v lock: the lease of h1 has not expired yet']);
   });
 
@@ -305,7 +305,7 @@ describe('accessibility', () => {
     expect(it.take('start')).toMatchObject([{ host: 'h2' }]);
     const other = new Bench().want(candidate('v')).lockAnswer(0).reachAnswer([]);
     expect(other.waits()).toEqual(['v storage: none of h1, h2 can reach all its objects']);
-    expect(other.go(haLimits.retryMinMs).lockAnswer(0).take('askReach')).toHaveLength(1);
+    expect(other.go(haLimits.retry.minMs).lockAnswer(0).take('askReach')).toHaveLength(1);
   });
 });
 
@@ -354,7 +354,7 @@ describe('placement', () => {
     it.rooms = [room('h1', 512), room('h2', 9000)];
     it.want(candidate('v')).lockAnswer(0).reachAnswer([h1], [h2]);
     expect(it.waits()[0]).toContain('v retry: h2 did not confirm in time');
-    expect(it.go(haLimits.retryMinMs).reachAnswer().take('start')).toMatchObject([{ host: 'h2' }]);
+    expect(it.go(haLimits.retry.minMs).reachAnswer().take('start')).toMatchObject([{ host: 'h2' }]);
   });
 
   test('in order of priority', () => {
@@ -522,14 +522,14 @@ describe('a start that fails', () => {
     expect(it.todo).toMatchObject([{ kind: 'start', host: 'h2' }]);
     it.startAnswer('path-unusable');
     expect(it.waits()).toEqual(['v retry: says path-unusable']);
-    expect(it.go(haLimits.retryMinMs / 2 - 1).todo).toEqual([]);
-    expect(it.go(haLimits.retryMinMs).reachAnswer().take('start')).toHaveLength(1);
+    expect(it.go(haLimits.retry.minMs / 2 - 1).todo).toEqual([]);
+    expect(it.go(haLimits.retry.minMs).reachAnswer().take('start')).toHaveLength(1);
   });
 
   test('for the lock -> waits for the lock, then asks', () => {
     const it = started().startAnswer('lock-held');
     expect(it.waits()).toEqual(['v lock: says lock-held']);
-    expect(it.go(haLimits.retryMinMs).take('askLock')).toHaveLength(1);
+    expect(it.go(haLimits.retry.minMs).take('askLock')).toHaveLength(1);
   });
 
   test('not protected -> dropped, and left alone until the directory has caught up', () => {
@@ -575,7 +575,7 @@ describe('a start that fails', () => {
       it.go(it.machine.nextWakeMs() - it.nowMs).reachAnswer();
     }
     pauses.forEach((pauseMs, index) => {
-      const wholeMs = Math.min(haLimits.retryMaxMs, 1000 * 2 ** index);
+      const wholeMs = Math.min(haLimits.retry.maxMs, 1000 * 2 ** index);
       expect(pauseMs).toBeGreaterThanOrEqual(wholeMs / 2);
       expect(pauseMs).toBeLessThanOrEqual(wholeMs);
     });
@@ -656,7 +656,7 @@ describe('a start that fails', () => {
     }
     expect(told).toEqual([h1, h2, h1, h2, h1, h2]);
     expect(pauses[0]).toBe(haLimits.settleMs + 1);
-    expect(pauses[5]).toBeGreaterThan(haLimits.retryMaxMs / 2 - 1);
+    expect(pauses[5]).toBeGreaterThan(haLimits.retry.maxMs / 2 - 1);
   });
 
   test('a target that reports it at last has not failed', () => {
@@ -713,7 +713,10 @@ describe('a guest that ends by itself', () => {
   });
 
   test('and can not be started where it was: elsewhere', () => {
-    const it = ended(new Bench()).startAnswer('guest-failed').go(haLimits.retryMaxMs).reachAnswer();
+    const it = ended(new Bench())
+      .startAnswer('guest-failed')
+      .go(haLimits.retry.maxMs)
+      .reachAnswer();
     expect(it.take('start')).toMatchObject([{ host: 'h2' }]);
   });
 });
@@ -734,7 +737,7 @@ describe('two hosts can not run it, the third can', () => {
     const told: HostId[] = [];
     for (let attempt = 0; attempt < 6; attempt += 1) {
       told.push(...it.todo.flatMap((one) => (one.kind === 'start' ? [one.host] : [])));
-      it.startAnswer('guest-failed').go(haLimits.retryMaxMs).reachAnswer();
+      it.startAnswer('guest-failed').go(haLimits.retry.maxMs).reachAnswer();
     }
     expect(told).toEqual([h2, h1, h3, h2, h1, h3]);
   });

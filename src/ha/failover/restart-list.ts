@@ -3,6 +3,7 @@
 // allows another start there. A VM for which there is no host moves to the wait list.
 
 import type { HostId, VmId } from '../../model/ids.ts';
+import { backoffMs } from '../../model/primitives/backoff.ts';
 import { noAccessText } from '../../model/storage/problem.ts';
 import type { LockStatus } from '../../storage/api/storage.ts';
 import { haLimits } from '../limits.ts';
@@ -153,7 +154,7 @@ export class RestartList {
     const vms = [...new Set(asked)];
     const hosts = capacities.map(({ host }) => host);
     const timeouts = Math.max(...toAsk.map(({ entry }) => entry.placement.reachTimeouts));
-    const timeoutMs = Math.min(haLimits.reachTimeoutMaxMs, haLimits.reachTimeoutMs * 2 ** timeouts);
+    const timeoutMs = backoffMs(haLimits.reachTimeout, timeouts);
     this.#context.outbox.push({ kind: 'askReach', question, vms, hosts, timeoutMs });
   }
 
@@ -236,7 +237,7 @@ export class RestartList {
     if (reach.hosts.size > 0 && silent.length === 0) return this.#noCapacity(listed, round);
     entry.placement.reach = null;
     if (silent.length > 0) entry.placement.reachTimeouts += 1;
-    const notBeforeMs = nowMs + haLimits.retryMinMs;
+    const notBeforeMs = nowMs + haLimits.retry.minMs;
     if (reach.hosts.size === 0) {
       const text = `none of ${capacities.map(({ host }) => host).join(', ')} can reach all its objects`;
       return this.#waitList.add(entry, { reason: 'storage', text, notBeforeMs }, nowMs);

@@ -138,7 +138,7 @@ export class StartOutcomes {
         placement.tried.set(target, Number.POSITIVE_INFINITY);
         return this.#waitList.add(entry, { reason: 'retry', text, freeLock }, nowMs);
       case 'lock-held': {
-        const queryAtMs = nowMs + haLimits.retryMinMs;
+        const queryAtMs = nowMs + haLimits.retry.minMs;
         return this.#waitList.add(
           entry,
           { reason: 'lock', text, queryAtMs, notBeforeMs: queryAtMs },

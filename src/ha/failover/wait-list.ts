@@ -3,6 +3,7 @@
 
 import type { WaitReason } from '../../model/ha/recovery.ts';
 import type { HostId } from '../../model/ids.ts';
+import { backoffMs, withJitter } from '../../model/primitives/backoff.ts';
 import type { Probe } from '../../ports/probe.ts';
 import type { Random } from '../../ports/random.ts';
 import type { LockStatus } from '../../storage/api/storage.ts';
@@ -83,14 +84,12 @@ export class WaitList {
     entry.reconsiderHosts();
     if (noAccess === null) placement.storageRounds += 1;
     const pauseMs =
-      noAccess === null ? this.backOffMs(placement.storageRounds) : haLimits.retryMinMs;
+      noAccess === null ? this.backOffMs(placement.storageRounds) : haLimits.retry.minMs;
     this.add(entry, { reason: 'storage', text, notBeforeMs: nowMs + pauseMs }, nowMs);
   }
 
-  /** Exponential back-off with jitter, between half and all of the delay, so that many VMs do not retry at once. */
   backOffMs(attempt: number): number {
-    const wholeMs = Math.min(haLimits.retryMaxMs, haLimits.retryMinMs * 2 ** (attempt - 1));
-    return wholeMs * (0.5 + this.#random.next() / 2);
+    return withJitter(backoffMs(haLimits.retry, attempt - 1), this.#random);
   }
 
   /** Returns why the VM need not wait any longer; null if it must, or is not waiting. `hasStorageChanged`: some object

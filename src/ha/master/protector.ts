@@ -6,6 +6,7 @@
 import { asHoldfastError } from '../../model/errors.ts';
 import type { ProtectionState } from '../../model/ha/protection.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
+import { backoffMs, withJitter } from '../../model/primitives/backoff.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { Log } from '../../ports/log.ts';
 import type { Probe } from '../../ports/probe.ts';
@@ -118,18 +119,14 @@ export class Protector {
       this.#log.info(`${name}: ${outcome}`, { vm, epoch });
     } else {
       pending.attempts += 1;
-      pending.dueMs = this.#clock.now() + this.#backOff(pending.attempts);
+      const delayMs = backoffMs(haLimits.protectRetry, pending.attempts - 1);
+      pending.dueMs = this.#clock.now() + withJitter(delayMs, this.#random);
       const isNew = pending.loggedProblem !== problem.message;
       pending.loggedProblem = problem.message;
       const text = `${name}: could not be protected yet: ${problem.message}`;
       this.#log[isNew ? 'warn' : 'debug'](text, { vm, epoch });
     }
     this.#onSettled();
-  }
-
-  #backOff(attempt: number): number {
-    const wholeMs = haLimits.protectRetryMinMs * 2 ** Math.min(attempt - 1, 10);
-    return Math.min(haLimits.protectRetryMaxMs, wholeMs) * (0.5 + this.#random.next() / 2);
   }
 }
 

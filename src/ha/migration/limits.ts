@@ -1,5 +1,7 @@
 // Limits and timeouts of the queue of migrations.
 
+import { backoffMs } from '../../model/primitives/backoff.ts';
+
 export const moveLimits = {
   /** Concurrent migrations from one host, and to one host. They share the storage network with the guests' disks. */
   perSource: 2,
@@ -30,9 +32,8 @@ export const moveLimits = {
 
   /** Attempts of a migration for a rule, a failback or balancing. An evacuation has no such limit. */
   attempts: 4,
-  /** The pause after a failure doubles from the first to the second of these. */
-  retryMinMs: 5000,
-  retryMaxMs: 300_000,
+  /** The pause after a failure. */
+  retry: { minMs: 5000, maxMs: 300_000 },
 
   /** Interval at which the master checks the rules of running VMs. */
   ruleCheckMs: 2000,
@@ -49,5 +50,5 @@ export const moveLimits = {
 } as const;
 
 export function retryPauseMs(failures: number): number {
-  return Math.min(moveLimits.retryMaxMs, moveLimits.retryMinMs * 2 ** (failures - 1));
+  return backoffMs(moveLimits.retry, failures - 1);
 }

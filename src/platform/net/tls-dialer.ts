@@ -5,6 +5,7 @@ import type { TcpNetConnectOpts } from 'node:net';
 import { connect, type SecureContext, type TLSSocket } from 'node:tls';
 import { parseAddress } from '../../model/address.ts';
 import type { HostId } from '../../model/ids.ts';
+import { backoffMs } from '../../model/primitives/backoff.ts';
 import type { Clock, Timer } from '../../ports/clock.ts';
 import type { Log } from '../../ports/log.ts';
 import type { Random } from '../../ports/random.ts';
@@ -130,9 +131,9 @@ export class TlsDialer {
     route.session = null;
     if (this.#options.isStopped()) return;
     if (!wasUp) this.#logFailure(route, reason);
-    const backoffMs = Math.min(maxRedialMs, minRedialMs * 2 ** Math.min(route.failures, 10));
+    const delayMs = backoffMs({ minMs: minRedialMs, maxMs: maxRedialMs }, route.failures);
     route.failures += 1;
-    this.#dialLater(route, route.isSlow ? slowRedialMs : backoffMs);
+    this.#dialLater(route, route.isSlow ? slowRedialMs : delayMs);
   }
 
   #logFailure(route: Route, reason: string): void {

@@ -4,6 +4,7 @@ import type { CaptureRequest, VmCapture } from '../../model/capture/capture.ts';
 import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
 import type { VmId } from '../../model/ids.ts';
 import { Control } from '../../model/operations/control.ts';
+import { backoffMs } from '../../model/primitives/backoff.ts';
 import { assertNotReverting } from '../../model/snapshots/chain.ts';
 import { rbdDisks } from '../../model/vm/vm.ts';
 import { pause } from '../../ports/clock.ts';
@@ -17,7 +18,7 @@ import type { SnapshotVm } from '../snapshots/participant.ts';
 import type { Snapshots } from '../snapshots/snapshots.ts';
 import { OpenView } from './open-capture.ts';
 
-const retryMs = 500;
+const retry = { minMs: 500, maxMs: 64_000 };
 /** After this time `close` resolves, and the rest is done in the background. */
 const closeTimeoutMs = 15_000;
 
@@ -139,7 +140,7 @@ export class Views {
         const text = `${entry.name}: a view will be removed later: ${String(error)}`;
         log[failures++ === 0 ? 'warn' : 'debug'](text, { vm: entry.vm });
       }
-      await pause(clock, retryMs * 2 ** Math.min(failures, 7));
+      await pause(clock, backoffMs(retry, failures));
     }
   }
 }

@@ -13,6 +13,7 @@ import { asHoldfastError } from '../../model/errors.ts';
 import type { EventType } from '../../model/events.ts';
 import type { WaitReason } from '../../model/ha/recovery.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
+import { backoffMs, withJitter } from '../../model/primitives/backoff.ts';
 import type { RestartPriority } from '../../model/vm/vm.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { Probe } from '../../ports/probe.ts';
@@ -114,7 +115,7 @@ export class PeerFailover {
     try {
       if (await this.#mayStart(one)) await this.#start(one);
     } catch (error) {
-      this.#later(one, 'retry', asHoldfastError(error, 'internal').message, haLimits.retryMinMs);
+      this.#later(one, 'retry', asHoldfastError(error, 'internal').message, haLimits.retry.minMs);
     }
     one.busy = false;
     // The case is not ended here: during the start, this host itself was the one that reported the VM as running.
@@ -167,7 +168,7 @@ export class PeerFailover {
       const error = asHoldfastError(thrown);
       this.#announce(one);
       const isOut = error.code === 'inaccessible';
-      const waitMs = isOut ? haLimits.slowPollMs : haLimits.retryMinMs;
+      const waitMs = isOut ? haLimits.slowPollMs : haLimits.retry.minMs;
       return this.#later(one, isOut ? 'storage' : 'retry', error.message, waitMs);
     }
     if (one.freeSinceMs !== null) return true;
@@ -211,12 +212,12 @@ export class PeerFailover {
     );
     if (code === 'lock-held') {
       one.freeSinceMs = null; // another peer was quicker
-      this.#later(one, 'lock', message, haLimits.retryMinMs);
+      this.#later(one, 'lock', message, haLimits.retry.minMs);
     } else {
       one.attempts += 1;
-      const wholeMs = Math.min(haLimits.retryMaxMs, haLimits.retryMinMs * 2 ** (one.attempts - 1));
+      const wholeMs = backoffMs(haLimits.retry, one.attempts - 1);
       const reason = code === 'no-capacity' ? 'capacity' : 'retry';
-      this.#later(one, reason, message, wholeMs * (0.5 + random.next() / 2));
+      this.#later(one, reason, message, withJitter(wholeMs, random));
     }
   }
 

@@ -4,6 +4,7 @@
 // docs/internals/protocols/register.md, "Finishing".
 
 import { type HostId, type ObjectId, revision, vmId } from '../../model/ids.ts';
+import { backoffMs } from '../../model/primitives/backoff.ts';
 import {
   joinedAtCreation,
   type Tombstone,
@@ -25,7 +26,7 @@ const emptyBoundMs = 60_000;
 
 const maxRunning = 16;
 const sweepMs = 100;
-const backOffMs = { least: 1000, most: 30_000 };
+const retry = { minMs: 1000, maxMs: 30_000 };
 
 interface Open {
   dueAtMs: number;
@@ -108,7 +109,7 @@ export function createFinisher(options: {
   function finished(object: ObjectId, entry: Open, outcome: Outcome): void {
     if (open.get(object) !== entry) return;
     entry.failures += 1;
-    const bound = Math.min(backOffMs.most, backOffMs.least * 2 ** Math.min(entry.failures - 1, 10));
+    const bound = backoffMs(retry, entry.failures - 1);
     const waitMs = outcome.status === 'failed' ? (outcome.remainingMs ?? 0) : 0;
     entry.dueAtMs = clock.now() + Math.max(waitMs, bound) * (1 + random.next() / 4);
     if (outcome.status !== 'failed') return;

@@ -7,9 +7,10 @@
 
 import type { HostId } from '../../model/ids.ts';
 import type { Timings } from '../../model/limits.ts';
+import { backoffMs } from '../../model/primitives/backoff.ts';
 import { majority, type Voter } from '../../model/record.ts';
 
-const backOffMs = { least: 10, most: 500 };
+const retry = { minMs: 10, maxMs: 500 };
 
 /** Recent duration of a batch in the host's journal, in milliseconds; null if the host is unreachable. */
 export type CommitMs = (host: HostId) => number | null;
@@ -45,7 +46,7 @@ export class VoterTimeouts {
   /** The longest wait before the next try of a change that has had `tries` tries. The first try may only have met the
    * promise of a change that is long over. A proposer that is faster twice is at work, and needs time to finish. */
   backOffMs(voters: readonly Voter[], tries: number): number {
-    const bound = Math.min(backOffMs.most, backOffMs.least * 2 ** Math.min(tries, 10));
+    const bound = backoffMs(retry, tries);
     return tries > 1 ? Math.max(bound, this.changeMs(voters)) : bound;
   }
 

@@ -9,6 +9,7 @@
 
 import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
 import type { HostId, StoreId, VmId } from '../../model/ids.ts';
+import { backoffMs } from '../../model/primitives/backoff.ts';
 import {
   components,
   type DiskRecord,
@@ -33,10 +34,8 @@ import {
  * its slot, up to `total`. */
 const maxRunning = { recent: 2, total: 8 };
 const recentMs = 60_000;
-/** After a repair, the lock is left to others for this long. The time doubles with each repair that changed nothing, up
- * to `maxBackoffMs`. */
-const cooldownMs = 10_000;
-const maxBackoffMs = 600_000;
+/** After a repair, the lock is left to others for this long. The time doubles with each repair that changed nothing. */
+const cooldown = { minMs: 10_000, maxMs: 600_000 };
 
 export interface OfflineRepair {
   start(): void;
@@ -208,7 +207,7 @@ class OfflineScheduler {
       .finally(() => {
         this.running.delete(vm.vm);
         this.cooldowns.delete(vm.vm);
-        this.cooldowns.set(vm.vm, clock.now() + cooldownMs);
+        this.cooldowns.set(vm.vm, clock.now() + cooldown.minMs);
         if (session.epoch !== null && !session.isInterrupted) this.backOff(vm);
         end();
       });
@@ -224,7 +223,7 @@ class OfflineScheduler {
     const fingerprint = this.fingerprintOf(vm);
     const last = this.backoffs.get(vm.vm);
     const repeats = last?.fingerprint === fingerprint ? last.repeats + 1 : 0;
-    const untilMs = this.options.clock.now() + Math.min(maxBackoffMs, cooldownMs * 2 ** repeats);
+    const untilMs = this.options.clock.now() + backoffMs(cooldown, repeats);
     this.backoffs.set(vm.vm, { fingerprint, repeats, untilMs });
   }
 

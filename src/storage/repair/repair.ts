@@ -6,6 +6,7 @@
 // It does no harm if hosts disagree on who is responsible or gone: each step is one change of the object's record.
 
 import type { ObjectId } from '../../model/ids.ts';
+import { backoffMs } from '../../model/primitives/backoff.ts';
 import {
   type Component,
   components,
@@ -245,8 +246,9 @@ class RepairScheduler implements RepairStatus {
     this.moveToBack(record.id, backoff);
     backoff.failures += 1;
     if (backoff.failures > failuresBeforeBackoff) {
-      const delayMs = timings.repairIntervalMs * 2 ** (backoff.failures - failuresBeforeBackoff);
-      backoff.notBeforeMs = clock.now() + Math.min(maxBackoffMs, delayMs);
+      const range = { minMs: timings.repairIntervalMs, maxMs: maxBackoffMs };
+      backoff.notBeforeMs =
+        clock.now() + backoffMs(range, backoff.failures - failuresBeforeBackoff);
     }
     const text = error instanceof Error ? error.message : String(error);
     // The step is retried indefinitely, so the same error is logged once.
