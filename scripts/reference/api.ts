@@ -1,12 +1,7 @@
-// docs/reference/api.md: the routes that the server registers, and the schemas that they declare.
+// docs/reference/api.md: the route table and its schemas.
 
-import type { FastifySchema } from 'fastify';
-import type { TSchema } from 'typebox';
-import { addRemoteAccess, type RemoteOptions } from '../../src/api/server/access/remote-access.ts';
-import { roleFor } from '../../src/api/server/access/route-roles.ts';
-import { createApp } from '../../src/api/server/app.ts';
-import { type Route, routesOf } from '../../src/api/server/openapi/route-list.ts';
-import { type ApiOptions, addRoutes } from '../../src/api/server/server.ts';
+import { type Route, routeList } from '../../src/api/routes/route-list.ts';
+import type { RouteKey } from '../../src/api/routes/table.ts';
 import { defaultSocket } from '../../src/cli/shell/context.ts';
 import {
   ApiTokenSchema,
@@ -70,7 +65,7 @@ const named = { ...requestTypes, ...replyTypes };
 const newVm = { name: 'web', memoryBytes: 2 ** 30, disks: [{ sizeBytes: 20 * 2 ** 30 }] };
 
 /** Each is checked against its route's schema. A route that is not here must accept an empty body or query. */
-const exampleInputs: Readonly<Record<string, object>> = {
+const exampleInputs: Partial<Record<RouteKey, object>> = {
   'POST /v1/vms': newVm,
   'POST /v1/imports': newVm,
   'GET /v1/backups': { repository: '/mnt/backup' },
@@ -152,29 +147,18 @@ const exampleParams: Readonly<Record<string, string>> = {
   ':object': 'web%2Fdisk0',
 };
 
-const titleOf = ({ method, url }: Route): string => `${method} ${url}`;
-
-/** Registers the real routes on an application that never listens, so no handler runs. */
-function registeredRoutes(): readonly Route[] {
-  const unused = { log: {}, manager: {}, hostCommands: {} } as ApiOptions;
-  const app = createApp(unused.log);
-  addRoutes(app, unused);
-  addRemoteAccess(app, { access: {} } as RemoteOptions, unused.manager, unused.log);
-  return routesOf(app);
-}
-
 function example(route: Route): string {
-  const { method, url, schema } = route;
-  const input = exampleInputs[titleOf(route)];
-  const expected = (schema.body ?? schema.querystring) as TSchema | undefined;
+  const { method, url, query, body } = route;
+  const input = exampleInputs[route.key];
+  const expected = body ?? query;
   const problems = expected === undefined ? [] : compileCheck(expected)(input ?? {});
   if (problems.length > 0)
-    throw new Error(`The example of ${titleOf(route)}: ${problemsText(problems)}`);
+    throw new Error(`The example of ${route.key}: ${problemsText(problems)}`);
   const path = url.startsWith('/v1/imports/')
     ? url.replace(':vm', '$id')
     : url.replace(/:\w+/g, (param) => exampleParams[param] ?? param);
   if (input === undefined) return `api ${method} ${path}`;
-  if (schema.body !== undefined) return `api ${method} ${path} --json '${JSON.stringify(input)}'`;
+  if (body !== undefined) return `api ${method} ${path} --json '${JSON.stringify(input)}'`;
   return `api ${method} '${path}?${new URLSearchParams({ ...input }).toString()}'`;
 }
 
@@ -194,7 +178,7 @@ function shape(
   ];
 }
 
-function reply({ returns }: FastifySchema): string[] {
+function reply({ reply: returns }: Route): string[] {
   if (returns === undefined) return ['Reply: `{}`.'];
   if (typeof returns === 'string') return [`Reply: ${returns.replace(/\.$/, '')}.`];
   if (Array.isArray(returns)) return shape('Reply', returns[0] as Schema, 'none', 'a list of ');
@@ -209,7 +193,7 @@ const conventionTexts = {
   'respond-async': '[`Prefer: respond-async`](../operating/api.md#tasks)',
 } as const;
 
-function conventions({ supports = [] }: FastifySchema): string {
+function conventions({ supports }: Route): string {
   const texts = Object.entries(conventionTexts).filter(([key]) =>
     supports.some((one) => one === key),
   );
@@ -217,16 +201,15 @@ function conventions({ supports = [] }: FastifySchema): string {
 }
 
 function routeSection(route: Route): string[] {
-  const { summary, details = '', querystring, body } = route.schema;
-  if (summary === undefined) throw new Error(`${titleOf(route)} has no summary in its schema`);
+  const { summary, details = '', query, body } = route;
   return [
-    `### ${titleOf(route)}`,
+    `### ${route.key}`,
     `${summary} ${details}`.trim(),
     details.includes('Connection: Upgrade') ? '' : block('sh', example(route)),
-    ...shape('Query', querystring as Schema | undefined, 'all'),
+    ...shape('Query', query as Schema | undefined, 'all'),
     ...shape('Body', body as Schema | undefined, route.method === 'PATCH' ? 'none' : 'all'),
-    ...reply(route.schema),
-    conventions(route.schema),
+    ...reply(route),
+    conventions(route),
   ];
 }
 
@@ -243,7 +226,6 @@ function typeSection(name: string): string[] {
 }
 
 export function apiPage(): string {
-  const routes = registeredRoutes();
   return page('HTTP API', 'src/api', [
     'Each host serves JSON over HTTP on a Unix socket (`api.socket` in its [configuration](configuration.md)), and answers for the part of the cluster that it can reach. Only the owner of the socket can open it, and may then do everything. With [remote access](../operating/remote-access.md), the same routes are served over HTTPS, and need a token with the role in the table. The examples use this shell function:',
     block(
@@ -260,14 +242,10 @@ export function apiPage(): string {
     ].join('\n'),
     table(
       ['Route', 'Role', 'Purpose'],
-      routes.map((route) => [
-        link(code(titleOf(route))),
-        roleFor(route.method, route.url),
-        route.schema.summary ?? '',
-      ]),
+      routeList.map((route) => [link(code(route.key)), route.role, route.summary]),
     ),
     '## Routes',
-    ...routes.flatMap(routeSection),
+    ...routeList.flatMap(routeSection),
     '## Types',
     ...Object.keys(named).flatMap(typeSection),
   ]);

@@ -2,7 +2,7 @@
 // half a reply, and then the host. The guests keep running under their guards, which is how the daemon is upgraded.
 
 import type { RemoteOptions } from '../api/server/access/remote-access.ts';
-import type { HostCommands } from '../api/server/cluster-routes.ts';
+import type { HostCommands } from '../api/server/cluster/host-handlers.ts';
 import { type ApiServer, serveApi } from '../api/server/server.ts';
 import type { Manager } from '../manager/api.ts';
 import { HoldfastError } from '../model/errors.ts';

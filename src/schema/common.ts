@@ -13,6 +13,9 @@ export type DeepReadonly<T> = T extends readonly (infer Item)[]
     ? { readonly [Key in keyof T]: DeepReadonly<T[Key]> }
     : T;
 
+/** The type of the values that a schema describes. */
+export type Infer<Schema extends TSchema> = DeepReadonly<Static<Schema>>;
+
 /** An unknown key is refused, never dropped: a mistyped `protcted: false` must not create a protected VM. */
 export const closed = <Properties extends TProperties>(
   properties: Properties,
@@ -98,4 +101,4 @@ export const ErrorSchema = closed({
   message: text('What happened. The wording may change between releases.'),
   todo: text('A hint on what to do; empty if there is none.'),
 });
-export type ErrorReply = DeepReadonly<Static<typeof ErrorSchema>>;
+export type ErrorReply = Infer<typeof ErrorSchema>;

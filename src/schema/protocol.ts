@@ -1,4 +1,4 @@
-// What a browser and a host agree on besides JSON schemas. It imports nothing, so that the web UI can bundle it.
+// What clients and hosts agree on besides JSON schemas. It imports nothing, so that a client loads no schema with it.
 //
 //   GET /v1/vms/:vm/console/websocket?lines=N   binary messages: serial output and input; text messages: SerialStatus
 //   GET /v1/vms/:vm/vnc/websocket               binary messages: RFB
@@ -7,6 +7,11 @@
 // WebSocket is open, an error closes it with 4000 plus the HTTP status as the code, and the message as the reason.
 
 export const csrfHeader = 'x-csrf-token';
+export const binaryType = 'application/octet-stream';
+
+/** What a client names in its `Upgrade` header to reach a VNC server, or a disk of an import. */
+export const vncProtocol = 'rfb';
+export const nbdProtocol = 'nbd';
 
 /** A login link is `https://HOST/#login=SECRET`. A browser never sends the fragment to a server. */
 export const loginFragment = '#login=';

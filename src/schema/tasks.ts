@@ -1,12 +1,12 @@
 // Schemas of tasks: long operations with their progress and result.
 
-import { type Static, Type } from 'typebox';
+import { Type } from 'typebox';
 import { taskStates } from '../model/operations/task.ts';
 import {
   closed,
-  type DeepReadonly,
   ErrorSchema,
   field,
+  type Infer,
   nullable,
   number,
   optional,
@@ -76,6 +76,8 @@ export const TaskPageSchema = closed({
   ),
 });
 
-export type TaskQuery = DeepReadonly<Static<typeof TaskQuerySchema>>;
-export type TaskReply = DeepReadonly<Static<typeof TaskSchema>>;
-export type TaskPageReply = DeepReadonly<Static<typeof TaskPageSchema>>;
+export type TaskQuery = Infer<typeof TaskQuerySchema>;
+export interface TaskReply<Result = unknown> extends Infer<typeof TaskSchema> {
+  readonly result: Result | null;
+}
+export type TaskPageReply = Infer<typeof TaskPageSchema>;

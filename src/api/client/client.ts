@@ -26,6 +26,7 @@ import type {
 import type { VmDetailReply, VmReply } from '../../schema/vm/vm.ts';
 import type { VmChangeBody } from '../../schema/vm/vm-change.ts';
 import type { VmRequestBody } from '../../schema/vm/vm-request.ts';
+import { type Call, requestOf } from '../routes/call.ts';
 import { type FollowOptions, readEvents } from './event-reader.ts';
 import { request } from './remote/transport.ts';
 import { followService, type ServeOptions } from './serve-client.ts';
@@ -63,7 +64,15 @@ export interface Precondition {
   etag: string;
 }
 
+export interface CallOptions {
+  readonly condition?: Precondition | undefined;
+  /** Sends a GET as a command, because it may take longer than a question may. */
+  readonly isSlow?: true;
+}
+
 export interface ApiClient {
+  /** A GET goes to one host after the other until one answers. A command goes to one host that answers, once. */
+  readonly call: Call<CallOptions>;
   /** Sends a GET to the first host that answers. For the modules in `client/`, like the next two. */
   ask<Reply>(path: string): Promise<Reply>;
   /** Sends a command to one host that answers, once. A null body sends none. */
@@ -204,6 +213,11 @@ export function createClient(sockets: readonly string[], options: ClientOptions 
   const policyPath = (name: string): string => `/v1/policies/${encodeURIComponent(name)}`;
   const vmPath = (nameOrId: string): string => `/v1/vms/${encodeURIComponent(nameOrId)}`;
   return {
+    call(route, ...rest) {
+      const { method, path, body = null } = requestOf(route, ...rest);
+      const { condition, isSlow } = rest[1] ?? {};
+      return method === 'GET' && !isSlow ? ask(path) : command(method, path, body, condition);
+    },
     ask,
     command,
     answeringSocket,

@@ -5,7 +5,8 @@ import type { IncomingMessage, OutgoingHttpHeaders } from 'node:http';
 import type { Socket } from 'node:net';
 import { buffer } from 'node:stream/consumers';
 import type { ErrorReply } from '../../schema/common.ts';
-import { type ConsoleReply, type LogReply, vncProtocol } from '../../schema/vm/console.ts';
+import { vncProtocol } from '../../schema/protocol.ts';
+import type { ConsoleReply, LogReply } from '../../schema/vm/console.ts';
 import { type ApiClient, ApiError } from './client.ts';
 import { request } from './remote/transport.ts';
 

@@ -1,45 +1,17 @@
 // The Fastify application without its routes: validation, error replies and keep-alives.
 
-import type { TypeBoxTypeProvider } from '@fastify/type-provider-typebox';
-import fastify, {
-  type FastifyBaseLogger,
-  type FastifyInstance,
-  type FastifyReply,
-  type RawReplyDefaultExpression,
-  type RawRequestDefaultExpression,
-  type RawServerDefault,
-} from 'fastify';
-import type { TSchema } from 'typebox';
+import fastify, { type FastifyInstance, type FastifyReply } from 'fastify';
 import { HoldfastError } from '../../model/errors.ts';
 import type { Log } from '../../ports/log.ts';
 import type { ErrorReply } from '../../schema/common.ts';
 import { compileCheck, problemsText } from '../../schema/problems.ts';
-import { addConventions } from './conventions/conventions.ts';
-import type { Convention } from './conventions/headers.ts';
+import { tokenOf } from './access/callers.ts';
+import { assertHeadersSupported } from './conventions/headers.ts';
 import { errorReply } from './error-replies.ts';
 import { createFailureLog } from './failure-log.ts';
 import { parseJsonExactly } from './json-body.ts';
-import { recordRoutes } from './openapi/route-list.ts';
 
-declare module 'fastify' {
-  /** docs/reference/api.md and the OpenAPI document are generated from these. */
-  interface FastifySchema {
-    /** What the route does, in one sentence. */
-    summary?: string;
-    details?: string;
-    /** The reply, a list of such, or a description if it is not JSON; absent: `{}`. */
-    returns?: TSchema | readonly [TSchema] | string;
-    supports?: readonly Convention[];
-  }
-}
-
-export type App = FastifyInstance<
-  RawServerDefault,
-  RawRequestDefaultExpression,
-  RawReplyDefaultExpression,
-  FastifyBaseLogger,
-  TypeBoxTypeProvider
->;
+export type App = FastifyInstance;
 
 const maxBodyBytes = 256 * 1024;
 /** Enough for the names of ten thousand VMs in a URL. */
@@ -57,10 +29,14 @@ export function createApp(log: Log, keepAliveMs = 5000): App {
         message: error.message,
         todo: '',
       }),
-  }).withTypeProvider<TypeBoxTypeProvider>();
+  });
   parseJsonExactly(app);
-  addConventions(app);
-  recordRoutes(app);
+  app.decorateRequest('user', {
+    getter() {
+      return tokenOf(this)?.user ?? null;
+    },
+  });
+  app.addHook('preValidation', async (request) => assertHeadersSupported(request));
   app.setValidatorCompiler(({ schema }) => {
     const check = compileCheck(schema);
     return (value: unknown) => {

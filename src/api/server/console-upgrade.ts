@@ -6,8 +6,7 @@ import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import { HoldfastError } from '../../model/errors.ts';
-import { nbdProtocol } from '../../schema/access/access.ts';
-import { vncProtocol } from '../../schema/vm/console.ts';
+import { nbdProtocol, vncProtocol } from '../../schema/protocol.ts';
 import type { App } from './app.ts';
 
 export const webSocketProtocol = 'websocket';

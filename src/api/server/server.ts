@@ -6,34 +6,39 @@ import { once } from 'node:events';
 import { unlink } from 'node:fs/promises';
 import type { Manager } from '../../manager/api.ts';
 import type { Log } from '../../ports/log.ts';
+import { generalRoutes } from '../routes/table.ts';
 import { addRemoteAccess, type RemoteOptions } from './access/remote-access.ts';
 import { type App, createApp } from './app.ts';
-import { addBackupCreateRoute } from './backup/create-route.ts';
-import { addRepositoryRoutes } from './backup/repository-routes.ts';
-import { addScheduleRoutes } from './backup/schedule-routes.ts';
-import { addClusterRoutes, addHostRoutes, type HostCommands } from './cluster-routes.ts';
-import { addConsoleRoutes } from './console-routes.ts';
-import { addDiskRoutes } from './disk-routes.ts';
-import { addEventRoute, createEventStreams } from './event-stream.ts';
-import { addImportRoutes } from './import-routes.ts';
+import { bindRoutes } from './bind.ts';
+import { capacityHandlers } from './cluster/capacity-handlers.ts';
+import { clusterHandlers } from './cluster/cluster-handlers.ts';
+import { haHandlers } from './cluster/ha-handlers.ts';
+import { type HostCommands, hostHandlers } from './cluster/host-handlers.ts';
+import { maintenanceHandlers } from './cluster/maintenance-handlers.ts';
+import { routeUpgrades } from './console-upgrade.ts';
 import { listenPrivately } from './listen.ts';
-import { addMonitoringRoutes } from './monitoring/monitoring-routes.ts';
-import { addWebhookRoutes } from './monitoring/webhook-routes.ts';
-import { addOpenApiRoute } from './openapi/openapi-route.ts';
-import { addCapacityRoutes } from './operations/capacity-routes.ts';
-import { addConversionRoute } from './operations/conversion-route.ts';
-import { addDiskBalanceRoutes } from './operations/disk-balance-routes.ts';
-import { addHaRoutes } from './operations/ha-routes.ts';
-import { addHistoryRoutes } from './operations/history-routes.ts';
-import { addMaintenanceRoutes } from './operations/maintenance-routes.ts';
-import { addMigrationRoutes } from './operations/migration-routes.ts';
-import { addNamedStorageRoutes } from './operations/storage-routes.ts';
-import { addWhyRoutes } from './operations/why-routes.ts';
-import { addPlanRoutes } from './plan-routes.ts';
-import { addRecoverRoutes } from './recover-routes.ts';
-import { addStorageRoutes } from './storage-routes.ts';
-import { addTaskRoutes } from './tasks/task-routes.ts';
-import { addVmRoutes } from './vm-routes.ts';
+import { createEventStreams } from './monitoring/event-stream.ts';
+import { historyHandlers } from './monitoring/history-handlers.ts';
+import { monitoringHandlers } from './monitoring/monitoring-handlers.ts';
+import { taskHandlers } from './monitoring/task-handlers.ts';
+import { webhookHandlers } from './monitoring/webhook-handlers.ts';
+import { whyHandlers } from './monitoring/why-handlers.ts';
+import { backupHandlers } from './storage/backup-handlers.ts';
+import { cephHandlers } from './storage/ceph-handlers.ts';
+import { diskHandlers } from './storage/disk-handlers.ts';
+import { ServedDisks } from './storage/served-disks.ts';
+import { storageHandlers } from './storage/storage-handlers.ts';
+import { consoleHandlers } from './vm/console-handlers.ts';
+import { definitionHandlers } from './vm/definition-handlers.ts';
+import { importHandlers } from './vm/import-handlers.ts';
+import { migrationHandlers } from './vm/migration-handlers.ts';
+import { OpenConsoles } from './vm/open-consoles.ts';
+import { OpenImports } from './vm/open-imports.ts';
+import { powerHandlers } from './vm/power-handlers.ts';
+import { recoverHandlers } from './vm/recover-handlers.ts';
+import { snapshotHandlers } from './vm/snapshot-handlers.ts';
+import { parseUploads } from './vm/upload.ts';
+import { vmHandlers } from './vm/vm-handlers.ts';
 
 export interface ApiOptions {
   readonly socketPath: string;
@@ -93,33 +98,36 @@ export function addRoutes(
   options: Pick<ApiOptions, 'manager' | 'hostCommands' | 'heartbeatMs'>,
 ): { close(): Promise<void> } {
   const { manager, hostCommands, heartbeatMs } = options;
-  addClusterRoutes(app, manager);
-  addCapacityRoutes(app, manager);
-  addHostRoutes(app, manager, hostCommands);
-  addMaintenanceRoutes(app, manager);
-  addDiskBalanceRoutes(app, manager);
-  addHaRoutes(app, manager);
-  addWhyRoutes(app, manager);
-  addVmRoutes(app, manager);
-  addPlanRoutes(app, manager);
-  addConversionRoute(app, manager);
-  addRecoverRoutes(app, manager);
-  addBackupCreateRoute(app, manager);
-  addMigrationRoutes(app, manager);
-  addRepositoryRoutes(app, manager);
-  addTaskRoutes(app, manager);
-  const imports = addImportRoutes(app, manager);
-  const consoles = addConsoleRoutes(app, manager);
-  const disks = addDiskRoutes(app, manager);
-  addStorageRoutes(app, manager);
-  const streams = createEventStreams(heartbeatMs === undefined ? {} : { heartbeatMs });
-  addEventRoute(app, manager, streams);
-  addHistoryRoutes(app, manager, streams);
-  addNamedStorageRoutes(app, manager);
-  addWebhookRoutes(app, manager);
-  addScheduleRoutes(app, manager);
-  addMonitoringRoutes(app, manager);
-  addOpenApiRoute(app);
+  const imports = new OpenImports(manager);
+  const consoles = new OpenConsoles();
+  const disks = new ServedDisks();
+  const streams = createEventStreams(heartbeatMs);
+  routeUpgrades(app);
+  parseUploads(app);
+  bindRoutes<typeof generalRoutes>(app, manager, {
+    ...clusterHandlers(manager),
+    ...capacityHandlers(manager),
+    ...hostHandlers(manager, hostCommands),
+    ...maintenanceHandlers(manager),
+    ...haHandlers(manager),
+    ...whyHandlers(manager),
+    ...vmHandlers(manager),
+    ...powerHandlers(manager),
+    ...definitionHandlers(manager),
+    ...recoverHandlers(manager),
+    ...migrationHandlers(manager),
+    ...snapshotHandlers(manager),
+    ...importHandlers(manager, imports),
+    ...consoleHandlers(manager, consoles),
+    ...diskHandlers(manager, disks),
+    ...storageHandlers(manager),
+    ...cephHandlers(manager),
+    ...backupHandlers(manager),
+    ...taskHandlers(manager),
+    ...historyHandlers(manager, streams),
+    ...webhookHandlers(manager),
+    ...monitoringHandlers(manager, app),
+  });
   return {
     async close() {
       streams.close();

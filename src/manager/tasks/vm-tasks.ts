@@ -39,13 +39,13 @@ function created(task: TaskControl, vm: VmInfo): VmInfo {
   return vm;
 }
 
-/** Resolves with null for a VM that is gone afterwards. */
-export function vmActionTask(
+/** Resolves with nothing for a VM that is gone afterwards. */
+export function vmActionTask<Result extends VmInfo | undefined>(
   manager: Manager,
   user: User,
   action: { readonly verb: keyof typeof verbs; readonly vm: string },
-  work: () => Promise<VmInfo | null>,
-): StartedTask<VmInfo | null> {
+  work: () => Promise<Result>,
+): StartedTask<Result> {
   const vm = named(manager, action.vm);
   const { title, finalStep } = verbs[action.verb];
   const spec = { kind: `vm.${action.verb}`, title: `${title} VM ${vm.name}`, vm, user, finalStep };

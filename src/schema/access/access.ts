@@ -6,9 +6,9 @@ import {
   between,
   boolean,
   closed,
-  type DeepReadonly,
   Flag,
   field,
+  type Infer,
   integer,
   nullable,
   optional,
@@ -17,9 +17,6 @@ import {
   texts,
   VmName,
 } from '../common.ts';
-
-/** The protocol that a client names in its `Upgrade` header to reach a disk of an import. */
-export const nbdProtocol = 'nbd';
 
 const Role = Type.Enum([...roles], { description: 'viewer, operator or admin' });
 const UserNameOrId = Type.String({
@@ -125,12 +122,12 @@ export const AuditSchema = closed({
   result: text('`ok`, an error code, or `opened` when a stream begins.'),
 });
 
-export type UserReply = DeepReadonly<Static<typeof UserSchema>>;
-export type UserChangeReply = DeepReadonly<Static<typeof UserChangeSchema>>;
+export type UserReply = Infer<typeof UserSchema>;
+export type UserChangeReply = Infer<typeof UserChangeSchema>;
 export type UserRequestBody = Static<typeof UserRequestSchema>;
-export type ApiTokenReply = DeepReadonly<Static<typeof ApiTokenSchema>>;
-export type RevokedTokenReply = DeepReadonly<Static<typeof RevokedTokenSchema>>;
-export type IssuedTokenReply = DeepReadonly<Static<typeof IssuedTokenSchema>>;
+export type ApiTokenReply = Infer<typeof ApiTokenSchema>;
+export type RevokedTokenReply = Infer<typeof RevokedTokenSchema>;
+export type IssuedTokenReply = Infer<typeof IssuedTokenSchema>;
 export type TokenRequestBody = Static<typeof TokenRequestSchema>;
-export type RemoteAccessReply = DeepReadonly<Static<typeof RemoteAccessSchema>>;
-export type RemoteAccessChangeReply = DeepReadonly<Static<typeof RemoteAccessChangeSchema>>;
+export type RemoteAccessReply = Infer<typeof RemoteAccessSchema>;
+export type RemoteAccessChangeReply = Infer<typeof RemoteAccessChangeSchema>;

@@ -8,7 +8,7 @@
 // With the cookie, every request other than a GET needs the header `csrfHeader` with the session's `csrfToken`.
 
 import { type Static, Type } from 'typebox';
-import { boolean, closed, type DeepReadonly, field, integer, optional, text } from '../common.ts';
+import { boolean, closed, field, type Infer, integer, optional, text } from '../common.ts';
 import { ApiTokenSchema, UserParamsSchema } from './access.ts';
 
 const userName = UserParamsSchema.properties.user;
@@ -54,6 +54,6 @@ export const LoginLinkSchema = closed({
 });
 
 export type BrowserLoginRequest = Static<typeof BrowserLoginRequestSchema>;
-export type BrowserSessionReply = DeepReadonly<Static<typeof BrowserSessionSchema>>;
+export type BrowserSessionReply = Infer<typeof BrowserSessionSchema>;
 export type LoginLinkRequest = Static<typeof LoginLinkRequestSchema>;
-export type LoginLinkReply = DeepReadonly<Static<typeof LoginLinkSchema>>;
+export type LoginLinkReply = Infer<typeof LoginLinkSchema>;

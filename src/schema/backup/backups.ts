@@ -1,6 +1,6 @@
 // Schemas of backups and of the requests about a repository.
 
-import { type Static, Type } from 'typebox';
+import { Type } from 'typebox';
 import { backupIdPattern } from '../../model/backup/backup.ts';
 import { consistencies } from '../../model/capture/capture.ts';
 import { limits } from '../../model/limits.ts';
@@ -8,9 +8,9 @@ import {
   between,
   boolean,
   closed,
-  type DeepReadonly,
   Flag,
   field,
+  type Infer,
   integer,
   number,
   optional,
@@ -132,9 +132,9 @@ export const RestoreRequestSchema = closed({
   allowDegraded: optional(Flag, 'Create the VM even if too few hosts are up.', '`false`'),
 });
 
-export type BackupReply = DeepReadonly<Static<typeof BackupSchema>>;
-export type BackupQuery = DeepReadonly<Static<typeof BackupQuerySchema>>;
-export type BackupListReply = DeepReadonly<Static<typeof BackupListSchema>>;
-export type VerifyRequestBody = DeepReadonly<Static<typeof VerifyRequestSchema>>;
-export type PruneRequestBody = DeepReadonly<Static<typeof PruneRequestSchema>>;
-export type RestoreRequestBody = DeepReadonly<Static<typeof RestoreRequestSchema>>;
+export type BackupReply = Infer<typeof BackupSchema>;
+export type BackupQuery = Infer<typeof BackupQuerySchema>;
+export type BackupListReply = Infer<typeof BackupListSchema>;
+export type VerifyRequestBody = Infer<typeof VerifyRequestSchema>;
+export type PruneRequestBody = Infer<typeof PruneRequestSchema>;
+export type RestoreRequestBody = Infer<typeof RestoreRequestSchema>;

@@ -1,7 +1,7 @@
 // Schemas of the request to back up a VM, and of its task's result.
 
-import { type Static, Type } from 'typebox';
-import { closed, type DeepReadonly, integer, text, textOrNull } from '../common.ts';
+import { Type } from 'typebox';
+import { closed, type Infer, integer, text, textOrNull } from '../common.ts';
 import { BackupSchema, repositoryKeys } from './backups.ts';
 
 export const BackupRequestSchema = closed(repositoryKeys);
@@ -25,5 +25,5 @@ export const CreatedBackupSchema = closed({
   ),
 });
 
-export type BackupRequestBody = DeepReadonly<Static<typeof BackupRequestSchema>>;
-export type CreatedBackupReply = DeepReadonly<Static<typeof CreatedBackupSchema>>;
+export type BackupRequestBody = Infer<typeof BackupRequestSchema>;
+export type CreatedBackupReply = Infer<typeof CreatedBackupSchema>;

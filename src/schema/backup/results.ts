@@ -1,35 +1,35 @@
 // The results of the tasks that work on a backup repository.
 
-/** Of `backup.verify`. */
-export interface VerifyTaskResult {
-  readonly backups: number;
-  readonly readBytes: number;
-  readonly damagedCount: number;
-  /** The ids of the first 1000. */
-  readonly damaged: readonly string[];
-  /** One per file; at most 100. */
-  readonly problems: readonly {
-    readonly file: string;
-    readonly chunk: string | null;
-    readonly text: string;
-  }[];
-}
+import { Type } from 'typebox';
+import { boolean, closed, field, type Infer, integer, nullable, text, texts } from '../common.ts';
 
-/** Of `backup.prune`. */
-export interface PruneTaskResult {
-  readonly dryRun: boolean;
-  readonly removed: number;
-  readonly kept: number;
-  readonly freedBytes: number;
-  /** The ids of the first 1000 that were removed. */
-  readonly backups: readonly string[];
-}
+export const VerifyResultSchema = closed({
+  backups: integer('How many were checked.'),
+  readBytes: integer('How much was read.'),
+  damagedCount: integer('How many are damaged.'),
+  damaged: texts('The ids of the first 1000 of them.'),
+  problems: field(
+    Type.Array(
+      closed({ file: Type.String(), chunk: nullable(Type.String()), text: Type.String() }),
+    ),
+    'One per file; at most 100.',
+  ),
+});
+export type VerifyTaskResult = Infer<typeof VerifyResultSchema>;
 
-/** Of `backup.restore`. */
-export interface RestoreTaskResult {
-  readonly vm: string;
-  readonly name: string;
-  readonly backup: string;
-  /** How the VM differs from the one that was backed up, as sentences without a full stop. */
-  readonly notes: readonly string[];
-}
+export const PruneResultSchema = closed({
+  dryRun: boolean('Nothing has been changed.'),
+  removed: integer('How many backups were removed.'),
+  kept: integer('How many are left.'),
+  freedBytes: integer('The space that was freed.'),
+  backups: texts('The ids of the first 1000 that were removed.'),
+});
+export type PruneTaskResult = Infer<typeof PruneResultSchema>;
+
+export const RestoreResultSchema = closed({
+  vm: text('Id of the VM.'),
+  name: text('Name of the VM.'),
+  backup: text('Id of the backup.'),
+  notes: texts('How it differs from the VM that was backed up, as sentences without a full stop.'),
+});
+export type RestoreTaskResult = Infer<typeof RestoreResultSchema>;

@@ -1,12 +1,12 @@
 // Schemas of backup schedules.
 
-import { type Static, Type } from 'typebox';
+import { Type } from 'typebox';
 import { scheduleStates } from '../../model/backup/schedule.ts';
 import { calendarSyntax, maxCalendarLength } from '../../model/calendar/calendar.ts';
 import {
   closed,
-  type DeepReadonly,
   field,
+  type Infer,
   Name,
   nullable,
   number,
@@ -70,5 +70,5 @@ export const BackupScheduleParamsSchema = closed({
   schedule: field(Name, 'Name of the schedule.'),
 });
 
-export type BackupScheduleBody = DeepReadonly<Static<typeof BackupScheduleRequestSchema>>;
-export type BackupScheduleReply = DeepReadonly<Static<typeof BackupScheduleSchema>>;
+export type BackupScheduleBody = Infer<typeof BackupScheduleRequestSchema>;
+export type BackupScheduleReply = Infer<typeof BackupScheduleSchema>;

@@ -1,7 +1,7 @@
 // Schemas of the request that copies the key of the cluster CA to more hosts.
 
-import { type Static, Type } from 'typebox';
-import { closed, type DeepReadonly, optional, texts } from '../common.ts';
+import { Type } from 'typebox';
+import { closed, type Infer, optional, texts } from '../common.ts';
 
 export const CaKeyShareRequestSchema = closed({
   hosts: optional(
@@ -16,4 +16,4 @@ export const CaKeyShareSchema = closed({
   holders: texts('All hosts that have the key.'),
 });
 
-export type CaKeyShareReply = DeepReadonly<Static<typeof CaKeyShareSchema>>;
+export type CaKeyShareReply = Infer<typeof CaKeyShareSchema>;

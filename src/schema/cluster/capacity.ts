@@ -1,15 +1,15 @@
 // Schemas of what-if, admission control and balancing.
 
-import { type Static, Type } from 'typebox';
+import { Type } from 'typebox';
 import { lossCauses } from '../../model/ha/capacity.ts';
 import {
   between,
   boolean,
   closed,
-  type DeepReadonly,
   Flag,
   field,
   HostName,
+  type Infer,
   integer,
   nullable,
   number,
@@ -135,9 +135,9 @@ export const AutoBalancingSchema = closed({
   vms: field(Flag, 'Whether the master balances VMs by itself.'),
 });
 
-export type WhatIfBody = DeepReadonly<Static<typeof WhatIfRequestSchema>>;
-export type WhatIfReply = DeepReadonly<Static<typeof WhatIfSchema>>;
-export type AdmissionBody = DeepReadonly<Static<typeof AdmissionRequestSchema>>;
-export type AdmissionReply = DeepReadonly<Static<typeof AdmissionSchema>>;
-export type BalancePlanReply = DeepReadonly<Static<typeof BalancePlanSchema>>;
-export type AutoBalancingReply = DeepReadonly<Static<typeof AutoBalancingSchema>>;
+export type WhatIfBody = Infer<typeof WhatIfRequestSchema>;
+export type WhatIfReply = Infer<typeof WhatIfSchema>;
+export type AdmissionBody = Infer<typeof AdmissionRequestSchema>;
+export type AdmissionReply = Infer<typeof AdmissionSchema>;
+export type BalancePlanReply = Infer<typeof BalancePlanSchema>;
+export type AutoBalancingReply = Infer<typeof AutoBalancingSchema>;

@@ -1,12 +1,12 @@
 // Schemas of hosts, the cluster's status, failover timelines and events.
 
-import { type Static, Type } from 'typebox';
+import { Type } from 'typebox';
 import { AuditSchema } from '../access/access.ts';
 import {
   closed,
-  type DeepReadonly,
   DeviceClass,
   field,
+  type Infer,
   integer,
   nullable,
   number,
@@ -191,9 +191,9 @@ export const ClusterEventSchema = closed({
 
 export const TokenSchema = closed({ token: text('For `holdfast host join`.') });
 
-export type HostReply = DeepReadonly<Static<typeof HostInfoSchema>>;
-export type ClusterReply = DeepReadonly<Static<typeof ClusterStatusSchema>>;
-export type WarningReply = DeepReadonly<Static<typeof Warning>>;
-export type RecoveryReply = DeepReadonly<Static<typeof VmRecoverySchema>>;
-export type EventReply = DeepReadonly<Static<typeof ClusterEventSchema>>;
-export type TokenReply = DeepReadonly<Static<typeof TokenSchema>>;
+export type HostReply = Infer<typeof HostInfoSchema>;
+export type ClusterReply = Infer<typeof ClusterStatusSchema>;
+export type WarningReply = Infer<typeof Warning>;
+export type RecoveryReply = Infer<typeof VmRecoverySchema>;
+export type EventReply = Infer<typeof ClusterEventSchema>;
+export type TokenReply = Infer<typeof TokenSchema>;

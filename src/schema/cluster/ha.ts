@@ -1,14 +1,14 @@
 // Schemas of disarming and arming HA, and of its timing profile.
 
-import { type Static, Type } from 'typebox';
+import { Type } from 'typebox';
 import { maxDisarmMs } from '../../model/ha/disarm.ts';
 import { timingProfiles } from '../../model/settings/timing-profile.ts';
 import {
   between,
   boolean,
   closed,
-  type DeepReadonly,
   field,
+  type Infer,
   nullable,
   optional,
   textOrNull,
@@ -44,5 +44,5 @@ export const HaChangeSchema = closed({
   pendingOn: texts('Hosts that have not. They get it when they are reached again.'),
 });
 
-export type HaStatusReply = DeepReadonly<Static<typeof HaStatusSchema>>;
-export type HaChangeReply = DeepReadonly<Static<typeof HaChangeSchema>>;
+export type HaStatusReply = Infer<typeof HaStatusSchema>;
+export type HaChangeReply = Infer<typeof HaChangeSchema>;

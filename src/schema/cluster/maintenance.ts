@@ -1,13 +1,13 @@
 // Schemas for maintenance, and for the shutdown of a host or of the cluster.
 
-import { type Static, Type } from 'typebox';
+import { Type } from 'typebox';
 import {
   between,
   boolean,
   closed,
-  type DeepReadonly,
   Flag,
   field,
+  type Infer,
   integer,
   nullable,
   optional,
@@ -37,7 +37,7 @@ export const MaintenanceRequestSchema = closed({
   evacuateData: optional(Flag, 'Also move its replicas and votes to other hosts.', 'unchanged'),
   force: optional(Flag, 'Begin it even if objects depend on the host.', '`false`'),
 });
-export type MaintenanceRequestBody = DeepReadonly<Static<typeof MaintenanceRequestSchema>>;
+export type MaintenanceRequestBody = Infer<typeof MaintenanceRequestSchema>;
 
 export const MaintenanceStatusSchema = closed({
   host: text('Name of the host.'),
@@ -51,7 +51,7 @@ export const MaintenanceStatusSchema = closed({
   votes: integer('Number of objects for which it votes.'),
   dataProblem: textOrNull('Why its data cannot be evacuated now.'),
 });
-export type MaintenanceReply = DeepReadonly<Static<typeof MaintenanceStatusSchema>>;
+export type MaintenanceReply = Infer<typeof MaintenanceStatusSchema>;
 
 export const StopQuerySchema = closed({
   hosts: field(
@@ -76,7 +76,7 @@ export const StopVerdictSchema = closed({
   ),
   vms: texts('Names of the VMs that run on these hosts. They do not affect `ok`.'),
 });
-export type StopVerdictReply = DeepReadonly<Static<typeof StopVerdictSchema>>;
+export type StopVerdictReply = Infer<typeof StopVerdictSchema>;
 
 const Timeout = between(
   shutdownTimeoutRange.minMs,
@@ -101,7 +101,7 @@ export const HostShutdownSchema = closed({
     'The guests that were shut down.',
   ),
 });
-export type HostShutdownReply = DeepReadonly<Static<typeof HostShutdownSchema>>;
+export type HostShutdownReply = Infer<typeof HostShutdownSchema>;
 
 export const ClusterShutdownRequestSchema = closed({
   timeoutMs: optional(Timeout, 'How long all guests together may take to shut down.', '180000'),
@@ -119,4 +119,4 @@ export const ClusterShutdownSchema = closed({
   ),
   unconfirmed: texts('Hosts that have not confirmed it. Guests may still run there.'),
 });
-export type ClusterShutdownReply = DeepReadonly<Static<typeof ClusterShutdownSchema>>;
+export type ClusterShutdownReply = Infer<typeof ClusterShutdownSchema>;

@@ -1,12 +1,12 @@
 // Schemas for preparing a restart of the daemon.
 
-import { type Static, Type } from 'typebox';
+import { Type } from 'typebox';
 import { limits } from '../../model/limits.ts';
 import {
   between,
   closed,
-  type DeepReadonly,
   field,
+  type Infer,
   integer,
   optional,
   text,
@@ -37,4 +37,4 @@ export const RestartPreparationSchema = closed({
   ),
 });
 
-export type RestartPreparationReply = DeepReadonly<Static<typeof RestartPreparationSchema>>;
+export type RestartPreparationReply = Infer<typeof RestartPreparationSchema>;

@@ -1,11 +1,11 @@
 // Schema of the state of a rolling upgrade.
 
-import { type Static, Type } from 'typebox';
+import { Type } from 'typebox';
 import {
   boolean,
   closed,
-  type DeepReadonly,
   field,
+  type Infer,
   integer,
   nullable,
   text,
@@ -35,4 +35,4 @@ export const UpgradeStatusSchema = closed({
   nextStep: textOrNull('What the operator should do next.'),
 });
 
-export type UpgradeReply = DeepReadonly<Static<typeof UpgradeStatusSchema>>;
+export type UpgradeReply = Infer<typeof UpgradeStatusSchema>;

@@ -1,6 +1,6 @@
 // Schemas of the cluster's history: pages of events, and the timelines of VMs.
 
-import { type Static, Type } from 'typebox';
+import { Type } from 'typebox';
 import {
   defaultPageEvents,
   gapReasons,
@@ -12,8 +12,8 @@ import { ClusterEventSchema } from '../cluster/cluster.ts';
 import {
   boolean,
   closed,
-  type DeepReadonly,
   field,
+  type Infer,
   integer,
   nullable,
   number,
@@ -119,8 +119,8 @@ export const VmTimelineSchema = closed({
   gaps,
 });
 
-export type HistoryEventReply = DeepReadonly<Static<typeof HistoryEventSchema>>;
-export type HistoryGapReply = DeepReadonly<Static<typeof Gap>>;
-export type HistoryPageReply = DeepReadonly<Static<typeof HistoryPageSchema>>;
-export type TimelineEntryReply = DeepReadonly<Static<typeof Entry>>;
-export type VmTimelineReply = DeepReadonly<Static<typeof VmTimelineSchema>>;
+export type HistoryEventReply = Infer<typeof HistoryEventSchema>;
+export type HistoryGapReply = Infer<typeof Gap>;
+export type HistoryPageReply = Infer<typeof HistoryPageSchema>;
+export type TimelineEntryReply = Infer<typeof Entry>;
+export type VmTimelineReply = Infer<typeof VmTimelineSchema>;

@@ -1,10 +1,10 @@
 // Schemas of `GET /v1/vms/:vm/stats`: the recent load of a VM, for charts.
 
-import { type Static, Type } from 'typebox';
+import { Type } from 'typebox';
 import {
   closed,
-  type DeepReadonly,
   field,
+  type Infer,
   integer,
   nullable,
   optional,
@@ -47,4 +47,4 @@ export const VmStatsSchema = closed({
   ),
 });
 
-export type VmStatsReply = DeepReadonly<Static<typeof VmStatsSchema>>;
+export type VmStatsReply = Infer<typeof VmStatsSchema>;

@@ -1,12 +1,12 @@
 // Schemas of webhooks.
 
-import { type Static, Type } from 'typebox';
+import { Type } from 'typebox';
 import { maxWebhookUrlLength } from '../../model/monitoring/webhook.ts';
 import {
   boolean,
   closed,
-  type DeepReadonly,
   field,
+  type Infer,
   integer,
   Name,
   number,
@@ -60,8 +60,8 @@ export const WebhookTestSchema = closed({
   error: textOrNull('Why it did not.'),
 });
 
-export type WebhookRequestBody = DeepReadonly<Static<typeof WebhookRequestSchema>>;
-export type WebhookReply = DeepReadonly<Static<typeof WebhookSchema>>;
-export type WebhookCreationReply = DeepReadonly<Static<typeof WebhookCreationSchema>>;
-export type WebhookRemovalReply = DeepReadonly<Static<typeof WebhookRemovalSchema>>;
-export type WebhookTestReply = DeepReadonly<Static<typeof WebhookTestSchema>>;
+export type WebhookRequestBody = Infer<typeof WebhookRequestSchema>;
+export type WebhookReply = Infer<typeof WebhookSchema>;
+export type WebhookCreationReply = Infer<typeof WebhookCreationSchema>;
+export type WebhookRemovalReply = Infer<typeof WebhookRemovalSchema>;
+export type WebhookTestReply = Infer<typeof WebhookTestSchema>;

@@ -1,13 +1,13 @@
 // Schemas of the explanations of a VM and of a host.
 
-import { type Static, Type } from 'typebox';
+import { Type } from 'typebox';
 import { hostReasons, intakes, vmReasons, vmStates } from '../../model/monitoring/explanation.ts';
 import { HostInfoSchema } from '../cluster/cluster.ts';
 import {
   boolean,
   closed,
-  type DeepReadonly,
   field,
+  type Infer,
   nullable,
   number,
   text,
@@ -109,6 +109,6 @@ export const ClusterNetworksSchema = closed({
   view: field(Viewpoint, 'How much of the cluster the answering host reaches itself.'),
 });
 
-export type ClusterNetworksReply = DeepReadonly<Static<typeof ClusterNetworksSchema>>;
-export type VmExplanationReply = DeepReadonly<Static<typeof VmExplanationSchema>>;
-export type HostExplanationReply = DeepReadonly<Static<typeof HostExplanationSchema>>;
+export type ClusterNetworksReply = Infer<typeof ClusterNetworksSchema>;
+export type VmExplanationReply = Infer<typeof VmExplanationSchema>;
+export type HostExplanationReply = Infer<typeof HostExplanationSchema>;

@@ -1,12 +1,12 @@
 // Schemas of named storages: the built-in store, and Ceph pools.
 
-import { type Static, Type } from 'typebox';
+import { Type } from 'typebox';
 import {
   boolean,
   closed,
-  type DeepReadonly,
   Flag,
   field,
+  type Infer,
   integer,
   Name,
   nullable,
@@ -143,10 +143,10 @@ export const StorageRecoverySchema = closed({
   ),
 });
 
-export type StorageRequestBody = DeepReadonly<Static<typeof StorageRequestSchema>>;
-export type StorageChangeBody = DeepReadonly<Static<typeof StorageChangeSchema>>;
-export type StorageReply = DeepReadonly<Static<typeof StorageSchema>>;
-export type StorageWriteReply = DeepReadonly<Static<typeof StorageWriteSchema>>;
-export type StorageSavedReply = DeepReadonly<Static<typeof StorageSavedSchema>>;
-export type StorageRecoveryBody = DeepReadonly<Static<typeof StorageRecoveryRequestSchema>>;
-export type StorageRecoveryReply = DeepReadonly<Static<typeof StorageRecoverySchema>>;
+export type StorageRequestBody = Infer<typeof StorageRequestSchema>;
+export type StorageChangeBody = Infer<typeof StorageChangeSchema>;
+export type StorageReply = Infer<typeof StorageSchema>;
+export type StorageWriteReply = Infer<typeof StorageWriteSchema>;
+export type StorageSavedReply = Infer<typeof StorageSavedSchema>;
+export type StorageRecoveryBody = Infer<typeof StorageRecoveryRequestSchema>;
+export type StorageRecoveryReply = Infer<typeof StorageRecoverySchema>;

@@ -1,12 +1,12 @@
 // Schemas of the rebalancing of disks.
 
-import { type Static, Type } from 'typebox';
+import { Type } from 'typebox';
 import {
   boolean,
   closed,
-  type DeepReadonly,
   Flag,
   field,
+  type Infer,
   integer,
   text,
   textOrNull,
@@ -37,5 +37,5 @@ export const AutoDiskBalancingSchema = closed({
   disks: field(Flag, 'Whether the cluster balances disks by itself.'),
 });
 
-export type DiskBalanceReply = DeepReadonly<Static<typeof DiskBalanceSchema>>;
-export type AutoDiskBalancingReply = DeepReadonly<Static<typeof AutoDiskBalancingSchema>>;
+export type DiskBalanceReply = Infer<typeof DiskBalanceSchema>;
+export type AutoDiskBalancingReply = Infer<typeof AutoDiskBalancingSchema>;

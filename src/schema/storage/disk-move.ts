@@ -1,8 +1,8 @@
 // The schema of a request to move a disk.
 
-import { type Static, Type } from 'typebox';
+import { Type } from 'typebox';
 import { limits } from '../../model/limits.ts';
-import { closed, type DeepReadonly, field, optional } from '../common.ts';
+import { closed, field, type Infer, optional, text } from '../common.ts';
 
 export const DiskMoveRequestSchema = closed({
   to: field(
@@ -20,4 +20,9 @@ export const DiskMoveRequestSchema = closed({
   ),
 });
 
-export type DiskMoveRequestBody = DeepReadonly<Static<typeof DiskMoveRequestSchema>>;
+export type DiskMoveRequestBody = Infer<typeof DiskMoveRequestSchema>;
+
+export const MovedDiskSchema = closed({
+  disk: text('Name of the disk.'),
+  to: text('Where it is now.'),
+});

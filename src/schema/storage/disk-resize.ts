@@ -1,8 +1,8 @@
 // The schema of a request to grow a disk.
 
-import { type Static, Type } from 'typebox';
+import { Type } from 'typebox';
 import { limits } from '../../model/limits.ts';
-import { closed, type DeepReadonly, optional } from '../common.ts';
+import { boolean, closed, type Infer, integer, optional, text } from '../common.ts';
 
 const bytes = Type.Integer({
   minimum: 1,
@@ -15,4 +15,11 @@ export const DiskResizeRequestSchema = closed({
   addBytes: optional(bytes, 'What to add to the present size.', 'given by `sizeBytes`'),
 });
 
-export type DiskResizeRequestBody = DeepReadonly<Static<typeof DiskResizeRequestSchema>>;
+export type DiskResizeRequestBody = Infer<typeof DiskResizeRequestSchema>;
+
+export const DiskResizedSchema = closed({
+  disk: text('Name of the disk.'),
+  fromBytes: integer('Its former size.'),
+  sizeBytes: integer('Its new size.'),
+  needsRestart: boolean('The running guest could not be told.'),
+});

@@ -1,13 +1,13 @@
 // Schemas of requests on one disk: changing its policy, and serving it over NBD.
 
-import { type Static, Type } from 'typebox';
+import { Type } from 'typebox';
 import {
   boolean,
   closed,
-  type DeepReadonly,
   type ErrorReply,
   Flag,
   field,
+  type Infer,
   integer,
   optional,
   text,
@@ -36,7 +36,7 @@ export const ServeRequestSchema = closed({
     'the present content',
   ),
 });
-export type ServeRequestBody = DeepReadonly<Static<typeof ServeRequestSchema>>;
+export type ServeRequestBody = Infer<typeof ServeRequestSchema>;
 
 export const ServeEndQuerySchema = closed({
   socket: optional(
@@ -58,9 +58,17 @@ export const ServeReplySchema = closed({
   sizeBytes: integer('Size of the disk.'),
   readOnly: boolean('Whether writes are refused.'),
 });
-export type ServeReply = DeepReadonly<Static<typeof ServeReplySchema>>;
+export type ServeReply = Infer<typeof ServeReplySchema>;
 
 /** The last line, if the host ended the export. */
 export interface ServeEndReply {
   readonly ended: ErrorReply;
 }
+
+export const AddedDiskSchema = closed({
+  disk: text('Name of the disk.'),
+  isAttached: boolean('False: the VM is off, or its guest gets the disk as soon as it can.'),
+});
+export type AddedDisk = Infer<typeof AddedDiskSchema>;
+
+export const RemovedDiskSchema = closed({ disk: text('Name of the disk.') });

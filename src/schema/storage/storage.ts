@@ -1,14 +1,14 @@
 // Schemas of storage policies, object queries and VM metadata.
 
-import { type Static, Type } from 'typebox';
+import { Type } from 'typebox';
 import { limits } from '../../model/limits.ts';
 import {
   between,
   boolean,
   closed,
-  type DeepReadonly,
   DeviceClass,
   field,
+  type Infer,
   integer,
   Name,
   nullable,
@@ -126,9 +126,9 @@ export const MetadataOutcomeSchema = closed({
   message: textOrNull('If not: the error message.'),
 });
 
-export type MetadataChangesBody = DeepReadonly<Static<typeof MetadataChangesSchema>>;
-export type MetadataValuesReply = DeepReadonly<Static<typeof MetadataReplySchema>>;
-export type MetadataOutcomeReply = DeepReadonly<Static<typeof MetadataOutcomeSchema>>;
-export type ObjectReply = DeepReadonly<Static<typeof ObjectInfoSchema>>;
-export type PolicyRequestBody = DeepReadonly<Static<typeof PolicyRequestSchema>>;
-export type PolicyReply = DeepReadonly<Static<typeof PolicyInfoSchema>>;
+export type MetadataChangesBody = Infer<typeof MetadataChangesSchema>;
+export type MetadataValuesReply = Infer<typeof MetadataReplySchema>;
+export type MetadataOutcomeReply = Infer<typeof MetadataOutcomeSchema>;
+export type ObjectReply = Infer<typeof ObjectInfoSchema>;
+export type PolicyRequestBody = Infer<typeof PolicyRequestSchema>;
+export type PolicyReply = Infer<typeof PolicyInfoSchema>;

@@ -1,7 +1,18 @@
 // Schemas of a request to clone a VM, and of its result.
 
-import { type Static, Type } from 'typebox';
-import { closed, type DeepReadonly, Flag, field, Name, optional, VmName } from '../common.ts';
+import { Type } from 'typebox';
+import {
+  closed,
+  Flag,
+  field,
+  type Infer,
+  Name,
+  optional,
+  text,
+  textOrNull,
+  texts,
+  VmName,
+} from '../common.ts';
 import { cloudInit } from './devices.ts';
 import { vmLabels } from './machine.ts';
 import { Policy } from './vm-request.ts';
@@ -38,15 +49,12 @@ export const CloneRequestSchema = closed({
   start: optional(Flag, 'Start the clone when it is complete.', '`false`'),
 });
 
-export type CloneRequestBody = DeepReadonly<Static<typeof CloneRequestSchema>>;
+export type CloneRequestBody = Infer<typeof CloneRequestSchema>;
 
-/** The result of the task `vm.clone`. */
-export interface CloneResult {
-  /** The id of the clone. */
-  readonly vm: string;
-  readonly name: string;
-  /** Where it was started; null if it is off. */
-  readonly host: string | null;
-  /** What the clone has not got from its source, as sentences without a full stop. */
-  readonly notes: readonly string[];
-}
+export const CloneResultSchema = closed({
+  vm: text('Id of the clone.'),
+  name: text('Name of the clone.'),
+  host: textOrNull('Where it was started; null if it is off.'),
+  notes: texts('What the clone has not got from its source, as sentences without a full stop.'),
+});
+export type CloneResult = Infer<typeof CloneResultSchema>;

@@ -1,11 +1,11 @@
 // Requests and replies of the console routes. Bytes travel as Base64.
 
-import { type Static, Type } from 'typebox';
+import { Type } from 'typebox';
 import {
   closed,
-  type DeepReadonly,
   field,
   HostName,
+  type Infer,
   integer,
   optional,
   QueryFlag,
@@ -17,8 +17,6 @@ import { VmInfoSchema } from './vm.ts';
 
 export const defaultLogLines = 100;
 export const maxLogLines = 9_999_999;
-/** The protocol that a client names in its `Upgrade` header to reach a VNC server. */
-export const vncProtocol = 'rfb';
 
 export const LogQuerySchema = closed({
   source: optional(
@@ -68,7 +66,7 @@ export const ConsoleReplySchema = closed({
   name: text('Name of the VM.'),
   host: text('Host that runs it.'),
 });
-export type ConsoleReply = DeepReadonly<Static<typeof ConsoleReplySchema>>;
+export type ConsoleReply = Infer<typeof ConsoleReplySchema>;
 
 export const LogReplySchema = closed({
   vm: text('Id of the VM.'),
@@ -81,4 +79,4 @@ export const LogReplySchema = closed({
   problem: textOrNull('Why a follower gets no output at present.'),
   skippedHosts: texts('Unreachable hosts that may have a newer log of a VM that is not running.'),
 });
-export type LogReply = DeepReadonly<Static<typeof LogReplySchema>>;
+export type LogReply = Infer<typeof LogReplySchema>;

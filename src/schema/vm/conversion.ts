@@ -1,12 +1,12 @@
 // Schemas of the conversion of a VM's definition from libvirt, Proxmox or OVF.
 
-import { type Static, Type } from 'typebox';
+import { Type } from 'typebox';
 import {
   boolean,
   closed,
-  type DeepReadonly,
   Flag,
   field,
+  type Infer,
   nullable,
   optional,
   text,
@@ -91,4 +91,4 @@ export const ConversionSchema = closed({
   ),
   unusedMappings: texts('Keys of `networks` and `disks` that match nothing.'),
 });
-export type ConversionReply = DeepReadonly<Static<typeof ConversionSchema>>;
+export type ConversionReply = Infer<typeof ConversionSchema>;

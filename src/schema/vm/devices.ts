@@ -1,6 +1,6 @@
 // Schemas of a VM's network cards, cloud-init settings and virtual hardware.
 
-import { type Static, Type } from 'typebox';
+import { Type } from 'typebox';
 import { cpuModelPattern } from '../../model/cpu/cpu.ts';
 import { cpuFlagPattern, maxCpuFlags } from '../../model/cpu/flags.ts';
 import { ipv4Pattern } from '../../model/vm/ip.ts';
@@ -9,9 +9,9 @@ import { bootDevices } from '../../model/vm/vm.ts';
 import {
   between,
   closed,
-  type DeepReadonly,
   Flag,
   field,
+  type Infer,
   integer,
   nullable,
   optional,
@@ -257,5 +257,5 @@ export const CapabilitiesReply = closed({
   ),
 });
 
-export type NicRequestBody = DeepReadonly<Static<typeof NicRequest>>;
-export type CloudInitBody = DeepReadonly<Static<typeof CloudInit>>;
+export type NicRequestBody = Infer<typeof NicRequest>;
+export type CloudInitBody = Infer<typeof CloudInit>;

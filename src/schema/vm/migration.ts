@@ -1,6 +1,6 @@
 // Schemas of live migrations.
 
-import { type Static, Type } from 'typebox';
+import { Type } from 'typebox';
 import {
   maxBandwidthBytesPerSecond,
   migrationPhases,
@@ -10,10 +10,10 @@ import {
 import {
   between,
   closed,
-  type DeepReadonly,
   Flag,
   field,
   HostName,
+  type Infer,
   nullable,
   number,
   optional,
@@ -78,5 +78,5 @@ export const MigrationSchema = closed({
   error: textOrNull('Why it did not complete.'),
 });
 
-export type MigrationRequestBody = DeepReadonly<Static<typeof MigrationRequestSchema>>;
-export type MigrationReply = DeepReadonly<Static<typeof MigrationSchema>>;
+export type MigrationRequestBody = Infer<typeof MigrationRequestSchema>;
+export type MigrationReply = Infer<typeof MigrationSchema>;

@@ -3,10 +3,10 @@
 import { type Static, Type } from 'typebox';
 import {
   closed,
-  type DeepReadonly,
   ErrorSchema,
   Flag,
   field,
+  type Infer,
   optional,
   text,
   textOrNull,
@@ -30,7 +30,7 @@ export const PlanRequestSchema = closed({
     'The VMs that will be created by an import, whose disks cannot be overcommitted.',
   ),
 });
-export type PlanRequestBody = DeepReadonly<Static<typeof PlanRequestSchema>>;
+export type PlanRequestBody = Infer<typeof PlanRequestSchema>;
 
 export const VmPlanSchema = closed({
   name: text('Name of the VM.'),
@@ -65,4 +65,4 @@ export const VmPlanSchema = closed({
   notes: texts('Differences that are left as they are.'),
   refusals: field(Type.Array(ErrorSchema), 'Why the definition cannot be applied.'),
 });
-export type VmPlanReply = DeepReadonly<Static<typeof VmPlanSchema>>;
+export type VmPlanReply = Infer<typeof VmPlanSchema>;

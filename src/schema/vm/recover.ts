@@ -1,12 +1,12 @@
 // Schemas of the recovery of a VM that has lost more hosts than its policy tolerates.
 
-import { type Static, Type } from 'typebox';
+import { Type } from 'typebox';
 import {
   boolean,
   closed,
-  type DeepReadonly,
   Flag,
   field,
+  type Infer,
   integer,
   nullable,
   number,
@@ -78,6 +78,6 @@ export const RecoveredVmSchema = closed({
   ),
 });
 
-export type SurvivorsReply = DeepReadonly<Static<typeof VmSurvivorsSchema>>;
-export type RecoveryRequestBody = DeepReadonly<Static<typeof RecoveryRequestSchema>>;
-export type RecoveredVmReply = DeepReadonly<Static<typeof RecoveredVmSchema>>;
+export type SurvivorsReply = Infer<typeof VmSurvivorsSchema>;
+export type RecoveryRequestBody = Infer<typeof RecoveryRequestSchema>;
+export type RecoveredVmReply = Infer<typeof RecoveredVmSchema>;

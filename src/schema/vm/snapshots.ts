@@ -3,7 +3,7 @@
 import { type Static, Type } from 'typebox';
 import { vmNameRule } from '../../model/names.ts';
 import { maxDescriptionLength, snapshotStates } from '../../model/snapshots/snapshot.ts';
-import { closed, type DeepReadonly, field, integer, number, optional, text } from '../common.ts';
+import { closed, field, type Infer, integer, number, optional, text } from '../common.ts';
 
 const SnapshotName = Type.String({ pattern: vmNameRule.pattern, description: vmNameRule.syntax });
 
@@ -45,5 +45,7 @@ export const RevertRequestSchema = closed({
   removeLater: optional(Type.Boolean(), 'Remove the later snapshots instead of refusing.'),
 });
 
-export type SnapshotReply = DeepReadonly<Static<typeof SnapshotSchema>>;
+export type SnapshotReply = Infer<typeof SnapshotSchema>;
 export type SnapshotRequestBody = Static<typeof SnapshotRequestSchema>;
+
+export const SnapshotResultSchema = closed({ snapshot: text('Name of the snapshot.') });

@@ -1,16 +1,8 @@
 // Schemas of changes to an existing VM, and of an import.
 
-import { type Static, type TSchema, Type } from 'typebox';
+import { type TSchema, Type } from 'typebox';
 import { cdromNames } from '../../model/vm/vm.ts';
-import {
-  closed,
-  type DeepReadonly,
-  type ErrorReply,
-  Flag,
-  field,
-  optional,
-  text,
-} from '../common.ts';
+import { closed, type ErrorReply, Flag, field, type Infer, optional, text } from '../common.ts';
 import { BootOrder, hardwareChoice, NicRequest, NicRequests } from './devices.ts';
 import { firmwareChange } from './firmware.ts';
 import {
@@ -95,7 +87,7 @@ export const VmChangeSchema = closed({
   ),
   addNics: optional(NicRequests, 'Cards to add.'),
 });
-export type VmChangeBody = DeepReadonly<Static<typeof VmChangeSchema>>;
+export type VmChangeBody = Infer<typeof VmChangeSchema>;
 
 export const CdromRequestSchema = closed({
   ejected: field(Flag, 'True empties the drive; false inserts the image again.'),
@@ -119,7 +111,7 @@ export const ImportBegunSchema = closed({
     'The disks to fill.',
   ),
 });
-export type ImportBegun = DeepReadonly<Static<typeof ImportBegunSchema>>;
+export type ImportBegun = Infer<typeof ImportBegunSchema>;
 
 /** Its last line. */
 export type ImportEnded = { readonly created: VmReply } | { readonly ended: ErrorReply };

@@ -1,16 +1,16 @@
 // Schemas of the requests that create a VM and act on it. The VM file reuses their keys.
 
-import { type Static, Type } from 'typebox';
+import { Type } from 'typebox';
 import { limits } from '../../model/limits.ts';
 import { diskFormats } from '../../model/vm/path-disk.ts';
 import { restartPriorities } from '../../model/vm/vm.ts';
 import {
   between,
   closed,
-  type DeepReadonly,
   DeviceClass,
   Flag,
   field,
+  type Infer,
   Name,
   optional,
   VmName,
@@ -269,7 +269,7 @@ export const VmRequestSchema = closed({
     '`false`',
   ),
 });
-export type VmRequestBody = DeepReadonly<Static<typeof VmRequestSchema>>;
+export type VmRequestBody = Infer<typeof VmRequestSchema>;
 
 export const StartRequestSchema = closed({
   on: optional(

@@ -1,13 +1,13 @@
 // Schemas of a VM as the API reports it. The routes return these types, so the compiler keeps them in step with the
 // manager's.
 
-import { type Static, Type } from 'typebox';
+import { Type } from 'typebox';
 import { redundancyStates } from '../../model/redundancy.ts';
 import {
   boolean,
   closed,
-  type DeepReadonly,
   field,
+  type Infer,
   integer,
   nullable,
   number,
@@ -196,5 +196,8 @@ export const VmDetailSchema = closed({
   objects: field(Type.Array(ObjectViewSchema), 'Its storage objects.'),
 });
 
-export type VmReply = DeepReadonly<Static<typeof VmInfoSchema>>;
-export type VmDetailReply = DeepReadonly<Static<typeof VmDetailSchema>>;
+export type VmReply = Infer<typeof VmInfoSchema>;
+export type VmDetailReply = Infer<typeof VmDetailSchema>;
+
+const { power, host, warning } = VmInfoSchema.properties;
+export const PowerResultSchema = closed({ power, host, warning });

@@ -5,7 +5,7 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { createServer, type Server, type Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { nbdProtocol } from '../../../schema/access/access.ts';
+import { nbdProtocol } from '../../../schema/protocol.ts';
 import type { ImportBegun } from '../../../schema/vm/vm-change.ts';
 import { request } from './transport.ts';
 

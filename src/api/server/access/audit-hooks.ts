@@ -8,46 +8,21 @@ import type { AuditRecord } from '../../../model/settings/access.ts';
 import type { App } from '../app.ts';
 import { errorReply } from '../error-replies.ts';
 import { isLocal, sourceOf, tokenOf } from './callers.ts';
-import { roleFor } from './route-roles.ts';
 
-const readOnlyPosts = ['POST /v1/plans', 'POST /v1/conversions', 'POST /v1/cluster/what-if'];
-const importTunnel = 'GET /v1/imports/:vm/disks/:disk';
-/** Any operator can write to an import, not only the one who has begun it. */
-const uploads = ['PUT /v1/imports/:vm/disks/:disk', importTunnel];
-const creations = ['POST /v1/vms', 'POST /v1/imports'];
-const logins = ['POST /v1/session', 'POST /v1/browser-session'];
-const consoleStreams = ['vnc', 'vnc/websocket', 'console/websocket'].map(
-  (path) => `GET /v1/vms/:vm/${path}`,
-);
-const consoles = ['POST /v1/vms/:vm/console/input', ...consoleStreams];
-/** Their replies stay open, so they are recorded when they begin, and again if they are refused. */
-const streams = [
-  ...consoleStreams,
-  importTunnel,
-  'POST /v1/imports',
-  'POST /v1/vms/:vm/disk-imports',
-  'POST /v1/vms/:vm/disks/:disk/serve',
-];
 /** Only these are copied from a body or query: any other key may hold a secret. */
 const recordedKeys = 'name user role enabled port vm disk on to force boot policy protected'.split(
   ' ',
 );
 const maxTextLength = 200;
 
-const routeOf = ({ method, routeOptions }: FastifyRequest): string =>
-  `${method} ${routeOptions.url}`;
-
 function kindOf(request: FastifyRequest): AuditKind | null {
-  const route = routeOf(request);
-  if (logins.includes(route)) return 'login';
-  if (request.is404 || (tokenOf(request) === null && !isLocal(request))) return null;
-  if (consoles.includes(route)) return 'console';
-  if (uploads.includes(route)) return 'upload';
-  const isRead = ['GET', 'HEAD'].includes(request.method) || readOnlyPosts.includes(route);
-  if (isRead) return null;
-  return roleFor(request.method, request.routeOptions.url ?? '') === 'viewer'
-    ? 'account'
-    : 'change';
+  if (request.is404 || request.method === 'HEAD') return null;
+  const { audit, role } = request.routeOptions.config.route ?? {};
+  if (audit === 'login') return audit;
+  if (tokenOf(request) === null && !isLocal(request)) return null;
+  if (audit === 'console' || audit === 'upload') return audit;
+  if (audit === 'none' || request.method === 'GET') return null;
+  return role === 'viewer' ? 'account' : 'change';
 }
 
 export function addAuditHooks(app: App, access: Access, manager: Pick<Manager, 'vm'>): void {
@@ -86,7 +61,9 @@ export function addAuditHooks(app: App, access: Access, manager: Pick<Manager, '
     if (request.validationError === undefined) validated.add(request);
     // A VM that is removed or renamed cannot be found afterwards, and one that is created not before.
     if (kindOf(request) !== null) vms.set(request, vmOf(request, {}, manager));
-    if (streams.includes(routeOf(request))) record(request, 'opened');
+    // A reply that stays open is recorded when it begins, and again if it is refused.
+    const { route } = request.routeOptions.config;
+    if (route?.isUpgrade || route?.stream) record(request, 'opened');
   });
   app.addHook('onError', async (request, _reply, error) => {
     errors.set(request, errorReply(error).body.code);
@@ -100,7 +77,7 @@ function vmOf(
   fields: AuditRecord['fields'],
   manager: Pick<Manager, 'vm'>,
 ): AuditedVm | undefined {
-  const inFields = fields[creations.includes(routeOf(request)) ? 'name' : 'vm'];
+  const inFields = fields[request.routeOptions.config.route?.audit === 'creation' ? 'name' : 'vm'];
   const nameOrId = (request.params as { vm?: string } | undefined)?.vm ?? inFields;
   if (typeof nameOrId !== 'string') return undefined;
   try {

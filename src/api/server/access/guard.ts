@@ -6,11 +6,11 @@ import type { Access } from '../../../manager/access/access.ts';
 import type { TokenInfo } from '../../../manager/access/tokens.ts';
 import { HoldfastError } from '../../../model/errors.ts';
 import { includesRole, type Role } from '../../../model/settings/access.ts';
+import type { Route } from '../../routes/route-list.ts';
 import type { App } from '../app.ts';
 import { assertIntended, assertSameOrigin, sessionCookie } from '../browser/cookie.ts';
 import { isLocal, setToken } from './callers.ts';
 import { hostReach } from './host-reach.ts';
-import { roleFor } from './route-roles.ts';
 
 /** Requests in progress, streams included. */
 const maxRequestsPerUser = 128;
@@ -57,8 +57,7 @@ export function addGuard(
   app.addHook('onRequest', async (request, reply) => {
     if (isLocal(request)) return;
     if (access.port() === null) throw new HoldfastError('stopped', 'Remote access is off');
-    const { url } = request.routeOptions;
-    const needed = url === undefined ? 'viewer' : roleFor(request.method, url);
+    const needed = roleFor(request);
     if (needed !== 'anyone' || request.method === 'POST') assertSameOrigin(request, publicUrl());
     if (needed === 'anyone') return;
     const token = authorise(request, needed, 'This request');
@@ -74,7 +73,7 @@ export function addGuard(
 
   app.addHook('preHandler', async (request) => {
     if (isLocal(request) || request.is404) return;
-    const needed = roleFor(request.method, request.routeOptions.url ?? '');
+    const needed = roleFor(request);
     if (needed === 'anyone') return;
     // The token is checked again: it may have been revoked while the body arrived.
     const reach = request.routeOptions.schema?.body === undefined ? null : validReach(request);
@@ -110,6 +109,11 @@ export function addGuard(
       unsubscribe?.();
     },
   };
+}
+
+/** Any user may learn that a path does not exist. A route from outside the table is for admins. */
+function roleFor({ routeOptions: { url, config } }: FastifyRequest): Route['role'] {
+  return url === undefined ? 'viewer' : (config.route?.role ?? 'admin');
 }
 
 /** The handler refuses a body that has failed its schema. */

@@ -2,14 +2,12 @@
 
 import type { Manager } from '../../../manager/api.ts';
 import type { Log } from '../../../ports/log.ts';
+import { remoteRoutes } from '../../routes/table.ts';
 import type { App } from '../app.ts';
-import {
-  addBrowserSessionRoutes,
-  addLoginLinkRoute,
-  type SessionOptions,
-} from '../browser/session-routes.ts';
-import { addAccessRoutes } from './access-routes.ts';
+import { bindRoutes } from '../bind.ts';
+import { accessHandlers } from './access-handlers.ts';
 import { addAuditHooks } from './audit-hooks.ts';
+import { browserSessionHandlers, type SessionOptions } from './browser-session-handlers.ts';
 import { addGuard } from './guard.ts';
 import { HttpsListener, type HttpsOptions } from './https-listener.ts';
 import { hideSecretsFromViewers } from './viewer-replies.ts';
@@ -22,7 +20,7 @@ export interface RemoteOptions extends SessionOptions {
 export function addRemoteAccess(
   app: App,
   options: RemoteOptions,
-  manager: Pick<Manager, 'vm'>,
+  manager: Manager,
   log: Log,
 ): { start(): void; close(): Promise<void> } {
   const { host, access, https } = options;
@@ -30,9 +28,10 @@ export function addRemoteAccess(
   const guard = addGuard(app, access, () => https.url);
   hideSecretsFromViewers(app);
   addAuditHooks(app, access, manager);
-  addAccessRoutes(app, access, async () => ({ host, ...(await listener.sync()) }));
-  addBrowserSessionRoutes(app, options);
-  addLoginLinkRoute(app, options, () => listener.sync());
+  bindRoutes<typeof remoteRoutes>(app, manager, {
+    ...accessHandlers(access, async () => ({ host, ...(await listener.sync()) })),
+    ...browserSessionHandlers(options, () => listener.sync()),
+  });
   return {
     start() {
       guard.start();

@@ -6,18 +6,16 @@ import { HoldfastError } from '../../../model/errors.ts';
 import type { Idempotency } from '../../../model/vm/vm.ts';
 import { callerOf } from '../access/callers.ts';
 
-/** `etag` and `task` are the reply's headers `ETag` and `Holdfast-Task`. */
-export type Convention = 'etag' | 'if-match' | 'idempotency-key' | 'task' | 'respond-async';
-
 export const idempotencyKeyPattern = '^[!-~]{1,255}$';
 const maxIfMatchLength = 1024;
 
 /** A client that sends one of these relies on it, so a change that would ignore it is refused. */
 export function assertHeadersSupported({ method, headers, routeOptions }: FastifyRequest): void {
   if (method === 'GET' || method === 'HEAD' || routeOptions.url === undefined) return;
+  const supports = routeOptions.config.route?.supports ?? [];
   const names = { 'if-match': 'If-Match', 'idempotency-key': 'Idempotency-Key' } as const;
   for (const header of ['if-match', 'idempotency-key'] as const) {
-    if (headers[header] === undefined || routeOptions.schema?.supports?.includes(header)) continue;
+    if (headers[header] === undefined || supports.includes(header)) continue;
     const text = `${method} ${routeOptions.url} does not support the header ${names[header]}`;
     throw new HoldfastError('bad-request', text);
   }

@@ -2,11 +2,12 @@
 // header names the next page. Without them the list is whole, in the route's own order.
 
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import type { FastifyReply, FastifyRequest, RouteOptions } from 'fastify';
-import { type TObject, Type } from 'typebox';
+import type { FastifyReply, FastifyRequest } from 'fastify';
 import { nameKey } from '../../../manager/name-order.ts';
-import { pageQuery } from '../../../schema/paging.ts';
+import type { Route } from '../../routes/route-list.ts';
+import type { RouteKey } from '../../routes/table.ts';
 import { visibleJson } from '../access/viewer-replies.ts';
+import type { AnyHandler } from '../handlers.ts';
 import { type PageQuery, pageOf, timeKey } from './paging.ts';
 
 /** What identifies and orders the items of the lists. */
@@ -23,32 +24,22 @@ interface Item {
 
 const byNameAndId = ({ name = '', id = '' }: Item): string => `${nameKey(name)}\0${id}`;
 
-const sortKeys: Readonly<Record<string, (item: Item) => string>> = {
-  '/v1/migrations': ({ startedAt = 0, id }) => `${timeKey(startedAt, 'asc')} ${id}`,
-  '/v1/recoveries': ({ recovery, vm }) => `${timeKey(recovery?.failedAtMs ?? 0, 'asc')} ${vm}`,
-  '/v1/objects': ({ vmName = '', vm, kind, label = '' }) =>
+const sortKeys: Partial<Record<RouteKey, (item: Item) => string>> = {
+  'GET /v1/migrations': ({ startedAt = 0, id }) => `${timeKey(startedAt, 'asc')} ${id}`,
+  'GET /v1/recoveries': ({ recovery, vm }) => `${timeKey(recovery?.failedAtMs ?? 0, 'asc')} ${vm}`,
+  'GET /v1/objects': ({ vmName = '', vm, kind, label = '' }) =>
     `${nameKey(vmName)}\0${vm}\0${kind === 'namespace' ? '' : nameKey(label)}`,
 };
 
 /** About a millisecond of serialisation. */
 const itemsPerTurn = 250;
 
-export function addPaging(route: RouteOptions): void {
-  const { method, url, schema = {}, handler } = route;
-  const own = schema.querystring as TObject | undefined;
-  if (method !== 'GET' && method !== 'HEAD') return;
-  if (!Array.isArray(schema.returns) || own?.properties['limit'] !== undefined) return;
-  // A route that has always ignored unknown parameters still does.
-  const querystring = Type.Object(
-    { ...own?.properties, ...pageQuery },
-    own !== undefined && 'additionalProperties' in own ? { additionalProperties: false } : {},
-  );
-  route.schema = { ...schema, querystring };
-  route.handler = async function paged(request, reply) {
-    const all = (await handler.call(this, request, reply)) as readonly Item[];
+export function paged({ key }: Route, handler: AnyHandler): AnyHandler {
+  return async (request, reply) => {
+    const all = (await handler(request, reply)) as readonly Item[];
     const query = request.query as PageQuery;
     if (query.limit === undefined && query.cursor === undefined) return serialised(all, reply);
-    const { items, next } = pageOf(all, sortKeys[url] ?? byNameAndId, query);
+    const { items, next } = pageOf(all, sortKeys[key] ?? byNameAndId, query);
     if (next !== null) reply.header('link', `<${withCursor(request, next)}>; rel="next"`);
     return serialised(items, reply);
   };

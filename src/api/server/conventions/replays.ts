@@ -2,19 +2,17 @@
 // another host a retry fails with `name-in-use`, once that host has the first one.
 
 import { randomUUID } from 'node:crypto';
-import type { RouteOptions } from 'fastify';
 import { keyReused } from '../../../manager/vm/idempotency.ts';
+import type { AnyHandler } from '../handlers.ts';
 import { idempotencyOf } from './headers.ts';
 
-/** Tokens are not among them, because a host keeps no secret that it has issued. */
-const paths = ['/v1/policies', '/v1/storages', '/v1/users', '/v1/webhooks'];
 const maxReplies = 1000;
 const keepMs = 24 * 3600 * 1000;
 
 interface Remembered {
   readonly request: string;
   readonly atMs: number;
-  readonly outcome: Promise<{ readonly status: number; readonly body: unknown }>;
+  readonly outcome: Promise<unknown>;
 }
 
 export class Replays {
@@ -22,26 +20,15 @@ export class Replays {
   /** By key, oldest first. */
   readonly #replies = new Map<string, Remembered>();
 
-  addTo(route: RouteOptions): void {
-    const { method, url, handler } = route;
-    if (method !== 'POST' || !paths.includes(url)) return;
-    route.schema = { ...route.schema, supports: ['idempotency-key'] };
-    route.handler = async (request, reply) => {
-      const create = async (): Remembered['outcome'] => {
-        const body: unknown = await handler.call(request.server, request, reply);
-        return { status: reply.statusCode, body };
-      };
-      const isValid = request.validationError === undefined;
-      const given = isValid ? idempotencyOf(request, this.#salt) : null;
-      const { status, body } = await (given === null
-        ? create()
-        : this.#once(given.key, given.request, create));
-      reply.code(status);
-      return body;
+  wrap(handler: AnyHandler): AnyHandler {
+    return (request, reply) => {
+      const create = async (): Promise<unknown> => handler(request, reply);
+      const given = idempotencyOf(request, this.#salt);
+      return given === null ? create() : this.#once(given.key, given.request, create);
     };
   }
 
-  #once(key: string, request: string, create: () => Remembered['outcome']): Remembered['outcome'] {
+  #once(key: string, request: string, create: () => Promise<unknown>): Promise<unknown> {
     const nowMs = performance.now();
     const earlier = this.#replies.get(key);
     if (earlier !== undefined && nowMs - earlier.atMs < keepMs) {

@@ -2,50 +2,37 @@
 // copy. It is atomic with the write among the requests to this host, which take turns, but not with a change that
 // another host has accepted and not yet passed on.
 
-import type { FastifyReply, FastifyRequest, RouteOptions } from 'fastify';
+import type { FastifyReply, FastifyRequest } from 'fastify';
 import { HoldfastError } from '../../../model/errors.ts';
 import { entityTag } from '../../../model/vm/entity-tag.ts';
+import type { Route } from '../../routes/route-list.ts';
+import type { AnyHandler } from '../handlers.ts';
 import { ifMatchOf } from './headers.ts';
 
-/** By path: the keys that are the setting, in the replies of both its read and its write. */
-const settingKeys: Readonly<Record<string, readonly string[]>> = {
-  '/v1/cluster/admission': ['reserve'],
-  '/v1/cluster/remote-access': ['port'],
-  '/v1/hosts/:host/maintenance': ['host', 'on', 'since', 'evacuateData'],
-};
-
 export class SettingTags {
-  readonly #readers = new Map<string, RouteOptions['handler']>();
+  readonly #readers = new Map<string, AnyHandler>();
   /** The last write of each setting, until it has ended. */
   readonly #writes = new Map<string, Promise<unknown>>();
 
-  addTo(route: RouteOptions): void {
-    const { method, url, handler } = route;
-    const keys = settingKeys[url];
-    if (keys === undefined) return;
-    const isRead = method === 'GET' || method === 'HEAD';
+  wrap({ method, url }: Route, keys: readonly string[], handler: AnyHandler): AnyHandler {
+    const isRead = method === 'GET';
     if (isRead) this.#readers.set(url, handler);
     const tagOf = (value: unknown) =>
       entityTag(keys.map((key) => (value as Record<string, unknown>)[key]));
     const answer = async (request: FastifyRequest, reply: FastifyReply): Promise<unknown> => {
       const expected = isRead ? null : ifMatchOf(request);
       if (expected !== null) {
-        const current: unknown = await this.#readers.get(url)?.call(request.server, request, reply);
+        const current: unknown = await this.#readers.get(url)?.(request, reply);
         if (!expected.includes(tagOf(current))) {
           const text = 'The setting has changed since it was read';
           throw new HoldfastError('precondition-failed', text);
         }
       }
-      const value: unknown = await handler.call(request.server, request, reply);
+      const value: unknown = await handler(request, reply);
       reply.header('etag', tagOf(value));
       return value;
     };
-    const own = route.schema?.supports ?? [];
-    route.schema = {
-      ...route.schema,
-      supports: isRead ? [...own, 'etag'] : [...own, 'etag', 'if-match'],
-    };
-    route.handler = (request, reply) =>
+    return (request, reply) =>
       isRead
         ? answer(request, reply)
         : this.#inTurn(JSON.stringify([url, request.params]), () => answer(request, reply));

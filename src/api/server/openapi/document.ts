@@ -1,4 +1,4 @@
-// Generates the OpenAPI document from the routes' schemas. @fastify/swagger reads them from an application of its own,
+// Generates the OpenAPI document from the route table. @fastify/swagger reads the routes from an application of its own,
 // which never listens, so the one that serves requests does not depend on it. Other work runs between the steps.
 
 import { setImmediate as nextTurn } from 'node:timers/promises';
@@ -7,13 +7,12 @@ import fastify, { type FastifySchema } from 'fastify';
 import type { TObject } from 'typebox';
 import { version } from '../../../model/version.ts';
 import { csrfHeader } from '../../../schema/protocol.ts';
-import { roleFor } from '../access/route-roles.ts';
+import type { Route } from '../../routes/route-list.ts';
 import { sessionCookieName } from '../browser/cookie.ts';
 import { idempotencyKeyPattern } from '../conventions/headers.ts';
 import { jsonSchema, namedSchemas } from './json-schema.ts';
 import { operationId } from './operation-id.ts';
 import { errorResponses, responsesOf } from './responses.ts';
-import type { Route } from './route-list.ts';
 
 const info = {
   title: 'Holdfast',
@@ -69,7 +68,7 @@ export async function openApiDocument(routes: readonly Route[]): Promise<object>
     const operation = paths[route.url.replace(/:(\w+)/g, '{$1}')]?.[route.method.toLowerCase()];
     Object.assign(operation ?? {}, {
       ...requestBodyOf(route),
-      responses: responsesOf(route, roleFor(route.method, route.url)),
+      responses: responsesOf(route),
     });
   }
   const shared = { schemas: namedSchemas(), responses: errorResponses() };
@@ -82,30 +81,25 @@ interface Generated {
 }
 
 function operationOf(route: Route): object {
-  const { method, url, schema } = route;
-  const role = roleFor(method, url);
+  const { url, role, params, query } = route;
   const headers = Object.entries(requestHeaders)
-    .filter(([convention]) => schema.supports?.some((one) => one === convention))
+    .filter(([convention]) => route.supports.some((one) => one === convention))
     .map(([, [name, header]]) => [name, { type: 'string', ...header }] as const);
-  const parameters = (['params', 'querystring'] as const).flatMap((part) =>
-    schema[part] === undefined
-      ? []
-      : [[part, jsonSchema(schema[part] as object, 'request')] as const],
-  );
   return {
     operationId: operationId(route),
-    summary: schema.summary,
-    description: schema.details,
+    summary: route.summary,
+    description: route.details,
     tags: [/^\/v1\/([\w-]+)/.exec(url)?.[1] ?? 'monitoring'],
     security: role === 'anyone' ? [] : [{ token: [] }, { browserSession: [] }],
     'x-role': role,
-    ...Object.fromEntries(parameters),
+    ...(params && { params: jsonSchema(params, 'request') }),
+    ...(query && { querystring: jsonSchema(query, 'request') }),
     headers: { type: 'object', properties: Object.fromEntries(headers) },
   };
 }
 
-function requestBodyOf({ schema }: Route): object {
-  const body = schema.body as Partial<TObject> | undefined;
+function requestBodyOf(route: Route): object {
+  const body = route.body as Partial<TObject> | undefined;
   if (body === undefined) return {};
   const content = { 'application/json': { schema: jsonSchema(body, 'request') } };
   return { requestBody: { required: (body.required?.length ?? 0) > 0, content } };

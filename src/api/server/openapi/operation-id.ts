@@ -1,30 +1,7 @@
 // The operation id of a route, from its method and path: `listVms`, `getVm`, `createVm`, `startVm`, `setUserRole`.
 // Generated clients name their methods after these, so an id never changes.
 
-import type { Route } from './route-list.ts';
-
-/** Where the path has no verb, or has it in the middle. */
-const irregular: Readonly<Record<string, string>> = {
-  'GET /v1/backups': 'listBackups',
-  'GET /v1/openapi.json': 'getOpenApi',
-  'GET /v1/tasks': 'listTasks',
-  'GET /v1/vms/:vm/why': 'explainVm',
-  'GET /v1/hosts/:host/why': 'explainHost',
-  'POST /v1/browser-session': 'createBrowserSession',
-  'POST /v1/cluster/balance/disks': 'balanceDisks',
-  'POST /v1/cluster/what-if': 'predictFailures',
-  'POST /v1/host/prepare-restart': 'prepareHostRestart',
-  'POST /v1/hosts/tokens': 'createJoinToken',
-  'POST /v1/policies/:policy/default': 'setDefaultPolicy',
-  'POST /v1/session': 'createSession',
-  'POST /v1/storages/:storage/default': 'setDefaultStorage',
-  'POST /v1/vms/:vm/boot': 'setVmBoot',
-  'POST /v1/vms/:vm/cdrom': 'setVmCdrom',
-  'POST /v1/vms/:vm/console/input': 'sendVmConsoleInput',
-  'POST /v1/vms/:vm/disks/:disk/policy': 'setVmDiskPolicy',
-  'POST /v1/vms/:vm/migrate/cancel': 'cancelVmMigration',
-  'POST /v1/vms/:vm/required': 'setVmDiskRequired',
-};
+import type { Route } from '../../routes/route-list.ts';
 
 const verbs: Readonly<Record<string, string>> = {
   GET: 'get',
@@ -35,10 +12,8 @@ const verbs: Readonly<Record<string, string>> = {
 
 const singular = (noun: string): string => noun.replace(/ies$/, 'y').replace(/s$/, '');
 
-export function operationId({ method, url, schema }: Route): string {
-  return (
-    irregular[`${method} ${url}`] ?? camelCase(wordsOf(method, url, Array.isArray(schema.returns)))
-  );
+export function operationId({ operationId: declared, method, url, reply }: Route): string {
+  return declared ?? camelCase(wordsOf(method, url, Array.isArray(reply)));
 }
 
 function wordsOf(method: string, url: string, isList: boolean): string[] {

@@ -4,16 +4,9 @@ import { once } from 'node:events';
 import type { IncomingMessage } from 'node:http';
 import { connect, type Socket } from 'node:net';
 import { expect, it, onTestFinished, vi } from 'vitest';
-import {
-  addRemoteAccess,
-  type RemoteOptions,
-} from '../../../../src/api/server/access/remote-access.ts';
-import { declaredRoles, roleFor } from '../../../../src/api/server/access/route-roles.ts';
-import { createApp } from '../../../../src/api/server/app.ts';
-import { type ApiOptions, addRoutes } from '../../../../src/api/server/server.ts';
+import { type Route, routeList } from '../../../../src/api/routes/route-list.ts';
 import { accessLimits, includesRole, roles } from '../../../../src/model/settings/access.ts';
 import { createSecrets } from '../../../../src/platform/secrets.ts';
-import { FakeManager, silentLog } from '../fake-manager.ts';
 import { password, remoteHost } from './remote-host.ts';
 
 const vm = { name: 'web', memoryBytes: 2 ** 30, disks: [{ sizeBytes: 2 ** 30 }] };
@@ -26,14 +19,8 @@ const closed = (stream: Socket | IncomingMessage) =>
       .resume(),
   );
 
-function allRoutes(): string[] {
-  const app = createApp(silentLog);
-  const routes: string[] = [];
-  app.addHook('onRoute', ({ method, url }) => void routes.push(`${String(method)} ${url}`));
-  addRemoteAccess(app, { access: {} } as RemoteOptions, new FakeManager(), silentLog);
-  addRoutes(app, { manager: {}, hostCommands: {} } as ApiOptions);
-  return routes;
-}
+const routesFor = (...wanted: string[]): string[] =>
+  routeList.filter(({ role }) => wanted.includes(role)).map(({ key }) => key);
 
 function withDisplay(manager: object) {
   const open = vi.fn<() => Promise<object>>(async () => ({
@@ -67,18 +54,16 @@ it('reports a port that it cannot open, and keeps serving the socket', async () 
 
 it('walks all routes with each role and with none', async () => {
   const host = await remoteHost();
-  const routes = allRoutes();
-  expect(routes).toEqual(expect.arrayContaining(Object.values(declaredRoles).flat()));
-  expect(roleFor('GET', '/v1/undeclared')).toBe('admin');
+  const heads = routeList
+    .filter(({ method }) => method === 'GET')
+    .map((route) => ({ ...route, method: 'HEAD' }));
+  // Logging out comes last, because it ends the token.
+  const isLast = ({ key }: Route) => Number(key === 'DELETE /v1/session');
+  const routes = [...routeList, ...heads].sort((a, b) => isLast(a) - isLast(b));
   for (const role of [null, ...roles]) {
     const token = role === null ? null : await host.tokenOf(role);
-    // Logging out comes last, because it ends the token.
-    for (const route of new Set([
-      ...routes.filter((it) => it !== 'DELETE /v1/session'),
-      'DELETE /v1/session',
-    ])) {
-      const [method = '', url = ''] = route.split(' ');
-      const needed = roleFor(method, url);
+    for (const { method, url, role: needed } of routes) {
+      const route = `${method} ${url}`;
       const isAllowed = needed === 'anyone' || (role !== null && includesRole(role, needed));
       if (method === 'HEAD' && isAllowed) continue; // that of a stream is never answered
       const call = host.send(route.replace(/:\w+/g, 'x'), token);
@@ -94,13 +79,13 @@ it('walks all routes with each role and with none', async () => {
 });
 
 it('gives viewers no change but that of their own account, and no console', () => {
-  const open = [...declaredRoles.anyone, ...declaredRoles.viewer];
+  const open = routesFor('anyone', 'viewer');
   const others = open.filter(
     (route) => !/^GET |\/v1\/(session|browser-session|login-links|tokens)/.test(route),
   );
   expect(others).toEqual(['POST /v1/cluster/what-if']);
   expect(open.filter((route) => /console|logs|vnc|screenshot|users/.test(route))).toEqual([]);
-  const belowAdmin = [...open, ...declaredRoles.operator];
+  const belowAdmin = [...open, ...routesFor('operator')];
   expect(belowAdmin.filter((route) => /serve|ca-key|hosts\/tokens|users/.test(route))).toEqual([]);
 });
 

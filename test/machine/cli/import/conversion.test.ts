@@ -2,9 +2,12 @@
 
 import { readFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
+import { definitionRoutes } from '../../../../src/api/routes/vm/definitions.ts';
 import { createApp } from '../../../../src/api/server/app.ts';
-import { addConversionRoute } from '../../../../src/api/server/operations/conversion-route.ts';
+import { bindRoutes } from '../../../../src/api/server/bind.ts';
+import { definitionHandlers } from '../../../../src/api/server/vm/definition-handlers.ts';
 import { type Conversion, convertDefinition } from '../../../../src/import/convert.ts';
+import type { Manager } from '../../../../src/manager/api.ts';
 import { silentLog } from '../fake-manager.ts';
 
 const fixture = (name: string): string =>
@@ -139,7 +142,8 @@ it('keeps a named CPU model and each flag only if every host has it', () => {
 
 it('reads the default size of an OVF from VMware, through the API too', async () => {
   const app = createApp(silentLog);
-  addConversionRoute(app, { upgrade: { level: 3 }, hosts: () => [] });
+  const manager = { upgrade: { level: 3 }, hosts: () => [] } as unknown as Manager;
+  bindRoutes<typeof definitionRoutes>(app, manager, definitionHandlers(manager));
   const payload = { definition: vmware, networks: { 'VM Network': 'br0' } };
   const conversion: Conversion = (
     await app.inject({ method: 'POST', url: '/v1/conversions', payload })

@@ -1,0 +1,83 @@
+// The types of a call of the API, and the request that it becomes. Only types come from the table, so a client loads no
+// schema.
+
+import type { TSchema } from 'typebox';
+import type { Infer } from '../../schema/common.ts';
+import type { TaskReply } from '../../schema/tasks.ts';
+import type { RouteKey, Routes } from './table.ts';
+
+type ParamNames<Path> = Path extends `${string}:${infer Name}/${infer Rest}`
+  ? Name | ParamNames<Rest>
+  : Path extends `${string}:${infer Name}`
+    ? Name
+    : never;
+
+export type ParamsOf<Key extends RouteKey> = Readonly<Record<ParamNames<Key>, string>>;
+
+export type PartOf<Key extends RouteKey, Part extends 'query' | 'body'> =
+  Routes[Key] extends Record<Part, infer Schema extends TSchema> ? Infer<Schema> : never;
+
+export type ReplyOf<Key extends RouteKey> = Reply<Routes[Key]>;
+
+type Reply<Route> = Route extends { taskResult: infer Result extends TSchema }
+  ? TaskReply<Infer<Result>>
+  : Route extends { reply: readonly [infer Item extends TSchema] }
+    ? readonly Infer<Item>[]
+    : Route extends { reply: infer Schema extends TSchema }
+      ? Infer<Schema>
+      : unknown;
+
+/** An optional key may be undefined, and is then not sent. */
+type Sendable<Value> = {
+  [Key in keyof Value]: object extends Pick<Value, Key> ? Value[Key] | undefined : Value[Key];
+};
+
+/** A part without a required key may be left out. */
+type Given<Part extends string, Value> = object extends Value
+  ? Partial<Record<Part, keyof Value extends never ? never : Sendable<Value>>>
+  : [Value] extends [never]
+    ? Partial<Record<Part, never>>
+    : Record<Part, Sendable<Value>>;
+
+/** The parameters of the path, `query` and `body`: `{ vm: 'web', body: { on: 'h2' } }`. */
+export type InputOf<Key extends RouteKey> = ParamsOf<Key> &
+  Given<'query', PartOf<Key, 'query'>> &
+  Given<'body', PartOf<Key, 'body'>>;
+
+/** What follows the route in a call. */
+export type CallArguments<Key extends RouteKey, Options> =
+  object extends InputOf<Key>
+    ? [input?: InputOf<Key>, options?: Options]
+    : [input: InputOf<Key>, options?: Options];
+
+export type Call<Options> = <Key extends RouteKey>(
+  route: Key,
+  ...rest: CallArguments<Key, Options>
+) => Promise<ReplyOf<Key>>;
+
+export interface ApiRequest {
+  readonly method: string;
+  /** With the query. */
+  readonly path: string;
+  readonly body: unknown;
+}
+
+export function requestOf<Key extends RouteKey>(
+  route: Key,
+  ...[input]: CallArguments<Key, unknown>
+): ApiRequest {
+  const { query, body = {}, ...params }: Record<string, unknown> = input ?? {};
+  const [method = '', pattern = ''] = route.split(' ');
+  const path = pattern.replace(/:(\w+)/g, (_, name: string) =>
+    encodeURIComponent(String(params[name])),
+  );
+  const search = new URLSearchParams();
+  for (const [key, value] of Object.entries(query ?? {})) {
+    if (value !== undefined) search.set(key, String(value));
+  }
+  return {
+    method,
+    path: `${path}?${search.toString()}`.replace(/\?$/, ''),
+    body: method === 'GET' || method === 'DELETE' ? undefined : body,
+  };
+}

@@ -1,0 +1,36 @@
+// Routes for disarming and arming HA, and its timing profile.
+
+import {
+  DisarmRequestSchema,
+  HaChangeSchema,
+  HaStatusSchema,
+  TimingRequestSchema,
+} from '../../../schema/cluster/ha.ts';
+import { NothingSchema } from '../../../schema/common.ts';
+import type { RouteTable } from '../route.ts';
+
+export const haRoutes = {
+  'GET /v1/ha': {
+    role: 'viewer',
+    summary: 'Get whether HA is armed, and its wait list.',
+    reply: HaStatusSchema,
+  },
+  'POST /v1/ha/disarm': {
+    role: 'admin',
+    summary: 'Stop HA from restarting and moving VMs by itself.',
+    body: DisarmRequestSchema,
+    reply: HaChangeSchema,
+  },
+  'POST /v1/ha/arm': {
+    role: 'admin',
+    summary: 'Arm HA. It restarts the protected VMs that have failed meanwhile.',
+    body: NothingSchema,
+    reply: HaChangeSchema,
+  },
+  'PUT /v1/ha/timing': {
+    role: 'admin',
+    summary: "Set the cluster's timing profile.",
+    body: TimingRequestSchema,
+    reply: HaChangeSchema,
+  },
+} satisfies RouteTable;

@@ -1,0 +1,62 @@
+// Routes for the hosts: joining, certificates, restarts and removal.
+
+import { CaKeyShareRequestSchema, CaKeyShareSchema } from '../../../schema/cluster/ca-key.ts';
+import { RotatedCertificateSchema } from '../../../schema/cluster/certificate.ts';
+import {
+  HostInfoSchema,
+  HostParamsSchema,
+  HostQuerySchema,
+  HostRemovalSchema,
+  TokenSchema,
+} from '../../../schema/cluster/cluster.ts';
+import { RestartPreparationSchema, RestartRequestSchema } from '../../../schema/cluster/restart.ts';
+import { NothingSchema } from '../../../schema/common.ts';
+import type { RouteTable } from '../route.ts';
+
+export const hostRoutes = {
+  'GET /v1/hosts': {
+    role: 'viewer',
+    summary: 'List the hosts.',
+    query: HostQuerySchema,
+    reply: [HostInfoSchema],
+  },
+  'POST /v1/hosts/tokens': {
+    role: 'admin',
+    summary: 'Create a join token.',
+    details:
+      'The host needs the key of the cluster CA. A token is valid for one join, within an hour.',
+    operationId: 'createJoinToken',
+    body: NothingSchema,
+    status: 201,
+    reply: TokenSchema,
+  },
+  'POST /v1/cluster/ca-key/share': {
+    role: 'admin',
+    summary: 'Copy the key of the cluster CA to more hosts.',
+    body: CaKeyShareRequestSchema,
+    reply: CaKeyShareSchema,
+  },
+  'POST /v1/hosts/:host/certificate/rotate': {
+    role: 'admin',
+    summary: 'Give a host a new key and certificate.',
+    details: 'Open connections stay open. The old certificate is not revoked.',
+    params: HostParamsSchema,
+    body: NothingSchema,
+    reply: RotatedCertificateSchema,
+  },
+  'POST /v1/host/prepare-restart': {
+    role: 'admin',
+    summary: "Get a longer lease for this host's guests, before its daemon is restarted.",
+    details: 'The lease ends by itself. Check `problem` of each VM in the reply.',
+    operationId: 'prepareHostRestart',
+    body: RestartRequestSchema,
+    reply: RestartPreparationSchema,
+  },
+  'DELETE /v1/hosts/:host': {
+    role: 'admin',
+    summary: 'Remove a host that is down, permanently.',
+    params: HostParamsSchema,
+    query: HostRemovalSchema,
+    supports: ['task', 'respond-async'],
+  },
+} satisfies RouteTable;

@@ -1,0 +1,37 @@
+// Routes for monitoring systems and load balancers, a VM's load, and the API's own description.
+// Metrics and probes have their conventional paths, outside `/v1`.
+
+import { VmStatsQuerySchema, VmStatsSchema } from '../../../schema/monitoring/stats.ts';
+import { VmParamsSchema } from '../../../schema/vm/vm-request.ts';
+import type { RouteTable } from '../route.ts';
+
+export const monitoringRoutes = {
+  'GET /metrics': {
+    role: 'viewer',
+    summary: 'Get the metrics of this host.',
+    reply: 'The Prometheus text format.',
+  },
+  'GET /healthz': {
+    role: 'anyone',
+    summary: 'Check that the daemon responds.',
+    reply: 'The text `ok`.',
+  },
+  'GET /readyz': {
+    role: 'anyone',
+    summary: 'Check that this host has an HA master and a working store.',
+    reply: 'The text `ok`, or `not ready` with status 503.',
+  },
+  'GET /v1/vms/:vm/stats': {
+    role: 'viewer',
+    summary: 'Get the CPU, disk and network load of a VM in the last 15 minutes.',
+    params: VmParamsSchema,
+    query: VmStatsQuerySchema,
+    reply: VmStatsSchema,
+  },
+  'GET /v1/openapi.json': {
+    role: 'viewer',
+    summary: 'Get the description of this API.',
+    operationId: 'getOpenApi',
+    reply: 'an OpenAPI 3.1 document',
+  },
+} satisfies RouteTable;

@@ -1,0 +1,50 @@
+// What the table says about a route. Its key there is its method and path: `POST /v1/vms/:vm/start`.
+
+import type { TObject, TSchema } from 'typebox';
+import type { Role } from '../../model/settings/access.ts';
+
+/** `etag` and `task` are the reply's headers `ETag` and `Holdfast-Task`; the others are headers of the request. */
+export type Convention = 'etag' | 'if-match' | 'idempotency-key' | 'task' | 'respond-async';
+
+export interface RouteDefinition {
+  /** What a caller needs over HTTPS. `anyone`: no token. */
+  readonly role: Role | 'anyone';
+  /** The feature level that it needs, and what the refusal calls it. Leave it out where the manager checks the level,
+   * as it does for every task and for what depends on the body. */
+  readonly needs?: { readonly level: number; readonly feature: string };
+
+  /** What it does, in one sentence. */
+  readonly summary: string;
+  readonly details?: string;
+  /** For OpenAPI, where the path has no verb, or has it in the middle. */
+  readonly operationId?: string;
+
+  readonly params?: TObject;
+  readonly query?: TObject;
+  readonly body?: TSchema;
+  readonly maxBodyBytes?: number;
+  /** For a body with a password: what a refusal says is expected. The usual one would quote the value. */
+  readonly secretBody?: string;
+
+  /** Absent: 200. */
+  readonly status?: 201 | 202;
+  /** A schema, a list of such, or a description if the handler sends something else than JSON. Absent: `{}`. */
+  readonly reply?: TSchema | readonly [TSchema] | string;
+  /** The handler sends server-sent `events`, each a `reply`, or `lines` of JSON, of which the first is one. */
+  readonly stream?: 'events' | 'lines';
+  /** In place of `status` and `reply`: the reply is a task, with status 202, and this is its result. */
+  readonly taskResult?: TSchema;
+
+  readonly supports?: readonly Convention[];
+  /** It reads or writes a cluster setting, whose `ETag` is made of these keys of the reply. */
+  readonly settingKeys?: readonly string[];
+  /** The host remembers the reply, for a retry with the same `Idempotency-Key`. Not for a reply with a token: a host
+   * keeps no secret that it has issued. */
+  readonly isReplayable?: true;
+  /** Absent: a GET is not recorded, and any other request is a change. `creation`: of the VM in the body's `name`. */
+  readonly audit?: 'none' | 'login' | 'console' | 'upload' | 'creation';
+}
+
+export type RouteTable = Readonly<
+  Record<`${'GET' | 'POST' | 'PUT' | 'PATCH' | 'DELETE'} /${string}`, RouteDefinition>
+>;

@@ -1,0 +1,99 @@
+// Routes for backups, their repositories and their schedules.
+// Those that name a path on the host need `admin`.
+
+import {
+  BackupListSchema,
+  BackupParamsSchema,
+  BackupQuerySchema,
+  PruneRequestSchema,
+  RestoreRequestSchema,
+  VerifyRequestSchema,
+} from '../../../schema/backup/backups.ts';
+import { BackupRequestSchema, CreatedBackupSchema } from '../../../schema/backup/create.ts';
+import {
+  PruneResultSchema,
+  RestoreResultSchema,
+  VerifyResultSchema,
+} from '../../../schema/backup/results.ts';
+import {
+  BackupScheduleParamsSchema,
+  BackupScheduleQuerySchema,
+  BackupScheduleRequestSchema,
+  BackupScheduleSchema,
+} from '../../../schema/backup/schedules.ts';
+import { NothingSchema } from '../../../schema/common.ts';
+import { VmParamsSchema } from '../../../schema/vm/vm-request.ts';
+import type { RouteTable } from '../route.ts';
+
+const resultKeys = Object.keys(CreatedBackupSchema.properties).join(', ');
+
+export const backupRoutes = {
+  'POST /v1/vms/:vm/backups': {
+    role: 'admin',
+    summary: 'Back up a VM, also while it runs.',
+    details: `A directory that is new or empty becomes a repository. The reply is the task that does the backup. Its result is \`{${resultKeys}}\`.`,
+    params: VmParamsSchema,
+    body: BackupRequestSchema,
+    taskResult: CreatedBackupSchema,
+  },
+  'GET /v1/backups': {
+    role: 'admin',
+    summary: 'List the backups in a repository.',
+    operationId: 'listBackups',
+    query: BackupQuerySchema,
+    reply: BackupListSchema,
+  },
+  'POST /v1/backups/verify': {
+    role: 'admin',
+    summary: 'Read and check the data of backups.',
+    details:
+      'The reply is the task that does it. It also succeeds if it finds damage. Its result is `{backups, readBytes, damagedCount, damaged, problems}`: how many backups and bytes it checked, the number of damaged backups and the ids of up to 1000, and up to 100 `{file, chunk, text}`.',
+    body: VerifyRequestSchema,
+    taskResult: VerifyResultSchema,
+  },
+  'POST /v1/backups/prune': {
+    role: 'admin',
+    summary: 'Remove backups, and free the data that no other backup uses.',
+    details:
+      'Without `keep` and `backups`, it removes only what interrupted backups have left. The reply is the task that does it. Its result is `{dryRun, removed, kept, freedBytes, backups}`, with the ids of up to 1000 removed backups.',
+    body: PruneRequestSchema,
+    taskResult: PruneResultSchema,
+  },
+  'POST /v1/backups/:backup/restore': {
+    role: 'admin',
+    summary: 'Create a VM from a backup, powered off.',
+    details:
+      'The reply is the task that does it. Its result is `{vm, name, backup, notes}`; the notes say how the VM differs from the one that was backed up. If it fails, there is no VM.',
+    params: BackupParamsSchema,
+    body: RestoreRequestSchema,
+    taskResult: RestoreResultSchema,
+  },
+  'GET /v1/backup-schedules': {
+    role: 'viewer',
+    summary: 'List the backup schedules, with their last and next runs.',
+    query: BackupScheduleQuerySchema,
+    reply: [BackupScheduleSchema],
+  },
+  'PUT /v1/vms/:vm/backup-schedules/:schedule': {
+    role: 'admin',
+    summary: 'Create or replace a backup schedule of a VM.',
+    details:
+      'An empty or missing directory becomes a repository, unless a schedule of the VM already names it.',
+    params: BackupScheduleParamsSchema,
+    body: BackupScheduleRequestSchema,
+    reply: BackupScheduleSchema,
+  },
+  'POST /v1/vms/:vm/backup-schedules/:schedule/run': {
+    role: 'admin',
+    summary: 'Make a run of a backup schedule due now. The reply does not wait for it.',
+    params: BackupScheduleParamsSchema,
+    body: NothingSchema,
+    reply: BackupScheduleSchema,
+  },
+  'DELETE /v1/vms/:vm/backup-schedules/:schedule': {
+    role: 'admin',
+    summary: 'Remove a backup schedule. Its backups stay.',
+    params: BackupScheduleParamsSchema,
+    reply: BackupScheduleSchema,
+  },
+} satisfies RouteTable;

@@ -1,0 +1,58 @@
+// The route table: every route of the API, declared once, in a file for each feature. The server binds its handlers to
+// it; roles, audit, OpenAPI and the types of all calls derive from it.
+
+import { accessRoutes } from './access/access.ts';
+import { browserSessionRoutes } from './access/browser-session.ts';
+import { capacityRoutes } from './cluster/capacity.ts';
+import { clusterRoutes } from './cluster/cluster.ts';
+import { haRoutes } from './cluster/ha.ts';
+import { hostRoutes } from './cluster/hosts.ts';
+import { maintenanceRoutes } from './cluster/maintenance.ts';
+import { historyRoutes } from './monitoring/history.ts';
+import { monitoringRoutes } from './monitoring/monitoring.ts';
+import { taskRoutes } from './monitoring/tasks.ts';
+import { webhookRoutes } from './monitoring/webhooks.ts';
+import { whyRoutes } from './monitoring/why.ts';
+import { backupRoutes } from './storage/backups.ts';
+import { cephRoutes } from './storage/ceph.ts';
+import { diskRoutes } from './storage/disks.ts';
+import { storageRoutes } from './storage/storage.ts';
+import { consoleRoutes } from './vm/console.ts';
+import { definitionRoutes } from './vm/definitions.ts';
+import { importRoutes } from './vm/imports.ts';
+import { migrationRoutes } from './vm/migration.ts';
+import { powerRoutes } from './vm/power.ts';
+import { recoverRoutes } from './vm/recover.ts';
+import { snapshotRoutes } from './vm/snapshots.ts';
+import { vmRoutes } from './vm/vms.ts';
+
+export const generalRoutes = {
+  ...clusterRoutes,
+  ...capacityRoutes,
+  ...hostRoutes,
+  ...maintenanceRoutes,
+  ...haRoutes,
+  ...whyRoutes,
+  ...vmRoutes,
+  ...powerRoutes,
+  ...definitionRoutes,
+  ...recoverRoutes,
+  ...migrationRoutes,
+  ...snapshotRoutes,
+  ...importRoutes,
+  ...consoleRoutes,
+  ...diskRoutes,
+  ...storageRoutes,
+  ...cephRoutes,
+  ...backupRoutes,
+  ...taskRoutes,
+  ...historyRoutes,
+  ...webhookRoutes,
+  ...monitoringRoutes,
+};
+
+/** Only a server with users has these. */
+export const remoteRoutes = { ...accessRoutes, ...browserSessionRoutes };
+
+export type Routes = typeof generalRoutes & typeof remoteRoutes;
+export type RouteKey = keyof Routes;

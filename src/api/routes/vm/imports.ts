@@ -1,0 +1,72 @@
+// Routes for creating a VM or a disk with content.
+// Writes are audited, because any operator can write to an import, not only the one who has begun it.
+
+import { Type } from 'typebox';
+import { closed, field, NothingSchema } from '../../../schema/common.ts';
+import { binaryType } from '../../../schema/protocol.ts';
+import { DiskParamsSchema } from '../../../schema/storage/disk.ts';
+import { ImportBegunSchema } from '../../../schema/vm/vm-change.ts';
+import {
+  DiskRequestSchema,
+  VmParamsSchema,
+  VmRequestSchema,
+} from '../../../schema/vm/vm-request.ts';
+import type { RouteTable } from '../route.ts';
+
+const maxPartBytes = 1024 * 1024;
+const Offset = Type.String({ pattern: '^\\d{1,15}$', description: 'a number of bytes' });
+const remoteWrites = { level: 2, feature: 'Writing to an import through the API' };
+
+export const importRoutes = {
+  'POST /v1/imports': {
+    role: 'operator',
+    summary: 'Create a VM and serve its disks over NBD, to be filled.',
+    details:
+      'The reply is lines of JSON; empty lines are keep-alives. Write the content to the sockets in the first line, then call `finish`. The last line is `{created: VM}` or `{ended: ERROR}`. If the connection closes before, the VM is removed.',
+    body: VmRequestSchema,
+    reply: ImportBegunSchema,
+    stream: 'lines',
+    supports: ['idempotency-key', 'task'],
+    audit: 'creation',
+  },
+  'POST /v1/vms/:vm/disk-imports': {
+    role: 'operator',
+    summary: 'Add a disk to a VM and serve it over NBD, to be filled.',
+    details:
+      'The reply is lines of JSON, and the import continues like `POST /v1/imports`; `created` is the VM with its new disk. If the connection closes before, the disk is deleted. For a running VM, ask its host.',
+    params: VmParamsSchema,
+    body: DiskRequestSchema,
+    reply: ImportBegunSchema,
+    stream: 'lines',
+  },
+  'POST /v1/imports/:vm/finish': {
+    role: 'operator',
+    summary: 'Complete an import. `:vm` is its id.',
+    params: VmParamsSchema,
+    body: NothingSchema,
+  },
+  'DELETE /v1/imports/:vm': {
+    role: 'operator',
+    summary: 'Cancel an import and remove its VM.',
+    params: VmParamsSchema,
+  },
+  'GET /v1/imports/:vm/disks/:disk': {
+    role: 'operator',
+    needs: remoteWrites,
+    summary: 'Connect to a disk of an import, from another machine.',
+    details: 'Send `Connection: Upgrade` and `Upgrade: nbd`.',
+    params: DiskParamsSchema,
+    reply: 'status 101, then raw NBD in both directions',
+    audit: 'upload',
+  },
+  'PUT /v1/imports/:vm/disks/:disk': {
+    role: 'operator',
+    needs: remoteWrites,
+    summary: 'Write bytes to a disk of an import.',
+    details: `The body is 1 byte to 1 MiB of raw disk content, as \`${binaryType}\`. With curl, add \`--data-binary @FILE\` and that type. Parts may come in any order. What is not written reads as zeros.`,
+    params: DiskParamsSchema,
+    query: closed({ offset: field(Offset, 'Where on the disk the bytes belong.') }),
+    maxBodyBytes: maxPartBytes,
+    audit: 'upload',
+  },
+} satisfies RouteTable;

@@ -1,0 +1,56 @@
+// Routes for the snapshots and clones of a VM.
+
+import { Type } from 'typebox';
+import { CloneRequestSchema, CloneResultSchema } from '../../../schema/vm/clone.ts';
+import {
+  RevertRequestSchema,
+  SnapshotParamsSchema,
+  SnapshotRequestSchema,
+  SnapshotResultSchema,
+  SnapshotSchema,
+} from '../../../schema/vm/snapshots.ts';
+import { VmParamsSchema } from '../../../schema/vm/vm-request.ts';
+import type { RouteTable } from '../route.ts';
+
+export const snapshotRoutes = {
+  'POST /v1/vms/:vm/clone': {
+    role: 'operator',
+    summary: 'Create a full copy of a VM, template or snapshot.',
+    details:
+      'The reply is the task that does it. Its result is `{vm, name, host, notes}`: the id and name of the clone, the host that it was started on, and what it has not got from its source.',
+    params: VmParamsSchema,
+    body: CloneRequestSchema,
+    taskResult: CloneResultSchema,
+  },
+  'GET /v1/vms/:vm/snapshots': {
+    role: 'viewer',
+    summary: "List a VM's snapshots, the oldest first.",
+    params: VmParamsSchema,
+    reply: Type.Array(SnapshotSchema),
+  },
+  'POST /v1/vms/:vm/snapshots': {
+    role: 'operator',
+    summary: 'Take a snapshot of all disks of a VM, also while it runs.',
+    details: 'The reply is the task that does it. Its result has the name: `{snapshot}`.',
+    params: VmParamsSchema,
+    body: SnapshotRequestSchema,
+    taskResult: SnapshotResultSchema,
+  },
+  'POST /v1/vms/:vm/snapshots/:snapshot/revert': {
+    role: 'operator',
+    summary: 'Revert a VM to a snapshot, and discard what it has written since.',
+    details:
+      'The reply is the task that does it. A running guest is killed, and the VM is started again.',
+    params: SnapshotParamsSchema,
+    body: RevertRequestSchema,
+    taskResult: SnapshotResultSchema,
+  },
+  'DELETE /v1/vms/:vm/snapshots/:snapshot': {
+    role: 'operator',
+    summary: 'Remove a snapshot. The VM keeps its present data.',
+    details:
+      "The reply is the task that follows the merge of the snapshot's layers. Once the snapshot is `removing`, the merge goes on even if the task fails.",
+    params: SnapshotParamsSchema,
+    taskResult: SnapshotResultSchema,
+  },
+} satisfies RouteTable;

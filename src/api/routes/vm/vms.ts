@@ -1,0 +1,80 @@
+// Routes for listing, creating, changing and removing VMs.
+
+import { VmListQuerySchema } from '../../../schema/vm/machine.ts';
+import { VmDetailSchema, VmInfoSchema } from '../../../schema/vm/vm.ts';
+import { CdromRequestSchema, VmChangeSchema } from '../../../schema/vm/vm-change.ts';
+import {
+  BootRequestSchema,
+  RequiredRequestSchema,
+  VmParamsSchema,
+  VmRequestSchema,
+} from '../../../schema/vm/vm-request.ts';
+import type { RouteTable } from '../route.ts';
+
+export const vmRoutes = {
+  'GET /v1/vms': {
+    role: 'viewer',
+    summary: 'List the VMs.',
+    query: VmListQuerySchema,
+    reply: [VmInfoSchema],
+  },
+  'GET /v1/vms/:vm': {
+    role: 'viewer',
+    summary: 'Get a VM with its objects.',
+    params: VmParamsSchema,
+    reply: VmDetailSchema,
+    supports: ['etag'],
+  },
+  'POST /v1/vms': {
+    role: 'operator',
+    summary: 'Create a VM, powered off.',
+    body: VmRequestSchema,
+    status: 201,
+    reply: VmInfoSchema,
+    supports: ['etag', 'idempotency-key', 'task', 'respond-async'],
+    audit: 'creation',
+  },
+  'DELETE /v1/vms/:vm': {
+    role: 'operator',
+    summary: 'Remove a VM that is powered off, and destroy its disk objects.',
+    params: VmParamsSchema,
+    supports: ['if-match', 'task', 'respond-async'],
+  },
+  'PATCH /v1/vms/:vm': {
+    role: 'operator',
+    summary: "Change a VM's settings.",
+    details:
+      'Absent fields stay as they are. Memory, CPUs, network cards, hardware and boot settings take effect at the next start; until then the reply lists them in `pending`.',
+    params: VmParamsSchema,
+    body: VmChangeSchema,
+    reply: VmInfoSchema,
+    supports: ['etag', 'if-match'],
+  },
+  'POST /v1/vms/:vm/boot': {
+    role: 'operator',
+    summary: 'Set what a VM boots. This works at every feature level.',
+    operationId: 'setVmBoot',
+    params: VmParamsSchema,
+    body: BootRequestSchema,
+    reply: VmInfoSchema,
+    supports: ['etag', 'if-match'],
+  },
+  'POST /v1/vms/:vm/required': {
+    role: 'operator',
+    summary: 'Make a disk required or optional.',
+    operationId: 'setVmDiskRequired',
+    params: VmParamsSchema,
+    body: RequiredRequestSchema,
+    reply: VmInfoSchema,
+    supports: ['etag', 'if-match'],
+  },
+  'POST /v1/vms/:vm/cdrom': {
+    role: 'operator',
+    summary: 'Eject or insert the CD-ROM.',
+    operationId: 'setVmCdrom',
+    params: VmParamsSchema,
+    body: CdromRequestSchema,
+    reply: VmInfoSchema,
+    supports: ['etag', 'if-match'],
+  },
+} satisfies RouteTable;

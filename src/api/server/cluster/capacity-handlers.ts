@@ -1,0 +1,33 @@
+// Handlers for what-if, admission control, and the balancing of VMs and disks.
+
+import type { Manager } from '../../../manager/api.ts';
+import { diskBalanceTask } from '../../../manager/tasks/cluster-tasks.ts';
+import { hostId } from '../../../model/ids.ts';
+import type { capacityRoutes } from '../../routes/cluster/capacity.ts';
+import { namingTask } from '../conventions/task-replies.ts';
+import type { Handlers } from '../handlers.ts';
+
+export function capacityHandlers(manager: Manager): Handlers<typeof capacityRoutes> {
+  return {
+    'POST /v1/cluster/what-if': ({ body }) => manager.capacity.whatIf(body),
+    'GET /v1/cluster/admission': () => manager.capacity.admission.status(),
+    'PATCH /v1/cluster/admission': ({ body }) => manager.capacity.admission.set(body),
+    'GET /v1/cluster/balance': () => manager.capacity.balancing.plan(),
+    'POST /v1/cluster/balance/moves': ({ body }) =>
+      manager.capacity.balancing.move(body.vm, hostId(body.to)),
+    'PUT /v1/cluster/balance/auto': async ({ body }) => {
+      await manager.capacity.balancing.setAutomatic(body.vms);
+      return body;
+    },
+    'GET /v1/cluster/balance/disks': () => manager.diskBalancing.status(),
+    'POST /v1/cluster/balance/disks': async (_request, reply) => {
+      const plan = await manager.diskBalancing.apply();
+      namingTask(reply, (user) => diskBalanceTask(manager, user, plan));
+      return plan;
+    },
+    'PUT /v1/cluster/balance/disks/auto': async ({ body }) => {
+      await manager.diskBalancing.setAutomatic(body.disks);
+      return body;
+    },
+  };
+}

@@ -1,0 +1,18 @@
+// Handlers for the cluster as a whole, and its upgrade.
+
+import type { Manager } from '../../../manager/api.ts';
+import type { clusterRoutes } from '../../routes/cluster/cluster.ts';
+import type { Handlers } from '../handlers.ts';
+
+export function clusterHandlers(manager: Manager): Handlers<typeof clusterRoutes> {
+  return {
+    'GET /v1/cluster': async () => {
+      const { tolerance, warnings } = await manager.capacity.forecast();
+      const status = manager.status();
+      return { ...status, tolerance, warnings: [...status.warnings, ...warnings] };
+    },
+    'GET /v1/recoveries': () => manager.recoveries(),
+    'GET /v1/cluster/upgrade': () => manager.upgrade.status(),
+    'POST /v1/cluster/upgrade/finish': () => manager.upgrade.finish(),
+  };
+}

@@ -1,0 +1,14 @@
+// Handlers for disarming and arming HA, and its timing profile.
+
+import type { Manager } from '../../../manager/api.ts';
+import type { haRoutes } from '../../routes/cluster/ha.ts';
+import type { Handlers } from '../handlers.ts';
+
+export function haHandlers(manager: Manager): Handlers<typeof haRoutes> {
+  return {
+    'GET /v1/ha': () => manager.ha.status(),
+    'POST /v1/ha/disarm': ({ body }) => manager.ha.disarm(body),
+    'POST /v1/ha/arm': () => manager.ha.arm(),
+    'PUT /v1/ha/timing': ({ body }) => manager.ha.setTimingProfile(body.profile),
+  };
+}

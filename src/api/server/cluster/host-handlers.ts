@@ -1,0 +1,42 @@
+// Handlers for the hosts: joining, certificates, restarts and removal.
+
+import type { Manager } from '../../../manager/api.ts';
+import { removeHostTask } from '../../../manager/tasks/cluster-tasks.ts';
+import { limits } from '../../../model/limits.ts';
+import type { CaKeyShareReply } from '../../../schema/cluster/ca-key.ts';
+import type { RotatedCertificateReply } from '../../../schema/cluster/certificate.ts';
+import type { hostRoutes } from '../../routes/cluster/hosts.ts';
+import { replyAfterTask } from '../conventions/task-replies.ts';
+import type { Handlers } from '../handlers.ts';
+
+/** What the daemon itself does for the API, rather than the manager. */
+export interface HostCommands {
+  /** Creates a join token; rejects if this host does not have the key of the cluster CA. */
+  createToken(): Promise<string>;
+  /** Copies the key to these hosts; if there are none, to as many as it takes for three to have it. */
+  shareCaKey(hosts: readonly string[]): Promise<CaKeyShareReply>;
+  rotateCertificate(host: string): Promise<RotatedCertificateReply>;
+}
+
+export function hostHandlers(
+  manager: Manager,
+  commands: HostCommands,
+): Handlers<typeof hostRoutes> {
+  return {
+    'GET /v1/hosts': async ({ query }) => {
+      if (query.load !== 'true') return manager.hosts();
+      const loads = await manager.capacity.loads();
+      return manager.hosts().map((host) => ({ ...host, load: loads.get(host.name) ?? null }));
+    },
+    'POST /v1/hosts/tokens': async () => ({ token: await commands.createToken() }),
+    'POST /v1/cluster/ca-key/share': ({ body }) => commands.shareCaKey(body.hosts ?? []),
+    'POST /v1/hosts/:host/certificate/rotate': ({ params }) =>
+      commands.rotateCertificate(params.host),
+    'POST /v1/host/prepare-restart': ({ body }) =>
+      manager.prepareRestart(body.forMs ?? limits.defaultRestartMs),
+    'DELETE /v1/hosts/:host': ({ params, query }, reply) =>
+      replyAfterTask(manager, reply, (user) =>
+        removeHostTask(manager, user, params.host, { force: query.force === 'true' }),
+      ),
+  };
+}

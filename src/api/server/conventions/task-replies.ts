@@ -1,0 +1,60 @@
+// Links a request with its task: the reply names the task in a header, and with `Prefer: respond-async` (RFC 7240) it
+// is the task itself, at once.
+
+import type { FastifyReply } from 'fastify';
+import type { Manager, VmInfo } from '../../../manager/api.ts';
+import type { StartedTask } from '../../../manager/tasks/registry.ts';
+import { vmActionTask } from '../../../manager/tasks/vm-tasks.ts';
+import { HoldfastError } from '../../../model/errors.ts';
+import { type Task, taskLimits } from '../../../model/operations/task.ts';
+import { prefersAsync } from './headers.ts';
+
+/** Begins an operation as a task of this user. */
+type Begin<Started> = (user: string | null) => Started;
+
+export function namingTask<Started extends { readonly id: string }>(
+  reply: FastifyReply,
+  begin: Begin<Started>,
+): Started {
+  const started = begin(reply.request.user);
+  reply.raw.setHeader('holdfast-task', started.id);
+  return started;
+}
+
+/** Replies with the operation's result, as `present` shows it, or with status 202 and the task. */
+export async function replyAfterTask<Result>(
+  manager: Manager,
+  reply: FastifyReply,
+  begin: Begin<StartedTask<Result>>,
+  present = (done: Promise<Result>) => done,
+): Promise<Result | Task> {
+  if (!prefersAsync(reply.request)) return present(namingTask(reply, begin).done);
+  reply.header('preference-applied', 'respond-async');
+  return replyWithTask(manager, reply, begin);
+}
+
+/** The same for a start, stop or the like. */
+export function replyAfterAction<Result extends VmInfo | undefined>(
+  manager: Manager,
+  reply: FastifyReply,
+  action: Parameters<typeof vmActionTask>[2],
+  work: () => Promise<Result>,
+): Promise<Result | Task> {
+  return replyAfterTask(manager, reply, (user) => vmActionTask(manager, user, action, work));
+}
+
+/** Replies with status 202 and the task, at once. */
+export function replyWithTask(
+  { tasks }: Manager,
+  reply: FastifyReply,
+  begin: Begin<{ readonly id: string }>,
+): Promise<Task> {
+  // Such a request no longer counts as open, so it needs a limit of its own.
+  if (tasks.activeCount() >= taskLimits.maxAsync) {
+    const text = `This host has ${taskLimits.maxAsync} tasks in progress`;
+    throw new HoldfastError('rate-limited', text, { todo: 'Wait until some have ended.' });
+  }
+  const { id } = namingTask(reply, begin);
+  reply.code(202).headers({ location: `/v1/tasks/${id}` });
+  return tasks.get(id);
+}

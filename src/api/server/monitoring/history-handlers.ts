@@ -1,0 +1,51 @@
+// Handlers for a host's events, and the history of the whole cluster.
+
+import type { Manager } from '../../../manager/api.ts';
+import type { EventFilter } from '../../../model/monitoring/history.ts';
+import type { EventReply } from '../../../schema/cluster/cluster.ts';
+import type { historyRoutes } from '../../routes/monitoring/history.ts';
+import type { Handlers } from '../handlers.ts';
+import type { EventStreams } from './event-stream.ts';
+
+const numberOf = (text: string | undefined) => (text === undefined ? undefined : Number(text));
+
+function filterOf({ vm, host, type }: { vm?: string; host?: string; type?: string }): EventFilter {
+  return { vms: vm?.split(','), hosts: host?.split(','), types: type?.split(',') };
+}
+
+export function historyHandlers(
+  manager: Manager,
+  streams: EventStreams,
+): Handlers<typeof historyRoutes> {
+  return {
+    'GET /v1/events': (_request, reply) => {
+      reply.hijack();
+      const sendEvent = (event: EventReply): void => send(`data: ${JSON.stringify(event)}`);
+      // The listener is added before the recent events are read, and both happen in one turn of the event loop, so no
+      // event is missed and none comes twice.
+      const send = streams.open(reply.raw, manager.onEvent(sendEvent));
+      for (const event of manager.events()) sendEvent(event);
+      // Marks the end of the recent events, and sends the headers even if there were none.
+      send(': live');
+    },
+    'GET /v1/history': ({ query }) =>
+      manager.history.search({
+        ...filterOf(query),
+        since: numberOf(query.since),
+        until: numberOf(query.until),
+        order: query.order,
+        limit: numberOf(query.limit),
+        cursor: query.cursor,
+      }),
+    'GET /v1/history/stream': ({ query }, reply) => {
+      const unsubscribe = manager.history.follow(filterOf(query), {
+        event: (event) => send(`data: ${JSON.stringify(event)}`),
+        gaps: (gaps) => send(`event: gaps\ndata: ${JSON.stringify(gaps)}`),
+      });
+      reply.hijack();
+      const send = streams.open(reply.raw, unsubscribe);
+      send(': live');
+    },
+    'GET /v1/vms/:vm/timeline': ({ params }) => manager.history.timeline(params.vm),
+  };
+}

@@ -1,0 +1,57 @@
+// Handlers for monitoring systems and load balancers, a VM's load, and the API's own description.
+
+import type { FastifyReply } from 'fastify';
+import { prometheusContentType } from 'prom-client';
+import type { Manager } from '../../../manager/api.ts';
+import type { monitoringRoutes } from '../../routes/monitoring/monitoring.ts';
+import { routeList } from '../../routes/route-list.ts';
+import type { App } from '../app.ts';
+import type { Handlers } from '../handlers.ts';
+import { Metrics } from './metrics.ts';
+
+export function monitoringHandlers(manager: Manager, app: App): Handlers<typeof monitoringRoutes> {
+  const metrics = new Metrics();
+  let unsubscribe = (): void => {};
+  app.addHook('onReady', async () => {
+    unsubscribe = manager.monitoring.onObservation((observation) => metrics.observe(observation));
+  });
+  app.addHook('onClose', async () => unsubscribe());
+  let description: Promise<Buffer> | undefined;
+  return {
+    'GET /metrics': async (_request, reply) => {
+      const snapshot = await manager.monitoring.snapshot();
+      const all = snapshot.status.storages === undefined ? [] : await manager.storages.list();
+      const storages = all.filter(({ type }) => type === 'ceph');
+      const text = await metrics.render({
+        ...snapshot,
+        storages,
+        webhooks: manager.webhooks.list(),
+        schedules: manager.backupSchedules.own(),
+      });
+      return reply.type(prometheusContentType).send(text);
+    },
+    'GET /healthz': (_request, reply) => probeReply(reply, true),
+    'GET /readyz': async (_request, reply) => probeReply(reply, await manager.monitoring.isReady()),
+    'GET /v1/vms/:vm/stats': ({ params, query }) =>
+      manager.stats.of(params.vm, Number(query.after ?? -1)),
+    'GET /v1/openapi.json': async (_request, reply) => {
+      description ??= describe(app);
+      return reply.type('application/json; charset=utf-8').send(await description);
+    },
+  };
+}
+
+/** No details, because probes need no login. */
+function probeReply(reply: FastifyReply, isOk: boolean): FastifyReply {
+  return reply
+    .code(isOk ? 200 : 503)
+    .type('text/plain; charset=utf-8')
+    .send(isOk ? 'ok\n' : 'not ready\n');
+}
+
+/** The generator is loaded and run at the first request, not at the daemon's start. */
+async function describe(app: App): Promise<Buffer> {
+  const { openApiDocument } = await import('../openapi/document.ts');
+  const routes = routeList.filter(({ method, url }) => app.hasRoute({ method, url }));
+  return Buffer.from(JSON.stringify(await openApiDocument(routes)));
+}

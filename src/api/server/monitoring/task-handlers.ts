@@ -1,0 +1,39 @@
+// Handlers for listing and cancelling tasks.
+
+import type { Manager } from '../../../manager/api.ts';
+import { HoldfastError } from '../../../model/errors.ts';
+import { hasTaskEnded, type Task } from '../../../model/operations/task.ts';
+import { includesRole } from '../../../model/settings/access.ts';
+import type { TaskQuery } from '../../../schema/tasks.ts';
+import type { taskRoutes } from '../../routes/monitoring/tasks.ts';
+import { callerOf } from '../access/callers.ts';
+import { pageOf, timeKey } from '../conventions/paging.ts';
+import type { Handlers } from '../handlers.ts';
+
+export function taskHandlers(manager: Manager): Handlers<typeof taskRoutes> {
+  return {
+    'GET /v1/tasks': async ({ query }) => {
+      const { tasks, missing } = await manager.tasks.list();
+      const selected = tasks.filter((task) => matches(task, query));
+      const keyOf = ({ startedAt, id }: Task) => `${timeKey(startedAt, 'desc')} ${id}`;
+      const { items, next } = pageOf(selected, keyOf, query);
+      return { tasks: items, next, missing };
+    },
+    'GET /v1/tasks/:id': ({ params }) => manager.tasks.get(params.id),
+    'POST /v1/tasks/:id/cancel': async (request) => {
+      const { id, cancelRole } = await manager.tasks.get(request.params.id);
+      const caller = callerOf(request);
+      if (caller !== null && cancelRole !== null && !includesRole(caller.role, cancelRole)) {
+        const text = `Cancelling this task needs the role ${cancelRole}; you are ${caller.user} with the role ${caller.role}`;
+        throw new HoldfastError('forbidden', text);
+      }
+      return manager.tasks.cancel(id);
+    },
+  };
+}
+
+function matches(task: Task, { active, vm, kind }: TaskQuery): boolean {
+  if (active === 'true' && hasTaskEnded(task)) return false;
+  if (vm !== undefined && vm !== task.vm && vm !== task.vmName) return false;
+  return kind === undefined || kind === task.kind;
+}

@@ -1,0 +1,25 @@
+// Handlers for backups, their repositories and their schedules.
+
+import type { Manager } from '../../../manager/api.ts';
+import { vmRequestProblem } from '../../../schema/vm/vm-request-check.ts';
+import type { backupRoutes } from '../../routes/storage/backups.ts';
+import type { Handlers } from '../handlers.ts';
+
+export function backupHandlers(manager: Manager): Handlers<typeof backupRoutes> {
+  return {
+    'POST /v1/vms/:vm/backups': ({ params, body, user }) =>
+      manager.createBackup(params.vm, body, user),
+    'GET /v1/backups': ({ query }) => manager.repository.list(query),
+    'POST /v1/backups/verify': ({ body, user }) => manager.repository.verify(body, user),
+    'POST /v1/backups/prune': ({ body, user }) => manager.repository.prune(body, user),
+    'POST /v1/backups/:backup/restore': ({ params, body, user }) =>
+      manager.repository.restore(params.backup, body, vmRequestProblem, user),
+    'GET /v1/backup-schedules': ({ query }) => manager.backupSchedules.list(query.vm),
+    'PUT /v1/vms/:vm/backup-schedules/:schedule': ({ params, body }) =>
+      manager.backupSchedules.set(params.vm, params.schedule, body),
+    'POST /v1/vms/:vm/backup-schedules/:schedule/run': ({ params }) =>
+      manager.backupSchedules.run(params.vm, params.schedule),
+    'DELETE /v1/vms/:vm/backup-schedules/:schedule': ({ params }) =>
+      manager.backupSchedules.remove(params.vm, params.schedule),
+  };
+}

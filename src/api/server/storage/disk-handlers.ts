@@ -1,0 +1,50 @@
+// Handlers for a VM's disks: adding, changing, removing, and serving them over NBD.
+
+import { isAbsolute } from 'node:path';
+import type { Manager } from '../../../manager/api.ts';
+import { diskPolicyTask } from '../../../manager/tasks/vm-tasks.ts';
+import { HoldfastError } from '../../../model/errors.ts';
+import type { diskRoutes } from '../../routes/storage/disks.ts';
+import { namingTask } from '../conventions/task-replies.ts';
+import type { Handlers } from '../handlers.ts';
+import { ServedDisks } from './served-disks.ts';
+
+export function diskHandlers(manager: Manager, served: ServedDisks): Handlers<typeof diskRoutes> {
+  return {
+    'POST /v1/vms/:vm/disks/:disk/policy': async ({ params, body }, reply) => {
+      const object = await manager.setDiskPolicy(params.vm, params.disk, body.policy);
+      namingTask(reply, (user) => diskPolicyTask(manager, user, object));
+      return object;
+    },
+    'POST /v1/vms/:vm/disks/:disk/move': ({ params, body, user }) =>
+      manager.moveDisk(params.vm, params.disk, body, user),
+    'POST /v1/vms/:vm/disks/:disk/resize': ({ params, body, user }) => {
+      const { sizeBytes, addBytes } = body;
+      if ((sizeBytes === undefined) === (addBytes === undefined)) {
+        throw new HoldfastError('bad-request', 'expected either sizeBytes or addBytes');
+      }
+      const change = sizeBytes === undefined ? { addBytes: addBytes ?? 0 } : { sizeBytes };
+      return manager.resizeDisk(params.vm, params.disk, change, user);
+    },
+    'POST /v1/vms/:vm/disks/:disk/serve': async ({ params, body }, reply) => {
+      const { vm, disk } = params;
+      const { socket, readOnly = false } = body;
+      if (!isAbsolute(socket)) {
+        throw new HoldfastError(
+          'bad-request',
+          `socket: expected an absolute path, found "${socket}"`,
+        );
+      }
+      const onEnded = (reason: HoldfastError): void => void claim.end(reason);
+      const claim = served.claim({ vm, disk, socket }, reply.raw);
+      const service = await manager.serveDisk(vm, { ...body, disk, readOnly, onEnded });
+      reply.hijack();
+      await served.begin(claim, service);
+    },
+    'DELETE /v1/vms/:vm/disks/:disk/serve': ({ params, query }) =>
+      served.finish(params.vm, params.disk, query.socket),
+    'POST /v1/vms/:vm/disks': ({ params, body, user }) => manager.addDisk(params.vm, body, user),
+    'DELETE /v1/vms/:vm/disks/:disk': ({ params, user }) =>
+      manager.removeDisk(params.vm, params.disk, user),
+  };
+}

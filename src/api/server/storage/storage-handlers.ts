@@ -1,0 +1,38 @@
+// Handlers for storage objects, VM metadata and storage policies.
+
+import type { Manager, MetadataRequest } from '../../../manager/api.ts';
+import type { storageRoutes } from '../../routes/storage/storage.ts';
+import type { Handlers } from '../handlers.ts';
+
+export function storageHandlers(manager: Manager): Handlers<typeof storageRoutes> {
+  return {
+    'GET /v1/objects': async ({ query }) => {
+      const { vm, problems } = query;
+      await manager.caughtUp();
+      return manager.objects({
+        ...(vm === undefined ? {} : { vm }),
+        problems: problems === 'true',
+      });
+    },
+    'GET /v1/objects/:object': ({ params }) => manager.object(params.object),
+    'GET /v1/metadata': ({ query }) => {
+      const { service, key, vms } = query;
+      return manager.readMetadata(service, key, vms?.split(','));
+    },
+    'PUT /v1/metadata': ({ body }) =>
+      manager.setMetadata(body.changes as readonly MetadataRequest[]),
+    'GET /v1/policies': () => manager.policies.list(),
+    'GET /v1/policies/:policy': ({ params }) => manager.policies.get(params.policy),
+    'POST /v1/policies': ({ body }) => {
+      const { name, failuresToTolerate, stripes = 1, thick = false, deviceClass } = body;
+      return manager.policies.create(name, {
+        failuresToTolerate,
+        stripes,
+        ...(thick ? { thick } : {}),
+        ...(deviceClass === undefined ? {} : { deviceClass }),
+      });
+    },
+    'POST /v1/policies/:policy/default': ({ params }) => manager.policies.setDefault(params.policy),
+    'DELETE /v1/policies/:policy': ({ params }) => manager.policies.remove(params.policy),
+  };
+}

@@ -1,0 +1,19 @@
+// Handlers for VM definitions: comparing them with the cluster, and converting those of other products.
+
+import { convertDefinition } from '../../../import/convert.ts';
+import type { Manager } from '../../../manager/api.ts';
+import type { definitionRoutes } from '../../routes/vm/definitions.ts';
+import type { Handlers } from '../handlers.ts';
+import { toRequest } from './vm-handlers.ts';
+
+export function definitionHandlers(manager: Manager): Handlers<typeof definitionRoutes> {
+  return {
+    'POST /v1/conversions': ({ body: { definition, ...options } }) =>
+      convertDefinition(definition, {
+        ...options,
+        destination: { level: manager.upgrade.level, hosts: manager.hosts() },
+      }),
+    'POST /v1/plans': ({ body: { vms, imports = [] } }) =>
+      manager.planVms(vms.map((vm) => ({ ...toRequest(vm), imports: imports.includes(vm.name) }))),
+  };
+}

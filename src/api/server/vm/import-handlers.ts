@@ -1,0 +1,44 @@
+// Handlers for creating a VM or a disk with content.
+
+import { connect } from 'node:net';
+import type { Manager } from '../../../manager/api.ts';
+import { importVmTask } from '../../../manager/tasks/vm-tasks.ts';
+import { nbdProtocol } from '../../../schema/protocol.ts';
+import type { importRoutes } from '../../routes/vm/imports.ts';
+import { assertUpgrade, splice, switchProtocol } from '../console-upgrade.ts';
+import { namingTask } from '../conventions/task-replies.ts';
+import { withIdempotency } from '../conventions/vm-conditions.ts';
+import type { Handlers } from '../handlers.ts';
+import { cancelled, OpenImports } from './open-imports.ts';
+import { writePart } from './upload.ts';
+import { toRequest } from './vm-handlers.ts';
+
+export function importHandlers(
+  manager: Manager,
+  imports: OpenImports,
+): Handlers<typeof importRoutes> {
+  return {
+    'POST /v1/imports': async (request, reply) => {
+      const wanted = withIdempotency(manager, request, toRequest(request.body));
+      const work = await namingTask(reply, (user) => importVmTask(manager, user, wanted)).begun;
+      reply.hijack();
+      await imports.follow(work, reply.raw);
+    },
+    'POST /v1/vms/:vm/disk-imports': async ({ params, body, user }, reply) => {
+      const work = await manager.importDisk(params.vm, body, user);
+      reply.hijack();
+      await imports.follow(work, reply.raw);
+    },
+    'POST /v1/imports/:vm/finish': ({ params }) => imports.find(params.vm).finish(),
+    'DELETE /v1/imports/:vm': ({ params }) => imports.find(params.vm).abort(cancelled()),
+    'GET /v1/imports/:vm/disks/:disk': async ({ params, raw }, reply) => {
+      assertUpgrade(raw, nbdProtocol);
+      const socket = imports.socketOf(params);
+      reply.hijack();
+      switchProtocol(raw, nbdProtocol);
+      await splice(raw.socket, connect(socket));
+    },
+    'PUT /v1/imports/:vm/disks/:disk': ({ params, query, body }) =>
+      writePart(imports.socketOf(params), params.disk, Number(query.offset), body),
+  };
+}

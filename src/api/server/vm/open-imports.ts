@@ -1,0 +1,62 @@
+// The imports that this API has begun. The open connection of the request that began one keeps it alive.
+
+import type { ServerResponse } from 'node:http';
+import type { Manager } from '../../../manager/api.ts';
+import type { VmImport } from '../../../manager/vm/import.ts';
+import { asHoldfastError, HoldfastError } from '../../../model/errors.ts';
+import type { ImportBegun, ImportEnded } from '../../../schema/vm/vm-change.ts';
+
+const keepAliveMs = 5000;
+
+type Import = Omit<VmImport, 'writtenBytes'>;
+
+export const cancelled = (): HoldfastError =>
+  new HoldfastError('stopped', 'The import was cancelled');
+
+export class OpenImports {
+  readonly #manager: Manager;
+  readonly #open = new Map<string, Import>();
+
+  constructor(manager: Manager) {
+    this.#manager = manager;
+  }
+
+  find(id: string): Import {
+    const found = this.#open.get(id);
+    if (found !== undefined) return found;
+    throw new HoldfastError('unknown-vm', `This host is not importing a VM with the id ${id}`);
+  }
+
+  async follow(work: Import, response: ServerResponse): Promise<void> {
+    const send = (line: ImportBegun | ImportEnded): void =>
+      void response.write(`${JSON.stringify(line)}\n`);
+    this.#open.set(work.vm, work);
+    response.once('close', () => work.abort(cancelled()));
+    if (response.destroyed) work.abort(cancelled()); // the client left while the disks were created
+    response.writeHead(200, { 'content-type': 'application/x-ndjson', connection: 'close' });
+    send({ id: work.vm, disks: work.disks });
+    const keepAlive = setInterval(() => response.write('\n'), keepAliveMs);
+    try {
+      await work.done;
+      send({ created: this.#manager.vm(work.vm) });
+    } catch (error) {
+      const { code, message, todo } = asHoldfastError(error, 'internal');
+      send({ ended: { code, message, todo } });
+    } finally {
+      clearInterval(keepAlive);
+      this.#open.delete(work.vm);
+      response.end();
+    }
+  }
+
+  socketOf({ vm, disk }: { readonly vm: string; readonly disk: string }): string {
+    const found = this.find(vm).disks.find(({ name }) => name === disk);
+    if (found !== undefined) return found.socket;
+    throw new HoldfastError('unknown-object', `The import has no disk ${disk}`);
+  }
+
+  close(): void {
+    const reason = new HoldfastError('stopped', 'The daemon is stopping');
+    for (const work of this.#open.values()) work.abort(reason);
+  }
+}

@@ -1,0 +1,30 @@
+// Handlers for starting, stopping and suspending VMs.
+
+import type { Manager } from '../../../manager/api.ts';
+import { vmActionTask } from '../../../manager/tasks/vm-tasks.ts';
+import { hostId } from '../../../model/ids.ts';
+import type { powerRoutes } from '../../routes/vm/power.ts';
+import { replyAfterAction, replyWithTask } from '../conventions/task-replies.ts';
+import type { Handlers } from '../handlers.ts';
+
+export function powerHandlers(manager: Manager): Handlers<typeof powerRoutes> {
+  return {
+    'POST /v1/vms/:vm/suspend': ({ params, user }) => manager.suspendVm(params.vm, user),
+    'POST /v1/vms/:vm/resume': async ({ params: { vm }, body: { on } }, reply) => {
+      await manager.showVm(vm); // an unknown VM gets no task
+      const how = { onlyIfSuspended: true, ...(on === undefined ? {} : { on: hostId(on) }) };
+      return replyWithTask(manager, reply, (user) =>
+        vmActionTask(manager, user, { verb: 'resume', vm }, () => manager.startVm(vm, how)),
+      );
+    },
+    'POST /v1/vms/:vm/start': ({ params: { vm }, body: { on } }, reply) =>
+      replyAfterAction(manager, reply, { verb: 'start', vm }, () =>
+        manager.startVm(vm, on === undefined ? {} : { on: hostId(on) }),
+      ),
+    'POST /v1/vms/:vm/stop': ({ params: { vm }, body: { force = false } }, reply) =>
+      replyAfterAction(manager, reply, { verb: 'stop', vm }, () => manager.stopVm(vm, { force })),
+    'POST /v1/vms/:vm/reboot': ({ params: { vm } }, reply) =>
+      replyAfterAction(manager, reply, { verb: 'reboot', vm }, () => manager.rebootVm(vm)),
+    'POST /v1/vms/:vm/reset': ({ params }) => manager.resetVm(params.vm),
+  };
+}

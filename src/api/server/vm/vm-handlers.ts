@@ -1,0 +1,73 @@
+// Handlers for listing, creating, changing and removing VMs.
+
+import type { Manager, VmRequest } from '../../../manager/api.ts';
+import { createVmTask } from '../../../manager/tasks/vm-tasks.ts';
+import { HoldfastError } from '../../../model/errors.ts';
+import { hostId } from '../../../model/ids.ts';
+import type { VmRequestBody } from '../../../schema/vm/vm-request.ts';
+import type { vmRoutes } from '../../routes/vm/vms.ts';
+import { replyAfterAction, replyAfterTask } from '../conventions/task-replies.ts';
+import { conditionOf, tagged, withIdempotency } from '../conventions/vm-conditions.ts';
+import type { Handlers } from '../handlers.ts';
+
+export function vmHandlers(manager: Manager): Handlers<typeof vmRoutes> {
+  return {
+    'GET /v1/vms': async ({ query }) => {
+      const vms = await manager.listVms();
+      const tags = query.tags?.split(',');
+      return tags ? vms.filter(({ spec }) => tags.every((tag) => spec.tags?.includes(tag))) : vms;
+    },
+    'GET /v1/vms/:vm': ({ params }, reply) => tagged(reply, manager.showVm(params.vm)),
+    'POST /v1/vms': (request, reply) => {
+      const wanted = withIdempotency(manager, request, toRequest(request.body));
+      return replyAfterTask(
+        manager,
+        reply,
+        (user) => createVmTask(manager, user, wanted),
+        (done) => tagged(reply, done),
+      );
+    },
+    'DELETE /v1/vms/:vm': (request, reply) => {
+      const { vm } = request.params;
+      const condition = conditionOf(manager, request);
+      return replyAfterAction<undefined>(manager, reply, { verb: 'remove', vm }, () =>
+        manager.removeVm(vm, ...condition).then(() => undefined),
+      );
+    },
+    'PATCH /v1/vms/:vm': (request, reply) => {
+      if (Object.keys(request.body).length === 0) {
+        throw new HoldfastError('bad-request', 'The request contains no change');
+      }
+      const condition = conditionOf(manager, request);
+      return tagged(reply, manager.changeVm(request.params.vm, request.body, ...condition));
+    },
+    'POST /v1/vms/:vm/boot': (request, reply) => {
+      const condition = conditionOf(manager, request);
+      return tagged(reply, manager.setBoot(request.params.vm, request.body.boot, ...condition));
+    },
+    'POST /v1/vms/:vm/required': (request, reply) => {
+      const { disk, required } = request.body;
+      const condition = conditionOf(manager, request);
+      return tagged(reply, manager.setRequired(request.params.vm, disk, required, ...condition));
+    },
+    'POST /v1/vms/:vm/cdrom': (request, reply) => {
+      const { ejected, drive = 'cdrom' } = request.body;
+      const change = drive === 'cdrom' ? ejected : { drive, ejected };
+      const condition = conditionOf(manager, request);
+      return tagged(reply, manager.setCdromEjected(request.params.vm, change, ...condition));
+    },
+  };
+}
+
+/** Host names are checked later, by the manager. */
+export function toRequest({ hosts, objectHosts, ...rest }: VmRequestBody): VmRequest {
+  const named = (names: readonly string[]) => names.map((name) => hostId(name));
+  const byObject = Object.entries(objectHosts ?? {}).map(
+    ([object, names]) => [object, named(names)] as const,
+  );
+  return {
+    ...rest,
+    ...(hosts === undefined ? {} : { hosts: named(hosts) }),
+    ...(objectHosts === undefined ? {} : { objectHosts: Object.fromEntries(byObject) }),
+  };
+}
