@@ -2,7 +2,6 @@
 // The first full host creates the cluster, and the others join with tokens.
 
 import { type ApiClient, createClient } from '../api/client/client.ts';
-import { accessCalls } from '../api/client/remote/access.ts';
 import { scenarioCeph } from '../scenario/ceph/step-kinds.ts';
 import { defaultHost } from '../scenario/defaults.ts';
 import type { Scenario, ScenarioHost, Step } from '../scenario/scenario.ts';
@@ -90,7 +89,8 @@ export class LabCluster {
     const started = await Promise.allSettled([made.#bringUp(), made.#startCeph()]);
     for (const one of started) if (one.status === 'rejected') throw one.reason;
     await made.ceph?.addTo(made.client, scenarioCeph.storage, options.signal);
-    if (options.ui === true) await accessCalls(made.client).setRemoteAccess({ enabled: true });
+    if (options.ui === true)
+      await made.client.call('PUT /v1/cluster/remote-access', { body: { enabled: true } });
     return made;
   }
 

@@ -10,7 +10,6 @@ import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { parse, stringify } from 'yaml';
 import { type ApiClient, createClient } from '../api/client/client.ts';
-import { hostShutdown } from '../api/client/maintenance.ts';
 import { HoldfastError } from '../model/errors.ts';
 import type { Network, ScenarioDevice, ScenarioHost } from '../scenario/scenario.ts';
 import { changeConfig, type HostSettings } from './infra/config-file.ts';
@@ -239,8 +238,8 @@ export class LabHost {
     if (!this.#isPowered || this.#shutdown !== null) return 'interrupted';
     const shutdown = { outcome: 'off' as 'off' | 'reboot' };
     this.#shutdown = shutdown;
-    await hostShutdown(this.client)
-      .run()
+    await this.client
+      .call('POST /v1/host/shutdown')
       .catch((error: Error) => onError(error.message));
     if (this.#shutdown === shutdown) await this.endDaemon();
     if (this.#shutdown !== shutdown) return 'interrupted';

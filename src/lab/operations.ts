@@ -1,11 +1,5 @@
 // Applies the steps of planned operations to the lab. Requests run in the background, as they do in the simulator.
 
-import { clusterShutdown, setMaintenance } from '../api/client/maintenance.ts';
-import { addDisk, removeDisk } from '../api/client/operations/disk-changes.ts';
-import { resizeDisk } from '../api/client/operations/disk-resize.ts';
-import { armHa, disarmHa, setTimingProfile } from '../api/client/operations/ha.ts';
-import { cancelMigration, migrateVm } from '../api/client/operations/migration.ts';
-import { createSnapshot, removeSnapshot } from '../api/client/operations/snapshots.ts';
 import {
   diskRequestOf,
   maintenanceRequestOf,
@@ -33,54 +27,77 @@ export function applyOperation(step: Step & OperationStep, world: World): void {
   switch (step.kind) {
     case 'migrate':
       return ask(`the user of ${step.vm}`, async () =>
-        migrationsText(await migrateVm(client, step.vm, migrationRequestOf(step))),
+        migrationsText(
+          await client.call('POST /v1/vms/:vm/migrate', {
+            vm: step.vm,
+            body: migrationRequestOf(step),
+          }),
+        ),
       );
     case 'cancelMigration':
       return ask(`the user of ${step.vm}`, async () => {
-        await cancelMigration(client, step.vm);
+        await client.call('POST /v1/vms/:vm/migrate/cancel', { vm: step.vm });
         return 'it is cancelled';
       });
     case 'maintenance':
       return ask(administrator, async () =>
-        maintenanceText(await setMaintenance(client, step.host, maintenanceRequestOf(step))),
+        maintenanceText(
+          await client.call('PUT /v1/hosts/:host/maintenance', {
+            host: step.host,
+            body: maintenanceRequestOf(step),
+          }),
+        ),
       );
     case 'ha':
       return ask(administrator, async () =>
-        armedText(await (step.armed ? armHa(client) : disarmHa(client, step.forMs))),
+        armedText(
+          await (step.armed
+            ? client.call('POST /v1/ha/arm')
+            : client.call('POST /v1/ha/disarm', { body: { forMs: step.forMs } })),
+        ),
       );
     case 'timing':
       return ask(administrator, async () =>
-        timingText(await setTimingProfile(client, step.profile)),
+        timingText(await client.call('PUT /v1/ha/timing', { body: { profile: step.profile } })),
       );
     case 'shutdownCluster':
       return ask(administrator, async () =>
-        clusterShutdownText(await clusterShutdown(client).run()),
+        clusterShutdownText(await client.call('POST /v1/cluster/shutdown')),
       );
     case 'shutdown':
       return void shutDown(cluster.host(step.host), world);
     case 'protect':
       return ask(`the user of ${step.vm}`, async () => {
-        const { protection } = await client.changeVm(step.vm, { protected: step.on });
+        const { protection } = await client.call('PATCH /v1/vms/:vm', {
+          vm: step.vm,
+          body: { protected: step.on },
+        });
         return protection.status;
       });
     case 'addDisk':
       return ask(`the user of ${step.vm}`, async () => {
-        await addDisk(client, step.vm, diskRequestOf(step));
+        await client.call('POST /v1/vms/:vm/disks', { vm: step.vm, body: diskRequestOf(step) });
         return 'the addition has begun';
       });
     case 'removeDisk':
       return ask(`the user of ${step.vm}`, async () => {
-        await removeDisk(client, step.vm, step.disk);
+        await client.call('DELETE /v1/vms/:vm/disks/:disk', { vm: step.vm, disk: step.disk });
         return 'the removal has begun';
       });
     case 'resizeDisk':
       return ask(`the user of ${step.vm}`, async () => {
-        await resizeDisk(client, step, { addBytes: step.addBytes });
+        await client.call('POST /v1/vms/:vm/disks/:disk/resize', {
+          ...step,
+          body: { addBytes: step.addBytes },
+        });
         return 'the resize has begun';
       });
     case 'createSnapshot':
       return ask(`the user of ${step.vm}`, async () => {
-        await createSnapshot(client, step.vm, { name: step.snapshot });
+        await client.call('POST /v1/vms/:vm/snapshots', {
+          vm: step.vm,
+          body: { name: step.snapshot },
+        });
         return 'the snapshot has begun';
       });
     case 'backup':
@@ -92,7 +109,10 @@ export function applyOperation(step: Step & OperationStep, world: World): void {
       throw new Error(`${step.kind} is for the simulator only`);
     case 'removeSnapshot':
       return ask(`the user of ${step.vm}`, async () => {
-        await removeSnapshot(client, step.vm, step.snapshot);
+        await client.call('DELETE /v1/vms/:vm/snapshots/:snapshot', {
+          vm: step.vm,
+          snapshot: step.snapshot,
+        });
         return 'the removal has begun';
       });
     case 'setLoad': {

@@ -2,7 +2,6 @@
 // the background as they do in the simulator.
 
 import { setTimeout as delay } from 'node:timers/promises';
-import { prepareRestart } from '../api/client/restart.ts';
 import type { StoragePolicy } from '../model/policy.ts';
 import { isCephStep } from '../scenario/ceph/step-kinds.ts';
 import { isOperation } from '../scenario/operations/step-kinds.ts';
@@ -45,7 +44,9 @@ export async function apply(step: Step, world: World): Promise<void> {
       if (await cluster.host(step.host).endDaemon()) start(cluster.host(step.host), world);
       return;
     case 'prepareRestart': {
-      const call = prepareRestart(cluster.host(step.host).client, step.forMs);
+      const call = cluster
+        .host(step.host)
+        .client.call('POST /v1/host/prepare-restart', { body: { forMs: step.forMs } });
       return follow(
         world,
         step,
@@ -122,14 +123,20 @@ function asUser(step: UserStep, world: World): void {
   const { cluster } = world;
   const client = step.via === null ? cluster.client : cluster.host(step.via).client;
   const ask = async (): Promise<string> => {
-    if (step.kind === 'powerOn') return (await client.startVm(step.vm)).power;
-    if (step.kind === 'powerOff') return (await client.stopVm(step.vm)).power;
+    if (step.kind === 'powerOn')
+      return (await client.call('POST /v1/vms/:vm/start', { vm: step.vm })).power;
+    if (step.kind === 'powerOff')
+      return (await client.call('POST /v1/vms/:vm/stop', { vm: step.vm })).power;
     const name = nameOf(step.policy);
-    const known = await client.policies();
+    const known = await client.call('GET /v1/policies');
     if (!known.some((policy) => policy.name === name)) {
-      await client.createPolicy({ name, ...step.policy });
+      await client.call('POST /v1/policies', { body: { name, ...step.policy } });
     }
-    const { problems } = await client.setDiskPolicy(step.vm, step.disk, name);
+    const { problems } = await client.call('POST /v1/vms/:vm/disks/:disk/policy', {
+      vm: step.vm,
+      disk: step.disk,
+      body: { policy: name },
+    });
     return problems.length === 0 ? 'it complies' : problems.join('; ');
   };
   follow(world, step, `the user of ${step.vm}`, ask());

@@ -5,6 +5,7 @@ import type { ApiClient } from '../api/client/client.ts';
 import { scenarioCeph } from '../scenario/ceph/step-kinds.ts';
 import { haRulesOf, objectDisksOf, type Scenario, type ScenarioVm } from '../scenario/scenario.ts';
 import type { VmReply } from '../schema/vm/vm.ts';
+import type { VmRequestBody } from '../schema/vm/vm-request.ts';
 import type { LabCluster } from './cluster.ts';
 import { sharedDisks } from './infra/shared-storage.ts';
 import type { Watch, WatchedVm } from './observe/watch.ts';
@@ -23,7 +24,9 @@ export async function makeVms(cluster: LabCluster): Promise<WatchedVm[]> {
   await each(
     cluster.scenario.vms,
     async (vm, via) => {
-      const { id } = await via.createVm(requestOf(vm, disksOf(vm, cluster.lab.folder)));
+      const { id } = await via.call('POST /v1/vms', {
+        body: requestOf(vm, disksOf(vm, cluster.lab.folder)),
+      });
       made.push({ id, name: vm.name });
     },
     cluster,
@@ -31,7 +34,7 @@ export async function makeVms(cluster: LabCluster): Promise<WatchedVm[]> {
   return made;
 }
 
-type Request = Parameters<ApiClient['createVm']>[0];
+type Request = VmRequestBody;
 type Disks = Pick<Request, 'disks' | 'policy'>;
 
 function requestOf(vm: ScenarioVm, disks: Disks): Request {
@@ -61,7 +64,10 @@ function disksOf(vm: ScenarioVm, labFolder: string): Disks {
 
 export async function startVms(cluster: LabCluster): Promise<void> {
   const start = async (vm: ScenarioVm, via: ApiClient): Promise<void> => {
-    await via.startVm(vm.name, vm.on === null ? {} : { on: vm.on });
+    await via.call('POST /v1/vms/:vm/start', {
+      vm: vm.name,
+      body: vm.on === null ? {} : { on: vm.on },
+    });
   };
   await each(powered(cluster.scenario), start, cluster);
 }

@@ -20,17 +20,19 @@ it('the first host is reinstalled under its name, and its old installation is re
       ...['host', 'join', '--token', await api.createToken(), '--name', 'host-1'],
       ...['--dir', dir('host-1'), '--storage-address', storage, '--ha-address', ha],
     );
-  const vm = await api.createVm({
-    name: 'web',
-    memoryBytes: 2 ** 26,
-    disks: [{ sizeBytes: 2 ** 20 }],
+  const vm = await api.call('POST /v1/vms', {
+    body: {
+      name: 'web',
+      memoryBytes: 2 ** 26,
+      disks: [{ sizeBytes: 2 ** 20 }],
+    },
   });
 
   await cluster.stopDaemon('host-1');
   renameSync(dir('host-1'), dir('former'));
   expect((await joinAgain()).err).toContain('holdfast host remove host-1');
   await until('host-1 is removed', () =>
-    api.removeHost('host-1').then(
+    api.call('DELETE /v1/hosts/:host', { host: 'host-1' }).then(
       () => true,
       () => false,
     ),
@@ -63,7 +65,9 @@ it('the first host is reinstalled under its name, and its old installation is re
   rmSync(store, { recursive: true });
   await cluster.boot('host-1');
   await until('the new installation has its replica and votes', async () => {
-    return (await api.objects({ vm: vm.id, problems: true })).length === 0;
+    return (
+      (await api.call('GET /v1/objects', { query: { vm: vm.id, problems: true } })).length === 0
+    );
   });
 
   const file = join(dir('former'), 'config.yaml');
@@ -81,7 +85,7 @@ it('the first host is reinstalled under its name, and its old installation is re
     storageAddress: storage,
   });
   expect(members).not.toContain('removed');
-  expect(await api.objects({ problems: true })).toEqual([]);
+  expect(await api.call('GET /v1/objects', { query: { problems: true } })).toEqual([]);
 });
 
 function addressesIn(dir: string): { storage: string; ha: string } {

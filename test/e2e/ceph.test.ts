@@ -1,7 +1,6 @@
 // Disks on a real Ceph, with real daemons and process guests. The other faults are in test/suites/ceph/.
 
 import { describe, expect, it } from 'vitest';
-import { whyVm } from '../../src/api/client/operations/why.ts';
 import { readReports } from '../../src/cli/demo/guest-reports.ts';
 import { readStat, signal } from '../../src/lab/infra/processes.ts';
 import { run } from '../../src/lab/program.ts';
@@ -90,7 +89,9 @@ describe('a VM on Ceph', () => {
     const { client } = cluster.hosts.find(({ name }) => name !== host)!;
     await eventually(async () => {
       expect((await client.vm(id)).power).not.toBe('running');
-      expect(JSON.stringify(await whyVm(client, id))).toMatch(/vms.*1\.0.*osd\.0/i);
+      expect(JSON.stringify(await client.call('GET /v1/vms/:vm/why', { vm: id }))).toMatch(
+        /vms.*1\.0.*osd\.0/i,
+      );
     });
 
     ceph.startOsd(0);

@@ -131,12 +131,14 @@ describe('a real cluster', () => {
 
   it('starts a guest without a disk that it can do without, and plugs it in when it is there', async () => {
     const sizeBytes = 2 ** 26;
-    const { id } = await cluster.api('host-1').createVm({
-      name: 'web',
-      memoryBytes: 96 * 2 ** 20,
-      disks: [{ sizeBytes }, { sizeBytes, policy: 'single', required: false }],
-      hosts,
-      objectHosts: { disk1: ['host-3'] },
+    const { id } = await cluster.api('host-1').call('POST /v1/vms', {
+      body: {
+        name: 'web',
+        memoryBytes: 96 * 2 ** 20,
+        disks: [{ sizeBytes }, { sizeBytes, policy: 'single', required: false }],
+        hosts,
+        objectHosts: { disk1: ['host-3'] },
+      },
     });
     vm = id;
     cluster.killDaemon('host-3');

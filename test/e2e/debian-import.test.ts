@@ -84,7 +84,7 @@ test('a libvirt VM is refused while it runs, and then answers with its data at i
   await lab.onClient('ip', 'route', 'add', '255.255.255.255', 'dev', 'guests');
   lab.spawnOnClient(process.execPath, '-e', dhcpServer);
   onTestFinished(showConsolesOnFailure(lab, (await api.vm('old')).id));
-  await api.startVm('old');
+  await api.call('POST /v1/vms/:vm/start', { vm: 'old' });
   await expect.poll(() => service(address), patiently).toMatchObject({ intact: true });
   const after = await service(address);
   expect(after.boot).not.toBe(before.boot);

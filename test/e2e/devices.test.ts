@@ -55,16 +55,18 @@ beforeAll(async () => {
     ...'policy create quick --failures-to-tolerate 1 --class fast'.split(' '),
   );
   await until('the policy is known', async () =>
-    (await client.policies()).some(({ name }) => name === 'quick'),
+    (await client.call('GET /v1/policies')).some(({ name }) => name === 'quick'),
   );
-  await client.createVm({
-    name: 'db',
-    memoryBytes: 96 * MiB,
-    disks: [
-      { sizeBytes, policy: 'quick' },
-      { sizeBytes, policy },
-    ],
-    hosts,
+  await client.call('POST /v1/vms', {
+    body: {
+      name: 'db',
+      memoryBytes: 96 * MiB,
+      disks: [
+        { sizeBytes, policy: 'quick' },
+        { sizeBytes, policy },
+      ],
+      hosts,
+    },
   });
   load = new DiskLoad({
     folder: cluster.folder,
@@ -91,7 +93,7 @@ async function written(more: number): Promise<void> {
 }
 
 async function copies(disk: 'disk0' | 'disk1'): Promise<string[]> {
-  const { components } = await client.object(`db/${disk}`);
+  const { components } = await client.call('GET /v1/objects/:object', { object: `db/${disk}` });
   return components.map(({ host, device, state }) => `${host} ${device} ${state}`).sort();
 }
 
@@ -101,7 +103,7 @@ const quick = () => withDevice.map((host) => `${host} ${place(host)} active`);
 /** The copy on this host's device does not count, and every other does, as do all votes. */
 async function losesOnlyIts(host: string): Promise<void> {
   await until(`the disk does without the copy on ${host}, and all else is there`, async () => {
-    const { inSync, votes } = await client.object('db/disk0');
+    const { inSync, votes } = await client.call('GET /v1/objects/:object', { object: 'db/disk0' });
     return (
       inSync.length === 1 &&
       votes.every(({ state }) => state === 'reachable') &&
@@ -125,7 +127,7 @@ async function isWhole(): Promise<void> {
   );
   expect(await copies('disk0')).toEqual(quick());
   await load.quiet(true);
-  const object: ObjectReply = await client.object('db/disk0');
+  const object: ObjectReply = await client.call('GET /v1/objects/:object', { object: 'db/disk0' });
   expect(difference(cluster.folder, object)).toBe(null);
   expect(findings.violations).toEqual([]);
   load.resume();
@@ -199,7 +201,7 @@ it('are not used as they were some time ago', async () => {
 });
 
 it('may be replaced by an empty one, which the copy is made anew on', async () => {
-  const before = await client.object('db/disk0');
+  const before = await client.call('GET /v1/objects/:object', { object: 'db/disk0' });
   rmSync(place('host-2'), { recursive: true });
   mkdirSync(place('host-2'));
   await losesOnlyIts('host-2');
@@ -207,7 +209,7 @@ it('may be replaced by an empty one, which the copy is made anew on', async () =
     'picks it up within seconds',
   );
   await isWhole();
-  const after = await client.object('db/disk0');
+  const after = await client.call('GET /v1/objects/:object', { object: 'db/disk0' });
   expect(after.components[1]?.component).not.toBe(before.components[1]?.component);
 });
 

@@ -18,7 +18,7 @@ it('adds, grows and removes disks under a guest that never restarts', async () =
   const hosts = ['host-2'];
   // Unprotected, so that it waits for its daemon however slowly that restarts.
   const vm = { name: 'db', memoryBytes: 96 * MiB, protected: false };
-  const { id } = await api.createVm({ ...vm, disks, policy, hosts });
+  const { id } = await api.call('POST /v1/vms', { body: { ...vm, disks, policy, hosts } });
   const ask = (...args: string[]) => cluster.ask('host-2', ...args);
   const reports = (host: string, line: string) =>
     until(`the guest reports ${line}`, () => {

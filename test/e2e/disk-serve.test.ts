@@ -233,14 +233,16 @@ describe('holdfast disk serve', () => {
   it('exports and recovers a chain whose VM has lost another disk, and then its quorum', async () => {
     const ask = (line: string) => cluster.ask('host-1', ...line.split(' '));
     const policy = { failuresToTolerate: 1, stripes: 2 };
-    await cluster.api('host-1').createVm({
-      name: 'torn',
-      memoryBytes: 96 * MiB,
-      disks: [
-        { sizeBytes: 16 * MiB, policy },
-        { sizeBytes: MiB, policy: 'single' },
-      ],
-      objectHosts: { namespace: hosts, disk0: hosts, disk1: ['host-3'] },
+    await cluster.api('host-1').call('POST /v1/vms', {
+      body: {
+        name: 'torn',
+        memoryBytes: 96 * MiB,
+        disks: [
+          { sizeBytes: 16 * MiB, policy },
+          { sizeBytes: MiB, policy: 'single' },
+        ],
+        objectHosts: { namespace: hosts, disk0: hosts, disk1: ['host-3'] },
+      },
     });
     services = new DiskServices(cluster, 'torn/disk0');
     const wanted = Buffer.alloc(16 * MiB);
@@ -259,7 +261,9 @@ describe('holdfast disk serve', () => {
     async function lose(host: string, object: string): Promise<void> {
       cluster.cutPower(host);
       await until(`${object} is inaccessible`, async () => {
-        const objects = await cluster.api('host-1').objects({ vm: 'torn' });
+        const objects = await cluster
+          .api('host-1')
+          .call('GET /v1/objects', { query: { vm: 'torn' } });
         return objects.some(({ label, accessible }) => label === object && !accessible.accessible);
       });
     }

@@ -32,7 +32,9 @@ beforeAll(async () => {
   await cluster.start(1);
   const policy = { failuresToTolerate: 0, stripes: 1 };
   const disks = [{ sizeBytes: 64 * MiB, policy }];
-  await createClient([cluster.socket(host)]).createVm({ name: 'db', memoryBytes: 96 * MiB, disks });
+  await createClient([cluster.socket(host)]).call('POST /v1/vms', {
+    body: { name: 'db', memoryBytes: 96 * MiB, disks },
+  });
   service = await services.serve(host);
 });
 afterAll(async () => {

@@ -28,11 +28,13 @@ beforeAll(async () => {
   services = new DiskServices(cluster, disk);
   tools = new Tools(cluster.folder);
   await cluster.start(3);
-  await createClient([cluster.socket('host-1')]).createVm({
-    name: 'db',
-    memoryBytes: 96 * MiB,
-    disks: [{ sizeBytes: sizeMiB * MiB }],
-    hosts: ['host-1', 'host-2', 'host-3'],
+  await createClient([cluster.socket('host-1')]).call('POST /v1/vms', {
+    body: {
+      name: 'db',
+      memoryBytes: 96 * MiB,
+      disks: [{ sizeBytes: sizeMiB * MiB }],
+      hosts: ['host-1', 'host-2', 'host-3'],
+    },
   });
   victim = 'host-2';
   client = createClient([cluster.socket('host-1')]);
@@ -44,7 +46,7 @@ afterAll(async () => {
 });
 
 const stateOfCopy = async (host: string): Promise<string> => {
-  const { components } = await client.object(disk);
+  const { components } = await client.call('GET /v1/objects/:object', { object: disk });
   return components.find((one) => one.host === host)?.state ?? 'gone';
 };
 
@@ -73,7 +75,7 @@ async function meanwhile(use: () => Promise<void>): Promise<void> {
 async function copiesAreEqual(): Promise<void> {
   let object: ObjectReply | null = null;
   await until('every copy counts', async () => {
-    object = await client.object(disk);
+    object = await client.call('GET /v1/objects/:object', { object: disk });
     return object.components.every((one) => one.state === 'active');
   });
   expect(difference(cluster.folder, object as unknown as ObjectReply)).toBe(null);

@@ -29,7 +29,10 @@ test('guests keep their connections and their writes while every host is reboote
       const address = `192.0.2.${50 + index}`;
       const hardware = ['--memory', '96MiB', '--disk', '8MiB', '--nic', 'bridge=br0'];
       await lab.holdfast(hosts[0], 'vm', 'create', name, ...hardware, '--ip', `${address}/24`);
-      const { id } = await client.startVm(name, { on: hosts[index].name });
+      const { id } = await client.call('POST /v1/vms/:vm/start', {
+        vm: name,
+        body: { on: hosts[index].name },
+      });
       return { id, name, address, reports: () => guestReports(hosts, id) };
     }),
   );

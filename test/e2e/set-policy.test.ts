@@ -25,7 +25,9 @@ beforeAll(async () => {
   const policy = { failuresToTolerate: 1, stripes: 1 };
   await daemons
     .client('host-1')
-    .createVm({ name: 'db', memoryBytes: 96 * MiB, disks: [disk], hosts, policy });
+    .call('POST /v1/vms', {
+      body: { name: 'db', memoryBytes: 96 * MiB, disks: [disk], hosts, policy },
+    });
   load = new DiskLoad({
     folder: daemons.cluster.folder,
     vm: 'db',
@@ -50,7 +52,8 @@ async function written(more: number): Promise<void> {
   await until('the client writes', () => findings.of('writes acknowledged') >= before + more);
 }
 
-const object = (host: string): Promise<ObjectReply> => daemons.client(host).object('db/disk0');
+const object = (host: string): Promise<ObjectReply> =>
+  daemons.client(host).call('GET /v1/objects/:object', { object: 'db/disk0' });
 
 async function setPolicy(policy: string): Promise<void> {
   await daemons.cluster.ask('host-4', 'disk', 'set-policy', 'db/disk0', policy);
@@ -92,7 +95,7 @@ async function isWhole(policy: { failuresToTolerate: number; stripes: number }):
   const { folder } = daemons.cluster;
   expect(difference(folder, await object('host-5'))).toBe(null);
   await until('what it was made of is gone', async () => {
-    const objects = await daemons.client('host-5').objects();
+    const objects = await daemons.client('host-5').call('GET /v1/objects');
     return unnamedFiles(folder, daemons.hosts, objects).length === 0;
   });
   daemons.listen();
@@ -112,7 +115,7 @@ it('gets a copy and voters more, and the daemon that takes the copy is killed', 
 
 it('is spread over stripes, and the daemon that serves it is killed', async () => {
   const wide = { failuresToTolerate: 1, stripes: 2 };
-  await daemons.client('host-4').createPolicy({ name: 'wide', ...wide });
+  await daemons.client('host-4').call('POST /v1/policies', { body: { name: 'wide', ...wide } });
   await setPolicy('wide');
   await seen('the stripes are being filled', (one) => one.next.length > 0);
   await killAndReturn(load.host as string);

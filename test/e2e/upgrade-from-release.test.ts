@@ -6,7 +6,6 @@ import { readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { createClient } from '../../src/api/client/client.ts';
-import { upgradeStatus } from '../../src/api/client/upgrade.ts';
 import { supportedLevel } from '../../src/model/feature-level.ts';
 import { version } from '../../src/model/version.ts';
 import { DiskServices, Tools } from './support/disk-service.ts';
@@ -97,8 +96,10 @@ describe('an upgrade from 0.1.0', () => {
   it('can be rolled back, and what the new build has created works there', async () => {
     await cluster.ask('host-1', 'vm', 'create', 'plain', '--memory', '96MiB', '--disk', '8MiB');
     await install('host-1', oldProgram);
-    await api('host-1').startVm('plain', { on: 'host-1' });
-    expect(await api('host-1').stopVm('plain', { force: true })).toMatchObject({ power: 'off' });
+    await api('host-1').call('POST /v1/vms/:vm/start', { vm: 'plain', body: { on: 'host-1' } });
+    expect(
+      await api('host-1').call('POST /v1/vms/:vm/stop', { vm: 'plain', body: { force: true } }),
+    ).toMatchObject({ power: 'off' });
   });
 
   it('enables network cards only after finish', async () => {
@@ -124,16 +125,18 @@ describe('an upgrade from 0.1.0', () => {
     await convert((uri) => [uri, 'back.raw']);
     expect(readFileSync(join(cluster.folder, 'back.raw')).equals(data)).toBe(true);
 
-    await api('host-1').stopVm('web', { force: true });
+    await api('host-1').call('POST /v1/vms/:vm/stop', { vm: 'web', body: { force: true } });
     const { wrote } = cluster.reports('host-1', vm);
-    await api('host-1').startVm('web', { on: 'host-2' });
+    await api('host-1').call('POST /v1/vms/:vm/start', { vm: 'web', body: { on: 'host-2' } });
     await untilGuestWrites('host-2');
     const [, read] = /^holdfast: read (\d+)/m.exec(cluster.said('host-2', vm)) ?? [];
     expect(Number(read)).toBeGreaterThanOrEqual(wrote);
   });
 
   it('locks the old build out: from its store, from the network and from joining', async () => {
-    expect(await upgradeStatus(api('host-3'))).toMatchObject({ level: supportedLevel });
+    expect(await api('host-3').call('GET /v1/cluster/upgrade')).toMatchObject({
+      level: supportedLevel,
+    });
     await cluster.stopDaemon('host-3');
     const daemon = await cluster.using(oldProgram, async () => cluster.spawn('host-3'));
     await until('the old daemon exits', () => daemon.exitCode !== null);

@@ -7,6 +7,7 @@ import { buffer } from 'node:stream/consumers';
 import type { ErrorReply } from '../../schema/common.ts';
 import { vncProtocol } from '../../schema/protocol.ts';
 import type { ConsoleReply, LogReply } from '../../schema/vm/console.ts';
+import { type ApiRequest, type InputOf, requestOf } from '../routes/call.ts';
 import { type ApiClient, ApiError } from './client.ts';
 import { request } from './remote/transport.ts';
 
@@ -14,20 +15,13 @@ import { request } from './remote/transport.ts';
 const readTimeoutMs = 8000;
 const guestTimeoutMs = 20_000;
 
-export interface LogRequest {
-  readonly source?: 'serial' | 'qemu';
-  readonly lines?: number;
-  readonly cursor?: string | undefined;
-  readonly follow?: boolean;
+export type LogRequest = NonNullable<InputOf<'GET /v1/vms/:vm/logs'>['query']> & {
   readonly host?: string | undefined;
-}
+};
 
-interface Call {
-  readonly path: string;
+interface Call extends ApiRequest {
   readonly timeoutMs: number;
   readonly headers?: OutgoingHttpHeaders;
-  /** Makes the call a POST. */
-  readonly body?: object;
 }
 
 interface Answer {
@@ -49,36 +43,34 @@ export class ConsoleClient {
   }
 
   async check(vm: string, device: 'serial' | 'display'): Promise<ConsoleReply> {
-    const path = `${vmPath(vm)}/console?device=${device}`;
-    const { body } = await this.#get({ path, timeoutMs: readTimeoutMs });
+    const sent = requestOf('GET /v1/vms/:vm/console', { vm, query: { device } });
+    const { body } = await this.#get({ ...sent, timeoutMs: readTimeoutMs });
     return JSON.parse(body.toString()) as ConsoleReply;
   }
 
-  async readLog(vm: string, wanted: LogRequest): Promise<LogReply> {
-    const query = new URLSearchParams();
-    for (const [key, value] of Object.entries(wanted)) {
-      if (value !== undefined) query.set(key, String(value));
-    }
-    const path = `${vmPath(vm)}/logs?${query.toString()}`;
-    const { body } = await this.#get({ path, timeoutMs: readTimeoutMs });
+  async readLog(vm: string, query: LogRequest): Promise<LogReply> {
+    const sent = requestOf('GET /v1/vms/:vm/logs', { vm, query });
+    const { body } = await this.#get({ ...sent, timeoutMs: readTimeoutMs });
     return JSON.parse(body.toString()) as LogReply;
   }
 
   async sendInput(vm: string, bytes: Buffer): Promise<void> {
     const body = { data: bytes.toString('base64') };
-    await this.#call({ path: `${vmPath(vm)}/console/input`, timeoutMs: guestTimeoutMs, body });
+    const sent = requestOf('POST /v1/vms/:vm/console/input', { vm, body });
+    await this.#call({ ...sent, timeoutMs: guestTimeoutMs });
   }
 
   /** Returns a whole PNG file. */
   async screenshot(vm: string): Promise<Buffer> {
-    return (await this.#get({ path: `${vmPath(vm)}/screenshot`, timeoutMs: guestTimeoutMs })).body;
+    const sent = requestOf('GET /v1/vms/:vm/screenshot', { vm });
+    return (await this.#get({ ...sent, timeoutMs: guestTimeoutMs })).body;
   }
 
   /** Returns a connection to the VNC server of the guest that runs now. */
   async vnc(vm: string): Promise<Socket> {
     const headers = { connection: 'Upgrade', upgrade: vncProtocol };
-    const path = `${vmPath(vm)}/vnc`;
-    const { socket, status } = await this.#get({ path, timeoutMs: readTimeoutMs, headers });
+    const sent = requestOf('GET /v1/vms/:vm/vnc', { vm });
+    const { socket, status } = await this.#get({ ...sent, timeoutMs: readTimeoutMs, headers });
     if (socket === null) throw new Error(`The host answered ${status} instead of upgrading`);
     return socket;
   }
@@ -112,11 +104,8 @@ class HostLost extends ApiError {
   }
 }
 
-const vmPath = (vm: string): string => `/v1/vms/${encodeURIComponent(vm)}`;
-
 function exchange(socketPath: string, call: Call, signal: AbortSignal): Promise<Answer> {
-  const { path, body, timeoutMs } = call;
-  const method = body === undefined ? 'GET' : 'POST';
+  const { method, path, body, timeoutMs } = call;
   const headers = body === undefined ? call.headers : { 'content-type': 'application/json' };
   return new Promise((resolve, reject) => {
     const sent = request({ socketPath, path, method, headers, signal, agent: false });

@@ -6,6 +6,8 @@ import type { IncomingMessage } from 'node:http';
 import { setTimeout as delay } from 'node:timers/promises';
 import { HoldfastError } from '../../model/errors.ts';
 import type { EventReply } from '../../schema/cluster/cluster.ts';
+import { type ApiRequest, requestOf } from '../routes/call.ts';
+import { linesOf } from './exchange.ts';
 import { request } from './remote/transport.ts';
 
 const retryMs = 200;
@@ -24,7 +26,7 @@ export async function* readEvents(
   options: FollowOptions,
 ): AsyncGenerator<EventReply, void, void> {
   const seen = new Set<string>();
-  for await (const line of followLines(sockets, '/v1/events', options)) {
+  for await (const line of followLines(sockets, requestOf('GET /v1/events'), options)) {
     if (!line.startsWith('data: ') || seen.has(line)) continue;
     seen.add(line);
     if (seen.size > rememberedEvents) seen.delete(seen.values().next().value as string);
@@ -35,14 +37,15 @@ export async function* readEvents(
 /** The lines of a stream of server-sent events, from one host after the other. */
 export async function* followLines(
   sockets: readonly string[],
-  path: string,
+  { path }: ApiRequest,
   { signal, onLost }: FollowOptions,
 ): AsyncGenerator<string, void, void> {
   while (!signal?.aborted) {
     for (const socket of sockets) {
       let open = false;
       try {
-        for await (const line of streamLines(socket, path, signal)) {
+        const response = await openStream(socket, path, signal);
+        for await (const line of linesOf(response, silenceMs, 'the host stopped responding')) {
           open = true;
           yield line;
         }
@@ -56,31 +59,6 @@ export async function* followLines(
       if (signal?.aborted) return;
     }
     await delay(retryMs, undefined, signal === undefined ? {} : { signal }).catch(() => undefined);
-  }
-}
-
-async function* streamLines(
-  socketPath: string,
-  path: string,
-  signal: AbortSignal | undefined,
-): AsyncGenerator<string, void, void> {
-  const response = await openStream(socketPath, path, signal);
-  response.setEncoding('utf8');
-  const silence = setTimeout(
-    () => response.destroy(new Error('the host stopped responding')),
-    silenceMs,
-  );
-  try {
-    let rest = '';
-    for await (const part of response as AsyncIterable<string>) {
-      silence.refresh();
-      const lines = (rest + part).split('\n');
-      rest = lines.pop() as string;
-      yield* lines;
-    }
-  } finally {
-    clearTimeout(silence);
-    response.destroy();
   }
 }
 

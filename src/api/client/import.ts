@@ -1,14 +1,15 @@
-// The client's side of an import (see `server/import-routes.ts`). The open connection keeps the import alive.
+// The client's side of an import (see `server/vm/open-imports.ts`). The open connection keeps the import alive.
 
 import type { IncomingMessage } from 'node:http';
-import { createInterface } from 'node:readline';
 import type { ErrorReply } from '../../schema/common.ts';
 import type { VmReply } from '../../schema/vm/vm.ts';
 import type { ImportBegun, ImportEnded } from '../../schema/vm/vm-change.ts';
 import type { VmRequestBody } from '../../schema/vm/vm-request.ts';
+import { type ApiRequest, requestOf } from '../routes/call.ts';
 import { ApiError, createClient } from './client.ts';
+import { begin, linesOf } from './exchange.ts';
 import { withTunnels } from './remote/import-tunnel.ts';
-import { isRemote, request } from './remote/transport.ts';
+import { isRemote } from './remote/transport.ts';
 
 /** The host sends a keep-alive every 5 s. */
 const silenceMs = 30_000;
@@ -25,8 +26,7 @@ export function importVm(
   signal: AbortSignal,
 ): Promise<VmReply> {
   const target = {
-    path: '/v1/imports',
-    body,
+    request: requestOf('POST /v1/imports', { body }),
     unfinished: 'VM',
     what: `VM ${body.name}`,
     check: `Run \`holdfast vm list\` in a minute: if ${body.name} is listed, it is complete.`,
@@ -42,8 +42,7 @@ export function importDisk(
   signal: AbortSignal,
 ): Promise<VmReply> {
   const target = {
-    path: `/v1/vms/${encodeURIComponent(vm)}/disk-imports`,
-    body: disk,
+    request: requestOf('POST /v1/vms/:vm/disk-imports', { vm, body: disk }),
     unfinished: 'disk',
     what: `the new disk of VM ${vm}`,
     check: `Run \`holdfast disk list ${vm}\` in a minute: if the disk is listed, it is complete.`,
@@ -53,8 +52,7 @@ export function importDisk(
 
 /** The request that begins an import, and the words for its errors. */
 interface Target {
-  readonly path: string;
-  readonly body: object;
+  readonly request: ApiRequest;
   readonly unfinished: string;
   readonly what: string;
   readonly check: string;
@@ -67,7 +65,7 @@ async function runImport(
   signal: AbortSignal,
 ): Promise<VmReply> {
   const response = await post(socketPath, target, signal);
-  const lines = linesOf(response, hostGone(socketPath, target));
+  const lines = valuesOf(response, hostGone(socketPath, target));
   try {
     const first = (await lines.next()).value;
     if (response.statusCode !== 200) throw new ApiError(first as ErrorReply);
@@ -79,7 +77,7 @@ async function runImport(
     signal.addEventListener('abort', stop, { once: true });
     const host = createClient([socketPath]);
     const cancel = (): void =>
-      void host.command('DELETE', `/v1/imports/${id}`, null).catch(() => undefined);
+      void host.call('DELETE /v1/imports/:vm', { vm: id }).catch(() => undefined);
     const write = (local: ImportBegun['disks']) => fill(local, over.signal);
     const writing = isRemote(socketPath)
       ? withTunnels(socketPath, { id, disks }, write)
@@ -96,7 +94,7 @@ async function runImport(
     }
     // A flush may wait for a host. The answer says whether a cancellation came in time.
     signal.addEventListener('abort', cancel, { once: true });
-    await host.command('POST', `/v1/imports/${id}/finish`, {}).catch(() => response.destroy());
+    await host.call('POST /v1/imports/:vm/finish', { vm: id }).catch(() => response.destroy());
     const end = await last.catch(() => Promise.reject(unknownOutcome(target)));
     if ('created' in end) return end.created;
     signal.throwIfAborted();
@@ -130,20 +128,9 @@ function unknownOutcome({ what, check }: Target): ApiError {
   });
 }
 
-async function* linesOf(response: IncomingMessage, gone: ApiError): AsyncGenerator<unknown> {
-  const reader = createInterface({ input: response });
-  const silence = setTimeout(() => {
-    // If this process was suspended, what has arrived meanwhile is read before the next turn.
-    const over = setImmediate(() => response.destroy());
-    response.once('data', () => clearImmediate(over));
-  }, silenceMs);
-  response.on('data', () => silence.refresh());
-  response.once('close', () => {
-    clearTimeout(silence);
-    reader.close();
-  });
+async function* valuesOf(response: IncomingMessage, gone: ApiError): AsyncGenerator<unknown> {
   try {
-    for await (const line of reader) if (line !== '') yield JSON.parse(line);
+    for await (const line of linesOf(response, silenceMs, gone.message)) yield JSON.parse(line);
   } catch {
     // A broken connection and a closed one mean the same here.
   }
@@ -153,14 +140,7 @@ async function* linesOf(response: IncomingMessage, gone: ApiError): AsyncGenerat
 function post(socketPath: string, target: Target, signal: AbortSignal): Promise<IncomingMessage> {
   return new Promise((resolve, reject) => {
     signal.throwIfAborted();
-    const headers = { 'content-type': 'application/json' };
-    const call = request({
-      socketPath,
-      path: target.path,
-      method: 'POST',
-      agent: false,
-      headers,
-    });
+    const call = begin(socketPath, target.request);
     const leave = (): void => void call.destroy();
     const silence = setTimeout(leave, silenceMs);
     const settle = (): void => {
@@ -177,6 +157,6 @@ function post(socketPath: string, target: Target, signal: AbortSignal): Promise<
       settle();
       reject(signal.aborted ? (signal.reason as Error) : hostGone(socketPath, target));
     });
-    call.end(JSON.stringify(target.body));
+    call.end(JSON.stringify(target.request.body));
   });
 }

@@ -2,16 +2,18 @@
 // keep its writes, the client asks the host to finish instead, and reads on until the host has done so.
 
 import type { IncomingMessage } from 'node:http';
-import { createInterface } from 'node:readline';
 import { errorCatalogue } from '../../model/errors.ts';
 import type { ErrorReply } from '../../schema/common.ts';
 import type { ServeEndReply, ServeReply, ServeRequestBody } from '../../schema/storage/disk.ts';
-import { request } from './remote/transport.ts';
+import { type ApiRequest, type ParamsOf, requestOf } from '../routes/call.ts';
+import { begin, linesOf } from './exchange.ts';
 
 /** A live host sends a keep-alive every 5 s. */
 const silenceMs = 15_000;
 /** Taking the lock may have to wait for the lease of a host that failed. */
 const beginMs = 60_000;
+
+export type DiskPlace = ParamsOf<'POST /v1/vms/:vm/disks/:disk/serve'>;
 
 export interface ServeOptions {
   readonly signal: AbortSignal;
@@ -22,7 +24,7 @@ export interface ServeOptions {
  * with why it ended. */
 export async function followService(
   socketPath: string,
-  path: string,
+  place: DiskPlace,
   body: ServeRequestBody,
   { signal, onServing }: ServeOptions,
 ): Promise<ErrorReply | null> {
@@ -32,23 +34,22 @@ export async function followService(
     todo: errorCatalogue.unreachable.todo,
   });
   try {
-    const response = await post(socketPath, path, body, signal);
+    const serve = requestOf('POST /v1/vms/:vm/disks/:disk/serve', { ...place, body });
+    const response = await post(socketPath, serve, signal);
     // Only the snapshots of a disk can be served several times at once.
-    const query = body.snapshot === undefined ? '' : `?socket=${encodeURIComponent(body.socket)}`;
-    const finish = () => askToFinish(socketPath, path + query, (error) => response.destroy(error));
+    const query = body.snapshot === undefined ? {} : { socket: body.socket };
+    const end = requestOf('DELETE /v1/vms/:vm/disks/:disk/serve', { ...place, query });
+    const finish = () =>
+      begin(socketPath, end)
+        .on('response', (answer) => answer.resume())
+        .on('error', (error) => response.destroy(error))
+        .end();
     if (signal.aborted) finish();
     signal.addEventListener('abort', finish, { once: true });
-    const silence = setTimeout(() => {
-      // If this process was suspended, data that arrived meanwhile is read before the next turn.
-      const over = setImmediate(() => response.destroy(new Error('it stopped responding')));
-      response.once('data', () => clearImmediate(over));
-    }, silenceMs);
-    response.on('data', () => silence.refresh());
     const isServing = response.statusCode === 200;
     try {
       let begun = false;
-      for await (const line of createInterface({ input: response })) {
-        if (line === '') continue;
+      for await (const line of linesOf(response, silenceMs, 'it stopped responding')) {
         const value = JSON.parse(line) as ServeReply | ServeEndReply | ErrorReply;
         if (!isServing) return value as ErrorReply;
         if ('ended' in value) return value.ended;
@@ -56,7 +57,6 @@ export async function followService(
         begun = true;
       }
     } finally {
-      clearTimeout(silence);
       signal.removeEventListener('abort', finish);
       response.destroy();
     }
@@ -70,25 +70,9 @@ export async function followService(
 /** Marks a request that was aborted before the host answered. */
 const notBegun = new Error('not begun');
 
-function askToFinish(socketPath: string, path: string, failed: (error: Error) => void): void {
-  request({ socketPath, path, method: 'DELETE', agent: false }, (answer) => answer.resume())
-    .on('error', failed)
-    .end();
-}
-
-function post(
-  socketPath: string,
-  path: string,
-  body: ServeRequestBody,
-  signal: AbortSignal,
-): Promise<IncomingMessage> {
+function post(socketPath: string, sent: ApiRequest, signal: AbortSignal): Promise<IncomingMessage> {
   return new Promise((resolve, reject) => {
-    const text = JSON.stringify(body);
-    const headers = {
-      'content-type': 'application/json',
-      'content-length': Buffer.byteLength(text),
-    };
-    const call = request({ socketPath, path, method: 'POST', agent: false, headers });
+    const call = begin(socketPath, sent);
     const timer = setTimeout(() => call.destroy(new Error('no answer')), beginMs);
     const leave = () => call.destroy(notBegun);
     if (signal.aborted) leave();
@@ -102,6 +86,6 @@ function post(
       clearTimeout(timer);
       reject(error);
     });
-    call.end(text);
+    call.end(JSON.stringify(sent.body));
   });
 }

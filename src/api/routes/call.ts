@@ -32,6 +32,15 @@ type Sendable<Value> = {
   [Key in keyof Value]: object extends Pick<Value, Key> ? Value[Key] | undefined : Value[Key];
 };
 
+/** A query is text. A flag, a number or a list is converted, the list with commas. */
+type Query<Text> = {
+  [Key in keyof Text]: string extends Text[Key]
+    ? string | number | readonly string[]
+    : 'true' extends Text[Key]
+      ? boolean
+      : Text[Key];
+};
+
 /** A part without a required key may be left out. */
 type Given<Part extends string, Value> = object extends Value
   ? Partial<Record<Part, keyof Value extends never ? never : Sendable<Value>>>
@@ -41,7 +50,7 @@ type Given<Part extends string, Value> = object extends Value
 
 /** The parameters of the path, `query` and `body`: `{ vm: 'web', body: { on: 'h2' } }`. */
 export type InputOf<Key extends RouteKey> = ParamsOf<Key> &
-  Given<'query', PartOf<Key, 'query'>> &
+  Given<'query', Query<PartOf<Key, 'query'>>> &
   Given<'body', PartOf<Key, 'body'>>;
 
 /** What follows the route in a call. */
@@ -50,16 +59,11 @@ export type CallArguments<Key extends RouteKey, Options> =
     ? [input?: InputOf<Key>, options?: Options]
     : [input: InputOf<Key>, options?: Options];
 
-export type Call<Options> = <Key extends RouteKey>(
-  route: Key,
-  ...rest: CallArguments<Key, Options>
-) => Promise<ReplyOf<Key>>;
-
 export interface ApiRequest {
   readonly method: string;
   /** With the query. */
   readonly path: string;
-  readonly body: unknown;
+  readonly body?: unknown;
 }
 
 export function requestOf<Key extends RouteKey>(

@@ -412,7 +412,7 @@ describe('the client', () => {
     const missing = join(folder, 'missing.sock');
     const client = createClient([missing, stale, frozen, socketPath], { questionTimeoutMs: 100 });
     expect((await client.cluster()).cluster).toBe('test');
-    await client.createVm(good);
+    await client.call('POST /v1/vms', { body: good });
     expect(manager.calls).toHaveLength(1);
     silent.close();
   });
@@ -428,7 +428,9 @@ describe('the client', () => {
   it('asks for thousands of VMs by their names', async () => {
     const names = Array.from({ length: 2_000 }, (_, index) => `web-server-${index}`);
     for (const name of names) manager.add(name);
-    const { values } = await createClient([socketPath]).metadata('backup', 'last', names);
+    const { values } = await createClient([socketPath]).call('GET /v1/metadata', {
+      query: { service: 'backup', key: 'last', vms: names },
+    });
     expect(values).toHaveLength(2_000);
   });
 
@@ -442,7 +444,9 @@ describe('the client', () => {
   it('waits for a command for as long as the host works on it', async () => {
     manager.delayMs = 1000;
     const client = createClient([socketPath], { commandTimeoutMs: 500 });
-    await expect(client.createVm(good)).resolves.toMatchObject({ name: good.name });
+    await expect(client.call('POST /v1/vms', { body: good })).resolves.toMatchObject({
+      name: good.name,
+    });
   });
 
   it('never sends a command twice: without an answer its outcome is unknown', async () => {
@@ -450,7 +454,9 @@ describe('the client', () => {
     server = await serve(60_000);
     manager.delayMs = 300;
     const client = createClient([socketPath, socketPath], { commandTimeoutMs: 50 });
-    const failed = await client.createVm(good).catch((error: unknown) => error);
+    const failed = await client
+      .call('POST /v1/vms', { body: good })
+      .catch((error: unknown) => error);
     expect(failed).toBeInstanceOf(ApiError);
     expect(failed).toMatchObject({ code: 'outcome-unknown' });
     expect(manager.calls).toHaveLength(1);

@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import type { IncomingMessage } from 'node:http';
 import { text as readAll } from 'node:stream/consumers';
 import { Command, InvalidArgumentError } from '@commander-js/extra-typings';
-import { parseReply } from '../../api/client/client.ts';
+import { parseReply } from '../../api/client/exchange.ts';
 import { request } from '../../api/client/remote/transport.ts';
 import type { OpenSession } from '../shell/command.ts';
 import { UsageError } from '../shell/failure.ts';

@@ -5,7 +5,6 @@ import { rm } from 'node:fs/promises';
 import { isIPv6 } from 'node:net';
 import { Command, InvalidArgumentError, Option } from '@commander-js/extra-typings';
 import { ApiError, createClient } from '../../api/client/client.ts';
-import { accessCalls } from '../../api/client/remote/access.ts';
 import { presentedChain } from '../../api/client/remote/certificate.ts';
 import { registerRemote } from '../../api/client/remote/transport.ts';
 import { defaultHttpsPort } from '../../model/settings/access.ts';
@@ -50,18 +49,19 @@ export function loginCommand(open: OpenSession) {
       const { io } = session;
       const urls = hosts.map(urlOf);
       const ca = await trustedCa(io, urls, options.fingerprint);
-      const callsWith = (token: string | null) => {
+      const clientWith = (token: string | null) => {
         for (const url of urls) registerRemote(url, { ca, token });
-        return accessCalls(createClient(urls, { noAnswerTodo: '' }));
+        return createClient(urls, { noAnswerTodo: '' });
       };
       const byPassword = async (): Promise<string> => {
         const user = options.user ?? (await askUser(io));
         const password = await readPassword(io, 'Password', options.passwordFile);
-        return (await callsWith(null).login(user, password)).token;
+        return (await clientWith(null).call('POST /v1/session', { body: { user, password } }))
+          .token;
       };
       const { tokenFile } = options;
       const token = await (tokenFile === undefined ? byPassword() : readToken(tokenFile));
-      const own = await callsWith(token).session();
+      const own = await clientWith(token).call('GET /v1/session');
       await saveLogin(io.env, { urls, ca, token });
       const text = `Logged in as ${own.user} (${own.role}) until ${timeText(own.expiresAt)}.\n`;
       session.print({ ...own, urls }, () => text);
@@ -96,8 +96,10 @@ export function logoutCommand(open: OpenSession) {
 
 async function revokeLogin(io: Io) {
   const login = await loadLogin(io.env);
-  const calls = accessCalls(createClient(login?.urls ?? []));
-  return (await calls.session()).kind === 'login' ? calls.logout() : null;
+  const client = createClient(login?.urls ?? []);
+  return (await client.call('GET /v1/session')).kind === 'login'
+    ? client.call('DELETE /v1/session')
+    : null;
 }
 
 /** Without `https://`, the default port is Holdfast's. */

@@ -1,14 +1,12 @@
 // `holdfast cluster remote-access on|off|status`.
 
 import { type Command, InvalidArgumentError } from '@commander-js/extra-typings';
-import { accessCalls } from '../../api/client/remote/access.ts';
 import { defaultHttpsPort } from '../../model/settings/access.ts';
 import type { RemoteAccessReply } from '../../schema/access/access.ts';
 import type { OpenSession } from '../shell/command.ts';
 import { AlreadyReported } from '../shell/failure.ts';
 import { examples, note } from '../shell/help.ts';
 import type { Io } from '../shell/io.ts';
-import { defined } from '../shell/settings.ts';
 import { changeText } from './texts.ts';
 
 export function addRemoteAccess(cluster: Command, open: OpenSession): void {
@@ -23,7 +21,7 @@ export function addRemoteAccess(cluster: Command, open: OpenSession): void {
     .addHelpText('after', examples('holdfast cluster remote-access status'))
     .action(async (_options, command) => {
       const session = open(command);
-      const status = await accessCalls(await session.client()).remoteAccess();
+      const status = await session.call('GET /v1/cluster/remote-access');
       session.print(status, () => `${statusText(session.io, status)}\n`);
     });
 
@@ -40,8 +38,9 @@ export function addRemoteAccess(cluster: Command, open: OpenSession): void {
     .addHelpText('after', examples('holdfast cluster remote-access on --port 8443'))
     .action(async ({ port }, command) => {
       const session = open(command);
-      const calls = accessCalls(await session.client());
-      const change = await calls.setRemoteAccess({ enabled: true, ...defined({ port }) });
+      const change = await session.call('PUT /v1/cluster/remote-access', {
+        body: { enabled: true, port },
+      });
       session.print(change, () => changeText(session.io, statusText(session.io, change), change));
       if (change.url === null) throw new AlreadyReported();
     });
@@ -52,7 +51,9 @@ export function addRemoteAccess(cluster: Command, open: OpenSession): void {
     .addHelpText('after', examples('holdfast cluster remote-access off'))
     .action(async (_options, command) => {
       const session = open(command);
-      const change = await accessCalls(await session.client()).setRemoteAccess({ enabled: false });
+      const change = await session.call('PUT /v1/cluster/remote-access', {
+        body: { enabled: false },
+      });
       session.print(change, () => changeText(session.io, statusText(session.io, change), change));
     });
 }

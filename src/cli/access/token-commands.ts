@@ -1,7 +1,6 @@
 // `holdfast token ...`: API tokens for scripts. Join tokens are `holdfast host token`.
 
 import { Command, Option } from '@commander-js/extra-typings';
-import { accessCalls } from '../../api/client/remote/access.ts';
 import { accessLimits, roles } from '../../model/settings/access.ts';
 import type { ApiTokenReply } from '../../schema/access/access.ts';
 import type { OpenSession } from '../shell/command.ts';
@@ -24,7 +23,7 @@ export function tokenCommands(open: OpenSession): Command {
     .addHelpText('after', examples('holdfast token list'))
     .action(async (_options, command) => {
       const session = open(command);
-      const tokens = await accessCalls(await session.client()).tokens();
+      const tokens = await session.call('GET /v1/tokens');
       session.print(tokens, () => tokensText(session.io, tokens));
     });
 
@@ -51,7 +50,7 @@ export function tokenCommands(open: OpenSession): Command {
     .action(async (name, { user, role, expiresIn }, command) => {
       const session = open(command);
       const body = { name, ...defined({ user, role, lifetimeMs: expiresIn }) };
-      const issued = await accessCalls(await session.client()).createToken(body);
+      const issued = await session.call('POST /v1/tokens', { body });
       const text = `Created token ${issued.id} for ${issued.user} (${issued.role}), valid until ${timeText(issued.expiresAt)}. It is not shown again.`;
       if (!session.json) session.io.err(changeText(session.io, text, issued));
       session.print(issued, () => `${issued.token}\n`);
@@ -65,7 +64,7 @@ export function tokenCommands(open: OpenSession): Command {
     .action(async (text, _options, command) => {
       const session = open(command);
       const id = isTokenText(text) ? (text.split('.')[1] ?? '') : text;
-      const token = await accessCalls(await session.client()).revokeToken(id);
+      const token = await session.call('DELETE /v1/tokens/:id', { id });
       const done = `Revoked token ${token.id} of ${token.user}.`;
       session.print(token, () => changeText(session.io, done, token));
     });

@@ -2,12 +2,10 @@
 
 import { Command } from '@commander-js/extra-typings';
 import { createClient } from '../../api/client/client.ts';
-import { accessCalls } from '../../api/client/remote/access.ts';
 import { isRemote } from '../../api/client/remote/transport.ts';
 import { accessLimits, defaultHttpsPort } from '../../model/settings/access.ts';
 import type { OpenSession } from '../shell/command.ts';
 import { examples, note } from '../shell/help.ts';
-import { defined } from '../shell/settings.ts';
 
 export function uiCommand(open: OpenSession) {
   return new Command('ui')
@@ -25,12 +23,14 @@ export function uiCommand(open: OpenSession) {
       const session = open(command);
       const { io } = session;
       const endpoint = await (await session.client()).answeringSocket();
-      const calls = accessCalls(createClient([endpoint]));
-      if (enable === true && !(await calls.remoteAccess()).enabled) {
-        const { port } = await calls.setRemoteAccess({ enabled: true });
+      const client = createClient([endpoint]);
+      if (enable === true && !(await client.call('GET /v1/cluster/remote-access')).enabled) {
+        const { port } = await client.call('PUT /v1/cluster/remote-access', {
+          body: { enabled: true },
+        });
         io.err(`Remote access is on: every host listens on port ${port}.\n`);
       }
-      const link = await calls.createLoginLink(defined({ user }));
+      const link = await client.call('POST /v1/login-links', { body: { user } });
       // The URL of the login is known to work from this machine.
       const url = isRemote(endpoint) ? `${endpoint}/${new URL(link.url).hash}` : link.url;
       session.print({ ...link, url }, () => `${url}\n`);
@@ -40,7 +40,7 @@ export function uiCommand(open: OpenSession) {
         ...(link.userCreated ? [`Created the admin ${link.user}, who has no password.`] : []),
         `The link logs in ${link.user} (${link.role}). It works once, within ${minutes} minutes.`,
         'If the browser warns of the certificate, compare its SHA-256 fingerprint:',
-        `  ${(await calls.remoteAccess()).certificateFingerprint}`,
+        `  ${(await client.call('GET /v1/cluster/remote-access')).certificateFingerprint}`,
       ];
       io.err(`${lines.join('\n')}\n`);
     });

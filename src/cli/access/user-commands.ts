@@ -1,7 +1,6 @@
 // `holdfast user ...`: the users of the API over HTTPS.
 
 import { Argument, Command, Option } from '@commander-js/extra-typings';
-import { accessCalls } from '../../api/client/remote/access.ts';
 import { roles } from '../../model/settings/access.ts';
 import type { UserReply } from '../../schema/access/access.ts';
 import type { OpenSession } from '../shell/command.ts';
@@ -30,7 +29,7 @@ export function userCommands(open: OpenSession): Command {
     .addHelpText('after', examples('holdfast user list'))
     .action(async (_options, command) => {
       const session = open(command);
-      const users = await accessCalls(await session.client()).users();
+      const users = await session.call('GET /v1/users');
       session.print(users, () => usersText(session.io, users));
     });
 
@@ -46,9 +45,9 @@ export function userCommands(open: OpenSession): Command {
     .addHelpText('after', examples('holdfast user create alice --role operator'))
     .action(async (name, { role, passwordFile }, command) => {
       const session = open(command);
-      const calls = accessCalls(await session.client());
+      const client = await session.client();
       const password = await readNewPassword(session.io, passwordFile);
-      const user = await calls.createUser({ name, role, password });
+      const user = await client.call('POST /v1/users', { body: { name, role, password } });
       const text = `Created user ${user.name} with the role ${role}.`;
       session.print(user, () => changeText(session.io, text, user));
     });
@@ -62,7 +61,7 @@ export function userCommands(open: OpenSession): Command {
     .addHelpText('after', examples('holdfast user set-role alice viewer'))
     .action(async (name, role, _options, command) => {
       const session = open(command);
-      const user = await accessCalls(await session.client()).setRole(name, role);
+      const user = await session.call('PUT /v1/users/:user/role', { user: name, body: { role } });
       const text = `User ${user.name} has the role ${role}.`;
       session.print(user, () => changeText(session.io, text, user));
     });
@@ -76,7 +75,7 @@ export function userCommands(open: OpenSession): Command {
     .addHelpText('after', examples('holdfast user remove alice'))
     .action(async (name, _options, command) => {
       const session = open(command);
-      const user = await accessCalls(await session.client()).removeUser(name);
+      const user = await session.call('DELETE /v1/users/:user', { user: name });
       session.print(user, () => changeText(session.io, `Removed user ${user.name}.`, user));
     });
   return group;
@@ -99,14 +98,19 @@ function addSetPassword(group: Command, open: OpenSession): void {
       if (name === undefined && !(await session.isRemote())) {
         throw new UsageError('You are not logged in as a user.', 'Name the user.');
       }
-      const calls = accessCalls(await session.client());
+      const client = await session.client();
       const changeOwn = async () => {
         const current = await readPassword(io, 'Current password', currentPasswordFile);
-        return calls.changeOwnPassword(current, await readNewPassword(io, passwordFile));
+        return client.call('PUT /v1/session/password', {
+          body: { currentPassword: current, password: await readNewPassword(io, passwordFile) },
+        });
       };
       const user = await (name === undefined
         ? changeOwn()
-        : calls.setPassword(name, await readNewPassword(io, passwordFile)));
+        : client.call('PUT /v1/users/:user/password', {
+            user: name,
+            body: { password: await readNewPassword(io, passwordFile) },
+          }));
       const text = `Changed the password of ${user.name}, who must log in again.`;
       session.print(user, () => changeText(io, text, user));
     });

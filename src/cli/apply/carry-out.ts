@@ -1,14 +1,13 @@
 // Carries out the plan of one VM with the requests of `vm create`, `vm set`, `disk resize` and
 // `disk set-policy`.
 
-import { type ApiClient, ApiError } from '../../api/client/client.ts';
-import { resizeDisk } from '../../api/client/operations/disk-resize.ts';
+import type { ApiClient } from '../../api/client/client.ts';
 import type { VmPlanReply } from '../../schema/vm/plan.ts';
 import type { VmReply } from '../../schema/vm/vm.ts';
 import type { Session } from '../shell/session.ts';
 import { defined } from '../shell/settings.ts';
 import { pendingLines, warnOfLag } from '../tables/vm-devices.ts';
-import { waitForTask } from '../tasks/wait-for-task.ts';
+import { resultOf } from '../tasks/wait-for-task.ts';
 import { warnIfOneHost } from '../vm/failover-warning.ts';
 import { createPlanned } from '../vm/vm-create.ts';
 import type { Step } from './steps.ts';
@@ -36,24 +35,32 @@ async function update(
 ): Promise<VmReply> {
   // What somebody else has changed since the plan was made is not overwritten.
   const condition = etag === undefined ? undefined : { etag };
+  const setRequired = (disk: string, required: boolean) =>
+    client.call('POST /v1/vms/:vm/required', { vm: id, body: { disk, required } }, condition);
   // A disk has to be required before the VM boots from it, and until it no longer does.
   for (const { disk, required } of disks) {
-    if (required === true) await client.setRequired(id, disk, required, condition);
+    if (required === true) await setRequired(disk, required);
   }
   const changed =
-    Object.keys(change).length > 0 ? await client.changeVm(id, change, condition) : null;
+    Object.keys(change).length > 0
+      ? await client.call('PATCH /v1/vms/:vm', { vm: id, body: change }, condition)
+      : null;
   for (const { disk, required } of disks) {
-    if (required === false) await client.setRequired(id, disk, required, condition);
+    if (required === false) await setRequired(disk, required);
   }
   // Before the policies, because a disk cannot grow while it is being restriped.
   for (const { disk, sizeBytes } of disks) {
     if (sizeBytes === undefined) continue;
-    const begun = await resizeDisk(client, { vm: id, disk }, { sizeBytes });
-    const { error } = await waitForTask({ ...session, json: true }, client, begun);
-    if (error !== null) throw new ApiError(error);
+    const begun = await client.call('POST /v1/vms/:vm/disks/:disk/resize', {
+      vm: id,
+      disk,
+      body: { sizeBytes },
+    });
+    await resultOf({ ...session, json: true }, client, begun);
   }
   for (const { disk, policy } of disks) {
-    if (policy !== undefined) await client.setDiskPolicy(id, disk, policy);
+    if (policy !== undefined)
+      await client.call('POST /v1/vms/:vm/disks/:disk/policy', { vm: id, disk, body: { policy } });
   }
   return { ...(await client.vm(id)), ...defined({ warning: changed?.warning }) };
 }

@@ -1,7 +1,6 @@
 // Plans `apply`: examines the images of new VMs on this machine, and has a host compare all definitions with the cluster.
 
 import { type ApiClient, ApiError } from '../../api/client/client.ts';
-import { planVms } from '../../api/client/plan.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import type { VmPlanReply } from '../../schema/vm/plan.ts';
 import type { VmReply } from '../../schema/vm/vm.ts';
@@ -36,9 +35,11 @@ export async function planSteps(client: ApiClient, sources: readonly VmSource[])
     }
   }
   const requests = steps.flatMap(({ request, errors }) => (errors.length === 0 ? [request] : []));
-  const plans = await planVms(client, {
-    vms: requests.map(({ body }) => body),
-    imports: requests.flatMap(({ body, images }) => (images.size > 0 ? [body.name] : [])),
+  const plans = await client.call('POST /v1/plans', {
+    body: {
+      vms: requests.map(({ body }) => body),
+      imports: requests.flatMap(({ body, images }) => (images.size > 0 ? [body.name] : [])),
+    },
   });
   const byName = new Map(plans.map((plan) => [plan.name, plan]));
   return steps.map((step) => {

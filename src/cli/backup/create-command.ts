@@ -1,14 +1,12 @@
 // `holdfast backup create`.
 
 import type { Command } from '@commander-js/extra-typings';
-import { createBackup } from '../../api/client/backup/create.ts';
-import { ApiError } from '../../api/client/client.ts';
 import { roundSize } from '../../model/quantities.ts';
 import type { CreatedBackupReply } from '../../schema/backup/create.ts';
 import type { OpenSession } from '../shell/command.ts';
 import { examples, note } from '../shell/help.ts';
 import { inline } from '../shell/terminal.ts';
-import { waitForTask } from '../tasks/wait-for-task.ts';
+import { resultOf } from '../tasks/wait-for-task.ts';
 import { keyFileOption, repositoryOf } from './repository-options.ts';
 
 export function addCreateCommand(group: Command, open: OpenSession): void {
@@ -35,10 +33,9 @@ export function addCreateCommand(group: Command, open: OpenSession): void {
       const session = open(command);
       const at = repositoryOf(to, keyFile, await session.isRemote());
       const client = await session.client();
-      const begun = await createBackup(client, vm, at);
-      const { error, result } = await waitForTask(session, client, begun);
-      if (error !== null) throw new ApiError(error);
-      session.print(result as CreatedBackupReply, createdText);
+      const begun = await client.call('POST /v1/vms/:vm/backups', { vm, body: at });
+      const result = await resultOf(session, client, begun);
+      session.print(result, createdText);
     });
 }
 

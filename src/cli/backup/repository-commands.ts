@@ -1,30 +1,18 @@
 // `holdfast backup list`, `verify`, `prune` and `restore`. They need nothing but the repository.
 
 import { type Command, InvalidArgumentError, Option } from '@commander-js/extra-typings';
-import {
-  listBackups,
-  pruneBackups,
-  restoreBackup,
-  verifyBackups,
-} from '../../api/client/backup/repository.ts';
-import { type ApiClient, ApiError } from '../../api/client/client.ts';
+import { ApiError } from '../../api/client/client.ts';
 import { backupIdPattern } from '../../model/backup/backup.ts';
-import type {
-  PruneTaskResult,
-  RestoreTaskResult,
-  VerifyTaskResult,
-} from '../../schema/backup/results.ts';
-import type { TaskReply } from '../../schema/tasks.ts';
+import type { PruneTaskResult } from '../../schema/backup/results.ts';
 import { wholeNumber } from '../shell/arguments.ts';
 import type { OpenSession } from '../shell/command.ts';
 import { confirm, isInteractive } from '../shell/confirm.ts';
 import { Interrupted, UsageError } from '../shell/failure.ts';
 import { examples, note } from '../shell/help.ts';
 import { vmName } from '../shell/names.ts';
-import type { Session } from '../shell/session.ts';
 import { defined } from '../shell/settings.ts';
 import { inline } from '../shell/terminal.ts';
-import { waitForTask } from '../tasks/wait-for-task.ts';
+import { resultOf } from '../tasks/wait-for-task.ts';
 import { keyFileOption, repositoryOf } from './repository-options.ts';
 import { backupTable, counted, pruneText, verifyText } from './repository-text.ts';
 
@@ -39,12 +27,6 @@ function backupId(text: string): string {
 }
 
 const backupIds = (text: string, before: string[] = []): string[] => [...before, backupId(text)];
-
-async function resultOf(session: Session, client: ApiClient, begun: TaskReply): Promise<unknown> {
-  const { error, result } = await waitForTask(session, client, begun);
-  if (error !== null) throw new ApiError(error);
-  return result;
-}
 
 export function addRepositoryCommands(group: Command, open: OpenSession): void {
   addList(group, open);
@@ -67,7 +49,7 @@ function addList(group: Command, open: OpenSession): void {
         ...repositoryOf(from, keyFile, await session.isRemote()),
         ...defined({ vm }),
       };
-      const list = await listBackups(await session.client(), query);
+      const list = await session.call('GET /v1/backups', { query });
       session.print(list.backups, () => backupTable(session.io, list));
       for (const { text } of list.unreadable) session.io.err(`warning: ${inline(text)}.\n`);
     });
@@ -109,9 +91,12 @@ function addRestore(group: Command, open: OpenSession): void {
       const session = open(command);
       const at = repositoryOf(from, keyFile, await session.isRemote());
       const client = await session.client();
-      const begun = await restoreBackup(client, backup, { ...at, ...defined({ name, ...plain }) });
+      const begun = await client.call('POST /v1/backups/:backup/restore', {
+        backup,
+        body: { ...at, name, ...plain },
+      });
       if (!wait) return session.print(begun, () => `Restoring ${backup}: task ${begun.id}.\n`);
-      const { vm: id, ...vm } = (await resultOf(session, client, begun)) as RestoreTaskResult;
+      const { vm: id, ...vm } = await resultOf(session, client, begun);
       const text = `Restored backup ${backup} as VM ${vm.name} (id ${id}). It is powered off.\n`;
       session.print({ id, ...vm }, () => text);
       if (!session.json) for (const one of vm.notes) session.io.err(`note: ${inline(one)}.\n`);
@@ -136,8 +121,8 @@ function addVerify(group: Command, open: OpenSession): void {
       const at = repositoryOf(from, keyFile, await session.isRemote());
       const client = await session.client();
       const which = defined({ vm, backups: ids.length === 0 ? undefined : ids });
-      const begun = await verifyBackups(client, { ...at, ...which });
-      const result = (await resultOf(session, client, begun)) as VerifyTaskResult;
+      const begun = await client.call('POST /v1/backups/verify', { body: { ...at, ...which } });
+      const result = await resultOf(session, client, begun);
       session.print(result, verifyText);
       if (result.damagedCount === 0) return;
       throw new ApiError({
@@ -189,8 +174,10 @@ function addPrune(group: Command, open: OpenSession): void {
       const which = hasRules ? defined({ vm, keep }) : ids.length > 0 && { backups: ids };
       const client = await session.client();
       const prune = async (isDry: boolean): Promise<PruneTaskResult> => {
-        const begun = await pruneBackups(client, { ...at, ...which, dryRun: isDry });
-        return (await resultOf(session, client, begun)) as PruneTaskResult;
+        const begun = await client.call('POST /v1/backups/prune', {
+          body: { ...at, ...which, dryRun: isDry },
+        });
+        return resultOf(session, client, begun);
       };
       if (!dryRun && yes !== true && isInteractive(session.io)) {
         const { removed, kept } = await prune(true);

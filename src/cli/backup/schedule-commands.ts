@@ -1,12 +1,6 @@
 // `holdfast backup schedule set|list|run|remove`.
 
 import type { Command } from '@commander-js/extra-typings';
-import {
-  listSchedules,
-  removeSchedule,
-  runSchedule,
-  setSchedule,
-} from '../../api/client/backup/schedules.ts';
 import { type ApiClient, ApiError } from '../../api/client/client.ts';
 import type { Retention } from '../../model/backup/backup.ts';
 import { plainName, wholeNumber } from '../shell/arguments.ts';
@@ -61,17 +55,23 @@ function addSet(group: Command, open: OpenSession): void {
     .action(async (vm, name, options, command) => {
       const session = open(command);
       const client = await session.client();
-      const old = (await listSchedules(client, vm)).find((one) => one.name === name);
+      const old = (await client.call('GET /v1/backup-schedules', { query: { vm } })).find(
+        (one) => one.name === name,
+      );
       const { calendar = old?.calendar, to = old?.repository, keyFile = old?.keyFile } = options;
       if (calendar === undefined || to === undefined) {
         throw new UsageError(`VM ${vm} has no schedule ${name} yet, so give --calendar and --to.`);
       }
       const { keepLast, keepDaily, keepWeekly, keepMonthly } = options;
       const given = { last: keepLast, daily: keepDaily, weekly: keepWeekly, monthly: keepMonthly };
-      const schedule = await setSchedule(client, vm, name, {
-        calendar,
-        ...repositoryOf(to, keyFile === false ? undefined : keyFile, await session.isRemote()),
-        ...withoutZeros({ ...old?.keep, ...defined(given) }),
+      const schedule = await client.call('PUT /v1/vms/:vm/backup-schedules/:schedule', {
+        vm,
+        schedule: name,
+        body: {
+          calendar,
+          ...repositoryOf(to, keyFile === false ? undefined : keyFile, await session.isRemote()),
+          ...withoutZeros({ ...old?.keep, ...defined(given) }),
+        },
       });
       session.print(schedule, scheduleSetText);
     });
@@ -93,7 +93,7 @@ function addOthers(group: Command, open: OpenSession): void {
       const session = open(command);
       await showView(session, {
         watch,
-        load: (client) => listSchedules(client, vm),
+        load: (client) => client.call('GET /v1/backup-schedules', { query: { vm } }),
         text: (schedules) => scheduleTable(session.io, schedules),
       });
     });
@@ -108,7 +108,10 @@ function addOthers(group: Command, open: OpenSession): void {
       const client = await session.client();
       const name = wanted ?? (await onlyOf(client, vm));
       session.print(
-        await runSchedule(client, vm, name),
+        await client.call('POST /v1/vms/:vm/backup-schedules/:schedule/run', {
+          vm,
+          schedule: name,
+        }),
         () =>
           `Schedule ${name} of VM ${vm} is due now. To follow it: \`holdfast backup schedule list ${vm} --watch\`.\n`,
       );
@@ -124,14 +127,16 @@ function addOthers(group: Command, open: OpenSession): void {
       const client = await session.client();
       const name = wanted ?? (await onlyOf(client, vm));
       session.print(
-        await removeSchedule(client, vm, name),
+        await client.call('DELETE /v1/vms/:vm/backup-schedules/:schedule', { vm, schedule: name }),
         () => `Removed schedule ${name} of VM ${vm}. Its backups stay.\n`,
       );
     });
 }
 
 async function onlyOf(client: ApiClient, vm: string): Promise<string> {
-  const names = (await listSchedules(client, vm)).map(({ name }) => name);
+  const names = (await client.call('GET /v1/backup-schedules', { query: { vm } })).map(
+    ({ name }) => name,
+  );
   if (names.length > 1) {
     throw new UsageError(`VM ${vm} has several schedules, so name one: ${names.join(', ')}.`);
   }

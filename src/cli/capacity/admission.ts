@@ -1,7 +1,6 @@
 // `holdfast cluster admission`.
 
 import { type Command, InvalidArgumentError, Option } from '@commander-js/extra-typings';
-import { admissionStatus, setAdmission } from '../../api/client/operations/capacity.ts';
 import { reserveText } from '../../model/ha/capacity.ts';
 import type { AdmissionReply } from '../../schema/cluster/capacity.ts';
 import type { OpenSession } from '../shell/command.ts';
@@ -38,7 +37,9 @@ export function addAdmission(cluster: Command, open: OpenSession): void {
         ...(action === undefined ? {} : { action }),
       };
       const isQuestion = Object.keys(change).length === 0;
-      const status = await (isQuestion ? admissionStatus(client) : setAdmission(client, change));
+      const status = await (isQuestion
+        ? client.call('GET /v1/cluster/admission')
+        : client.call('PATCH /v1/cluster/admission', { body: change }));
       session.print(status, () => admissionText(session.io, status));
     });
 }

@@ -1,12 +1,6 @@
 // `holdfast cluster balance`.
 
 import { type Command, Option } from '@commander-js/extra-typings';
-import {
-  balancePlan,
-  balancingMove,
-  setAutoBalancing,
-} from '../../api/client/operations/capacity.ts';
-import { diskBalance, setAutoDiskBalancing } from '../../api/client/operations/disk-balance.ts';
 import type { BalancePlanReply } from '../../schema/cluster/capacity.ts';
 import { applyDiskPlan, diskPlanText } from '../disk/balance-disks.ts';
 import type { OpenSession } from '../shell/command.ts';
@@ -59,8 +53,14 @@ type State = 'on' | 'off';
 async function setModes(session: Session, vms?: State, disks?: State): Promise<void> {
   const client = await session.client();
   const set = {
-    ...(vms === undefined ? {} : await setAutoBalancing(client, vms === 'on')),
-    ...(disks === undefined ? {} : await setAutoDiskBalancing(client, disks === 'on')),
+    ...(vms === undefined
+      ? {}
+      : await client.call('PUT /v1/cluster/balance/auto', { body: { vms: vms === 'on' } })),
+    ...(disks === undefined
+      ? {}
+      : await client.call('PUT /v1/cluster/balance/disks/auto', {
+          body: { disks: disks === 'on' },
+        })),
   };
   const line = (what: string, state?: State): string =>
     state === undefined ? '' : `Automatic balancing of ${what} is ${state}.\n`;
@@ -70,8 +70,8 @@ async function setModes(session: Session, vms?: State, disks?: State): Promise<v
 async function showPlans(session: Session, only?: Part): Promise<void> {
   const { io } = session;
   const client = await session.client();
-  const vms = only === 'disks' ? undefined : await balancePlan(client);
-  const disks = only === 'vms' ? undefined : await diskBalance(client);
+  const vms = only === 'disks' ? undefined : await client.call('GET /v1/cluster/balance');
+  const disks = only === 'vms' ? undefined : await client.call('GET /v1/cluster/balance/disks');
   const hasMoves =
     (vms?.moves.length ?? 0) > 0 || (disks?.isRunning === false && disks.moves.length > 0);
   const command = `holdfast cluster balance${only === undefined ? '' : ` --only ${only}`} --apply`;
@@ -85,7 +85,7 @@ async function showPlans(session: Session, only?: Part): Promise<void> {
 
 /** The disks come second, because their plan depends on where the VMs run. */
 async function applyPlans(session: Session, only?: Part): Promise<void> {
-  const vms = only === 'disks' ? undefined : await balancePlan(await session.client());
+  const vms = only === 'disks' ? undefined : await session.call('GET /v1/cluster/balance');
   if (vms !== undefined) await applyPlan(session, vms);
   if (only === undefined && !session.json) session.io.out('\n');
   const disks = only === 'vms' ? {} : { disks: await applyDiskPlan(session) };
@@ -98,7 +98,10 @@ async function applyPlan(session: Session, plan: BalancePlanReply): Promise<void
   const client = await session.client();
   if (!json) io.out(planText(io, plan) + (plan.moves.length === 0 ? '' : '\n'));
   for (const { vm, name, to } of plan.moves) {
-    await session.during(inline(`migrating ${name} to ${to}`), balancingMove(client, vm, to));
+    await session.during(
+      inline(`migrating ${name} to ${to}`),
+      client.call('POST /v1/cluster/balance/moves', { body: { vm, to } }),
+    );
     if (!json) io.out(`${inline(`VM ${name} is running on ${to}.`)}\n`);
   }
 }

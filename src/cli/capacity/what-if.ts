@@ -1,7 +1,6 @@
 // `holdfast cluster what-if`.
 
 import { type Command, Option } from '@commander-js/extra-typings';
-import { whatIf } from '../../api/client/operations/capacity.ts';
 import type { WhatIfReply } from '../../schema/cluster/capacity.ts';
 import type { OpenSession } from '../shell/command.ts';
 import { AlreadyReported, UsageError } from '../shell/failure.ts';
@@ -37,7 +36,9 @@ export function addWhatIf(cluster: Command, open: OpenSession): void {
     .action(async (hosts, { site: sites = [], pairs = false, check }, command) => {
       if (pairs && hosts.length > 0) throw new UsageError('--pairs takes no hosts.');
       const session = open(command);
-      const asked = whatIf(await session.client(), { hosts, sites, pairs });
+      const asked = (await session.client()).call('POST /v1/cluster/what-if', {
+        body: { hosts, sites, pairs },
+      });
       const result = await (pairs ? session.during('checking each pair', asked) : asked);
       const isSurvey = hosts.length + sites.length === 0;
       session.print(result, () => whatIfText(session.io, result, isSurvey));

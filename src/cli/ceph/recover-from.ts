@@ -1,6 +1,5 @@
 // `holdfast vm recover --from STORAGE`: rebuilds VMs from the metadata of their RBD images.
 
-import { recoverFromStorage } from '../../api/client/operations/storages.ts';
 import type { StorageRecoveryBody, StorageRecoveryReply } from '../../schema/storage/ceph.ts';
 import { AlreadyReported } from '../shell/failure.ts';
 import type { Io } from '../shell/io.ts';
@@ -14,7 +13,10 @@ export async function recoverFrom(
   storage: string,
   body: StorageRecoveryBody,
 ): Promise<void> {
-  const work = recoverFromStorage(await session.client(), storage, body);
+  const work = (await session.client()).call('POST /v1/storages/:storage/recover', {
+    storage,
+    body,
+  });
   const doing = body.dryRun === true ? 'reading the images of' : 'recovering VMs from';
   const result = await session.during(`${doing} ${storage}`, work);
   session.print(result, () => recoveryText(session.io, storage, result, body));

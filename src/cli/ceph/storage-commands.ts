@@ -1,14 +1,6 @@
 // `holdfast storage add|list|show|set|default|remove`.
 
 import { Command } from '@commander-js/extra-typings';
-import {
-  addStorage,
-  changeStorage,
-  listStorages,
-  removeStorage,
-  setDefaultStorage,
-  showStorage,
-} from '../../api/client/operations/storages.ts';
 import { withoutClientPrefix } from '../../model/storage/ceph-conf.ts';
 import type { StorageSavedReply } from '../../schema/storage/ceph.ts';
 import { plainName } from '../shell/arguments.ts';
@@ -45,7 +37,7 @@ export function storageCommands(open: OpenSession): Command {
     .addHelpText('after', examples('holdfast storage default fast'))
     .action(async (name, _options, command) => {
       const session = open(command);
-      const write = await setDefaultStorage(await session.client(), name);
+      const write = await session.call('POST /v1/storages/:storage/default', { storage: name });
       const text = `The default storage is ${name}.\n${pendingText(session.io, write)}`;
       session.print({ default: name, ...write }, () => text);
     });
@@ -57,7 +49,7 @@ export function storageCommands(open: OpenSession): Command {
     .addHelpText('after', examples('holdfast storage remove fast'))
     .action(async (name, _options, command) => {
       const session = open(command);
-      const write = await removeStorage(await session.client(), name);
+      const write = await session.call('DELETE /v1/storages/:storage', { storage: name });
       const text = `Removed storage ${name}.\n${pendingText(session.io, write)}`;
       session.print({ removed: name, ...write }, () => text);
     });
@@ -93,7 +85,7 @@ function addAdd(storage: Command, open: OpenSession): void {
       const key = await readCephKey(keyring, user);
       const body = { name, conf: conf.text, pool, user, key, ...defined({ force }) };
       const next = `Use it with \`holdfast vm create --disk SIZE,storage=${name}\`.`;
-      const work = addStorage(await session.client(), body);
+      const work = (await session.client()).call('POST /v1/storages', { body });
       await report(session, work, conf.ignored, `Added storage ${name}. ${next}`);
     });
 }
@@ -108,7 +100,7 @@ function addViews(storage: Command, open: OpenSession): void {
       const session = open(command);
       await showView(session, {
         watch,
-        load: listStorages,
+        load: (client) => client.call('GET /v1/storages'),
         text: (storages) => storageTable(session.io, storages),
       });
     });
@@ -123,7 +115,7 @@ function addViews(storage: Command, open: OpenSession): void {
       const session = open(command);
       await showView(session, {
         watch,
-        load: (client) => showStorage(client, name),
+        load: (client) => client.call('GET /v1/storages/:storage', { storage: name }),
         text: (found) => storageText(session.io, found),
       });
     });
@@ -154,12 +146,15 @@ function addSet(storage: Command, open: OpenSession): void {
       }
       const session = open(command);
       const client = await session.client();
-      const current = await showStorage(client, name);
+      const current = await client.call('GET /v1/storages/:storage', { storage: name });
       const owner = user ?? current.user;
       if (owner === null) throw new UsageError('The built-in store has no key or ceph.conf.', '');
       const conf = cephConf === undefined ? undefined : await readCephConf(cephConf, owner);
       const key = keyring === undefined ? undefined : await readCephKey(keyring, owner);
-      const work = changeStorage(client, name, defined({ conf: conf?.text, user, key, force }));
+      const work = client.call('PATCH /v1/storages/:storage', {
+        storage: name,
+        body: { conf: conf?.text, user, key, force },
+      });
       const later = ' Running VMs get the change when they are migrated or restarted.';
       const text = `Changed storage ${name}.${current.vms.length === 0 ? '' : later}`;
       await report(session, work, conf?.ignored ?? [], text);

@@ -1,14 +1,10 @@
 // `holdfast vm clone`: a full copy of a VM, template or snapshot.
 
 import { type Command, Option } from '@commander-js/extra-typings';
-import { ApiError } from '../../api/client/client.ts';
-import { cloneVm } from '../../api/client/operations/clone.ts';
-import type { CloneResult } from '../../schema/vm/clone.ts';
 import type { OpenSession } from '../shell/command.ts';
 import { examples, note } from '../shell/help.ts';
 import { vmName } from '../shell/names.ts';
-import { defined } from '../shell/settings.ts';
-import { waitForTask } from '../tasks/wait-for-task.ts';
+import { resultOf } from '../tasks/wait-for-task.ts';
 import { each, ipArgument } from '../values/device-arguments.ts';
 import { tagsArgument } from '../values/machine-options.ts';
 import { cloudInitOf } from '../vm/vm-create.ts';
@@ -56,11 +52,12 @@ export function addClone(vm: Command, open: OpenSession): void {
       const session = open(command);
       const cloudInit = await cloudInitOf({ sshKey, ip, userData });
       const client = await session.client();
-      const begun = await cloneVm(client, source, { name, ...defined({ ...plain, cloudInit }) });
+      const begun = await client.call('POST /v1/vms/:vm/clone', {
+        vm: source,
+        body: { name, ...plain, cloudInit },
+      });
       if (!wait) return session.print(begun, () => `Cloning ${source}: task ${begun.id}.\n`);
-      const { error, result } = await waitForTask(session, client, begun);
-      if (error !== null) throw new ApiError(error);
-      const { vm: id, host, notes } = result as CloneResult;
+      const { vm: id, host, notes } = await resultOf(session, client, begun);
       const off = plain.template === true ? 'a template' : 'powered off';
       const state = host === null ? off : `running on ${host}`;
       const text = `Cloned ${source} as VM ${name} (id ${id}). It is ${state}.\n`;

@@ -1,7 +1,6 @@
 // `holdfast ha status|disarm|arm|timing`.
 
 import { Argument, Command, InvalidArgumentError } from '@commander-js/extra-typings';
-import { armHa, disarmHa, haStatus, setTimingProfile } from '../../api/client/operations/ha.ts';
 import { maxDisarmMs } from '../../model/ha/disarm.ts';
 import { timingProfiles } from '../../model/settings/timing-profile.ts';
 import type { HaChangeReply, HaStatusReply } from '../../schema/cluster/ha.ts';
@@ -26,7 +25,7 @@ export function haCommands(open: OpenSession): Command {
     .action(async ({ watch }, command) => {
       const session = open(command);
       const text = (status: HaStatusReply) => statusText(session.io, status);
-      await showView(session, { watch, load: haStatus, text });
+      await showView(session, { watch, load: (client) => client.call('GET /v1/ha'), text });
     });
 
   ha.command('disarm')
@@ -39,7 +38,7 @@ export function haCommands(open: OpenSession): Command {
     .addHelpText('after', examples('holdfast ha disarm', 'holdfast ha disarm --for 2h'))
     .action(async (options, command) => {
       const session = open(command);
-      const change = await disarmHa(await session.client(), options.for);
+      const change = await session.call('POST /v1/ha/disarm', { body: { forMs: options.for } });
       const until = change.disarmedUntil === null ? '' : ` until ${utcText(change.disarmedUntil)}`;
       const text = `HA is disarmed${until}. It does not restart VMs that fail.\n`;
       session.print(change, () => text + pendingText(session.io, change));
@@ -50,7 +49,7 @@ export function haCommands(open: OpenSession): Command {
     .addHelpText('after', examples('holdfast ha arm'))
     .action(async (_options, command) => {
       const session = open(command);
-      const change = await armHa(await session.client());
+      const change = await session.call('POST /v1/ha/arm');
       session.print(change, () => `HA is armed.\n${pendingText(session.io, change)}`);
     });
 
@@ -64,7 +63,7 @@ export function haCommands(open: OpenSession): Command {
     .addHelpText('after', examples('holdfast ha timing fast', 'holdfast ha timing default'))
     .action(async (profile, _options, command) => {
       const session = open(command);
-      const change = await setTimingProfile(await session.client(), profile);
+      const change = await session.call('PUT /v1/ha/timing', { body: { profile } });
       const text = `The timing profile is ${profile}${profile === 'fast' ? `: ${fastText}` : '.'}\n`;
       session.print(change, () => text + pendingText(session.io, change));
     });

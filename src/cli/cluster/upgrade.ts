@@ -1,7 +1,6 @@
 // `holdfast cluster upgrade status|finish`.
 
 import { Command } from '@commander-js/extra-typings';
-import { finishUpgrade, upgradeStatus } from '../../api/client/upgrade.ts';
 import type { UpgradeReply } from '../../schema/cluster/upgrade.ts';
 import type { OpenSession } from '../shell/command.ts';
 import { examples, note } from '../shell/help.ts';
@@ -23,7 +22,7 @@ export function upgradeCommands(open: OpenSession): Command {
       const session = open(command);
       await showView(session, {
         watch,
-        load: upgradeStatus,
+        load: (client) => client.call('GET /v1/cluster/upgrade'),
         text: (status) => statusText(session.io, status),
       });
     });
@@ -35,7 +34,7 @@ export function upgradeCommands(open: OpenSession): Command {
     .addHelpText('after', examples('holdfast cluster upgrade finish'))
     .action(async (_options, command) => {
       const session = open(command);
-      const finishing = finishUpgrade(await session.client());
+      const finishing = (await session.client()).call('POST /v1/cluster/upgrade/finish');
       const status = await session.during('finishing the upgrade', finishing);
       session.print(status, () => `The cluster is at feature level ${status.level}.\n`);
     });

@@ -1,10 +1,6 @@
 // Asks the cluster for the names to complete. Someone waits at the keyboard, so this gives up quickly and in silence.
 
 import { type ApiClient, ApiError, createClient } from '../../api/client/client.ts';
-import { listStorages } from '../../api/client/operations/storages.ts';
-import { listTasks } from '../../api/client/operations/tasks.ts';
-import { listWebhooks } from '../../api/client/operations/webhooks.ts';
-import { accessCalls } from '../../api/client/remote/access.ts';
 import { type ContextOptions, findContext } from '../shell/context.ts';
 import type { Io } from '../shell/io.ts';
 import type { NameKind } from './value-kinds.ts';
@@ -40,11 +36,14 @@ export async function clusterNames(
 
 async function namesOf(kind: NameKind, client: ApiClient, vm?: string): Promise<string[]> {
   if (kind === 'host') return (await client.hosts()).map(({ name }) => name);
-  if (kind === 'policy') return (await client.policies()).map(({ name }) => name);
-  if (kind === 'user') return (await accessCalls(client).users()).map(({ name }) => name);
-  if (kind === 'storage') return (await listStorages(client)).map(({ name }) => name);
-  if (kind === 'task') return (await listTasks(client, { limit: '50' })).tasks.map(({ id }) => id);
-  if (kind === 'webhook') return (await listWebhooks(client)).map(({ name }) => name);
+  if (kind === 'policy') return (await client.call('GET /v1/policies')).map(({ name }) => name);
+  if (kind === 'user') return (await client.call('GET /v1/users')).map(({ name }) => name);
+  if (kind === 'storage') return (await client.call('GET /v1/storages')).map(({ name }) => name);
+  if (kind === 'task')
+    return (await client.call('GET /v1/tasks', { query: { limit: '50' } })).tasks.map(
+      ({ id }) => id,
+    );
+  if (kind === 'webhook') return (await client.call('GET /v1/webhooks')).map(({ name }) => name);
   if (kind === 'snapshot') {
     const snapshots = vm === undefined ? [] : ((await client.vm(vm)).spec.snapshots ?? []);
     return snapshots.map(({ name }) => name);

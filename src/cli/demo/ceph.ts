@@ -1,7 +1,6 @@
 // The Ceph cluster of `holdfast demo --ceph`. It becomes the default storage, so the VMs are created as without it.
 
 import { join } from 'node:path';
-import { setDefaultStorage } from '../../api/client/operations/storages.ts';
 import { LocalCeph } from '../../lab/ceph/local-ceph.ts';
 import type { ClusterOptions, DemoCluster } from './cluster.ts';
 
@@ -27,6 +26,6 @@ export async function addCeph(
   });
   await ceph.start();
   await ceph.addTo(client, storage, signal);
-  await setDefaultStorage(client, storage);
+  await client.call('POST /v1/storages/:storage/default', { storage });
   reporter.say(`pool ${ceph.pool} is the default storage; the VMs' disks are RBD images`);
 }

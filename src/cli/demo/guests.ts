@@ -31,13 +31,15 @@ export const counterGuest: GuestKind = {
   reportsOn: 'console',
   sshKeyFile: null,
   create: (client, name, { nic, ip }) =>
-    client.createVm({
-      name,
-      memoryBytes: 96 * MiB,
-      disks: [{ sizeBytes: 256 * MiB }],
-      boot: builtInGuest,
-      nics: [nic],
-      cloudInit: { ip: { nic0: ip } },
+    client.call('POST /v1/vms', {
+      body: {
+        name,
+        memoryBytes: 96 * MiB,
+        disks: [{ sizeBytes: 256 * MiB }],
+        boot: builtInGuest,
+        nics: [nic],
+        cloudInit: { ip: { nic0: ip } },
+      },
     }),
 };
 

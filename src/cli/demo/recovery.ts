@@ -140,7 +140,9 @@ async function findRecord(failure: Failure, vm: DemoVm): Promise<RecoveryReply> 
   let record: RecoveryReply | undefined;
   await waitFor(failure, `waiting for the recovery record of ${vm.name}`, async () => {
     for (const host of survivors) {
-      const found = (await createClient([host.socket]).recoveries()).filter((r) => r.vm === vm.id);
+      const found = (await createClient([host.socket]).call('GET /v1/recoveries')).filter(
+        (r) => r.vm === vm.id,
+      );
       record = found.at(-1) ?? record;
       if (record !== undefined && record.recovery.guestReadyAtMs !== null) return null;
     }

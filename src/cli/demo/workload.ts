@@ -77,7 +77,7 @@ export async function startVms(
   reporter: Reporter,
 ): Promise<void> {
   for (const { id, name, firstHost } of vms) {
-    await client.startVm(id, { on: firstHost.name });
+    await client.call('POST /v1/vms/:vm/start', { vm: id, body: { on: firstHost.name } });
     reporter.say(`started ${name} on ${firstHost.name}`);
   }
 }

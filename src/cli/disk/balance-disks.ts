@@ -1,7 +1,6 @@
 // The disks' part of `holdfast cluster balance`.
 
 import { setTimeout as sleep } from 'node:timers/promises';
-import { beginDiskBalance, diskBalance } from '../../api/client/operations/disk-balance.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import { roundSize } from '../../model/quantities.ts';
 import type { DiskBalanceReply } from '../../schema/storage/disk-balance.ts';
@@ -36,7 +35,7 @@ export function diskPlanText(io: Io, plan: DiskBalanceReply): string {
 export async function applyDiskPlan(session: Session): Promise<DiskBalanceReply> {
   const { io, json } = session;
   const client = await session.client();
-  const plan = await beginDiskBalance(client);
+  const plan = await client.call('POST /v1/cluster/balance/disks');
   if (!json) io.out(diskPlanText(io, plan));
   let state = plan;
   for (const { disk, to } of plan.moves) {
@@ -44,7 +43,7 @@ export async function applyDiskPlan(session: Session): Promise<DiskBalanceReply>
     const untilMoved = async (): Promise<void> => {
       while (isLeft()) {
         await sleep(pollMs);
-        state = await diskBalance(client);
+        state = await client.call('GET /v1/cluster/balance/disks');
       }
     };
     await session.during(inline(`moving a replica of ${disk} to ${to}`), untilMoved());

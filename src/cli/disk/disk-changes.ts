@@ -1,11 +1,9 @@
 // `holdfast disk add` and `holdfast disk remove`.
 
 import type { Command } from '@commander-js/extra-typings';
-import { type ApiClient, ApiError } from '../../api/client/client.ts';
-import { addDisk, removeDisk } from '../../api/client/operations/disk-changes.ts';
+import type { ApiClient } from '../../api/client/client.ts';
 import { limits } from '../../model/limits.ts';
 import { roundSize } from '../../model/quantities.ts';
-import type { TaskReply } from '../../schema/tasks.ts';
 import { addWithImage, type DiskSource, planImport } from '../images/import.ts';
 import type { OpenSession } from '../shell/command.ts';
 import { confirm, isInteractive } from '../shell/confirm.ts';
@@ -13,7 +11,7 @@ import { Interrupted } from '../shell/failure.ts';
 import { examples, note } from '../shell/help.ts';
 import { interruption } from '../shell/process/signals.ts';
 import type { Session } from '../shell/session.ts';
-import { waitForTask } from '../tasks/wait-for-task.ts';
+import { resultOf } from '../tasks/wait-for-task.ts';
 import { diskArguments } from '../values/disk-argument.ts';
 import { parseDiskName } from '../values/disk-name.ts';
 
@@ -68,7 +66,8 @@ export function addDiskChanges(disk: Command, open: OpenSession): void {
       const place = parseDiskName(name);
       const client = await session.client();
       if (yes !== true && isInteractive(session.io)) await confirmRemoval(session, client, place);
-      await resultOf(session, client, await removeDisk(client, place.vm, place.disk));
+      const begun = await client.call('DELETE /v1/vms/:vm/disks/:disk', place);
+      await resultOf(session, client, begun);
       session.print(place, () => `Removed ${place.disk} from VM ${place.vm}.\n`);
     });
 }
@@ -80,19 +79,14 @@ async function add(session: Session, vm: string, source: DiskSource): Promise<Ad
   const [disk = {}] = plan.body.disks;
   const [image] = plan.images.values();
   if (image === undefined) {
-    return (await resultOf(session, client, await addDisk(client, vm, disk))) as Added;
+    const begun = await client.call('POST /v1/vms/:vm/disks', { vm, body: disk });
+    return resultOf(session, client, begun);
   }
   const stop = interruption('The import', 'The disk was not added.');
   const added = await addWithImage(session, client, { vm, disk, image }, stop.signal).finally(
     stop.release,
   );
   return { disk: added.disk, isAttached: added.vm.power === 'running' };
-}
-
-async function resultOf(session: Session, client: ApiClient, begun: TaskReply): Promise<unknown> {
-  const { error, result } = await waitForTask(session, client, begun);
-  if (error !== null) throw new ApiError(error);
-  return result;
 }
 
 async function confirmRemoval(

@@ -54,7 +54,10 @@ export function addDiskSet(disks: Command, open: OpenSession): void {
       const change = defined({ bus, serial: nullIfNone(serial), limits });
       if (Object.keys(change).length === 0) throw new UsageError('No change was given.');
       const session = open(command);
-      const info = await (await session.client()).changeVm(vm, { disks: { [disk]: change } });
+      const info = await session.call('PATCH /v1/vms/:vm', {
+        vm,
+        body: { disks: { [disk]: change } },
+      });
       const now = limitsText(info.spec.disks.find((one) => one.name === disk)?.limits) || 'none';
       session.print(info, () =>
         (bus ?? serial) === undefined

@@ -3,8 +3,6 @@
 import { resolve } from 'node:path';
 import { Command, Option } from '@commander-js/extra-typings';
 import { ApiError } from '../../api/client/client.ts';
-import { moveDisk } from '../../api/client/operations/disk-move.ts';
-import { listStorages } from '../../api/client/operations/storages.ts';
 import { policyText } from '../../model/policy.ts';
 import { exportDisk } from '../images/export.ts';
 import { formatOfName, imageFormats } from '../images/qemu-img.ts';
@@ -45,8 +43,11 @@ export function diskCommands(open: OpenSession): Command {
     .action(async (name, policy, _options, command) => {
       const session = open(command);
       const { vm, disk: one } = parseDiskName(name);
-      const client = await session.client();
-      const object = await client.setDiskPolicy(vm, one, policy);
+      const object = await session.call('POST /v1/vms/:vm/disks/:disk/policy', {
+        vm,
+        disk: one,
+        body: { policy },
+      });
       session.print(object, () => {
         const state =
           object.problems.length === 0
@@ -177,7 +178,10 @@ function addMove(disk: Command, open: OpenSession): void {
       const session = open(command);
       const place = parseDiskName(name);
       const client = await session.client();
-      const begun = await moveDisk(client, place, policy === undefined ? { to } : { to, policy });
+      const begun = await client.call('POST /v1/vms/:vm/disks/:disk/move', {
+        ...place,
+        body: { to, policy },
+      });
       if (!wait) return session.print(begun, () => `Moving ${name} to ${to}: task ${begun.id}.\n`);
       const task = await waitForTask(session, client, begun);
       session.print(task, () => (task.error === null ? `Moved ${name} to ${to}.\n` : ''));
@@ -201,10 +205,10 @@ function addList(disk: Command, open: OpenSession): void {
         watch: options.watch,
         async load(client) {
           // Objects first: that request waits until the host knows all VMs.
-          const objects = await client.objects(vm === undefined ? {} : { vm });
+          const objects = await client.call('GET /v1/objects', { query: { vm } });
           const vms = vm === undefined ? await client.vms() : [await client.vm(vm)];
           const usesCeph = vms.some(({ spec }) => spec.disks.some((one) => 'image' in one));
-          return diskEntries(vms, objects, usesCeph ? await listStorages(client) : []);
+          return diskEntries(vms, objects, usesCeph ? await client.call('GET /v1/storages') : []);
         },
         text: (disks) => diskTable(session.io, disks),
       });

@@ -25,7 +25,7 @@ export function objectCommands(open: OpenSession): Command {
       const session = open(command);
       await showView(session, {
         watch,
-        load: (client) => client.objects({ ...(vm === undefined ? {} : { vm }), problems }),
+        load: (client) => client.call('GET /v1/objects', { query: { vm, problems } }),
         text: (objects) => objectTable(session.io, objects, problems),
       });
     });
@@ -43,7 +43,7 @@ export function objectCommands(open: OpenSession): Command {
       const session = open(command);
       await showView(session, {
         watch,
-        load: (client) => client.object(name),
+        load: (client) => client.call('GET /v1/objects/:object', { object: name }),
         text: (found) => objectText(session.io, found),
       });
     });

@@ -49,7 +49,7 @@ export function policyCommands(open: OpenSession): Command {
         thick: thick === true,
         ...(deviceClass === undefined ? {} : { deviceClass }),
       };
-      const made = await (await session.client()).createPolicy(body);
+      const made = await session.call('POST /v1/policies', { body });
       session.print(made, () => `Created policy ${policyText(made)}.\n`);
     });
 
@@ -62,7 +62,7 @@ export function policyCommands(open: OpenSession): Command {
       const session = open(command);
       await showView(session, {
         watch,
-        load: (client) => client.policies(),
+        load: (client) => client.call('GET /v1/policies'),
         text: (policies) => policyTable(session.io, policies),
       });
     });
@@ -74,7 +74,7 @@ export function policyCommands(open: OpenSession): Command {
     .addHelpText('after', examples('holdfast policy show default'))
     .action(async (name, _options, command) => {
       const session = open(command);
-      const found = await (await session.client()).policy(name);
+      const found = await session.call('GET /v1/policies/:policy', { policy: name });
       session.print(found, () => `Policy ${policyText(found)}.\n`);
     });
 
@@ -85,7 +85,7 @@ export function policyCommands(open: OpenSession): Command {
     .addHelpText('after', examples('holdfast policy default mirror-3'))
     .action(async (name, _options, command) => {
       const session = open(command);
-      const found = await (await session.client()).setDefaultPolicy(name);
+      const found = await session.call('POST /v1/policies/:policy/default', { policy: name });
       session.print(found, () => `Policy ${policyText(found)}.\n`);
     });
 
@@ -96,7 +96,7 @@ export function policyCommands(open: OpenSession): Command {
     .addHelpText('after', examples('holdfast policy remove gold'))
     .action(async (name, _options, command) => {
       const session = open(command);
-      await (await session.client()).removePolicy(name);
+      await session.call('DELETE /v1/policies/:policy', { policy: name });
       session.print({ removed: name }, () => `Removed policy ${name}.\n`);
     });
   return policy;

@@ -2,7 +2,6 @@
 
 import type { Command } from '@commander-js/extra-typings';
 import { ApiError } from '../../api/client/client.ts';
-import { resizeDisk } from '../../api/client/operations/disk-resize.ts';
 import { limits } from '../../model/limits.ts';
 import { formatSize, readSize } from '../../model/quantities.ts';
 import type { DiskResized, SizeChange } from '../../model/storage/disk-resize.ts';
@@ -36,12 +35,14 @@ export function addResize(disk: Command, open: OpenSession): void {
       const change = parseSizeChange(size);
       const session = open(command);
       const client = await session.client();
-      const begun = await resizeDisk(client, { vm, disk }, change);
+      const begun = await client.call('POST /v1/vms/:vm/disks/:disk/resize', {
+        vm,
+        disk,
+        body: change,
+      });
       if (!wait) return session.print(begun, () => `Resizing ${vm}/${disk}: task ${begun.id}.\n`);
       const task = await waitForTask(session, client, begun);
-      session.print(task, () =>
-        task.error === null ? resultText(vm, task.result as DiskResized) : '',
-      );
+      session.print(task, () => (task.result === null ? '' : resultText(vm, task.result)));
       if (task.error !== null) throw new ApiError(task.error);
     });
 }

@@ -1,7 +1,7 @@
 // Prints the events of the history, each once, and says on standard error which hosts' events may be missing.
 
 import type { ApiClient } from '../../api/client/client.ts';
-import { historyPage } from '../../api/client/operations/history.ts';
+import { historyPage } from '../../api/client/history.ts';
 import { type EventFilter, eventKey, maxPageEvents } from '../../model/monitoring/history.ts';
 import type { EventReply } from '../../schema/cluster/cluster.ts';
 import type { HistoryEventReply, HistoryGapReply } from '../../schema/monitoring/history.ts';

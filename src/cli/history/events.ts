@@ -4,15 +4,15 @@
 import { Command, InvalidArgumentError } from '@commander-js/extra-typings';
 import { ApiError, createClient } from '../../api/client/client.ts';
 import type { FollowOptions } from '../../api/client/event-reader.ts';
-import { followHistory } from '../../api/client/operations/history.ts';
+import { followHistory } from '../../api/client/history.ts';
 import { defaultPageEvents, type EventFilter } from '../../model/monitoring/history.ts';
-import { EventPrinter, eventText } from '../history/event-printer.ts';
-import { pointInTime } from '../history/time-argument.ts';
 import type { OpenSession } from '../shell/command.ts';
 import { findContext } from '../shell/context.ts';
 import { UsageError } from '../shell/failure.ts';
 import { examples, note } from '../shell/help.ts';
 import type { Session } from '../shell/session.ts';
+import { EventPrinter, eventText } from './event-printer.ts';
+import { pointInTime } from './time-argument.ts';
 
 const maxLimit = 1_000_000;
 

@@ -1,7 +1,6 @@
 // `holdfast vm timeline`: the outages and migrations of a VM, each with its parts drawn to scale.
 
 import type { Command } from '@commander-js/extra-typings';
-import { vmTimeline } from '../../api/client/operations/history.ts';
 import type { TimelineEntryReply, VmTimelineReply } from '../../schema/monitoring/history.ts';
 import type { OpenSession } from '../shell/command.ts';
 import { examples } from '../shell/help.ts';
@@ -34,7 +33,7 @@ export function addTimeline(vm: Command, open: OpenSession): void {
       const session = open(command);
       await showView(session, {
         watch,
-        load: (client) => vmTimeline(client, name),
+        load: (client) => client.call('GET /v1/vms/:vm/timeline', { vm: name }),
         text: (timeline) => timelineText(session, timeline),
       });
     });

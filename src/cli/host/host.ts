@@ -1,14 +1,10 @@
 // `holdfast host ...`: run this machine's daemon; join, list and remove hosts; add devices.
 
 import { Command, Option } from '@commander-js/extra-typings';
-import { shareCaKey } from '../../api/client/ca-key.ts';
-import { hostsWithLoad } from '../../api/client/operations/capacity.ts';
 import { addDevice } from '../../daemon/add-device.ts';
 import { readConfig } from '../../daemon/config.ts';
 import { deviceClasses } from '../../model/device.ts';
 import { HoldfastError } from '../../model/errors.ts';
-import { addPrepareRestart } from '../host/prepare-restart.ts';
-import { addRotateCertificate } from '../host/rotate-certificate.ts';
 import { addMaintenance } from '../maintenance/maintenance-commands.ts';
 import { addHostShutdown } from '../maintenance/shutdown-commands.ts';
 import { addHostWhy } from '../monitoring/why.ts';
@@ -18,6 +14,8 @@ import { examples, note } from '../shell/help.ts';
 import { showView, watchOption } from '../shell/watch.ts';
 import { hostTable, hostText } from '../tables/host.ts';
 import { deviceCapacity } from '../values/quantity-arguments.ts';
+import { addPrepareRestart } from './prepare-restart.ts';
+import { addRotateCertificate } from './rotate-certificate.ts';
 
 export function hostCommands(open: OpenSession): Command {
   const host = new Command('host')
@@ -71,7 +69,9 @@ function addShareCaKey(host: Command, open: OpenSession): void {
     .addHelpText('after', examples('holdfast host share-ca-key', 'holdfast host share-ca-key h4'))
     .action(async (hosts, _options, command) => {
       const session = open(command);
-      const shared = await shareCaKey(await session.client(), hosts);
+      const shared = await session.call('POST /v1/cluster/ca-key/share', {
+        body: hosts.length === 0 ? {} : { hosts },
+      });
       const copied =
         shared.added.length === 0 ? '' : `Copied the CA key to ${shared.added.join(', ')}.\n`;
       session.print(shared, () => `${copied}Hosts with the CA key: ${shared.holders.join(', ')}\n`);
@@ -88,7 +88,7 @@ function addInspection(host: Command, open: OpenSession): void {
       const session = open(command);
       await showView(session, {
         watch,
-        load: hostsWithLoad,
+        load: (client) => client.call('GET /v1/hosts', { query: { load: true } }),
         text: (hosts) => hostTable(session.io, hosts),
       });
     });
@@ -104,7 +104,9 @@ function addInspection(host: Command, open: OpenSession): void {
       await showView(session, {
         watch,
         async load(client) {
-          const found = (await hostsWithLoad(client)).find((one) => one.name === name);
+          const found = (await client.call('GET /v1/hosts', { query: { load: true } })).find(
+            (one) => one.name === name,
+          );
           if (found !== undefined) return found;
           throw new HoldfastError('unknown-host', `The cluster has no host ${name}`);
         },
@@ -171,7 +173,7 @@ function addRemove(host: Command, open: OpenSession): void {
     .addHelpText('after', examples('holdfast host remove h3'))
     .action(async (name, { force = false }, command) => {
       const session = open(command);
-      await (await session.client()).removeHost(name, { force });
+      await session.call('DELETE /v1/hosts/:host', { host: name, query: { force } });
       session.print({ removed: name }, () => `Removed host ${name} from the cluster.\n`);
     });
 }

@@ -1,7 +1,6 @@
 // `holdfast host prepare-restart`.
 
 import { type Command, InvalidArgumentError, Option } from '@commander-js/extra-typings';
-import { prepareRestart } from '../../api/client/restart.ts';
 import { limits } from '../../model/limits.ts';
 import { formatDuration, parseDuration } from '../../model/quantities.ts';
 import type { RestartPreparationReply } from '../../schema/cluster/restart.ts';
@@ -38,7 +37,7 @@ export function addPrepareRestart(host: Command, open: OpenSession): void {
           'Name the daemon that you will restart with --socket.',
         );
       }
-      const work = prepareRestart(client, options.for);
+      const work = client.call('POST /v1/host/prepare-restart', { body: { forMs: options.for } });
       const prepared = await session.during('extending the leases', work);
       session.print(prepared, () => preparationText(session.io, prepared));
       if (prepared.vms.some(({ problem }) => problem !== null)) throw new AlreadyReported();

@@ -1,7 +1,6 @@
 // `holdfast host rotate-certificate`: gives a host a new key and certificate.
 
 import type { Command } from '@commander-js/extra-typings';
-import { rotateCertificate } from '../../api/client/certificate.ts';
 import type { OpenSession } from '../shell/command.ts';
 import { examples, note } from '../shell/help.ts';
 
@@ -19,7 +18,7 @@ export function addRotateCertificate(group: Command, open: OpenSession): void {
     .addHelpText('after', examples('holdfast host rotate-certificate h2'))
     .action(async (host, _options, command) => {
       const session = open(command);
-      const rotated = await rotateCertificate(await session.client(), host);
+      const rotated = await session.call('POST /v1/hosts/:host/certificate/rotate', { host });
       session.print(
         rotated,
         () =>

@@ -2,8 +2,7 @@
 
 import { resolve } from 'node:path';
 import { type Command, InvalidArgumentError, Option } from '@commander-js/extra-typings';
-import { upgradeStatus } from '../../api/client/upgrade.ts';
-import { type Destination } from '../../import/cpu.ts';
+import type { Destination } from '../../import/cpu.ts';
 import { isSpecialTarget, type Mapping } from '../../import/mappings.ts';
 import { OfflineCheck } from '../../manager/vm/offline-check.ts';
 import { diskBuses } from '../../model/vm/disk-settings.ts';
@@ -138,7 +137,10 @@ export function addImport(vm: Command, open: OpenSession): void {
 
 async function destinationOf(session: Session): Promise<Destination> {
   const client = await session.client();
-  const [{ level }, hosts] = await Promise.all([upgradeStatus(client), client.hosts()]);
+  const [{ level }, hosts] = await Promise.all([
+    client.call('GET /v1/cluster/upgrade'),
+    client.hosts(),
+  ]);
   return { level, hosts };
 }
 

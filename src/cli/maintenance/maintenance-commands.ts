@@ -3,7 +3,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Command } from '@commander-js/extra-typings';
 import type { ApiClient } from '../../api/client/client.ts';
-import { maintenanceStatus, okToStop, setMaintenance } from '../../api/client/maintenance.ts';
 import type { MaintenanceReply, StopVerdictReply } from '../../schema/cluster/maintenance.ts';
 import type { OpenSession } from '../shell/command.ts';
 import { AlreadyReported, UsageError } from '../shell/failure.ts';
@@ -33,7 +32,10 @@ export function addMaintenance(host: Command, open: OpenSession): void {
     .addHelpText('after', examples('holdfast host maintenance off h1'))
     .action(async (name, _options, command) => {
       const session = open(command);
-      const status = await setMaintenance(await session.client(), name, { on: false });
+      const status = await session.call('PUT /v1/hosts/:host/maintenance', {
+        host: name,
+        body: { on: false },
+      });
       session.print(status, () => statusText(session.io, status));
     });
 
@@ -47,7 +49,7 @@ export function addMaintenance(host: Command, open: OpenSession): void {
       const session = open(command);
       await showView(session, {
         watch,
-        load: (client) => maintenanceStatus(client, name),
+        load: (client) => client.call('GET /v1/hosts/:host/maintenance', { host: name }),
         text: (status) => statusText(session.io, status),
       });
     });
@@ -83,7 +85,10 @@ function addOn(maintenance: Command, open: OpenSession): void {
       const session = open(command);
       const client = await session.client();
       const request = { on: true, force, ...(evacuateData ? { evacuateData } : {}) };
-      const begun = await setMaintenance(client, name, request);
+      const begun = await client.call('PUT /v1/hosts/:host/maintenance', {
+        host: name,
+        body: request,
+      });
       const status = wait ? await untilSettled(session, client, begun, timeout) : begun;
       session.print(status, () => statusText(session.io, status));
       if (wait && !(status.on && isEmpty(status))) throw new AlreadyReported();
@@ -112,7 +117,7 @@ async function untilSettled(
       const data = `${counted(replicas, 'replica')} and ${counted(votes, 'vote')} left`;
       line.show(`emptying ${host}: ${vms.length > 0 ? remainingText(session, vms) : data}`);
       await sleep(vms.length > 0 ? 2 * pollMs : slowPollMs);
-      status = await maintenanceStatus(client, host);
+      status = await client.call('GET /v1/hosts/:host/maintenance', { host });
     }
     return status;
   } finally {
@@ -171,12 +176,12 @@ function addOkToStop(host: Command, open: OpenSession): void {
       const client = await session.client();
       const deadlineMs = performance.now() + wait;
       const line = progressLine(session);
-      let verdict = await okToStop(client, hosts);
+      let verdict = await client.call('GET /v1/cluster/ok-to-stop', { query: { hosts } });
       try {
         while (!verdict.ok && performance.now() < deadlineMs) {
           line.show(`waiting for ${counted(verdict.blockers.length, 'object')}`);
           await sleep(slowPollMs);
-          verdict = await okToStop(client, hosts);
+          verdict = await client.call('GET /v1/cluster/ok-to-stop', { query: { hosts } });
         }
       } finally {
         line.end();

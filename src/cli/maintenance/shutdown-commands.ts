@@ -2,7 +2,6 @@
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type Command, InvalidArgumentError, Option } from '@commander-js/extra-typings';
-import { clusterShutdown, hostShutdown } from '../../api/client/maintenance.ts';
 import { formatDuration } from '../../model/quantities.ts';
 import {
   type ClusterShutdownReply,
@@ -35,7 +34,7 @@ export function addHostShutdown(host: Command, open: OpenSession): void {
     .addHelpText('after', examples('holdfast host shutdown && poweroff'))
     .action(async ({ timeout, cancel }, command) => {
       const session = open(command);
-      const calls = hostShutdown(await session.hostClient('host shutdown'));
+      const client = await session.hostClient('host shutdown');
       const { sockets } = await findContext(session.options, session.io.env);
       if (sockets.length > 1) {
         throw new UsageError(
@@ -44,10 +43,12 @@ export function addHostShutdown(host: Command, open: OpenSession): void {
         );
       }
       if (cancel) {
-        return session.print(await calls.cancel(), (it) => `${it.host} is not shutting down.\n`);
+        const status = await client.call('DELETE /v1/host/shutdown');
+        return session.print(status, (it) => `${it.host} is not shutting down.\n`);
       }
-      const status = await withProgress(session, calls.run(timeout), async () =>
-        hostProgress(session, await calls.status()),
+      const work = client.call('POST /v1/host/shutdown', { body: { timeoutMs: timeout } });
+      const status = await withProgress(session, work, async () =>
+        hostProgress(session, await client.call('GET /v1/host/shutdown')),
       );
       session.print(status, () => hostText(session.io, status));
       if (status.vms.length > 0) throw new AlreadyReported();
@@ -74,16 +75,18 @@ export function addClusterShutdown(cluster: Command, open: OpenSession): void {
     .action(async ({ timeout, cancel, yes }, command) => {
       const session = open(command);
       const { io } = session;
-      const calls = clusterShutdown(await session.client());
+      const client = await session.client();
       if (cancel) {
         const text = 'The cluster is not shut down. HA starts the guests that were stopped.\n';
-        return session.print(await calls.cancel(), () => text);
+        const status = await client.call('DELETE /v1/cluster/shutdown');
+        return session.print(status, () => text);
       }
       if (!yes && isInteractive(io) && !(await confirm(io, 'Shut down every VM of the cluster?'))) {
         throw new Interrupted('Nothing was shut down.');
       }
-      const status = await withProgress(session, calls.run(timeout), async () => {
-        const { vms } = await calls.status();
+      const work = client.call('POST /v1/cluster/shutdown', { body: { timeoutMs: timeout } });
+      const status = await withProgress(session, work, async () => {
+        const { vms } = await client.call('GET /v1/cluster/shutdown');
         return vms.length === 0 ? null : `shutting down: ${counted(vms.length, 'VM')} left`;
       });
       session.print(status, () => clusterText(io, status));

@@ -3,7 +3,6 @@
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type ApiClient, ApiError } from '../../api/client/client.ts';
-import { getMigration } from '../../api/client/operations/migration.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import { hasEnded } from '../../model/ha/migration.ts';
 import type { MigrationReply } from '../../schema/vm/migration.ts';
@@ -31,7 +30,9 @@ export async function followMigrations(
       await sleep(pollMs);
       try {
         migrations = await Promise.all(
-          migrations.map(async (one) => (hasEnded(one) ? one : getMigration(client, one.id))),
+          migrations.map(async (one) =>
+            hasEnded(one) ? one : client.call('GET /v1/migrations/:id', { id: one.id }),
+          ),
         );
         answeredAtMs = performance.now();
       } catch (error) {

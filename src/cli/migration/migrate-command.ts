@@ -2,11 +2,6 @@
 
 import { type Command, InvalidArgumentError, Option } from '@commander-js/extra-typings';
 import type { ApiClient } from '../../api/client/client.ts';
-import {
-  cancelMigration,
-  listMigrations,
-  migrateVm,
-} from '../../api/client/operations/migration.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import {
   maxBandwidthBytesPerSecond,
@@ -60,7 +55,7 @@ export function addMigrate(vm: Command, open: OpenSession): void {
       const session = open(command);
       const client = await session.client();
       if (options.cancel === true) {
-        await cancelMigration(client, name);
+        await client.call('POST /v1/vms/:vm/migrate/cancel', { vm: name });
         return session.print({ cancelled: name }, () => `Cancelled the migration of VM ${name}.\n`);
       }
       const request = defined({
@@ -70,10 +65,12 @@ export function addMigrate(vm: Command, open: OpenSession): void {
         moveReplicas: options.moveReplicas,
       });
       if (options.wait) return migrateAndWait(session, client, name, request);
-      session.print(await migrateVm(client, name, request), (queued) =>
-        queued
-          .map((one) => `Queued the migration of VM ${one.name} from ${one.from} to ${one.to}.\n`)
-          .join(''),
+      session.print(
+        await client.call('POST /v1/vms/:vm/migrate', { vm: name, body: request }),
+        (queued) =>
+          queued
+            .map((one) => `Queued the migration of VM ${one.name} from ${one.from} to ${one.to}.\n`)
+            .join(''),
       );
     });
 
@@ -85,7 +82,7 @@ export function addMigrate(vm: Command, open: OpenSession): void {
       const session = open(command);
       await showView(session, {
         watch,
-        load: listMigrations,
+        load: (client) => client.call('GET /v1/migrations'),
         text: (all) =>
           all.length === 0 ? 'There are no recent migrations.\n' : migrationTable(session.io, all),
       });
@@ -109,12 +106,12 @@ async function migrateAndWait(
 ): Promise<void> {
   const interrupt = interruption('The migration');
   try {
-    const begun = migrateVm(client, name, request);
+    const begun = client.call('POST /v1/vms/:vm/migrate', { vm: name, body: request });
     interrupt.promise
       .catch(async () => {
         interrupt.release();
         const [own] = await begun;
-        await cancelMigration(client, own?.vm ?? name);
+        await client.call('POST /v1/vms/:vm/migrate/cancel', { vm: own?.vm ?? name });
       })
       .catch(() => undefined); // the outcome shows whether it was cancelled
     const ended = await followMigrations(session, client, await begun);

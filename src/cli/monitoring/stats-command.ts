@@ -18,8 +18,7 @@ export function addVmStats(vm: Command, open: OpenSession): void {
     .addHelpText('after', examples('holdfast vm stats web'))
     .action(async (name, _options, command) => {
       const session = open(command);
-      const client = await session.client();
-      const stats: VmStatsReply = await client.ask(`/v1/vms/${encodeURIComponent(name)}/stats`);
+      const stats = await session.call('GET /v1/vms/:vm/stats', { vm: name });
       session.print(stats, () => statsText(stats));
     });
 }

@@ -4,7 +4,7 @@ import { rmSync, writeFileSync } from 'node:fs';
 import { hostname } from 'node:os';
 import { resolve } from 'node:path';
 import { Command, Option } from '@commander-js/extra-typings';
-import { createClient } from '../../api/client/client.ts';
+import { ApiClient, createClient } from '../../api/client/client.ts';
 import { readConfig } from '../../daemon/config.ts';
 import { assembleBundle, type Manifest, type Source } from '../../daemon/support/bundle.ts';
 import {
@@ -21,16 +21,16 @@ import { examples, note } from '../shell/help.ts';
 import type { Session } from '../shell/session.ts';
 
 /** Not the metadata of VMs, in which other services may keep anything. */
-const apiPaths = {
-  status: '/v1/cluster',
-  upgrade: '/v1/cluster/upgrade',
-  ha: '/v1/ha',
-  vms: '/v1/vms',
-  objects: '/v1/objects',
-  migrations: '/v1/migrations',
-  recoveries: '/v1/recoveries',
-  webhooks: '/v1/webhooks',
-  events: '/v1/history?order=desc&limit=1000',
+const questions: Record<string, (client: ApiClient) => Promise<unknown>> = {
+  status: (client) => client.call('GET /v1/cluster'),
+  upgrade: (client) => client.call('GET /v1/cluster/upgrade'),
+  ha: (client) => client.call('GET /v1/ha'),
+  vms: (client) => client.call('GET /v1/vms'),
+  objects: (client) => client.call('GET /v1/objects'),
+  migrations: (client) => client.call('GET /v1/migrations'),
+  recoveries: (client) => client.call('GET /v1/recoveries'),
+  webhooks: (client) => client.call('GET /v1/webhooks'),
+  events: (client) => client.call('GET /v1/history', { query: { order: 'desc', limit: 1000 } }),
 };
 
 export function supportBundleCommand(open: OpenSession) {
@@ -91,8 +91,8 @@ async function findSources(
   const asked = config === null ? sockets : [config.api.socket];
   if (asked.length > 0) {
     const client = createClient(asked);
-    for (const [name, path] of Object.entries(apiPaths))
-      sources.push({ name: `cluster/${name}.json`, read: () => client.ask(path) });
+    for (const [name, ask] of Object.entries(questions))
+      sources.push({ name: `cluster/${name}.json`, read: () => ask(client) });
   }
   return { host: config?.name ?? hostname(), sources };
 }

@@ -2,12 +2,6 @@
 
 import { readFile } from 'node:fs/promises';
 import { Command, Option } from '@commander-js/extra-typings';
-import {
-  createWebhook,
-  listWebhooks,
-  removeWebhook,
-  testWebhook,
-} from '../../api/client/operations/webhooks.ts';
 import type { WebhookRemovalReply, WebhookReply } from '../../schema/monitoring/webhooks.ts';
 import { plainName } from '../shell/arguments.ts';
 import type { OpenSession } from '../shell/command.ts';
@@ -43,7 +37,7 @@ export function webhookCommands(open: OpenSession): Command {
       const session = open(command);
       const url = options.url ?? (await readUrl(options.urlFile));
       const events = options.events.split(',').map((one) => one.trim());
-      const created = await createWebhook(await session.client(), { name, url, events });
+      const created = await session.call('POST /v1/webhooks', { body: { name, url, events } });
       const text = `Created webhook ${name}. Try it with \`holdfast webhook test ${name}\`.\n`;
       session.print(created, () => text + pendingText(session.io, created));
     });
@@ -56,7 +50,7 @@ export function webhookCommands(open: OpenSession): Command {
     .action(async ({ watch }, command) => {
       const session = open(command);
       const text = (webhooks: readonly WebhookReply[]) => webhookTable(session.io, webhooks);
-      await showView(session, { watch, load: listWebhooks, text });
+      await showView(session, { watch, load: (client) => client.call('GET /v1/webhooks'), text });
     });
 
   webhook
@@ -66,7 +60,10 @@ export function webhookCommands(open: OpenSession): Command {
     .addHelpText('after', examples('holdfast webhook test chat'))
     .action(async (name, _options, command) => {
       const session = open(command);
-      const result = await session.during('posting', testWebhook(await session.client(), name));
+      const result = await session.during(
+        'posting',
+        (await session.client()).call('POST /v1/webhooks/:webhook/test', { webhook: name }),
+      );
       session.print(result, ({ from, error }) =>
         error === null
           ? `${from} delivered a test message to webhook ${name}.\n`
@@ -82,7 +79,7 @@ export function webhookCommands(open: OpenSession): Command {
     .addHelpText('after', examples('holdfast webhook remove chat'))
     .action(async (name, _options, command) => {
       const session = open(command);
-      const removal = await removeWebhook(await session.client(), name);
+      const removal = await session.call('DELETE /v1/webhooks/:webhook', { webhook: name });
       const text = `Removed webhook ${name}.\n${pendingText(session.io, removal)}`;
       session.print({ removed: name, ...removal }, () => text);
     });

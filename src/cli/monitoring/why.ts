@@ -1,7 +1,6 @@
 // `holdfast vm why` and `holdfast host why`.
 
 import type { Command } from '@commander-js/extra-typings';
-import { whyHost, whyVm } from '../../api/client/operations/why.ts';
 import type { OpenSession } from '../shell/command.ts';
 import { examples } from '../shell/help.ts';
 import { hostExplanationText, vmExplanationText } from '../tables/explanation.ts';
@@ -13,7 +12,7 @@ export function addVmWhy(vm: Command, open: OpenSession): void {
     .addHelpText('after', examples('holdfast vm why web', 'holdfast vm why web -o json'))
     .action(async (name, _options, command) => {
       const session = open(command);
-      const answer = await whyVm(await session.client(), name);
+      const answer = await session.call('GET /v1/vms/:vm/why', { vm: name });
       session.print(answer, () => vmExplanationText(session.io, answer));
     });
 }
@@ -26,7 +25,7 @@ export function addHostWhy(host: Command, open: OpenSession): void {
     .addHelpText('after', examples('holdfast host why h2'))
     .action(async (name, _options, command) => {
       const session = open(command);
-      const answer = await whyHost(await session.client(), name);
+      const answer = await session.call('GET /v1/hosts/:host/why', { host: name });
       session.print(answer, () => hostExplanationText(session.io, answer));
     });
 }

@@ -31,7 +31,7 @@ export function addPowerCommands(vm: Command, open: OpenSession): void {
         },
         async act(name) {
           const started = await client
-            .startVm(name, on === undefined ? {} : { on })
+            .call('POST /v1/vms/:vm/start', { vm: name, body: on === undefined ? {} : { on } })
             .catch((error: unknown) => Promise.reject(withWhy(error, name)));
           if (started.warning !== undefined && !session.json)
             session.io.err(`warning: ${printable(started.warning)}.\n`);
@@ -61,7 +61,11 @@ export function addPowerCommands(vm: Command, open: OpenSession): void {
       await forEachVm(session, names, {
         doing: 'stopping',
         concurrency: concurrentStops,
-        act: (name) => client.stopVm(name, force === undefined ? {} : { force }),
+        act: (name) =>
+          client.call('POST /v1/vms/:vm/stop', {
+            vm: name,
+            body: force === undefined ? {} : { force },
+          }),
         text: ({ name, power }) => `VM ${name} is ${power}.\n`,
       });
     });

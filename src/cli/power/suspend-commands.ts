@@ -1,15 +1,10 @@
 // `holdfast vm suspend|resume`.
 
 import type { Command } from '@commander-js/extra-typings';
-import { type ApiClient, ApiError } from '../../api/client/client.ts';
-import { resumeVm, suspendVm } from '../../api/client/operations/suspend.ts';
 import { printable } from '../../model/text/printable.ts';
-import type { TaskReply } from '../../schema/tasks.ts';
-import type { VmReply } from '../../schema/vm/vm.ts';
 import type { OpenSession } from '../shell/command.ts';
 import { examples, note } from '../shell/help.ts';
-import type { Session } from '../shell/session.ts';
-import { waitForTask } from '../tasks/wait-for-task.ts';
+import { resultOf } from '../tasks/wait-for-task.ts';
 import { forEachVm } from './power-commands.ts';
 
 export function addSuspendCommands(vm: Command, open: OpenSession): void {
@@ -31,7 +26,9 @@ export function addSuspendCommands(vm: Command, open: OpenSession): void {
         concurrency: 1,
         showsProgress: true,
         async act(name) {
-          const result = await resultOf(session, client, await suspendVm(client, name));
+          const begun = await client.call('POST /v1/vms/:vm/suspend', { vm: name });
+          const result = await resultOf(session, client, begun);
+          // The result is more recent than what the asked host knows of the VM.
           return { ...(await client.vm(name)), ...result };
         },
         text: ({ name }) => `VM ${name} is suspended.\n`,
@@ -51,7 +48,10 @@ export function addSuspendCommands(vm: Command, open: OpenSession): void {
         concurrency: 1,
         showsProgress: true,
         async act(name) {
-          const begun = await resumeVm(client, name, on === undefined ? {} : { on });
+          const begun = await client.call('POST /v1/vms/:vm/resume', {
+            vm: name,
+            body: on === undefined ? {} : { on },
+          });
           const result = await resultOf(session, client, begun);
           if (result.warning !== undefined && !session.json) {
             session.io.err(`warning: ${printable(result.warning)}.\n`);
@@ -61,11 +61,4 @@ export function addSuspendCommands(vm: Command, open: OpenSession): void {
         text: ({ name, power, host }) => `VM ${name} is ${power} on ${host ?? 'no host'}.\n`,
       });
     });
-}
-
-/** The result is more recent than what the asked host knows of the VM. */
-async function resultOf(session: Session, client: ApiClient, begun: TaskReply) {
-  const { error, result } = await waitForTask(session, client, begun);
-  if (error !== null) throw new ApiError(error);
-  return result as Partial<Pick<VmReply, 'power' | 'host' | 'warning'>>;
 }

@@ -2,7 +2,6 @@
 
 import { dirname, resolve } from 'node:path';
 import { createClient } from '../../api/client/client.ts';
-import { listStorages } from '../../api/client/operations/storages.ts';
 import { type HostConfig, readConfig } from '../../daemon/config.ts';
 import { type Finding, findingsOf, type Subject } from '../../daemon/doctor/finding.ts';
 import {
@@ -67,7 +66,7 @@ export async function findSubject(
   const kernel = Object.values(images)[0]?.kernel ?? null;
   const isUnknown = config === null && (status !== null || host.kind !== 'none');
   // A daemon of an older release has no storages.
-  const storages = status === null ? [] : await listStorages(client).catch(() => []);
+  const storages = status === null ? [] : await client.call('GET /v1/storages').catch(() => []);
   return { subject: { dir, config, status, storages, kernel, isUnknown }, findings };
 }
 

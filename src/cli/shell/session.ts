@@ -23,6 +23,8 @@ export interface Session {
   readonly json: boolean;
   readonly options: GlobalOptions;
   client(): Promise<ApiClient>;
+  /** For a command that makes one call. */
+  call: ApiClient['call'];
   /** Whether `client` goes over HTTPS. */
   isRemote(): Promise<boolean>;
   /** As `client`, for a command that works only on a host, such as `disk serve`. */
@@ -48,6 +50,7 @@ export function createSession(io: Io, options: GlobalOptions): Session {
       const { sockets, todo } = await findContext(options, io.env);
       return createClient(sockets, todo === undefined ? {} : { noAnswerTodo: todo });
     },
+    call: async (route, ...rest) => (await session.client()).call(route, ...rest),
     isRemote: async () => (await findContext(options, io.env)).sockets.some(isRemote),
     async hostClient(command) {
       if (!(await session.isRemote())) return session.client();

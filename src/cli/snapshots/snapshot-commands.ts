@@ -2,22 +2,13 @@
 
 import { Command } from '@commander-js/extra-typings';
 import { type ApiClient, ApiError } from '../../api/client/client.ts';
-import {
-  createSnapshot,
-  listSnapshots,
-  removeSnapshot,
-  revertSnapshot,
-} from '../../api/client/operations/snapshots.ts';
 import { maxSnapshots } from '../../model/snapshots/snapshot.ts';
-import type { TaskReply } from '../../schema/tasks.ts';
 import type { OpenSession } from '../shell/command.ts';
 import { confirm, isInteractive } from '../shell/confirm.ts';
 import { Interrupted } from '../shell/failure.ts';
 import { examples, note } from '../shell/help.ts';
-import type { Session } from '../shell/session.ts';
-import { defined } from '../shell/settings.ts';
 import { showView, watchOption } from '../shell/watch.ts';
-import { waitForTask } from '../tasks/wait-for-task.ts';
+import { resultOf } from '../tasks/wait-for-task.ts';
 import { revertQuestion, snapshotTable } from './snapshot-text.ts';
 
 export function snapshotCommands(open: OpenSession): Command {
@@ -54,8 +45,11 @@ function addCreateAndList(group: Command, open: OpenSession): void {
     .action(async (vm, name, options, command) => {
       const session = open(command);
       const client = await session.client();
-      const begun = await createSnapshot(client, vm, defined({ name, ...options }));
-      const snapshot = await resultOf(session, client, begun);
+      const begun = await client.call('POST /v1/vms/:vm/snapshots', {
+        vm,
+        body: { name, ...options },
+      });
+      const { snapshot } = await resultOf(session, client, begun);
       session.print({ vm, snapshot }, () => `Created snapshot ${snapshot} of VM ${vm}.\n`);
     });
   group
@@ -68,7 +62,7 @@ function addCreateAndList(group: Command, open: OpenSession): void {
       const session = open(command);
       await showView(session, {
         watch,
-        load: (client) => listSnapshots(client, vm),
+        load: (client) => client.call('GET /v1/vms/:vm/snapshots', { vm }),
         text: (snapshots) => snapshotTable(session.io, vm, snapshots),
       });
     });
@@ -99,7 +93,12 @@ function addRevertAndRemove(group: Command, open: OpenSession): void {
           throw new Interrupted('The revert was not confirmed.', `VM ${vm} is unchanged.`);
         }
       }
-      await resultOf(session, client, await revertSnapshot(client, vm, snapshot, removeLater));
+      const begun = await client.call('POST /v1/vms/:vm/snapshots/:snapshot/revert', {
+        vm,
+        snapshot,
+        body: { removeLater },
+      });
+      await resultOf(session, client, begun);
       session.print({ vm, snapshot }, () => `Reverted VM ${vm} to snapshot ${snapshot}.\n`);
     });
   group
@@ -119,7 +118,7 @@ function addRevertAndRemove(group: Command, open: OpenSession): void {
       const session = open(command);
       const client = await session.client();
       const snapshot = wanted ?? (await onlyOf(client, vm));
-      const begun = await removeSnapshot(client, vm, snapshot);
+      const begun = await client.call('DELETE /v1/vms/:vm/snapshots/:snapshot', { vm, snapshot });
       if (wait || begun.error !== null) await resultOf(session, client, begun);
       session.print({ vm, snapshot, task: begun.id }, () =>
         wait
@@ -129,20 +128,18 @@ function addRevertAndRemove(group: Command, open: OpenSession): void {
     });
 }
 
-async function resultOf(session: Session, client: ApiClient, begun: TaskReply): Promise<string> {
-  const { error, result } = await waitForTask(session, client, begun);
-  if (error !== null) throw new ApiError(error);
-  return (result as { readonly snapshot: string }).snapshot;
-}
-
 async function newestOf(client: ApiClient, vm: string): Promise<string> {
-  const newest = (await listSnapshots(client, vm)).findLast(({ state }) => state === 'ready');
+  const newest = (await client.call('GET /v1/vms/:vm/snapshots', { vm })).findLast(
+    ({ state }) => state === 'ready',
+  );
   if (newest === undefined) throw noSnapshots(vm);
   return newest.name;
 }
 
 async function onlyOf(client: ApiClient, vm: string): Promise<string> {
-  const [first, ...others] = (await listSnapshots(client, vm)).map(({ name }) => name);
+  const [first, ...others] = (await client.call('GET /v1/vms/:vm/snapshots', { vm })).map(
+    ({ name }) => name,
+  );
   if (first === undefined) throw noSnapshots(vm);
   if (others.length === 0) return first;
   const message = `VM ${vm} has several snapshots: ${[first, ...others].join(', ')}`;

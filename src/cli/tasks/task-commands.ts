@@ -2,11 +2,9 @@
 
 import { Command, InvalidArgumentError } from '@commander-js/extra-typings';
 import { ApiError } from '../../api/client/client.ts';
-import { cancelTask, getTask, listTasks } from '../../api/client/operations/tasks.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import type { OpenSession } from '../shell/command.ts';
 import { examples, note } from '../shell/help.ts';
-import { defined } from '../shell/settings.ts';
 import { inline } from '../shell/terminal.ts';
 import { showView, watchOption } from '../shell/watch.ts';
 import { durationUpTo } from '../values/quantity-arguments.ts';
@@ -34,12 +32,11 @@ function addViews(group: Command, open: OpenSession): void {
     .option('--limit <count>', 'the most tasks to list', limitArgument, '50')
     .addOption(watchOption())
     .addHelpText('after', examples('holdfast task list', 'holdfast task list --active --watch'))
-    .action(async ({ watch, active, ...filters }, command) => {
+    .action(async ({ watch, ...query }, command) => {
       const session = open(command);
-      const query = defined({ ...filters, active: active && ('true' as const) });
       await showView(session, {
         watch,
-        load: (client) => listTasks(client, query),
+        load: (client) => client.call('GET /v1/tasks', { query }),
         text: (page) => taskTable(session.io, page),
       });
     });
@@ -54,7 +51,7 @@ function addViews(group: Command, open: OpenSession): void {
       const session = open(command);
       await showView(session, {
         watch,
-        load: (client) => getTask(client, id),
+        load: (client) => client.call('GET /v1/tasks/:id', { id }),
         text: (task) => taskDetails(session.io, task),
       });
     });
@@ -74,7 +71,12 @@ function addWaitAndCancel(group: Command, open: OpenSession): void {
     .action(async (id, { timeout }, command) => {
       const session = open(command);
       const client = await session.client();
-      const task = await waitForTask(session, client, await getTask(client, id), timeout);
+      const task = await waitForTask(
+        session,
+        client,
+        await client.call('GET /v1/tasks/:id', { id }),
+        timeout,
+      );
       session.print(task, () => (task.error === null ? `${inline(task.title)}: done.\n` : ''));
       if (task.error !== null) throw new ApiError(task.error);
     });
@@ -88,7 +90,7 @@ function addWaitAndCancel(group: Command, open: OpenSession): void {
     .action(async (id, { wait }, command) => {
       const session = open(command);
       const client = await session.client();
-      const told = await cancelTask(client, id);
+      const told = await client.call('POST /v1/tasks/:id/cancel', { id });
       if (!wait) return session.print(told, () => `${inline(told.title)}: cancelling.\n`);
       const task = await waitForTask(session, client, told);
       if (task.state !== 'cancelled') {

@@ -2,7 +2,6 @@
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type ApiClient, ApiError } from '../../api/client/client.ts';
-import { getTask } from '../../api/client/operations/tasks.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import { hasTaskEnded, taskLimits } from '../../model/operations/task.ts';
 import type { TaskReply } from '../../schema/tasks.ts';
@@ -14,13 +13,24 @@ const pollMs = 250;
 /** Between lines of progress, where they cannot be redrawn. */
 const linePauseMs = 2000;
 
+/** Resolves with the task's result, and rejects with its error. */
+export async function resultOf<Result>(
+  session: Session,
+  client: ApiClient,
+  begun: TaskReply<Result>,
+): Promise<Result> {
+  const { error, result } = await waitForTask(session, client, begun);
+  if (error !== null) throw new ApiError(error);
+  return result as Result;
+}
+
 /** Resolves with the task when it has ended, in whatever state. */
-export async function waitForTask(
+export async function waitForTask<Result>(
   { io, json }: Session,
   client: ApiClient,
-  first: TaskReply,
+  first: TaskReply<Result>,
   timeoutMs = Number.POSITIVE_INFINITY,
-): Promise<TaskReply> {
+): Promise<TaskReply<Result>> {
   const deadlineMs = performance.now() + timeoutMs;
   let task = first;
   let answeredAtMs = performance.now();
@@ -42,7 +52,7 @@ export async function waitForTask(
       if (!json) show();
       await sleep(pollMs);
       try {
-        task = await getTask(client, task.id);
+        task = await client.task(task);
         answeredAtMs = performance.now();
       } catch (error) {
         if (!(error instanceof ApiError)) throw error;

@@ -24,8 +24,9 @@ export function metadataCommands(open: OpenSession): Command {
     .addHelpText('after', examples('holdfast vm metadata get backup last web db'))
     .action(async (service, key, vms, _options, command) => {
       const session = open(command);
-      const client = await session.client();
-      const found = await client.metadata(service, key, vms.length === 0 ? undefined : vms);
+      const found = await session.call('GET /v1/metadata', {
+        query: { service, key, vms: vms.length === 0 ? undefined : vms },
+      });
       session.print(found, () => valuesText(session.io, found));
     });
 
@@ -69,7 +70,7 @@ export function metadataCommands(open: OpenSession): Command {
         ...(expected === undefined ? {} : { expected: expected.json }),
         ...(revision === undefined ? {} : { revision }),
       }));
-      const outcomes = await client.setMetadata(changes);
+      const outcomes = await client.call('PUT /v1/metadata', { body: { changes } });
       session.print(outcomes, () => outcomesText(session.io, outcomes));
       // The printed outcomes say which values were not changed, and why.
       if (outcomes.some((one) => !one.done)) throw new AlreadyReported();

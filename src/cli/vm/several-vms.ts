@@ -56,7 +56,7 @@ async function assertPossible(client: ApiClient, bodies: readonly VmRequestBody[
   const [vms, hosts, policies] = await Promise.all([
     client.vms().then((all) => new Set(all.map(({ name }) => foldName(name)))),
     client.hosts().then(namesOf),
-    client.policies().then(namesOf),
+    client.call('GET /v1/policies').then(namesOf),
   ]);
   policies.add(defaultPolicyName);
   const refusals: [ErrorCode, string][] = [];

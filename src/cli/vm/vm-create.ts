@@ -221,7 +221,7 @@ export async function createPlanned(
 ): Promise<VmReply> {
   const { body, images } = plan;
   if (images.size === 0) {
-    const vm = await session.during(`creating ${body.name}`, client.createVm(body));
+    const vm = await session.during(`creating ${body.name}`, client.call('POST /v1/vms', { body }));
     if (body.allowDegraded === true) await warnIfDegraded(session, client, vm);
     return vm;
   }
@@ -234,7 +234,9 @@ export async function createPlanned(
 async function warnIfDegraded(session: Session, client: ApiClient, vm: VmReply): Promise<void> {
   const degraded = session.json
     ? []
-    : await client.objects({ vm: vm.id, problems: true }).catch(() => []);
+    : await client
+        .call('GET /v1/objects', { query: { vm: vm.id, problems: true } })
+        .catch(() => []);
   for (const { label, problems } of degraded) {
     session.io.err(`warning: ${vm.name}/${label}: ${problems.join('; ')}\n`);
   }

@@ -2,7 +2,6 @@
 // it rebuilds VMs from Ceph instead.
 
 import { type Command, Option } from '@commander-js/extra-typings';
-import { recoverVm, survivorsOf } from '../../api/client/recover.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import { recoverFrom } from '../ceph/recover-from.ts';
 import type { OpenSession } from '../shell/command.ts';
@@ -65,7 +64,7 @@ export function addRecover(vm: Command, open: OpenSession): void {
         throw new UsageError('--as is missing: the new VM needs a name.');
       }
       const client = await session.client();
-      const found = await survivorsOf(client, name);
+      const found = await client.call('GET /v1/vms/:vm/survivors', { vm: name });
       const text = survivorsText(io, found, Date.now());
       if (as === undefined) {
         const next = `To create a new VM from this: holdfast vm recover ${name} --as NEW-NAME --accept-data-loss`;
@@ -85,10 +84,13 @@ export function addRecover(vm: Command, open: OpenSession): void {
           throw new Interrupted('The recovery was not confirmed.', 'No VM was created.');
         }
       }
-      const work = recoverVm(client, found.vm, {
-        name: as,
-        acceptDataLoss: true,
-        ...defined({ policy }),
+      const work = client.call('POST /v1/vms/:vm/recover', {
+        vm: found.vm,
+        body: {
+          name: as,
+          acceptDataLoss: true,
+          ...defined({ policy }),
+        },
       });
       const recovered = await session.during(`copying the disks of ${found.name}`, work);
       session.print(recovered, () => recoveredText(found.name, recovered));

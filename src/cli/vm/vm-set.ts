@@ -209,7 +209,10 @@ export function addSet(vm: Command, open: OpenSession): void {
       if (disk === undefined || required === undefined || !isEmpty) {
         throw new UsageError('--disk and --required must be used together, without other changes.');
       }
-      const info = await (await session.client()).setRequired(name, disk, required);
+      const info = await session.call('POST /v1/vms/:vm/required', {
+        vm: name,
+        body: { disk, required },
+      });
       const text = required ? 'requires' : 'does not require';
       session.print(info, () => `VM ${info.name} ${text} ${disk}.\n`);
     });
@@ -220,10 +223,10 @@ async function apply(session: Session, name: string, change: VmChangeBody): Prom
   const { boot, ...others } = change;
   // Unlike `changeVm`, this works at every feature level.
   if (boot !== undefined && Object.keys(others).length === 0) {
-    const info = await client.setBoot(name, boot);
+    const info = await client.call('POST /v1/vms/:vm/boot', { vm: name, body: { boot } });
     return session.print(info, () => `VM ${info.name} will boot ${boot} at its next start.\n`);
   }
-  const info = await client.changeVm(name, change);
+  const info = await client.call('PATCH /v1/vms/:vm', { vm: name, body: change });
   session.print(info, changedText);
   warnOfLag(session, info);
   await warnIfOneHost(session, client, info);

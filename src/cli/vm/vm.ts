@@ -4,7 +4,6 @@ import { Command, Option } from '@commander-js/extra-typings';
 import type { ApiClient } from '../../api/client/client.ts';
 import { roundSize } from '../../model/quantities.ts';
 import { cdromNames } from '../../model/vm/vm.ts';
-import type { VmStatsReply } from '../../schema/monitoring/stats.ts';
 import type { VmReply } from '../../schema/vm/vm.ts';
 import { addClone } from '../clone/clone-command.ts';
 import { addConsoleCommands } from '../console/console.ts';
@@ -108,7 +107,7 @@ export function vmCommands(open: OpenSession): Command {
       const info = await client.vm(name);
       if (yes !== true && isInteractive(session.io)) await confirmRemoval(session.io, info);
       // The name may belong to another VM by now, and a host forwards no removal by a name that it does not know.
-      await session.during(`removing ${name}`, client.removeVm(info.id));
+      await session.during(`removing ${name}`, client.call('DELETE /v1/vms/:vm', { vm: info.id }));
       const adopted = info.spec.disks.flatMap((disk) =>
         'adopted' in disk ? [`image ${disk.image} of storage ${disk.storage}`] : [],
       );
@@ -126,7 +125,7 @@ async function memoryUseOf(
   { id, spec, power }: VmReply,
 ): Promise<string | null> {
   if (spec.balloon !== true || power !== 'running') return null;
-  const stats = await client.ask<VmStatsReply>(`/v1/vms/${id}/stats`).catch(() => null);
+  const stats = await client.call('GET /v1/vms/:vm/stats', { vm: id }).catch(() => null);
   return guestMemoryText(stats?.samples.at(-1));
 }
 
@@ -148,7 +147,10 @@ function addRestarts(vm: Command, open: OpenSession): void {
     .action(async (name, _options, command) => {
       const session = open(command);
       const client = await session.client();
-      const info = await session.during(`rebooting ${name}`, client.rebootVm(name));
+      const info = await session.during(
+        `rebooting ${name}`,
+        client.call('POST /v1/vms/:vm/reboot', { vm: name }),
+      );
       session.print(info, () => `Rebooted VM ${info.name} on ${info.host ?? 'no host'}.\n`);
     });
 
@@ -158,7 +160,7 @@ function addRestarts(vm: Command, open: OpenSession): void {
     .addHelpText('after', examples('holdfast vm reset web'))
     .action(async (name, _options, command) => {
       const session = open(command);
-      const info = await (await session.client()).resetVm(name);
+      const info = await session.call('POST /v1/vms/:vm/reset', { vm: name });
       session.print(info, () => `Reset VM ${info.name}.\n`);
     });
 }
@@ -182,7 +184,10 @@ function cdromCommands(open: OpenSession): Command {
       .addHelpText('after', examples(`holdfast vm cdrom ${action} web`))
       .action(async (name, { drive }, command) => {
         const session = open(command);
-        const info = await (await session.client()).setCdromEjected(name, ejected, drive);
+        const info = await session.call('POST /v1/vms/:vm/cdrom', {
+          vm: name,
+          body: { ejected, drive },
+        });
         session.print(info, () => `The CD-ROM of ${info.name} is ${action}ed.\n`);
       });
   }

@@ -9,7 +9,6 @@ import { once } from 'node:events';
 import { closeSync, mkdirSync, openSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { ApiClient } from '../../api/client/client.ts';
-import { addStorage, showStorage } from '../../api/client/operations/storages.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import { run } from '../program.ts';
 import { waitUntil } from '../waiting.ts';
@@ -88,9 +87,13 @@ export class LocalCeph {
   async addTo(client: ApiClient, name: string, signal: AbortSignal): Promise<void> {
     const { pool, user, key } = this;
     // On a busy machine a host's check may be late. The wait below covers it.
-    await addStorage(client, { name, conf: this.confText, pool, user, key, force: true });
+    await client.call('POST /v1/storages', {
+      body: { name, conf: this.confText, pool, user, key, force: true },
+    });
     const missing = async (): Promise<string | null> => {
-      const host = (await showStorage(client, name)).hosts.find(({ state }) => state !== 'ok');
+      const host = (await client.call('GET /v1/storages/:storage', { storage: name })).hosts.find(
+        ({ state }) => state !== 'ok',
+      );
       return host === undefined ? null : `${host.host}: ${host.problem ?? host.state}`;
     };
     await waitUntil('waiting for Ceph', missing, { timeoutMs: 90_000, signal, everyMs: 500 });

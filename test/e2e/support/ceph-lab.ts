@@ -41,8 +41,8 @@ function helpersOf(cluster: LabCluster) {
   async function startVm(name: string, on: string, options: object = {}): Promise<string> {
     const disks = [{ sizeBytes: 2 ** 24, storage: 'ceph' }];
     const request = { name, cpus: 1, memoryBytes: 96 * 2 ** 20, boot: 'counter', disks };
-    const { id } = await cluster.client.createVm({ ...request, ...options });
-    await eventually(() => cluster.client.startVm(id, { on }));
+    const { id } = await cluster.client.call('POST /v1/vms', { body: { ...request, ...options } });
+    await eventually(() => cluster.client.call('POST /v1/vms/:vm/start', { vm: id, body: { on } }));
     await writes(id);
     if (!('protected' in options)) {
       await eventually(async () =>

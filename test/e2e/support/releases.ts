@@ -119,7 +119,9 @@ export class MixedCluster extends RealCluster {
       const isBack = (await api.hosts()).every(
         ({ state, storage }) => /master/i.test(state) && storage === 'reachable',
       );
-      return isBack && (await api.objects({ problems: true })).length === 0;
+      return (
+        isBack && (await api.call('GET /v1/objects', { query: { problems: true } })).length === 0
+      );
     });
   }
 

@@ -6,6 +6,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it, onTestFinished } from 'vitest';
 import { createClient } from '../../../src/api/client/client.ts';
+import { exchange } from '../../../src/api/client/exchange.ts';
 import { type ApiServer, serveApi } from '../../../src/api/server/server.ts';
 import type { ClusterEvent } from '../../../src/model/events.ts';
 import { HistoryPageSchema, VmTimelineSchema } from '../../../src/schema/monitoring/history.ts';
@@ -49,7 +50,7 @@ it('prints events by time, type and number, over several pages, and names a miss
     out: '1970-01-01 00:00:01.199  host-1      vm.ready              e1199\n',
     err: 'Warning: host-2 does not answer. No copy of its events was found.\n',
   });
-  const page = await createClient([socketPath]).ask('/v1/history?limit=2');
+  const page = await createClient([socketPath]).call('GET /v1/history', { query: { limit: 2 } });
   expect(compileCheck(HistoryPageSchema)(page)).toEqual([]);
 });
 
@@ -66,7 +67,7 @@ it('refuses bad options and parameters', async () => {
   }
   expect((await run('events --type vm.start')).err).toContain('There is no event type "vm.start"');
   for (const query of ['?cursor=x', '?limit=1001', '?since=-1', '?vm=a&vm=b', '/stream?type=x']) {
-    const reply = createClient([socketPath]).ask(`/v1/history${query}`);
+    const reply = exchange(socketPath, { method: 'GET', path: `/v1/history${query}` }, 5000);
     await expect(reply).rejects.toMatchObject({ code: 'bad-request' });
   }
 });

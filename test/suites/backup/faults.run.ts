@@ -7,8 +7,6 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, expect, it } from 'vitest';
-import { createBackup } from '../../../src/api/client/backup/create.ts';
-import { getTask } from '../../../src/api/client/operations/tasks.ts';
 import { QmpClient } from '../../../src/qemu/qmp/qmp.ts';
 import { RealCluster, until } from '../../e2e/support/real-cluster.ts';
 import { clock, log } from '../../support/guests.ts';
@@ -49,7 +47,7 @@ async function guestWrites(): Promise<void> {
 async function stalledBackup() {
   const api = cluster.api(host);
   await until('the last view is gone', () => !hasFilters());
-  const begun = await createBackup(api, 'db', { repository });
+  const begun = await api.call('POST /v1/vms/:vm/backups', { vm: 'db', body: { repository } });
   while (!hasFilters()) await sleep(2);
   const daemon = cluster.daemons.get(host)?.pid;
   const workers = () =>
@@ -75,7 +73,7 @@ async function stalledBackup() {
 }
 
 async function endOf(task: string) {
-  const state = () => getTask(cluster.api(host), task);
+  const state = () => cluster.api(host).call('GET /v1/tasks/:id', { id: task });
   await until('the backup ends', async () => (await state()).endedAt !== null);
   return state();
 }

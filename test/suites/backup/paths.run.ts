@@ -6,8 +6,6 @@ import { randomBytes } from 'node:crypto';
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, expect, it } from 'vitest';
-import { createBackup } from '../../../src/api/client/backup/create.ts';
-import { getTask } from '../../../src/api/client/operations/tasks.ts';
 import { RealCluster, until } from '../../e2e/support/real-cluster.ts';
 import { askQemu } from '../../machine/qemu/hardware-support.ts';
 
@@ -31,12 +29,12 @@ async function write(host: string, disk: number, offset: number): Promise<void> 
 
 async function backUp(meanwhile = async () => {}) {
   const api = cluster.api('host-1');
-  const { id } = await createBackup(api, 'db', { repository });
+  const begun = await api.call('POST /v1/vms/:vm/backups', { vm: 'db', body: { repository } });
   await meanwhile();
-  await until('the backup ends', async () => (await getTask(api, id)).endedAt !== null);
-  const { error, result } = await getTask(api, id);
+  await until('the backup ends', async () => (await api.task(begun)).endedAt !== null);
+  const { error, result } = await api.task(begun);
   expect(error).toBeNull();
-  return result as { id: string; readBytes: number };
+  return result!;
 }
 
 async function expectContents(vm: string): Promise<void> {
@@ -60,7 +58,7 @@ it('backs up, clones and moves disks at paths', async () => {
   const first = await backUp(async () => {
     const api = cluster.api('host-3');
     await until('it is read', async () => JSON.stringify(await api.vm('db')).includes('backed up'));
-    await api.startVm('db', { on: 'host-2' });
+    await api.call('POST /v1/vms/:vm/start', { vm: 'db', body: { on: 'host-2' } });
   });
   expect(first).toMatchObject({ consistency: 'crash', incremental: false });
 

@@ -5,10 +5,6 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { moveDisk } from '../../../src/api/client/operations/disk-move.ts';
-import { migrateVm } from '../../../src/api/client/operations/migration.ts';
-import { cancelTask, getTask } from '../../../src/api/client/operations/tasks.ts';
-import { prepareRestart } from '../../../src/api/client/restart.ts';
 import { readReports } from '../../../src/cli/demo/guest-reports.ts';
 import { holdfast, run } from '../../../src/lab/program.ts';
 import { hasTaskEnded } from '../../../src/model/operations/task.ts';
@@ -26,7 +22,7 @@ afterAll(() => rm(folder, { recursive: true, force: true }));
 
 const ended = (task: string) =>
   eventually(async () => {
-    const now = await getTask(lab().cluster.client, task);
+    const now = await lab().cluster.client.call('GET /v1/tasks/:id', { id: task });
     expect(hasTaskEnded(now)).toBe(true);
     return now;
   });
@@ -36,7 +32,10 @@ async function move(to: string): Promise<void> {
   const { cluster, writes } = lab();
   const host = cluster.host(await writes(id));
   const guest = host.guestOf(id);
-  const task = await moveDisk(cluster.client, place, { to });
+  const task = await cluster.client.call('POST /v1/vms/:vm/disks/:disk/move', {
+    ...place,
+    body: { to },
+  });
   expect(await ended(task.id)).toMatchObject({ state: 'succeeded', error: null });
   await writes(id);
   expect(host.guestOf(id)).toBe(guest);
@@ -46,7 +45,7 @@ async function restartDaemon(): Promise<void> {
   const { cluster, writes } = lab();
   const host = cluster.host(await writes(id));
   const guest = host.guestOf(id);
-  await prepareRestart(host.client, 120_000);
+  await host.client.call('POST /v1/host/prepare-restart', { body: { forMs: 120_000 } });
   host.stopDaemon();
   await eventually(async () => expect(host.daemon).toBeNull());
   cluster.startDaemon(host);
@@ -61,14 +60,16 @@ async function expectNoLostWrite(): Promise<void> {
   const { cluster, writes, lastWrote } = lab();
   const name = await writes(id);
   const acknowledged = await lastWrote(id, name);
-  await cluster.client.stopVm(id, { force: true });
-  await eventually(() => cluster.client.startVm(id, { on: name }));
+  await cluster.client.call('POST /v1/vms/:vm/stop', { vm: id, body: { force: true } });
+  await eventually(() =>
+    cluster.client.call('POST /v1/vms/:vm/start', { vm: id, body: { on: name } }),
+  );
   await writes(id);
   const { reads } = await readReports([cluster.host(name).runDir], id);
   expect(reads.at(-1)).toBeGreaterThanOrEqual(acknowledged);
 }
 
-const objects = async () => (await lab().cluster.client.objects({})).length;
+const objects = async () => (await lab().cluster.client.call('GET /v1/objects')).length;
 
 it('moves a disk from the store to Ceph, to a file and back, and leaves nothing behind', async () => {
   const { cluster, provider, startVm } = lab();
@@ -98,11 +99,21 @@ it('keeps the disk after a cancellation, and never touches an existing file', as
   const { cluster, provider, writes } = lab();
   const taken = join(folder, 'taken.raw');
   writeFileSync(taken, 'mine');
-  const refused = await ended((await moveDisk(cluster.client, place, { to: taken })).id);
+  const refused = await ended(
+    (
+      await cluster.client.call('POST /v1/vms/:vm/disks/:disk/move', {
+        ...place,
+        body: { to: taken },
+      })
+    ).id,
+  );
   expect(refused.error?.message).toContain('File exists');
   expect(readFileSync(taken, 'utf8')).toBe('mine');
-  const task = await moveDisk(cluster.client, place, { to: 'ceph' });
-  await cancelTask(cluster.client, task.id);
+  const task = await cluster.client.call('POST /v1/vms/:vm/disks/:disk/move', {
+    ...place,
+    body: { to: 'ceph' },
+  });
+  await cluster.client.call('POST /v1/tasks/:id/cancel', { id: task.id });
   expect((await ended(task.id)).state).toBe('cancelled');
   await writes(id);
   expect([await provider.list(), readdirSync(folder).sort()]).toEqual([
@@ -114,7 +125,7 @@ it('keeps the disk after a cancellation, and never touches an existing file', as
 it('migrates a guest whose disk is relayed, and moves an image that QEMU has open', async () => {
   const { cluster, provider, writes } = lab();
   await move('ceph');
-  await migrateVm(cluster.client, id, { to: 'h3' });
+  await cluster.client.call('POST /v1/vms/:vm/migrate', { vm: id, body: { to: 'h3' } });
   expect(await writes(id, 'h2')).toBe('h3');
   await move('builtin');
   await eventually(async () => expect(await provider.list()).toEqual([]));

@@ -2,7 +2,6 @@
 
 import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
-import { getMigration, migrateVm } from '../../../src/api/client/operations/migration.ts';
 import { readArguments } from '../../../src/lab/infra/processes.ts';
 import type { ImageProvider } from '../../../src/ports/disk-provider.ts';
 import { cephLab, eventually } from '../../e2e/support/ceph-lab.ts';
@@ -23,9 +22,14 @@ describe('QEMU on Ceph', () => {
     expect(seen.join()).toContain('key-secret');
     expect(seen.join()).not.toContain(ceph.key);
 
-    const [migration] = await migrateVm(cluster.client, id, { to: 'h2' });
+    const [migration] = await cluster.client.call('POST /v1/vms/:vm/migrate', {
+      vm: id,
+      body: { to: 'h2' },
+    });
     await eventually(async () =>
-      expect(await getMigration(cluster.client, migration!.id)).toMatchObject({
+      expect(
+        await cluster.client.call('GET /v1/migrations/:id', { id: migration!.id }),
+      ).toMatchObject({
         phase: 'completed',
       }),
     );
@@ -34,7 +38,7 @@ describe('QEMU on Ceph', () => {
     await ceph.apply({ kind: 'cutFromCeph', host: 'h2' });
     await writes(id, 'h2');
     await ceph.apply({ kind: 'reconnectToCeph', host: 'h2' });
-    await cluster.client.stopVm(id);
+    await cluster.client.call('POST /v1/vms/:vm/stop', { vm: id });
   });
 });
 

@@ -45,7 +45,7 @@ export class CounterLoad {
     const value = 'x'.repeat(12_000);
     for (let index = 0; index < 10; index += 1) {
       const change = { vm: this.vm, service, key: `ballast-${index}`, value };
-      const [outcome] = await client.setMetadata([change]);
+      const [outcome] = await client.call('PUT /v1/metadata', { body: { changes: [change] } });
       if (outcome?.done !== true) throw new Error(`no ballast: ${outcome?.message}`);
     }
     this.#isLarge = true;
@@ -72,7 +72,9 @@ export class CounterLoad {
 
   /** What GET says on this host is what it must be. */
   async isSeenBy(client: ApiClient): Promise<boolean> {
-    const { values } = await client.metadata(service, key, [this.vm]);
+    const { values } = await client.call('GET /v1/metadata', {
+      query: { service, key, vms: [this.vm] },
+    });
     return values[0]?.value === this.#possible[0] || (values.length === 0 && this.#last === 0);
   }
 
@@ -92,7 +94,9 @@ export class CounterLoad {
     const value = this.#last;
     let code: string | null;
     try {
-      const [outcome] = await client.setMetadata([{ vm: this.vm, service, key, value, expected }]);
+      const [outcome] = await client.call('PUT /v1/metadata', {
+        body: { changes: [{ vm: this.vm, service, key, value, expected }] },
+      });
       code = outcome?.code ?? null;
     } catch (error) {
       if ((error as ApiError).code === 'unreachable') return; // it was not sent

@@ -100,7 +100,9 @@ class World {
     const world = new World(daemons, random, findings);
     const client = daemons.client('host-1');
     for (const { vm, sizeBytes, policy } of disks) {
-      await client.createVm({ name: vm, memoryBytes: 96 * MiB, disks: [{ sizeBytes }], policy });
+      await client.call('POST /v1/vms', {
+        body: { name: vm, memoryBytes: 96 * MiB, disks: [{ sizeBytes }], policy },
+      });
     }
     await world.#counters[0]?.makeLarge(client);
     for (const load of world.loads) load.start();
@@ -176,7 +178,9 @@ class World {
     await within(2500, async () => {
       // Who serves it knows how its copies are.
       const objects = this.#disks.flatMap(({ vm, host }) =>
-        host === null ? [] : this.#daemons.client(host).object(`${vm}/disk0`),
+        host === null
+          ? []
+          : this.#daemons.client(host).call('GET /v1/objects/:object', { object: `${vm}/disk0` }),
       );
       for (const result of await Promise.allSettled(objects)) {
         if (result.status === 'rejected') continue;
@@ -271,7 +275,11 @@ class World {
 
   #views(vm: string): Promise<ObjectReply[]> {
     const daemons = this.#daemons;
-    return Promise.all(daemons.hosts.map((host) => daemons.client(host).object(`${vm}/disk0`)));
+    return Promise.all(
+      daemons.hosts.map((host) =>
+        daemons.client(host).call('GET /v1/objects/:object', { object: `${vm}/disk0` }),
+      ),
+    );
   }
 
   async #findLeftovers(): Promise<void> {
@@ -279,7 +287,7 @@ class World {
     const { folder } = this.#daemons.cluster;
     let left: string[] = [];
     await within(15_000, async () => {
-      left = unnamedFiles(folder, this.#daemons.hosts, await client.objects());
+      left = unnamedFiles(folder, this.#daemons.hosts, await client.call('GET /v1/objects'));
       return left.length === 0;
     });
     for (const one of left) this.#findings.violation(`no record names ${one}`);

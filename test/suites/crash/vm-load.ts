@@ -81,13 +81,17 @@ export class VmLoad {
       const name = `${prefix}${this.#last}`;
       this.#vms.set(name, null);
       const disks = [{ sizeBytes: 2 * MiB }];
-      if (await this.#did(client.createVm({ name, memoryBytes: 96 * MiB, disks }))) {
+      if (
+        await this.#did(
+          client.call('POST /v1/vms', { body: { name, memoryBytes: 96 * MiB, disks } }),
+        )
+      ) {
         this.#vms.set(name, true);
         this.#findings.count('VMs created');
       }
     } else {
       this.#vms.set(oldest, null);
-      if (await this.#did(client.removeVm(oldest))) {
+      if (await this.#did(client.call('DELETE /v1/vms/:vm', { vm: oldest }))) {
         this.#vms.set(oldest, false);
         this.#findings.count('VMs removed');
       }

@@ -2,10 +2,6 @@
 // one machine. The steps build on each other.
 
 import { afterAll, afterEach, expect, it } from 'vitest';
-import { createBackup } from '../../../src/api/client/backup/create.ts';
-import { restoreBackup } from '../../../src/api/client/backup/repository.ts';
-import { migrateVm } from '../../../src/api/client/operations/migration.ts';
-import { getTask } from '../../../src/api/client/operations/tasks.ts';
 import type { CreatedBackupReply } from '../../../src/schema/backup/create.ts';
 import { KvmMachine } from './kvm-machine.ts';
 
@@ -66,7 +62,7 @@ function untilSafeOn(host: string): Promise<boolean> {
 
 async function resultOf(id: string): Promise<unknown> {
   const ended = await machine.until('the task has ended', async () => {
-    const task = await getTask(api, id);
+    const task = await api.call('GET /v1/tasks/:id', { id });
     return task.endedAt !== null && task;
   });
   if (ended.state !== 'succeeded') throw new Error(`${ended.title}: ${ended.error?.message}`);
@@ -86,7 +82,8 @@ function patiently<T>(start: () => Promise<T>): Promise<T> {
 async function migrate(to: string): Promise<void> {
   const { boot } = await answer();
   await patiently(async () => {
-    for (const { id } of await migrateVm(api, 'web', { to })) await resultOf(id);
+    for (const { id } of await api.call('POST /v1/vms/:vm/migrate', { vm: 'web', body: { to } }))
+      await resultOf(id);
   });
   await untilSafeOn(to);
   expect(await answer((await answer()).counter)).toMatchObject({ boot });
@@ -131,18 +128,20 @@ it('boots three hosts that use KVM', async () => {
 });
 
 it('starts a jailed guest with the default hardware, which answers on its VLAN', async () => {
-  const { spec } = await api.createVm({
-    name: 'web',
-    cpus: 2,
-    memoryBytes: 128 * MiB,
-    disks: [{ sizeBytes: 8 * MiB }, { sizeBytes: 16 * MiB }],
-    nics: [{ bridge: 'br0', vlan: 20 }],
-    cloudInit: { ip: { nic0: { address: `${address}/24` } } },
+  const { spec } = await api.call('POST /v1/vms', {
+    body: {
+      name: 'web',
+      cpus: 2,
+      memoryBytes: 128 * MiB,
+      disks: [{ sizeBytes: 8 * MiB }, { sizeBytes: 16 * MiB }],
+      nics: [{ bridge: 'br0', vlan: 20 }],
+      cloudInit: { ip: { nic0: { address: `${address}/24` } } },
+    },
   });
   console.log(`The guest's CPU model is ${spec.hardware?.cpuModel}.`);
   await machine.sh('head -c 16M /dev/urandom >data');
   await withDataDisk('web', 'qemu-img convert -n -f raw -O raw data');
-  await patiently(() => api.startVm('web', { on: 'h2' }));
+  await patiently(() => api.call('POST /v1/vms/:vm/start', { vm: 'web', body: { on: 'h2' } }));
   expect(await answer()).toMatchObject({ counterAtBoot: 0, intact: true });
 
   const pid = await guestPid();
@@ -170,10 +169,13 @@ it('hot-plugs and removes cards with their own queues and vhost-net', async () =
       async () => (await queues()).join() === wanted,
     );
   const card = { bridge: 'br0', vlan: 30 };
-  await api.changeVm('web', { nics: { nic1: card, nic2: { ...card, queues: 3 } } });
+  await api.call('PATCH /v1/vms/:vm', {
+    vm: 'web',
+    body: { nics: { nic1: card, nic2: { ...card, queues: 3 } } },
+  });
   await untilQueues('2,2,2'); // Linux uses no more than it has CPUs
   expect(await vhostWakeups()).toHaveLength(7);
-  await api.changeVm('web', { nics: { nic2: null } });
+  await api.call('PATCH /v1/vms/:vm', { vm: 'web', body: { nics: { nic2: null } } });
   await untilQueues('2,2');
   expect(await vhostWakeups()).toHaveLength(4);
 });
@@ -211,24 +213,36 @@ it('backs the running guest up to NFS, and restores its data', async () => {
   const { counter } = await answer();
   const backup = (await resultOf(
     (
-      await createBackup(api, 'web', { repository })
+      await api.call('POST /v1/vms/:vm/backups', { vm: 'web', body: { repository } })
     ).id,
   )) as CreatedBackupReply;
   expect(backup.storedBytes).toBeGreaterThan(16 * MiB);
-  await resultOf((await restoreBackup(api, backup.id, { repository, name: 'copy' })).id);
+  await resultOf(
+    (
+      await api.call('POST /v1/backups/:backup/restore', {
+        backup: backup.id,
+        body: { repository, name: 'copy' },
+      })
+    ).id,
+  );
   await machine.sh(`umount ${repository}`);
   expect(await withDataDisk('copy', 'qemu-img compare -f raw -F raw data')).toBe(
     'Images are identical.',
   );
 
-  await api.changeVm('copy', { cpus: 1, nics: { nic0: null, nic1: null } });
-  const { id } = await patiently(() => api.startVm('copy', { on: 'h1' }));
+  await api.call('PATCH /v1/vms/:vm', {
+    vm: 'copy',
+    body: { cpus: 1, nics: { nic0: null, nic1: null } },
+  });
+  const { id } = await patiently(() =>
+    api.call('POST /v1/vms/:vm/start', { vm: 'copy', body: { on: 'h1' } }),
+  );
   const reports = await machine.until('the copy has checked its disk', () =>
     machine.sh(`grep -B 9 -E 'verify (ok|bad)' /run/holdfast/${id}/serial.log`),
   );
   expect(reports).toContain('verify ok');
   expect(Number(/read (\d+)/.exec(reports)?.[1])).toBeGreaterThanOrEqual(counter);
-  await api.stopVm('copy');
+  await api.call('POST /v1/vms/:vm/stop', { vm: 'copy' });
 });
 
 it('migrates it back to the host without vhost-net', async () => {
@@ -266,7 +280,7 @@ it('shuts the guest down when its host reboots, and starts it again', async () =
   expect(after.intact).toBe(true);
   expect(after.counterAtBoot).toBeGreaterThanOrEqual(before.counter);
   expect(await api.vm('copy')).toMatchObject({ host: null });
-  await api.stopVm('web');
+  await api.call('POST /v1/vms/:vm/stop', { vm: 'web' });
   expect(await withDataDisk('web', 'qemu-img compare -f raw -F raw data')).toBe(
     'Images are identical.',
   );

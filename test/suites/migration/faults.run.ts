@@ -5,12 +5,6 @@ import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { assert, expect, test, vi } from 'vitest';
-import { okToStop } from '../../../src/api/client/maintenance.ts';
-import {
-  getMigration,
-  listMigrations,
-  migrateVm,
-} from '../../../src/api/client/operations/migration.ts';
 import { startReaper } from '../../../src/cli/shell/process/reaper.ts';
 import { statePaths } from '../../../src/daemon/config.ts';
 import { LabCluster } from '../../../src/lab/cluster.ts';
@@ -107,11 +101,15 @@ function watchInstances(hosts: readonly LabHost[], vm: string) {
 /** Waits until all is well again, and returns the host that has the only process of the guest. */
 async function settled({ hosts, client }: LabCluster, vm: string): Promise<LabHost> {
   const state = async () => ({
-    migrations: (await listMigrations(client)).filter((one) => !hasEnded(one)),
+    migrations: (await client.call('GET /v1/migrations')).filter((one) => !hasEnded(one)),
     processes: hosts.filter((host) => host.guestOf(vm) !== null).length,
     protection: (await client.vm(vm)).protection.status,
     redundant: await Promise.all(
-      hosts.map(async (one) => (await okToStop(one.client, [one.name])).ok),
+      hosts.map(
+        async (one) =>
+          (await one.client.call('GET /v1/cluster/ok-to-stop', { query: { hosts: [one.name] } }))
+            .ok,
+      ),
     ),
   });
   const well = {
@@ -140,7 +138,9 @@ async function migrateUntil(step: string, host: LabHost, request, source: LabHos
     void (async () => {
       let [migration] = await request();
       while (!hasEnded(migration) && !isStopped()) {
-        migration = await sleep(200).then(() => getMigration(source.client, migration.id));
+        migration = await sleep(200).then(() =>
+          source.client.call('GET /v1/migrations/:id', { id: migration.id }),
+        );
       }
       failure = `${migration.phase}: ${migration.error}`;
     })().catch((error) => (failure = String(error)));
@@ -190,7 +190,12 @@ test.concurrent.for(Object.keys(faults))(
       const stopped = migrationSteps[step] === 'source' ? source : target;
       const before = guestReports(hosts, id);
       const pid = stopped.daemon;
-      await migrateUntil(step, stopped, () => migrateVm(client, id, { to: target.name }), source);
+      await migrateUntil(
+        step,
+        stopped,
+        () => client.call('POST /v1/vms/:vm/migrate', { vm: id, body: { to: target.name } }),
+        source,
+      );
 
       const repair = await faults[name].inject(cluster, source, target);
       if (stopped.daemon === pid) process.kill(pid, 'SIGCONT');

@@ -3,7 +3,6 @@
 import assert from 'node:assert/strict';
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import { listBackups, restoreBackup } from '../../../src/api/client/backup/repository.ts';
 import { type ApiClient, ApiError } from '../../../src/api/client/client.ts';
 import type { ServeReply } from '../../../src/schema/storage/disk.ts';
 import type { VmReply } from '../../../src/schema/vm/vm.ts';
@@ -47,11 +46,16 @@ export class Copies {
     const { client, repository } = this.#testbed;
     if (!this.isRepositoryChanged || !existsSync(join(repository, 'repository.json'))) return;
     this.isRepositoryChanged = false;
-    const { backups, unreadable } = await listBackups(client, { repository });
+    const { backups, unreadable } = await client.call('GET /v1/backups', { query: { repository } });
     assert.deepEqual(unreadable, []);
     const ids = backups.map(({ id }) => id);
     for (const id of update(this.backups, ids, instant)) {
-      await this.#testbed.follow(restoreBackup(client, id, { repository, name: id }));
+      await this.#testbed.follow(
+        client.call('POST /v1/backups/:backup/restore', {
+          backup: id,
+          body: { repository, name: id },
+        }),
+      );
       const isIncremental = backups[ids.indexOf(id)]?.incremental === true;
       await this.#checkVm(isIncremental ? 'incremental backup' : 'full backup', id, instant);
     }
@@ -67,7 +71,7 @@ export class Copies {
     const { client } = this.#testbed;
     const disks = hardDisks(await client.vm(name)).map((disk) => disk.name);
     this.#check(kind, name, await this.read(client, name, disks), instant);
-    await client.removeVm(name);
+    await client.call('DELETE /v1/vms/:vm', { vm: name });
   }
 
   #check(kind: string, name: string, images: Images, instant: Instant): void {

@@ -2,7 +2,6 @@
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import { ApiError } from '../../../src/api/client/client.ts';
-import { cancelTask, listTasks } from '../../../src/api/client/operations/tasks.ts';
 import type { LabHost } from '../../../src/lab/host.ts';
 import type { ErrorCode } from '../../../src/model/errors.ts';
 import type { SeededRandom } from '../../support/seeded-random.ts';
@@ -50,8 +49,9 @@ const table = {
   cancel: {
     errors: ['stopped', 'migration-failed'],
     async inject({ client }) {
-      for (const { id } of (await listTasks(client, { active: 'true' })).tasks) {
-        await cancelTask(client, id).catch((error: unknown) => {
+      for (const { id } of (await client.call('GET /v1/tasks', { query: { active: true } }))
+        .tasks) {
+        await client.call('POST /v1/tasks/:id/cancel', { id }).catch((error: unknown) => {
           const isTooLate = error instanceof ApiError && error.code === 'conflict';
           if (!isTooLate) throw error;
         });

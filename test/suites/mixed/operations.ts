@@ -1,21 +1,7 @@
 // The operations that sequences draw from. To add one, add a row; the copies that it leaves are found and checked.
 
 import { join } from 'node:path';
-import { createBackup } from '../../../src/api/client/backup/create.ts';
-import { pruneBackups, restoreBackup } from '../../../src/api/client/backup/repository.ts';
 import type { ApiClient } from '../../../src/api/client/client.ts';
-import { hostShutdown, setMaintenance } from '../../../src/api/client/maintenance.ts';
-import { cloneVm } from '../../../src/api/client/operations/clone.ts';
-import { addDisk, removeDisk } from '../../../src/api/client/operations/disk-changes.ts';
-import { moveDisk } from '../../../src/api/client/operations/disk-move.ts';
-import { resizeDisk } from '../../../src/api/client/operations/disk-resize.ts';
-import { migrateVm } from '../../../src/api/client/operations/migration.ts';
-import {
-  createSnapshot,
-  removeSnapshot,
-  revertSnapshot,
-} from '../../../src/api/client/operations/snapshots.ts';
-import { suspendVm } from '../../../src/api/client/operations/suspend.ts';
 import type { VmReply } from '../../../src/schema/vm/vm.ts';
 import type { SeededRandom } from '../../support/seeded-random.ts';
 import type { Copies } from './copies.ts';
@@ -71,7 +57,7 @@ function sizeOf(vm: VmReply, name: string): number {
 }
 
 async function takeSnapshot({ client, follow, name }: Context, memory: boolean): Promise<Effect> {
-  await follow(createSnapshot(client, vmName, { name, memory }));
+  await follow(client.call('POST /v1/vms/:vm/snapshots', { vm: vmName, body: { name, memory } }));
   return (after) => lists(after, name);
 }
 
@@ -91,14 +77,20 @@ const table = {
     isPossible: hasSnapshot,
     boots: true,
     async run({ client, follow, snapshot }) {
-      await follow(revertSnapshot(client, vmName, snapshot, true));
+      await follow(
+        client.call('POST /v1/vms/:vm/snapshots/:snapshot/revert', {
+          vm: vmName,
+          snapshot,
+          body: { removeLater: true },
+        }),
+      );
     },
   },
   removeSnapshot: {
     weight: 6,
     isPossible: hasSnapshot,
     async run({ client, follow, snapshot }) {
-      await follow(removeSnapshot(client, vmName, snapshot));
+      await follow(client.call('DELETE /v1/vms/:vm/snapshots/:snapshot', { vm: vmName, snapshot }));
       return (after) => !lists(after, snapshot);
     },
   },
@@ -118,7 +110,9 @@ const table = {
     weight: 8,
     async run({ client, follow, copies, testbed: { repository } }) {
       copies.isRepositoryChanged = true;
-      const { id } = await follow<{ id: string }>(createBackup(client, vmName, { repository }));
+      const { id } = await follow(
+        client.call('POST /v1/vms/:vm/backups', { vm: vmName, body: { repository } }),
+      );
       return () => copies.backups.has(id);
     },
   },
@@ -128,7 +122,9 @@ const table = {
     async run({ client, follow, copies, random, name, testbed: { repository } }) {
       const [id, instant] = random.pick([...copies.backups]);
       copies.vms.set(name, instant);
-      await follow(restoreBackup(client, id, { repository, name }));
+      await follow(
+        client.call('POST /v1/backups/:backup/restore', { backup: id, body: { repository, name } }),
+      );
     },
   },
   prune: {
@@ -137,14 +133,14 @@ const table = {
     async run({ client, follow, copies, random, testbed: { repository } }) {
       const id = random.pick([...copies.backups.keys()]);
       copies.isRepositoryChanged = true;
-      await follow(pruneBackups(client, { repository, backups: [id] }));
+      await follow(client.call('POST /v1/backups/prune', { body: { repository, backups: [id] } }));
       return () => !copies.backups.has(id);
     },
   },
   clone: {
     weight: 3,
     async run({ client, follow, name }) {
-      await follow(cloneVm(client, vmName, { name }));
+      await follow(client.call('POST /v1/vms/:vm/clone', { vm: vmName, body: { name } }));
     },
   },
   cloneSnapshot: {
@@ -152,37 +148,42 @@ const table = {
     isPossible: hasSnapshot,
     async run({ client, follow, copies, name, snapshot }) {
       copies.vms.set(name, copies.snapshots.get(snapshot));
-      await follow(cloneVm(client, vmName, { name, snapshot }));
+      await follow(client.call('POST /v1/vms/:vm/clone', { vm: vmName, body: { name, snapshot } }));
     },
   },
   suspend: {
     weight: 2,
     isPossible: (state) => runs(state) && hasNoPath(state),
-    run: async ({ client, follow }) => void (await follow(suspendVm(client, vmName))),
+    run: async ({ client, follow }) =>
+      void (await follow(client.call('POST /v1/vms/:vm/suspend', { vm: vmName }))),
   },
   stop: {
     weight: 1,
     isPossible: runs,
     boots: true,
     run: async ({ client, random }) =>
-      void (await client.stopVm(vmName, { force: random.chance(0.5) })),
+      void (await client.call('POST /v1/vms/:vm/stop', {
+        vm: vmName,
+        body: { force: random.chance(0.5) },
+      })),
   },
   start: {
     weight: 6,
     isPossible: (state) => !runs(state),
-    run: async ({ client }) => void (await client.startVm(vmName)),
+    run: async ({ client }) => void (await client.call('POST /v1/vms/:vm/start', { vm: vmName })),
   },
   reboot: {
     weight: 1,
     isPossible: runs,
     boots: true,
-    run: async ({ client }) => void (await client.rebootVm(vmName)),
+    run: async ({ client }) => void (await client.call('POST /v1/vms/:vm/reboot', { vm: vmName })),
   },
   migrate: {
     weight: 4,
     isPossible: runs,
     async run({ client, follow }) {
-      for (const one of await migrateVm(client, vmName, {})) await follow(Promise.resolve(one));
+      for (const one of await client.call('POST /v1/vms/:vm/migrate', { vm: vmName }))
+        await follow(Promise.resolve(one));
     },
   },
   /** The end of the step ends the maintenance. */
@@ -191,7 +192,10 @@ const table = {
     isPossible: runs,
     needsAllHosts: true,
     async run({ client, testbed, vm }) {
-      await setMaintenance(client, vm.host as string, { on: true });
+      await client.call('PUT /v1/hosts/:host/maintenance', {
+        host: vm.host as string,
+        body: { on: true },
+      });
       await testbed.until('the host in maintenance is empty', async () => {
         const { host, note } = await testbed.client.vm(vmName);
         const hosts = await testbed.client.hosts();
@@ -206,14 +210,14 @@ const table = {
     isPossible: runs,
     needsAllHosts: true,
     run: async ({ testbed, vm }) =>
-      void (await hostShutdown(clientOf([testbed.host(vm.host)])).run()),
+      void (await clientOf([testbed.host(vm.host)]).call('POST /v1/host/shutdown')),
   },
   addDisk: {
     weight: 3,
     isPossible: (state) => isAwake(state) && hardDisks(state.vm).length < 3,
     async run({ client, follow, testbed }) {
       const disk = testbed.newDisk();
-      await follow(addDisk(client, vmName, disk));
+      await follow(client.call('POST /v1/vms/:vm/disks', { vm: vmName, body: disk }));
       return (after) => hardDisks(after).some(({ serial }) => serial === disk.serial);
     },
   },
@@ -222,7 +226,7 @@ const table = {
     isPossible: (state) => isAwake(state) && hardDisks(state.vm).length > 1,
     async run({ client, follow, random, vm }) {
       const disk = random.pick(hardDisks(vm).slice(1));
-      await follow(removeDisk(client, vmName, disk.name));
+      await follow(client.call('DELETE /v1/vms/:vm/disks/:disk', { vm: vmName, disk: disk.name }));
       return (after) => hardDisks(after).every(({ serial }) => serial !== disk.serial);
     },
   },
@@ -230,7 +234,13 @@ const table = {
     weight: 3,
     isPossible: isAwake,
     async run({ client, follow, vm, disk }) {
-      await follow(resizeDisk(client, { vm: vmName, disk }, { addBytes: MiB }));
+      await follow(
+        client.call('POST /v1/vms/:vm/disks/:disk/resize', {
+          vm: vmName,
+          disk,
+          body: { addBytes: MiB },
+        }),
+      );
       return (after) => sizeOf(after, disk) >= sizeOf(vm, disk) + MiB;
     },
   },
@@ -241,7 +251,9 @@ const table = {
     async run({ client, follow, testbed, vm, name }) {
       const disk = hardDisks(vm).at(-1)?.name as string;
       const to = join(testbed.folder, `${name}.raw`);
-      await follow(moveDisk(client, { vm: vmName, disk }, { to }));
+      await follow(
+        client.call('POST /v1/vms/:vm/disks/:disk/move', { vm: vmName, disk, body: { to } }),
+      );
     },
   },
   moveToStore: {
@@ -249,7 +261,13 @@ const table = {
     isPossible: (state) => !hasNoPath(state),
     async run({ client, follow, vm }) {
       const disk = pathDisk(vm) as string;
-      await follow(moveDisk(client, { vm: vmName, disk }, { to: 'builtin' }));
+      await follow(
+        client.call('POST /v1/vms/:vm/disks/:disk/move', {
+          vm: vmName,
+          disk,
+          body: { to: 'builtin' },
+        }),
+      );
       return (after) => pathDisk(after) !== disk;
     },
   },
@@ -257,17 +275,24 @@ const table = {
     weight: 2,
     async run({ client, random, disk }) {
       const policy = { failuresToTolerate: 1, stripes: random.pick([1, 2, 3]) };
-      await client.setDiskPolicy(vmName, disk, policy);
+      await client.call('POST /v1/vms/:vm/disks/:disk/policy', {
+        vm: vmName,
+        disk,
+        body: { policy },
+      });
     },
   },
   /** The limit changes at once, and the memory at the next boot. */
   set: {
     weight: 2,
     async run({ client, random, name, disk }) {
-      await client.changeVm(vmName, {
-        addTags: [name],
-        memoryBytes: random.pick([96, 100, 104]) * MiB,
-        disks: { [disk]: { limits: { iops: usualIops + random.below(usualIops) } } },
+      await client.call('PATCH /v1/vms/:vm', {
+        vm: vmName,
+        body: {
+          addTags: [name],
+          memoryBytes: random.pick([96, 100, 104]) * MiB,
+          disks: { [disk]: { limits: { iops: usualIops + random.below(usualIops) } } },
+        },
       });
       return ({ spec }) => spec.tags?.includes(name) === true;
     },

@@ -2,9 +2,6 @@
 
 import { readdirSync, statfsSync, statSync } from 'node:fs';
 import { basename } from 'node:path';
-import { hostShutdown, setMaintenance } from '../../../src/api/client/maintenance.ts';
-import { removeSnapshot } from '../../../src/api/client/operations/snapshots.ts';
-import { listTasks } from '../../../src/api/client/operations/tasks.ts';
 import type { LabHost } from '../../../src/lab/host.ts';
 import { readArguments } from '../../../src/lab/infra/processes.ts';
 import type { VmReply } from '../../../src/schema/vm/vm.ts';
@@ -20,11 +17,17 @@ export async function recover(testbed: Testbed, mayBeOff: boolean): Promise<VmRe
   await testbed.until('the VM runs, and nothing is left over', async () => {
     vm = await client.vm(vmName);
     if (mayBeOff && vm.power === 'off' && vm.protection.status !== 'protected') {
-      await client.startVm(vmName);
+      await client.call('POST /v1/vms/:vm/start', { vm: vmName });
     }
     // A removal that was cancelled or short of space waits for its user.
     const stopped = vm.spec.snapshots?.find((snapshot) => 'stopped' in snapshot);
-    if (stopped) await testbed.follow(removeSnapshot(client, vmName, stopped.name));
+    if (stopped)
+      await testbed.follow(
+        client.call('DELETE /v1/vms/:vm/snapshots/:snapshot', {
+          vm: vmName,
+          snapshot: stopped.name,
+        }),
+      );
     guest.poll();
     const problem = vmProblem(vm);
     if (problem !== null) reports = guest.reports;
@@ -45,8 +48,10 @@ async function hostProblem(testbed: Testbed): Promise<string | null> {
   for (const host of testbed.hosts) {
     const client = clientOf([host]);
     for (const { name, state, storage, maintenance, drain, diskFill } of await client.hosts()) {
-      if (maintenance) await setMaintenance(client, name, { on: false });
-      if (drain === 'shutdown') await hostShutdown(clientOf([testbed.host(name)])).cancel();
+      if (maintenance)
+        await client.call('PUT /v1/hosts/:host/maintenance', { host: name, body: { on: false } });
+      if (drain === 'shutdown')
+        await clientOf([testbed.host(name)]).call('DELETE /v1/host/shutdown');
       const seen = `${state}, ${storage}, ${drain ?? diskFill}`;
       if (!/^(master|connectedToMaster), reachable, ok$/.test(seen)) {
         return `${host.name} sees ${name} as ${seen}`;
@@ -57,7 +62,7 @@ async function hostProblem(testbed: Testbed): Promise<string | null> {
 }
 
 async function taskProblem({ client }: Testbed): Promise<string | null> {
-  const { tasks, missing } = await listTasks(client, { active: 'true' });
+  const { tasks, missing } = await client.call('GET /v1/tasks', { query: { active: true } });
   const [task] = tasks;
   return task === undefined ? (missing[0]?.text ?? null) : `${task.title}: ${task.progress.text}`;
 }
@@ -85,7 +90,7 @@ function diskProblem(vm: VmReply, written: number): string | null {
 
 /** Each object belongs to a complete VM, and follows its policy. */
 async function objectProblem({ client }: Testbed): Promise<string | null> {
-  const [vms, objects] = await Promise.all([client.vms(), client.objects()]);
+  const [vms, objects] = await Promise.all([client.vms(), client.call('GET /v1/objects')]);
   const halfMade = vms.find(({ note }) => /being (created|removed)/.test(note ?? ''));
   if (halfMade !== undefined) return `${halfMade.name}: ${halfMade.note}`;
   const wanted = new Set(
@@ -129,8 +134,8 @@ export async function expectSpaceBack(testbed: Testbed, before: readonly number[
   const { client, hosts } = testbed;
   /** The journal grows. */
   const slackBytes = 4 * MiB;
-  await client.stopVm(vmName, { force: true });
-  await client.removeVm(vmName);
+  await client.call('POST /v1/vms/:vm/stop', { vm: vmName, body: { force: true } });
+  await client.call('DELETE /v1/vms/:vm', { vm: vmName });
   await testbed.until('all space has returned', async () => {
     for (const { name, devices } of await client.hosts()) {
       if (devices.some(({ components }) => components > 0)) return `${name} keeps components`;

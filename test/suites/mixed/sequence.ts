@@ -3,7 +3,6 @@
 import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { ApiError } from '../../../src/api/client/client.ts';
-import { suspendVm } from '../../../src/api/client/operations/suspend.ts';
 import type { VmReply } from '../../../src/schema/vm/vm.ts';
 import { SeededRandom } from '../../support/seeded-random.ts';
 import type { Findings } from '../crash/findings.ts';
@@ -120,8 +119,13 @@ class Sequence {
     const testbed = this.#testbed;
     const { client, hosts } = testbed;
     const { host } = await client.vm(vmName);
-    if (power === 'off') await client.stopVm(vmName, { force: random.chance(0.5) });
-    if (power === 'suspended') await testbed.follow(suspendVm(client, vmName));
+    if (power === 'off')
+      await client.call('POST /v1/vms/:vm/stop', {
+        vm: vmName,
+        body: { force: random.chance(0.5) },
+      });
+    if (power === 'suspended')
+      await testbed.follow(client.call('POST /v1/vms/:vm/suspend', { vm: vmName }));
     if (isHostDown) {
       const down = random.pick(hosts.filter(({ name }) => name !== host));
       await down.crash();

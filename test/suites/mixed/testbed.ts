@@ -4,7 +4,6 @@ import { cpSync, existsSync, mkdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type ApiClient, ApiError, createClient } from '../../../src/api/client/client.ts';
-import { getTask } from '../../../src/api/client/operations/tasks.ts';
 import { startReaper } from '../../../src/cli/shell/process/reaper.ts';
 import { statePaths } from '../../../src/daemon/config.ts';
 import { LabCluster } from '../../../src/lab/cluster.ts';
@@ -114,12 +113,14 @@ export class Testbed {
 
   /** Resolves with the task's result, and rejects with its error. */
   async follow<Result>(
-    begun: Promise<Pick<TaskReply, 'id'>>,
+    begun: Promise<Pick<TaskReply, 'id'> & { readonly result?: Result | null }>,
     client = this.client,
   ): Promise<Result> {
     const { id } = await begun;
     for (const endMs = Date.now() + patienceMs; ; await sleep(250)) {
-      const { title, progress, endedAt, error, result } = await getTask(client, id);
+      const { title, progress, endedAt, error, result } = await client.call('GET /v1/tasks/:id', {
+        id,
+      });
       if (error !== null) throw new ApiError(error);
       if (endedAt !== null) return result as Result;
       if (Date.now() > endMs) throw new Error(`The task "${title}" hangs: ${progress.text}`);
@@ -161,7 +162,7 @@ export async function withTestbed(
     });
     const disks = [diskRequest(0, 8 * MiB), diskRequest(1, 2 * MiB)];
     const request = { name: vmName, memoryBytes: 96 * MiB, boot: 'mixed', disks };
-    ({ id: vm } = await clientOf(cluster.hosts).createVm(request));
+    ({ id: vm } = await clientOf(cluster.hosts).call('POST /v1/vms', { body: request }));
     hasPassed = await use(new Testbed(cluster, vm, problems, ended.signal));
   } finally {
     ended.abort();

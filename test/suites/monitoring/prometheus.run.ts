@@ -10,7 +10,6 @@ import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { json, text } from 'node:stream/consumers';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { accessCalls } from '../../../src/api/client/remote/access.ts';
 import { readConfig } from '../../../src/daemon/config.ts';
 import { RealCluster, until } from '../../e2e/support/real-cluster.ts';
 
@@ -96,12 +95,15 @@ beforeAll(async () => {
   // With a long lease, the guest is not paused on a busy machine.
   await cluster.start(3, (config) => `${config}timings:\n  leaseDuration: 10s\n`);
   caFile = (await readConfig(join(cluster.folder, 'host-1/config.yaml'))).tls.ca;
-  const access = accessCalls(cluster.api('host-1'));
-  await access.createUser({ name: 'prometheus', role: 'viewer', password: 'only-for-this-test' });
-  token = (await access.createToken({ name: 'scrape', user: 'prometheus' })).token;
-  await access.setRemoteAccess({ enabled: true });
+  const access = cluster.api('host-1');
+  await access.call('POST /v1/users', {
+    body: { name: 'prometheus', role: 'viewer', password: 'only-for-this-test' },
+  });
+  token = (await access.call('POST /v1/tokens', { body: { name: 'scrape', user: 'prometheus' } }))
+    .token;
+  await access.call('PUT /v1/cluster/remote-access', { body: { enabled: true } });
   for (const host of hosts) {
-    const { url } = await accessCalls(cluster.api(host)).remoteAccess();
+    const { url } = await cluster.api(host).call('GET /v1/cluster/remote-access');
     addresses.set(host, new URL(url ?? '').host);
   }
   const url = `http://${await listen(receiver)}/secret-of-the-receiver`;

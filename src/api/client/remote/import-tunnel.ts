@@ -7,6 +7,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { nbdProtocol } from '../../../schema/protocol.ts';
 import type { ImportBegun } from '../../../schema/vm/vm-change.ts';
+import { type ApiRequest, requestOf } from '../../routes/call.ts';
 import { request } from './transport.ts';
 
 /** The sockets exist until `use` settles, in a directory that only this user can enter. */
@@ -23,7 +24,7 @@ export async function withTunnels(
     for (const { name, socket } of local) {
       const server = createServer((client) => {
         clients.add(client);
-        tunnel(client, url, `/v1/imports/${id}/disks/${name}`);
+        tunnel(client, url, requestOf('GET /v1/imports/:vm/disks/:disk', { vm: id, disk: name }));
       });
       servers.push(server);
       await once(server.listen(socket), 'listening');
@@ -36,7 +37,7 @@ export async function withTunnels(
   }
 }
 
-function tunnel(client: Socket, socketPath: string, path: string): void {
+function tunnel(client: Socket, socketPath: string, { path }: ApiRequest): void {
   const headers = { connection: 'Upgrade', upgrade: nbdProtocol };
   const call = request({ socketPath, path, headers, agent: false });
   const end = (): void => void client.destroy();

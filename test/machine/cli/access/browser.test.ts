@@ -61,7 +61,9 @@ it('opens a WebSocket only for its own origin, and closes it with the session', 
 
 it('accepts a login link once, and not late', async () => {
   const { call, local, time, tokenOf } = await remoteHost();
-  const create = async () => ({ link: (await local.createLoginLink({})).url.split('#login=')[1] });
+  const create = async () => ({
+    link: (await local.call('POST /v1/login-links')).url.split('#login=')[1],
+  });
   const [first, second] = [await create(), await create()];
   expect((await call(login, null, first)).body).toMatchObject({ user: 'root', role: 'admin' });
   expect((await call(login, null, first)).status).toBe(401);

@@ -125,7 +125,7 @@ it('reloads the certificate of the HTTPS port, unless its key does not fit', asy
   await once(earlier, 'secureConnect');
 
   files = { ...first, chain: second.chain };
-  expect(await local.remoteAccess()).toMatchObject({
+  expect(await local.call('GET /v1/cluster/remote-access')).toMatchObject({
     url,
     problem: expect.stringContaining('the key does not belong'),
   });
@@ -133,7 +133,11 @@ it('reloads the certificate of the HTTPS port, unless its key does not fit', asy
 
   files = second;
   const certificateFingerprint = fingerprintOf(second.chain);
-  expect(await local.remoteAccess()).toMatchObject({ url, certificateFingerprint, problem: null });
+  expect(await local.call('GET /v1/cluster/remote-access')).toMatchObject({
+    url,
+    certificateFingerprint,
+    problem: null,
+  });
   expect(await presented()).toBe(certificateFingerprint);
   earlier.write('GET /healthz HTTP/1.1\r\nHost: host-1\r\n\r\n');
   expect(String((await once(earlier, 'data'))[0])).toMatch(/^HTTP\/1.1 200/);

@@ -34,22 +34,25 @@ function withDisplay(manager: object) {
 
 it('keeps the port closed until remote access is on, and closes it again', async () => {
   const { local } = await remoteHost({ isOff: true });
-  expect(await local.remoteAccess()).toMatchObject({ enabled: false, url: null });
-  const { url } = await local.setRemoteAccess({ enabled: true });
+  expect(await local.call('GET /v1/cluster/remote-access')).toMatchObject({
+    enabled: false,
+    url: null,
+  });
+  const { url } = await local.call('PUT /v1/cluster/remote-access', { body: { enabled: true } });
   const dial = async () => {
     const socket = connect(Number(new URL(url ?? '').port), '127.0.0.1');
     await once(socket, 'connect');
     socket.destroy();
   };
   await dial();
-  await local.setRemoteAccess({ enabled: false });
+  await local.call('PUT /v1/cluster/remote-access', { body: { enabled: false } });
   await expect(dial()).rejects.toThrow('ECONNREFUSED');
 });
 
 it('reports a port that it cannot open, and keeps serving the socket', async () => {
   const taken = Number(new URL((await remoteHost()).url).port);
   const { local } = await remoteHost({ port: taken });
-  expect((await local.remoteAccess()).problem).toContain('EADDRINUSE');
+  expect((await local.call('GET /v1/cluster/remote-access')).problem).toContain('EADDRINUSE');
 });
 
 it('walks all routes with each role and with none', async () => {
@@ -237,7 +240,7 @@ it('records who changed what, from where, and the result', async () => {
   withDisplay(manager);
   for (const data of ['YQ==', 'Yg=='])
     await call('POST /v1/vms/web/console/input', operator, { data });
-  await local.setRole('operator', 'viewer');
+  await local.call('PUT /v1/users/:user/role', { user: 'operator', body: { role: 'viewer' } });
   const who = 'User operator at 127.0.0.1 requested';
   expect(events.map(({ type, text }) => `${type}: ${text}`)).toEqual([
     'audit.login: User operator logged in from 127.0.0.1',

@@ -72,7 +72,7 @@ it('uses an API token within its role, until it is revoked', async () => {
   await run(`login ${url} --fingerprint ${fingerprint} --token-file ${join(folder, 'token')}`);
   expect((await run('token list')).out).toMatch(/api +dash +ann +viewer +2026-05-01/);
   expect((await run('ha disarm')).err).toContain('needs the role admin');
-  await local.revokeToken(out.split('.')[1] ?? '');
+  await local.call('DELETE /v1/tokens/:id', { id: out.split('.')[1] ?? '' });
   expect((await run('vm list')).err).toContain('holdfast login');
   await expect(createClient([url]).events().next()).rejects.toThrow('revoked');
 });

@@ -9,7 +9,6 @@ import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { onTestFinished } from 'vitest';
 import { createClient } from '../../../../src/api/client/client.ts';
-import { accessCalls } from '../../../../src/api/client/remote/access.ts';
 import type { HttpsOptions } from '../../../../src/api/server/access/https-listener.ts';
 import { serveApi } from '../../../../src/api/server/server.ts';
 import { createAccess } from '../../../../src/manager/access/access.ts';
@@ -87,9 +86,9 @@ export async function remoteHost({
     await server.close();
     rmSync(folder, { recursive: true, force: true });
   });
-  const local = accessCalls(createClient([socketPath]));
+  const local = createClient([socketPath]);
   if (!isOff) await access.setEnabled(true);
-  const status = await local.remoteAccess();
+  const status = await local.call('GET /v1/cluster/remote-access');
   const url = status.url ?? '';
 
   function send(route: string, token: string | null, body?: unknown, headers: object = {}) {

@@ -1,0 +1,123 @@
+// One request to one host, with a reply in JSON or in lines.
+
+import type { ClientRequest, IncomingMessage } from 'node:http';
+import { text as readText } from 'node:stream/consumers';
+import { errorCatalogue } from '../../model/errors.ts';
+import type { ErrorReply } from '../../schema/common.ts';
+import type { ApiRequest } from '../routes/call.ts';
+import { ApiError } from './errors.ts';
+import { request } from './remote/transport.ts';
+
+/** Makes a series of changes of one thing depend on what was read. Each change updates `etag`. */
+export interface Precondition {
+  etag: string;
+}
+
+/** The caller ends it with the body. */
+export function begin(socketPath: string, { method, path, body }: ApiRequest): ClientRequest {
+  const headers = body === undefined ? {} : { 'content-type': 'application/json' };
+  return request({ socketPath, method, path, headers, agent: false });
+}
+
+/** The host did not answer at all. */
+export class NoAnswer extends Error {
+  readonly maybeSent: boolean;
+  constructor(message: string, maybeSent: boolean) {
+    super(message);
+    this.maybeSent = maybeSent;
+  }
+}
+
+export function exchange(
+  socketPath: string,
+  sent: ApiRequest,
+  timeoutMs: number,
+  condition?: Precondition,
+): Promise<unknown> {
+  return new Promise((resolve, reject) => {
+    let connected = false;
+    const call = begin(socketPath, sent);
+    if (condition !== undefined) call.setHeader('if-match', condition.etag);
+    const timer = setTimeout(
+      () => call.destroy(new Error(`no answer within ${timeoutMs / 1000} s`)),
+      timeoutMs,
+    );
+    const fail = (error: NodeJS.ErrnoException): void => {
+      clearTimeout(timer);
+      reject(new NoAnswer(connectionErrorText(error), connected));
+    };
+    call.once('socket', (socket) => socket.once('connect', () => (connected = true)));
+    call.once('error', fail);
+    call.on('information', () => timer.refresh());
+    call.once('response', (response) => {
+      if (condition !== undefined) condition.etag = response.headers.etag ?? condition.etag;
+      readText(response).then((answer) => {
+        clearTimeout(timer);
+        try {
+          resolve(parseReply(response.statusCode ?? 0, answer));
+        } catch (error) {
+          reject(error);
+        }
+      }, fail);
+    });
+    call.end(JSON.stringify(sent.body));
+  });
+}
+
+type Refusal = Pick<ErrorReply, 'message'> & Partial<ErrorReply>;
+
+export function parseReply(status: number, text: string): unknown {
+  let value: unknown;
+  try {
+    value = JSON.parse(text);
+  } catch (error) {
+    throw new ApiError(
+      {
+        code: 'internal',
+        message: `The host answered ${status} with invalid JSON: ${text.slice(0, 80)}`,
+        todo: errorCatalogue.internal.todo,
+      },
+      { cause: error },
+    );
+  }
+  if (status >= 200 && status < 300) return value;
+  // A request that never reached the API is refused without `code` and `todo`.
+  const {
+    code = 'bad-request',
+    message,
+    todo = errorCatalogue['bad-request'].todo,
+  } = value as Refusal;
+  throw new ApiError({ code, message, todo });
+}
+
+export const denied = 'permission denied';
+
+function connectionErrorText(error: NodeJS.ErrnoException): string {
+  if (error.code === 'ENOENT') return 'there is no such socket';
+  if (error.code === 'ECONNREFUSED') return 'no daemon is listening';
+  if (error.code === 'EACCES') return denied;
+  return error.message;
+}
+
+/** The lines of a reply that stays open, without the empty ones. It fails if even the keep-alives stop. */
+export async function* linesOf(
+  response: IncomingMessage,
+  silenceMs: number,
+  silenceText: string,
+): AsyncGenerator<string, void, void> {
+  let over: NodeJS.Immediate | undefined;
+  const silence = setTimeout(() => {
+    // If this process was suspended, what has arrived meanwhile is read before the next turn.
+    over = setImmediate(() => response.destroy(new Error(silenceText)));
+  }, silenceMs);
+  response.once('close', () => clearTimeout(silence));
+  let rest = '';
+  for await (const part of response.setEncoding('utf8') as AsyncIterable<string>) {
+    clearImmediate(over);
+    silence.refresh();
+    const lines = (rest + part).split('\n');
+    rest = lines.pop() ?? '';
+    yield* lines.filter((line) => line !== '');
+  }
+  if (rest !== '') yield rest;
+}
