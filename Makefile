@@ -13,7 +13,7 @@ SOURCES := $(shell find src -name '*.ts' -not -name '*.test.ts')
 
 SUITE :=
 SUITES := $(sort unit e2e debian long $(notdir $(wildcard test/suites/*)))
-BENCHMARKS := $(basename $(notdir $(wildcard bench/*.mjs)))
+BENCHMARKS := $(basename $(notdir $(wildcard bench/*.ts)))
 
 .PHONY: build help setup demo package check test bench lint format golden reference screenshots clean
 .PHONY: explore soak planted-bugs crash-test packages node24 guest debian-image package-root
@@ -105,7 +105,7 @@ test-%:
 # Benchmarks
 
 $(BENCHMARKS:%=bench-%): bench-%: build
-	@$(RUN) $(NODE_FLAGS) bench/$*.mjs $(ARGS)
+	@$(RUN) $(NODE_FLAGS) bench/$*.ts $(ARGS)
 
 bench-api bench-failover bench-neighbour bench-snapshots bench-web: packages-test
 bench-failover bench-neighbour bench-resize bench-snapshots: guest

@@ -1,0 +1,102 @@
+// How long `vm create --disk from=` takes beside `qemu-img convert -n` into `disk serve`, and whether its memory grows
+// with the image. Three real daemons on loopback; the two ways take turns.
+//
+//   make bench-import ARGS="[--sizes 256,1024] [--repetitions 3]"        (MiB of data in a qcow2 image)
+
+import { randomBytes } from 'node:crypto';
+import { once } from 'node:events';
+import { appendFileSync, existsSync, rmSync } from 'node:fs';
+import { parseArgs } from 'node:util';
+import { run } from '../src/lab/program.ts';
+import { startDaemons, withoutQemu } from './harness/daemons.ts';
+import {
+  childrenOf,
+  end,
+  endAll,
+  makeFolder,
+  memoryMiB,
+  type Process,
+  start,
+  waitFor,
+} from './harness/processes.ts';
+import { median, spread, sum } from './harness/statistics.ts';
+
+const { values } = parseArgs({
+  options: {
+    sizes: { type: 'string', default: '256,1024' },
+    repetitions: { type: 'string', default: '3' },
+  },
+});
+const at = makeFolder();
+const { command, holdfast, removeVm, processes } = await startDaemons(
+  at(),
+  '127.0.77',
+  withoutQemu,
+);
+const create = (disk: string) => ['vm', 'create', 'vm', '--memory', '96MiB', '--disk', disk];
+
+type Figure = 'ms' | 'ratio' | 'command' | 'daemon';
+
+async function makeImage(mebibytes: number) {
+  const block = randomBytes(2 ** 20);
+  for (let done = 0; done < mebibytes; done += 1) appendFileSync(at('image.raw'), block);
+  await run(['qemu-img', 'convert', '-O', 'qcow2', at('image.raw'), at('image.qcow2')]);
+  rmSync(at('image.raw'));
+  await run(['sync']);
+}
+
+/** Resident memory of a process and its children, in MiB. */
+const residentMiB = (parent: Process): number =>
+  memoryMiB(parent, 'VmRSS') + sum(childrenOf(parent).map((pid) => residentMiB({ pid })));
+
+/** The whole command, until the VM exists. */
+async function measureImport() {
+  const begunMs = performance.now();
+  const child = start([...command, ...create(`from=${at('image.qcow2')}`)], at('import.log'));
+  const peak = { command: 0, daemon: 0 };
+  const sampler = setInterval(() => {
+    peak.command = Math.max(peak.command, residentMiB(child));
+    peak.daemon = Math.max(peak.daemon, residentMiB(processes[0] as Process));
+  }, 50);
+  const [status] = await once(child, 'exit').finally(() => clearInterval(sampler));
+  if (status !== 0) child.exited.throwIfAborted();
+  return { ms: performance.now() - begunMs, ...peak };
+}
+
+/** Only the copy, with a final flush: the VM is created and served beforehand. */
+async function measureConvert(mebibytes: number) {
+  await holdfast(...create(`${mebibytes}MiB`));
+  const socket = at('disk.sock');
+  const args = [...command, 'disk', 'serve', 'vm/disk0', '--socket', socket];
+  const server = start(args, at('serve.log'));
+  await waitFor('the disk is served', () => existsSync(socket), server);
+  const begunMs = performance.now();
+  const target = `nbd+unix:///?socket=${socket}`;
+  await run(['qemu-img', 'convert', '-n', '-t', 'writeback', at('image.qcow2'), target]);
+  const ms = performance.now() - begunMs;
+  await end(server);
+  return ms;
+}
+
+async function cleanUp() {
+  await removeVm('vm');
+  await run(['sync']);
+}
+
+for (const mebibytes of values.sizes.split(',').map(Number)) {
+  await makeImage(mebibytes);
+  const runs: Record<Figure, number>[] = [];
+  while (runs.length < Number(values.repetitions)) {
+    const imported = await measureImport();
+    await cleanUp();
+    runs.push({ ...imported, ratio: imported.ms / (await measureConvert(mebibytes)) });
+    await cleanUp();
+  }
+  const all = (key: Figure) => runs.map((one) => one[key]);
+  console.log(
+    `${mebibytes} MiB: ${(median(all('ms')) / 1000).toFixed(1)} s, ` +
+      `${spread(all('ratio'))} times qemu-img (goal: 2); ` +
+      `peak memory: command ${Math.max(...all('command')).toFixed(0)} MiB, daemon ${Math.max(...all('daemon')).toFixed(0)} MiB`,
+  );
+}
+await endAll();

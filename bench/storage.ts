@@ -1,0 +1,24 @@
+// How fast the object store is, beside what others do on the same machine at the same time. bench/README.md lists the
+// parts and the options.
+//
+// Each repetition measures every system once, one after the other, and only what was measured in the same repetition is
+// divided: on a busy machine the ratios stay, the figures do not. Everything runs on loopback in one temporary folder
+// and ends with the benchmark.
+
+import { runParts } from './harness/report.ts';
+import { benchDirect, benchDisk } from './storage/disk.ts';
+import { benchGuest } from './storage/guest.ts';
+import { benchFlip, benchGet, benchSet } from './storage/metadata.ts';
+import { positionals } from './storage/options.ts';
+
+const parts = {
+  set: benchSet,
+  get: benchGet,
+  flip: benchFlip,
+  disk: benchDisk,
+  guest: benchGuest,
+  direct: benchDirect,
+};
+await runParts(parts, positionals, ['set', 'disk']);
+// Connections of our own may still be open.
+process.exit();

@@ -1,0 +1,195 @@
+// The disk parts of the storage benchmark: the workloads, the systems that run each, and the table of goals.
+
+import { once } from 'node:events';
+import { mkdirSync } from 'node:fs';
+import path from 'node:path';
+import { setTimeout } from 'node:timers/promises';
+import { endAll, start } from '../harness/processes.ts';
+import { heading, row } from '../harness/report.ts';
+import { median, round, spread } from '../harness/statistics.ts';
+import type { Load } from './nbd.ts';
+import { ms, options, repetitions } from './options.ts';
+import { divided, type Figure, figuresOf, measure, print } from './results.ts';
+import {
+  bare,
+  ceph,
+  dropCaches,
+  local,
+  MiB,
+  many,
+  mirrored,
+  nbdkit,
+  qemuDirect,
+  qemuNbd,
+  type System,
+  startSystems,
+  wholeDisk,
+} from './systems.ts';
+
+type Shape = Omit<Load, 'ms'> & { readonly what: string };
+type Workload = [Shape, systems: string[]];
+type Goal = [text: string, isMet: (value: number) => boolean];
+
+export const warmUpMs = 500;
+const small = { blockBytes: 4096, depth: 16 };
+const large = { blockBytes: MiB, depth: 4 };
+
+export const shapes = {
+  smallWrites: { what: '4 KiB writes, depth 16', ...small, write: true },
+  singleWrites: { what: '4 KiB writes, depth 1', ...small, write: true, depth: 1 },
+  durableWrites: { what: '4 KiB writes, depth 16, each durable', ...small, write: true, fua: true },
+  smallReads: { what: '4 KiB reads, depth 16', ...small },
+  largeWrites: { what: '1 MiB writes, depth 4', ...large, write: true },
+  largeDurable: { what: '1 MiB writes, depth 4, each durable', ...large, write: true, fua: true },
+  firstWrites: {
+    what: '1 MiB writes, depth 4, to quiet regions',
+    ...large,
+    write: true,
+    once: true,
+  },
+  largeReads: { what: '1 MiB reads, depth 4', ...large },
+  smallCold: { what: '4 KiB reads, depth 16, not cached', ...small, once: true },
+  largeCold: { what: '1 MiB reads, depth 4, not cached', ...large, once: true },
+};
+
+/** In the order of a repetition. The first system of each is compared with the others. */
+const workloads: Workload[] = [
+  [shapes.firstWrites, [mirrored]],
+  [shapes.smallWrites, [mirrored, many, ceph, local, qemuNbd, nbdkit]],
+  [shapes.singleWrites, [local, qemuNbd, mirrored]],
+  [shapes.durableWrites, [mirrored, ceph]],
+  [shapes.smallReads, [mirrored, ceph, qemuNbd]],
+  [shapes.largeWrites, [mirrored, bare, many, ceph]],
+  [shapes.largeDurable, [mirrored]],
+  [shapes.largeReads, [mirrored, ceph, qemuNbd]],
+  [shapes.smallCold, [mirrored, ceph, qemuNbd]],
+  [shapes.largeCold, [mirrored, ceph, qemuNbd]],
+];
+
+export async function benchDisk() {
+  await runAll('disk', workloads);
+  printGoals();
+}
+
+/** What O_DIRECT would change, measured on a server that has both modes. */
+export const benchDirect = () =>
+  runAll(
+    'direct',
+    Object.values(shapes)
+      .filter((shape) => shape !== shapes.firstWrites)
+      .map((shape) => [shape, [qemuDirect, qemuNbd]]),
+  );
+
+/** V8 needs some seconds of each kind of request to compile the data path. */
+export async function warmUp(systems: Map<string, System>) {
+  for (const name of [mirrored, local]) {
+    for (const shape of [shapes.smallReads, shapes.durableWrites, shapes.smallWrites]) {
+      await systems.get(name)?.run({ ...shape, ms: name === mirrored ? 2000 : 300 });
+    }
+    await systems.get(name)?.flush();
+  }
+}
+
+async function runAll(part: string, all: Workload[]) {
+  const only = new RegExp(options.only);
+  const chosen = all.map(
+    ([shape, names]): Workload => [
+      shape,
+      names.filter((name) => only.test(`${shape.what}: ${name}`)),
+    ],
+  );
+  const { systems, daemons } = await startSystems(
+    part,
+    chosen.flatMap(([, names]) => names),
+  );
+  await warmUp(systems);
+  const busyPeriods: [number, number][] = [];
+  for (let repetition = 0; repetition < repetitions; repetition += 1) {
+    const cold = new Set<System>();
+    // Until the write-intent bits of the last writes are cleared.
+    if (repetition === 0) await setTimeout(4000);
+    for (const [shape, names] of chosen) {
+      for (const name of names) {
+        const system = systems.get(name);
+        if (system === undefined) continue;
+        if (shape.write && !shape.once) await system.setIntentBits?.();
+        if (shape.once && !shape.write) {
+          await dropCaches(system);
+          cold.add(system);
+        }
+        const beganMs = Date.now();
+        const work = () => system.run({ ...shape, ms, warmUpMs: shape.once ? 0 : warmUpMs });
+        await profiled(`${shape.what} ${name}`, system, () =>
+          measure(shape.what, name, system.processes, work),
+        );
+        // Or the next system would pay for the writeback.
+        if (shape.write) await system.flush();
+        if (system.processes === daemons?.processes) busyPeriods.push([beganMs, Date.now()]);
+      }
+    }
+    await daemons?.assertInSync();
+    if (repetition + 1 < repetitions) for (const system of cold) await system.run(wholeDisk);
+  }
+  await systems.get(ceph)?.stop?.();
+  await endAll();
+  for (const [{ what }, [first = '']] of chosen) print(what, first);
+  if (daemons === null) return;
+  const lateMs = round(daemons.latestHeartbeatMs(busyPeriods));
+  console.log(`\nthe latest heartbeat while Holdfast was under load: ${lateMs} ms late`);
+}
+
+/** Records the system's processes with perf(1), which sees all threads and the kernel. */
+async function profiled(title: string, { processes }: System, work: () => Promise<void>) {
+  if (options.profile === undefined) return work();
+  mkdirSync(options.profile, { recursive: true });
+  const file = path.join(options.profile, title.replaceAll(/[ ,]+/g, '-'));
+  const pids = processes.map(({ pid }) => pid).join(',');
+  const args = ['record', '-g', '-F', '2000', '-p', pids, '-o', `${file}.data`];
+  const perf = start(['perf', ...args], `${file}.log`);
+  const exited = once(perf, 'exit');
+  await work().finally(() => perf.kill('SIGINT'));
+  await exited;
+}
+
+function printGoals() {
+  const { smallWrites, singleWrites, durableWrites, largeWrites, largeReads } = shapes;
+  const of = ({ what }: Shape, system: string, key?: Figure) => figuresOf(what, system, key);
+  const ratio = (shape: Shape, ours: string, theirs: string, key?: Figure) =>
+    divided(of(shape, ours, key), of(shape, theirs, key));
+  const atLeast = (goal: number): Goal => [String(goal), (value) => value >= goal];
+  const atMost = (goal: number): Goal => [`at most ${goal}`, (value) => value <= goal];
+  const besideCeph = (work: string, shape: Shape, goal?: Goal) =>
+    goalRow(work, 'Ceph RBD', ratio(shape, mirrored, ceph), goal);
+  const besideLarge = (work: string, shape: Shape) =>
+    goalRow(work, 'Ceph RBD', divided(of(shape, mirrored), of(largeWrites, ceph)));
+  const ofLocal = (shape: Shape, goal: Goal) =>
+    goalRow(`${shape.what}, one local replica`, qemuNbd, ratio(shape, local, qemuNbd), goal);
+
+  heading('workload', 'compared with', 'result', 'goal');
+  besideCeph('1 MiB writes, two replicas', largeWrites, atLeast(2));
+  besideLarge('The same, each durable', shapes.largeDurable);
+  besideLarge('The same, not durable, to quiet regions', shapes.firstWrites);
+  const cpu = ratio(largeWrites, mirrored, bare, 'cpuUs');
+  goalRow('1 MiB writes, CPU per MiB', 'the bare pipeline', cpu, atMost(1.5));
+  besideCeph('1 MiB reads', largeReads, atLeast(1.5));
+  besideCeph(`${durableWrites.what} on both`, durableWrites, atLeast(8));
+  besideCeph(`${smallWrites.what}, two replicas`, smallWrites);
+  ofLocal(smallWrites, atLeast(1.2));
+  ofLocal(singleWrites, atLeast(0.8));
+  for (const shape of [smallWrites, largeWrites]) {
+    const share = of(shape, mirrored, 'mainShare').map((part) => 100 * part);
+    goalRow(`${shape.what}: control thread's share of CPU, %`, 'the daemon', share, atMost(5));
+    goalRow(`${shape.what}: 32 disks, total`, 'one disk', ratio(shape, many, mirrored), atLeast(1));
+    goalRow(`${shape.what}: the least served of 32`, 'their mean', of(shape, many, 'leastShare'));
+  }
+  for (const shape of [shapes.smallReads, shapes.smallCold, shapes.largeCold]) {
+    besideCeph(shape.what, shape);
+    goalRow(shape.what, qemuNbd, ratio(shape, mirrored, qemuNbd));
+  }
+}
+
+function goalRow(work: string, beside: string, values: number[], goal: Goal = ['', () => true]) {
+  if (values.length === 0) return;
+  const [text, isMet] = goal;
+  row(work, beside, spread(values), isMet(median(values)) ? text : `${text}: **missed**`);
+}

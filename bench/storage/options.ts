@@ -1,0 +1,40 @@
+// The command line of the storage benchmark, and its temporary folder.
+
+import { existsSync, mkdirSync } from 'node:fs';
+import path from 'node:path';
+import { parseArgs } from 'node:util';
+import { makeFolder } from '../harness/processes.ts';
+
+export const { values: options, positionals } = parseArgs({
+  allowPositionals: true,
+  options: {
+    repetitions: { type: 'string', default: '5' },
+    seconds: { type: 'string', default: '1' },
+    folder: { type: 'string' },
+    without: { type: 'string', default: '' },
+    accel: { type: 'string', default: 'tcg' },
+    only: { type: 'string', default: '' },
+    network: { type: 'string', default: '127.0' },
+    profile: { type: 'string' },
+  },
+});
+export const repetitions = Number(options.repetitions);
+export const ms = Number(options.seconds) * 1000;
+const without = new Set(options.without.split(','));
+const at = makeFolder(options.folder);
+
+export function newFolder(...names: string[]): string {
+  mkdirSync(at(...names), { recursive: true, mode: 0o700 });
+  return at(...names);
+}
+
+export function has(system: string, ...programs: string[]) {
+  if (without.has(system)) return false;
+  const folders = process.env['PATH']?.split(':') ?? [];
+  const missing = programs.filter(
+    (program) => !folders.some((one) => existsSync(path.join(one, program))),
+  );
+  if (missing.length === 0) return true;
+  console.log(`without ${system}: ${missing.join(', ')} is not installed (scripts/setup.sh bench)`);
+  return false;
+}

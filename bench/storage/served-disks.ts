@@ -1,0 +1,46 @@
+// Disks that real daemons serve with `disk serve`, through the same data path as a guest's.
+
+import path from 'node:path';
+import { hostNames, startDaemons, withoutQemu } from '../harness/daemons.ts';
+import { heartbeatsIn, recordHeartbeats } from '../harness/heartbeats.ts';
+import { options } from './options.ts';
+
+export type ServedDisks = Awaited<ReturnType<typeof startServedDisks>>;
+
+export async function startServedDisks(folder: string) {
+  const symbols = options.profile === undefined ? '' : ' --perf-basic-prof-only-functions';
+  const env = { NODE_OPTIONS: recordHeartbeats + symbols };
+  const network = `${options.network}.7`;
+  const { client, processes } = await startDaemons(folder, network, withoutQemu, env);
+  return {
+    processes,
+    folder,
+    /** Creates a VM with one disk, which h1 serves. Its replicas are on h1 and h2, or on h1 alone. */
+    async serve(vm: string, sizeBytes: number, replicas: number) {
+      const disks = [{ sizeBytes, ...(replicas === 1 && { policy: 'single' }) }];
+      const hosts = replicas === 1 ? ['h1'] : hostNames;
+      await client.createVm({ name: vm, memoryBytes: 96 * 2 ** 20, disks, hosts });
+      const socket = path.join(folder, `${vm}.sock`);
+      await new Promise((onServing, reject) => {
+        const events = { signal: new AbortController().signal, onServing };
+        client
+          .serveDisk({ vm, disk: 'disk0' }, { socket, readOnly: false }, events)
+          .then((ended) => reject(new Error(`${vm} is not served: ${ended?.message}`)), reject);
+      });
+      return socket;
+    },
+    /** A disk that has lost a replica is faster, so its figures would be wrong. */
+    async assertInSync() {
+      const objects = await client.objects({});
+      const states = objects.flatMap(({ components }) => components.map(({ state }) => state));
+      if (states.some((state) => state !== 'active'))
+        throw new Error('a replica has fallen out of sync');
+    },
+    /** The longest delay of a heartbeat that arrived in one of the periods, given in Unix milliseconds. */
+    latestHeartbeatMs(periods: [from: number, to: number][]) {
+      const all = hostNames.flatMap((name) => heartbeatsIn(path.join(folder, name)));
+      const within = all.filter(({ at }) => periods.some(([from, to]) => from <= at && at <= to));
+      return Math.max(0, ...within.map(({ lateMs }) => lateMs));
+    },
+  };
+}
