@@ -102,17 +102,7 @@ export interface HostConfig {
 }
 
 /** Returns the paths of what a host keeps below its `dataDir`. */
-export function statePaths(dataDir: string): {
-  store: string;
-  members: string;
-  policies: string;
-  level: string;
-  settings: string;
-  history: string;
-  usedTokens: string;
-  runDir: string;
-  starts: string;
-} {
+export function statePaths(dataDir: string) {
   return {
     store: join(dataDir, 'store'),
     members: join(dataDir, 'members.json'),
@@ -167,25 +157,13 @@ function interpret(settings: ConfigSettings, file: string, root: Place): HostCon
   const absolute = (path: string) =>
     existsSync(join(folder, '~')) ? resolve(folder, path) : resolvePath(folder, path);
   const optional = (path: string | undefined) => (path === undefined ? null : absolute(path));
-  const mismatch = (path: Path, expected: string, found: string | number) =>
-    complain(path, `expected ${expected}, found ${JSON.stringify(found)}`);
 
-  function name(path: Path, found: string, rule = labelRule): string {
-    if (!rule.allows(found)) mismatch(path, rule.syntax, found);
-    return found;
-  }
   function address(network: NetworkName): { address: string } {
     const found = settings[network].address;
     const reading = readAddress(found, network);
     if ('address' in reading) return reading;
     complain([network, 'address'], reading.problem);
     return { address: found };
-  }
-  /** A bare number is bytes, so one below `leastBytes` has lost its unit. 0 offers nothing. */
-  function size(path: Path, found: string | number | undefined, leastBytes: number): number | null {
-    if (found === undefined) return null;
-    const isBare = /^\s*0*[1-9]\d*\s*$/.test(String(found));
-    return sizeAt(root.at(path), { minBytes: isBare ? leastBytes : 0 }) ?? null;
   }
 
   const dataDir = absolute(settings.dataDir);
@@ -205,7 +183,7 @@ function interpret(settings: ConfigSettings, file: string, root: Place): HostCon
       const path = ['hypervisor', 'images', key];
       if (key === 'disk')
         complain(path, '"disk" means booting from the first disk; use another name');
-      else name(path, key);
+      else name(root, path, key);
       const initrd = optional(image.initrd);
       return [key, { kernel: absolute(image.kernel), initrd, append: image.append ?? '' }];
     },
@@ -227,37 +205,24 @@ function interpret(settings: ConfigSettings, file: string, root: Place): HostCon
     return {
       path,
       class: device.class,
-      capacityBytes: size([...at, 'capacity'], device.capacity, limits.minDiskBytes),
+      capacityBytes: size(root, [...at, 'capacity'], device.capacity, limits.minDiskBytes),
       id: device.id === undefined ? null : storeId(device.id),
     };
   });
   if (devices.length > 0 && settings.kind === 'witness') {
     complain(['devices'], 'a witness holds no data, so it cannot have devices');
   }
-  const cpus = settings.capacity?.cpus ?? null;
-  if (cpus !== null && cpus > limits.maxHostCpus) {
-    mismatch(['capacity', 'cpus'], `at most ${limits.maxHostCpus} CPUs`, cpus);
-  }
   const firstUid = settings.hypervisor?.firstUid ?? defaultFirstUid;
   if (firstUid % uidCount !== 0) {
     const expected = `a multiple of ${uidCount}, such as ${firstUid - (firstUid % uidCount)}`;
-    mismatch(['hypervisor', 'firstUid'], expected, firstUid);
-  }
-  const nearFullAtPercent = settings.capacity?.nearFullAtPercent ?? limits.nearFullAtPercent;
-  const fullAtPercent = settings.capacity?.fullAtPercent ?? limits.fullAtPercent;
-  if (nearFullAtPercent > fullAtPercent) {
-    mismatch(
-      ['capacity', 'nearFullAtPercent'],
-      `at most fullAtPercent (${fullAtPercent})`,
-      nearFullAtPercent,
-    );
+    mismatch(root, ['hypervisor', 'firstUid'], expected, firstUid);
   }
   return {
     file: resolve(file),
-    cluster: name(['cluster'], settings.cluster),
-    name: hostId(name(['name'], settings.name, hostNameRule)),
+    cluster: name(root, ['cluster'], settings.cluster),
+    name: hostId(name(root, ['name'], settings.name, hostNameRule)),
     kind: settings.kind ?? 'full',
-    site: settings.site === undefined ? null : name(['site'], settings.site),
+    site: settings.site === undefined ? null : name(root, ['site'], settings.site),
     dataDir,
     runDir,
     storage: { ...settings.storage, ...storage },
@@ -269,15 +234,7 @@ function interpret(settings: ConfigSettings, file: string, root: Place): HostCon
       caKey: optional(settings.tls.caKey),
     },
     api: { socket, ...httpsSettings(settings.api, absolute, complain) },
-    capacity: {
-      cpus,
-      memoryBytes: size(['capacity', 'memory'], settings.capacity?.memory, limits.minMemoryBytes),
-      diskBytes: size(['capacity', 'disk'], settings.capacity?.disk, limits.minDiskBytes),
-      diskClass: settings.capacity?.diskClass ?? defaultDeviceClass,
-      nearFullAtPercent,
-      fullAtPercent,
-      overcommitRatio: settings.capacity?.overcommitRatio ?? null,
-    },
+    capacity: interpretCapacity(settings, root),
     devices,
     hypervisor: {
       driver: settings.hypervisor?.driver ?? 'qemu',
@@ -324,4 +281,51 @@ function httpsSettings(
     ...(listen === null ? {} : { listen }),
     ...(tls && { tls: { certificate: absolute(tls.certificate), key: absolute(tls.key) } }),
   };
+}
+
+function mismatch(root: Place, path: Path, expected: string, found: string | number): void {
+  root.at(path).report(`expected ${expected}, found ${JSON.stringify(found)}`);
+}
+
+function interpretCapacity({ capacity = {} }: ConfigSettings, root: Place): HostConfig['capacity'] {
+  const cpus = capacity.cpus ?? null;
+  if (cpus !== null && cpus > limits.maxHostCpus) {
+    mismatch(root, ['capacity', 'cpus'], `at most ${limits.maxHostCpus} CPUs`, cpus);
+  }
+  const nearFullAtPercent = capacity.nearFullAtPercent ?? limits.nearFullAtPercent;
+  const fullAtPercent = capacity.fullAtPercent ?? limits.fullAtPercent;
+  if (nearFullAtPercent > fullAtPercent) {
+    mismatch(
+      root,
+      ['capacity', 'nearFullAtPercent'],
+      `at most fullAtPercent (${fullAtPercent})`,
+      nearFullAtPercent,
+    );
+  }
+  return {
+    cpus,
+    memoryBytes: size(root, ['capacity', 'memory'], capacity.memory, limits.minMemoryBytes),
+    diskBytes: size(root, ['capacity', 'disk'], capacity.disk, limits.minDiskBytes),
+    diskClass: capacity.diskClass ?? defaultDeviceClass,
+    nearFullAtPercent,
+    fullAtPercent,
+    overcommitRatio: capacity.overcommitRatio ?? null,
+  };
+}
+
+/** A bare number is bytes, so one below `leastBytes` has lost its unit. 0 offers nothing. */
+function size(
+  root: Place,
+  path: Path,
+  found: string | number | undefined,
+  leastBytes: number,
+): number | null {
+  if (found === undefined) return null;
+  const isBare = /^\s*0*[1-9]\d*\s*$/.test(String(found));
+  return sizeAt(root.at(path), { minBytes: isBare ? leastBytes : 0 }) ?? null;
+}
+
+function name(root: Place, path: Path, found: string, rule = labelRule): string {
+  if (!rule.allows(found)) mismatch(root, path, rule.syntax, found);
+  return found;
 }

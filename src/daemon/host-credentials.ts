@@ -7,7 +7,7 @@
 import { createPrivateKey, X509Certificate } from 'node:crypto';
 import { readFile, realpath, rename, rm, stat } from 'node:fs/promises';
 import { dirname } from 'node:path';
-import type { CertificateStore } from '../host/certificate-rotation.ts';
+import type { CertificateStore } from '../host/options.ts';
 import { HoldfastError } from '../model/errors.ts';
 import type { HostId } from '../model/ids.ts';
 import { smallFile, syncFolder, writeFileDurably } from '../platform/disk/durable-file.ts';

@@ -4,6 +4,7 @@
 import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { createHost, type Host } from '../host/create-host.ts';
+import type { HostOptions } from '../host/options.ts';
 import { HoldfastError } from '../model/errors.ts';
 import { createBackupRepositories } from '../platform/backup/repositories.ts';
 import { createScratchFiles } from '../platform/capture/scratch-files.ts';
@@ -14,10 +15,8 @@ import { smallFile } from '../platform/disk/durable-file.ts';
 import { historyFiles } from '../platform/disk/history-files.ts';
 import { reopenLogOnHangup } from '../platform/hangup.ts';
 import { createLog, leaveProcess, type ReopenableLog } from '../platform/log.ts';
-import { installationOf, type Members, openMembers } from '../platform/net/members.ts';
-import { TlsMigrationStreams } from '../platform/net/migration-streams.ts';
+import { openMembers } from '../platform/net/members.ts';
 import { createStreams } from '../platform/net/streams.ts';
-import { createTlsTransport } from '../platform/net/tls-transport.ts';
 import { createWebhookSender } from '../platform/net/webhook-sender.ts';
 import { createRandom } from '../platform/random.ts';
 import type { Clock } from '../ports/clock.ts';
@@ -40,7 +39,7 @@ import {
 import { backOffAfterCrashLoop } from './crash-loop.ts';
 import { keepRunDir, removeOldLogs } from './guest-logs.ts';
 import { HostCredentials } from './host-credentials.ts';
-import { assertCurrentInstallation, noteSuperseded } from './installation.ts';
+import { assertCurrentInstallation } from './installation.ts';
 import { jailSettings } from './jail-settings.ts';
 import { createJoinTokens } from './join-tokens.ts';
 import { openMemberPorts } from './member-ports.ts';
@@ -49,7 +48,7 @@ import { probeLog } from './probe-log.ts';
 import { remoteOptions } from './remote-access.ts';
 import { runDirInUse } from './run-dir.ts';
 import { serveUntilStopped } from './serve.ts';
-import { defaultWorkerCount, IoThreads } from './workers/io-threads.ts';
+import { createTransports, listenOnNetworks } from './transports.ts';
 
 /** Opening the store usually takes milliseconds. */
 const slowOpenMs = 5000;
@@ -74,21 +73,11 @@ async function runOnce(
   const log = createLog({ host: configured.name, ...configured.log });
   onLog(log);
   const paths = statePaths(configured.dataDir);
-  await assertOwnData(configured);
-  takePrecedence(configured.kind === 'full' && configured.hypervisor.driver === 'qemu', log);
-  // Lock the store before anything is written: another daemon may be running, and would read those files when it
-  // restarts.
-  const notice = setTimeout(() => {
-    log.warn(
-      `waiting for ${paths.store}: its device hangs, or a killed daemon is still blocked on it`,
-    );
-  }, slowOpenMs);
-  const disk = await openLocalDisk(paths.store).finally(() => clearTimeout(notice));
+  const disk = await lockStore(configured, log);
   const clock = createClock();
   const { leaseDurationMs } = configured.timings;
-  const starts = smallFile(paths.starts);
   const recordCleanStop = await backOffAfterCrashLoop({
-    file: starts,
+    file: smallFile(paths.starts),
     clock,
     log,
     leaseDurationMs,
@@ -119,44 +108,9 @@ async function runOnce(
   const restartWanted = new Promise<string>((resolve) => {
     restart = resolve;
   });
-  const credentials = certificates.current;
-  const migrations = new TlsMigrationStreams({ credentials, log, memberOf: members.get });
-  // Between two heartbeats a session may well be silent.
-  const idleTimeoutMs = Math.max(2000, 4 * config.timings.heartbeatIntervalMs);
-  const workers = openWorkers(config, members, certificates, log, idleTimeoutMs);
-  const network = (name: string, address: string) =>
-    createTlsTransport({
-      self: config.name,
-      network: name,
-      address,
-      credentials,
-      clock,
-      random,
-      log,
-      idleTimeoutMs,
-      installationOf: (other) => installationOf(members.get(other)),
-      onSuperseded(by) {
-        if (noteSuperseded(members, config.name, by)) host?.membersChanged();
-      },
-      ...(name === 'storage' ? { onMigrationStream: migrations.accept.bind(migrations) } : {}),
-      ...(name === 'storage' && workers
-        ? { onWorkerConnection: workers.accept.bind(workers) }
-        : {}),
-      onJoin: async (request, ticket) => {
-        const before = JSON.stringify(members.all());
-        try {
-          return await tokens.accept(request, ticket);
-        } finally {
-          // A join that is refused in its last step has added the member, too.
-          if (JSON.stringify(members.all()) !== before) host?.membersChanged();
-        }
-      },
-    });
-  const storageNetwork = network('storage', config.storage.address);
-  const haNetwork = network('HA', config.ha.address);
-  for (const user of [storageNetwork, haNetwork, migrations]) {
-    certificates.onChange((next) => user.setCredentials(next));
-  }
+  const membersChanged = () => host?.membersChanged();
+  const daemon = { config, members, certificates, clock, random, log, tokens, membersChanged };
+  const { storageNetwork, haNetwork, migrations, workers } = createTransports(daemon);
   const logs = keepRunDir(config.runDir, log);
   const ceph = new Ceph({ log });
   try {
@@ -187,29 +141,7 @@ async function runOnce(
       probe: probeLog(log.child('points')),
       restart,
     };
-    host = await createHost(ports, {
-      cluster: config.cluster,
-      name: config.name,
-      kind: config.kind,
-      ...memberPorts,
-      certificates,
-      policyFile: smallFile(paths.policies),
-      settingsFile: smallFile(paths.settings),
-      levelFile: smallFile(paths.level),
-      timings: config.timings,
-      socketPath: (vm, diskName) => diskSocket(config.runDir, vm, diskName),
-      capacityBytes: config.capacity.diskBytes,
-      diskClass: config.capacity.diskClass,
-      spareAfterMs,
-      thresholds: {
-        nearFullAtPercent: config.capacity.nearFullAtPercent,
-        fullAtPercent: config.capacity.fullAtPercent,
-        overcommit: {
-          ratio: config.capacity.overcommitRatio ?? defaultOvercommitRatio,
-          isStrict: config.capacity.overcommitRatio !== null,
-        },
-      },
-    });
+    host = await createHost(ports, { ...hostOptions(config), ...memberPorts, certificates });
     const end = await serveUntilStopped({
       restart: restartWanted,
       manager: host.manager,
@@ -233,53 +165,41 @@ async function runOnce(
   }
 }
 
-function openWorkers(
-  config: HostConfig,
-  members: Members,
-  certificates: HostCredentials,
-  log: Log,
-  idleTimeoutMs: number,
-): IoThreads | undefined {
-  const count = config.storage.workers ?? defaultWorkerCount();
-  if (count === 0 || config.kind === 'witness') return undefined;
-  return new IoThreads({
-    count,
-    log,
-    logLevel: config.log.level,
-    idleTimeoutMs,
-    credentials: () => certificates.current,
-    peer(host) {
-      const member = members.get(host);
-      if (member === undefined || member.removed) return null;
-      return { address: member.storageAddress, installation: installationOf(member) };
-    },
-  });
+async function lockStore(config: HostConfig, log: Log) {
+  const { store } = statePaths(config.dataDir);
+  await assertOwnData(config);
+  takePrecedence(config.kind === 'full' && config.hypervisor.driver === 'qemu', log);
+  // Lock the store before anything is written: another daemon may be running, and would read those files when it
+  // restarts.
+  const notice = setTimeout(() => {
+    log.warn(`waiting for ${store}: its device hangs, or a killed daemon is still blocked on it`);
+  }, slowOpenMs);
+  return openLocalDisk(store).finally(() => clearTimeout(notice));
 }
 
-type Network = ReturnType<typeof createTlsTransport>;
-
-/** Rejects unless the host can listen on at least one of its two networks. */
-async function listenOnNetworks(
-  config: HostConfig,
-  members: Members,
-  storageNetwork: Network,
-  haNetwork: Network,
-): Promise<void> {
-  // A host is still useful with one network down, so an address that it had before may be missing. A missing address
-  // that it never had is a configuration error.
-  const own = members.get(config.name);
-  const bound = [
-    await storageNetwork.listen({ waitForAddress: own?.storageAddress === config.storage.address }),
-    await haNetwork.listen({ waitForAddress: own?.haAddress === config.ha.address }),
-  ];
-  // A clone of the host on another machine would impersonate it, and take over the locks of its running VMs.
-  if (bound.every((address) => address === null)) {
-    const both = `${config.storage.address} and ${config.ha.address}`;
-    throw new HoldfastError(
-      'bad-request',
-      `This machine has neither address of ${config.name}, or cannot resolve their names: ${both}`,
-    );
-  }
+function hostOptions(config: HostConfig) {
+  const paths = statePaths(config.dataDir);
+  return {
+    cluster: config.cluster,
+    name: config.name,
+    kind: config.kind,
+    policyFile: smallFile(paths.policies),
+    settingsFile: smallFile(paths.settings),
+    levelFile: smallFile(paths.level),
+    timings: config.timings,
+    socketPath: (vm, diskName) => diskSocket(config.runDir, vm, diskName),
+    capacityBytes: config.capacity.diskBytes,
+    diskClass: config.capacity.diskClass,
+    spareAfterMs,
+    thresholds: {
+      nearFullAtPercent: config.capacity.nearFullAtPercent,
+      fullAtPercent: config.capacity.fullAtPercent,
+      overcommit: {
+        ratio: config.capacity.overcommitRatio ?? defaultOvercommitRatio,
+        isStrict: config.capacity.overcommitRatio !== null,
+      },
+    },
+  } satisfies Partial<HostOptions>;
 }
 
 /** Rejects with `conflict` if the data folder is not that of this host. The folder of every host has a list of members

@@ -1,7 +1,7 @@
 // Presents the stored member list and the key of the cluster CA to the host, and keeps this host's own entry correct.
 
-import type { CaKeyStore } from '../host/ca-key-sharing.ts';
 import type { Member as HostMember, MemberList } from '../host/members.ts';
+import type { CaKeyStore } from '../host/options.ts';
 import { HoldfastError } from '../model/errors.ts';
 import { type Member, type Members, readMembers } from '../platform/net/members.ts';
 import { readCaKey, saveCaKey } from './ca-key.ts';

@@ -4,22 +4,12 @@
 import { asHoldfastError, HoldfastError, isError } from '../model/errors.ts';
 import { wantedCaKeyHolders } from '../model/host.ts';
 import type { HostId } from '../model/ids.ts';
-import type { Peer } from '../peer/peer.ts';
 import { type TypedPeer, typedPeer } from '../peer/typed-peer.ts';
-import type { MemberList } from './members.ts';
 import type { MemberMessages } from './messages.ts';
+import type { Base } from './modules.ts';
+import type { CaKeyStore } from './options.ts';
 
 const timeoutMs = 5000;
-
-/** This host's copy of the key. */
-export interface CaKeyStore {
-  /** The members that have the key, by the member list. */
-  holders(): readonly HostId[];
-  /** Rejects with `unauthorized` if this host does not have the key. */
-  read(): Promise<string>;
-  /** Saves the key durably, and enters this host as a holder in the member list. */
-  install(key: string): Promise<void>;
-}
 
 export interface CaKeyShare {
   /** The hosts that were given the key now. */
@@ -28,22 +18,14 @@ export interface CaKeyShare {
   readonly holders: readonly HostId[];
 }
 
-interface Options {
-  readonly peer: Peer;
-  readonly members: Pick<MemberList, 'list'>;
-  readonly store: CaKeyStore;
-  /** This host's entry in the member list has changed. */
-  readonly onInstalled: () => void;
-}
-
 export class CaKeySharing {
-  readonly #options: Options;
+  readonly #base: Base;
   readonly #peer: TypedPeer<MemberMessages>;
 
-  constructor(options: Options) {
-    const { store, onInstalled } = options;
-    this.#options = options;
-    this.#peer = typedPeer<MemberMessages>(options.peer);
+  /** `onInstalled`: this host's entry in the member list has changed. */
+  constructor(base: Base, store: CaKeyStore, onInstalled: () => void) {
+    this.#base = base;
+    this.#peer = typedPeer<MemberMessages>(base.networks.storage);
     this.#peer.serve('cluster.readCaKey', () => store.read());
     this.#peer.serve('cluster.fetchCaKey', async ({ holders }) => {
       await store.install(await this.#readFrom(holders));
@@ -53,27 +35,27 @@ export class CaKeySharing {
 
   /** Gives the key to the hosts named; without names, to as many reachable hosts as it takes to have three holders. */
   async share(names: readonly string[]): Promise<CaKeyShare> {
-    const holders = this.#options.store.holders();
+    const holders = this.#base.options.caKey?.holders() ?? [];
     const named = [...new Set(names)].map((name) => this.#member(name));
     const targets =
       names.length > 0 ? named.filter((host) => !holders.includes(host)) : this.#choose(holders);
-    const sources = holders.filter((host) => this.#isReachable(host));
+    const sources = holders.filter((host) => this.#peer.isConnected(host));
     if (targets.length > 0 && sources.length === 0) throw noCaKeyHolder(holders);
     for (const host of targets) await this.#give(host, sources);
     return { added: targets, holders: [...holders, ...targets].sort() };
   }
 
   #member(name: string): HostId {
-    const member = this.#options.members.list().find((one) => one.name === name);
+    const member = this.#base.options.members.list().find((one) => one.name === name);
     if (member !== undefined) return member.name;
     throw new HoldfastError('unknown-host', `The cluster has no host ${name}`);
   }
 
   /** Prefers sites without a holder, and then full hosts to witnesses. */
   #choose(holders: readonly HostId[]): HostId[] {
-    const members = this.#options.members.list();
+    const members = this.#base.options.members.list();
     const lacking = members.filter(({ name }) => !holders.includes(name));
-    const left = lacking.filter(({ name }) => this.#isReachable(name));
+    const left = lacking.filter(({ name }) => this.#peer.isConnected(name));
     const sites = members.filter((one) => !lacking.includes(one)).map(({ site }) => site);
     const chosen: HostId[] = [];
     while (holders.length + chosen.length < wantedCaKeyHolders) {
@@ -116,10 +98,6 @@ export class CaKeySharing {
       }
     }
     throw failure;
-  }
-
-  #isReachable(host: HostId): boolean {
-    return host === this.#peer.self || this.#peer.isConnected(host);
   }
 }
 

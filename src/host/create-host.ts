@@ -1,110 +1,23 @@
-// Assembles one host from its modules, bottom up: networks, store, runner, HA, manager. All I/O goes through the ports,
-// so the same code runs on real machines and on virtual time.
+// One host: the order in which its modules (modules.ts) start and stop, and its membership of the cluster. All I/O goes
+// through the ports, so the same code runs on real machines and on virtual time.
 
-import { createHa } from '../ha/ha.ts';
 import type { Manager } from '../manager/api.ts';
-import type { ScheduleBackend } from '../manager/backup/schedules/context.ts';
-import { createDiskExporter } from '../manager/ceph/image-exports.ts';
-import type { HostContext } from '../manager/context/host.ts';
-import { loggingAs } from '../manager/context/host.ts';
-import { createManagerContext } from '../manager/context/manager.ts';
-import { withChains } from '../manager/disk/chain-export.ts';
-import type { DiskServices } from '../manager/disk/export.ts';
-import { createEventLog, type EventLog } from '../manager/history/event-log.ts';
-import { ClusterHistory } from '../manager/history/history.ts';
-import { PlannedDowntime } from '../manager/maintenance/planned-downtime.ts';
-import { createManager } from '../manager/manager.ts';
-import { createPolicies } from '../manager/policy/policies.ts';
-import { loadLevels } from '../manager/settings/level-setting.ts';
-import { ClusterUpgrade } from '../manager/settings/upgrade.ts';
-import type { DeviceClass } from '../model/device.ts';
 import { HoldfastError } from '../model/errors.ts';
 import type { ClusterEvent } from '../model/events.ts';
-import { type Build, type Levels, thisBuild } from '../model/feature-level.ts';
-import type { HostKind } from '../model/host.ts';
-import type { HostId, VmId } from '../model/ids.ts';
-import type { Timings } from '../model/limits.ts';
+import { type Levels } from '../model/feature-level.ts';
+import type { HostId } from '../model/ids.ts';
 import type { ClusterSettings } from '../model/settings/settings.ts';
 import { timingProfileOf } from '../model/settings/timing-profile.ts';
-import type { Log } from '../ports/log.ts';
 import type { HostPorts } from '../ports/ports.ts';
-import type { SmallFile } from '../ports/small-file.ts';
-import type { Runner } from '../runner/api.ts';
-import { ImageIndex } from '../runner/ceph/image-index.ts';
-import { Storages } from '../runner/ceph/storages.ts';
-import { createVmImages } from '../runner/ceph/vm-images.ts';
-import { createRunner } from '../runner/runner.ts';
-import type { FullnessThresholds } from '../storage/devices/fullness.ts';
-import { serveImage } from '../storage/export/image-export.ts';
-import { createLocalNbd } from '../storage/export/local-nbd.ts';
-import { createExportCopier } from '../storage/export/nbd/sparse-copy.ts';
-import { createStore, type Store } from '../storage/store.ts';
-import { type CaKeyShare, CaKeySharing, type CaKeyStore } from './ca-key-sharing.ts';
-import {
-  CertificateRotation,
-  type CertificateStore,
-  type RotatedCertificate,
-} from './certificate-rotation.ts';
+import { type CaKeyShare, CaKeySharing } from './ca-key-sharing.ts';
+import { CertificateRotation, type RotatedCertificate } from './certificate-rotation.ts';
 import { watchFailedStore } from './failed-store.ts';
-import { gossipMembers, type MemberGossip, type MemberList } from './members.ts';
+import { gossipMembers, type MemberGossip } from './members.ts';
+import type { Base } from './modules.ts';
+import { createModules, openBase } from './modules.ts';
 import { type ClaimName, createNameClaims } from './name-claims.ts';
 import { NameReuse } from './name-reuse.ts';
-import { Networks } from './networks.ts';
-import { loadSettings } from './settings/local-copy.ts';
-import { GossipedSettings } from './settings/settings.ts';
-
-export interface HostOptions {
-  readonly cluster: string;
-  readonly name: HostId;
-  readonly kind: HostKind;
-  readonly members: MemberList;
-  /** Absent: the hosts have no certificates. */
-  readonly caKey?: CaKeyStore;
-  readonly certificates?: CertificateStore;
-  /** Where this host keeps the named storage policies. */
-  readonly policyFile: SmallFile;
-  /** Where this host keeps the cluster's feature level. It must not be in the store, which may be emptied. */
-  readonly levelFile: SmallFile;
-  /** Where this host keeps the cluster settings. Like the level, they are outside the store. */
-  readonly settingsFile: SmallFile;
-  /** The release that this host runs; absent: this one. */
-  readonly build?: Build;
-  readonly timings: Timings;
-  readonly socketPath: (vm: VmId, disk: string) => string;
-  /** Class of the main device; absent: the default class. */
-  readonly diskClass?: DeviceClass;
-  /** Bytes of the main device that components may use; null: all. */
-  readonly capacityBytes: number | null;
-  /** The utilisation at which a device is reported, and at which it takes no new objects; absent: the defaults. */
-  readonly thresholds?: FullnessThresholds;
-  /** When the journal reserves its space on the main device. Absent: late, which spares short-lived hosts the writes. */
-  readonly spareAfterMs?: number;
-}
-
-export interface Host {
-  readonly manager: Manager;
-  readonly settings: ClusterSettings;
-  /** For events that the daemon observes outside the host's modules. */
-  addEvent(event: ClusterEvent): void;
-  /** The cluster's feature level and floor, for hosts that join here. */
-  levels(): Levels;
-  /** Call this when a host has joined through this one. Changes that arrive by gossip need no call. */
-  membersChanged(): void;
-  /** See `CaKeySharing.share`. */
-  shareCaKey(hosts: readonly string[]): Promise<CaKeyShare>;
-  rotateCertificate(host: string): Promise<RotatedCertificate>;
-  /** See `NameReuse.agree`. */
-  agreeOnReuse(name: HostId): Promise<void>;
-  readonly claimName: ClaimName;
-  /** Stops the daemon's modules. Guests keep running under their guards until their deadlines. */
-  stop(): Promise<void>;
-}
-
-/** Parts that can be replaced, to compare other HA strategies or to do without real backups. A daemon passes none. */
-export interface HostParts {
-  readonly createHa?: typeof createHa;
-  readonly scheduleBackend?: ScheduleBackend;
-}
+import type { HostOptions, HostParts } from './options.ts';
 
 /** Creates and starts a host. Rejects if the store belongs to another host or cannot be read, and if this build is below
  * the cluster's floor. */
@@ -113,294 +26,69 @@ export async function createHost(
   options: HostOptions,
   parts: HostParts = {},
 ): Promise<Host> {
-  const { name: self, members, build = thisBuild } = options;
-  const log = ports.log.child(self);
-  const events = createEventLog(self, ports.clock, log.child('events'));
-  const loaded = await loadLevels(options.levelFile, build, log);
-  const networks = new Networks(self, ports, members, log);
-  const settings = new GossipedSettings({
-    self,
-    members,
-    peers: networks.peers,
-    file: options.settingsFile,
-    loaded: await loadSettings(options.settingsFile, log),
-    clock: ports.clock,
-    timings: options.timings,
-    log: log.child('settings'),
-    requireLevel: (): void => host.requireLevel(2, 'This setting'),
-  });
-  const storages = new Storages({
-    self,
-    settings,
-    clock: ports.clock,
-    ceph: ports.ceph,
-    emit: events.emit,
-    runsVms: options.kind !== 'witness',
-    hasRbdDriver: () => ports.guests.capabilities().hasRbdDriver === true,
-    imagesIn: (name): readonly string[] => images.of(name),
-  });
-  const base = { ports, options, build, log, events, loaded, networks, settings, storages };
-  const store = await openStore(base);
-  const images = new ImageIndex(store, ports.clock);
-  const host = new RunningHost(base, store, parts);
+  const base = await openBase(ports, options, () => host.levelChanged());
+  const host: Host = new Host(base, parts);
   try {
     await host.start();
   } catch (error) {
     await host.stop();
     throw error;
   }
-  return {
-    manager: host.manager,
-    settings,
-    addEvent: (event) => events.add(event),
-    levels: () => host.levels(),
-    membersChanged: () => host.membersChanged(),
-    shareCaKey: (hosts) => host.shareCaKey(hosts),
-    rotateCertificate: (name) => host.rotateCertificate(name),
-    agreeOnReuse: (name) => host.agreeOnReuse(name),
-    claimName: host.claimName,
-    stop: () => host.stop(),
-  };
+  return host;
 }
 
-/** What exists before the store is opened. */
-interface Base {
-  readonly ports: HostPorts;
-  readonly options: HostOptions;
-  readonly build: Build;
-  readonly log: Log;
-  readonly events: EventLog;
-  readonly loaded: Awaited<ReturnType<typeof loadLevels>>;
-  readonly networks: Networks;
-  readonly settings: GossipedSettings;
-  readonly storages: Storages;
-}
-
-function openStore(base: Base): Promise<Store> {
-  const { ports, options, build, log, events, loaded, networks, settings } = base;
-  const { clock, random, probe } = ports;
-  const { timings, members } = options;
-  return createStore({
-    peer: networks.storage,
-    clock,
-    random,
-    log,
-    probe,
-    cluster: options.cluster,
-    disk: ports.disk,
-    devices: ports.devices ?? [],
-    ...(options.diskClass === undefined ? {} : { diskClass: options.diskClass }),
-    streams: ports.streams,
-    workers: ports.workers,
-    timings,
-    members: () =>
-      members.list().map(({ name, kind, site = null }) => ({ host: name, kind, site })),
-    isRemoved: (host) => members.isRemoved(host),
-    settings,
-    images: createVmImages(base.storages, options.cluster, clock, log.child('ceph')),
-    socketPath: options.socketPath,
-    capacityBytes: options.capacityBytes,
-    ...(options.thresholds === undefined ? {} : { thresholds: options.thresholds }),
-    ...(options.spareAfterMs === undefined ? {} : { spareAfterMs: options.spareAfterMs }),
-    floor: loaded.floor,
-    build,
-    onRollback(error, note) {
-      void networks.storage.stop();
-      void note().then(() => ports.restart(`its store cannot be used: ${error.message}`));
-    },
-    emit: events.emit,
-  });
-}
-
-class RunningHost implements Omit<Host, 'addEvent'> {
+export class Host {
   readonly manager: Manager;
   readonly claimName: ClaimName;
   readonly settings: ClusterSettings;
   readonly #base: Base;
-  readonly #store: Store;
-  readonly #upgrade: ClusterUpgrade;
-  readonly #history: ClusterHistory;
+  readonly #modules: ReturnType<typeof createModules>;
   readonly #stops: (() => void | Promise<void>)[] = [];
-  readonly #runner: Runner;
-  readonly #ha: ReturnType<typeof createHa>;
-  readonly #downtime: PlannedDowntime;
-  readonly #policies: ReturnType<typeof createPolicies>;
-  readonly #diskServices: DiskServices;
   readonly #gossip: readonly MemberGossip[];
-  readonly #caKeySharing: CaKeySharing | null;
-  readonly #certificateRotation: CertificateRotation | null;
+  readonly #caKeySharing: CaKeySharing | undefined;
+  readonly #certificateRotation: CertificateRotation | undefined;
   readonly #nameReuse: NameReuse;
   readonly #failedStore: { stop(): void };
   /** When the start was complete; null until then. */
   #upSinceMs: number | null = null;
   #wasRemoved = false;
 
-  /** Builds the modules from the bottom up. */
-  constructor(base: Base, store: Store, parts: HostParts) {
-    const { ports, options, build, log, events, loaded, networks } = base;
-    const { clock, random, probe } = ports;
-    const { name: self, kind, timings, members } = options;
-    const memberNames = () => members.list().map((member) => member.name);
-    const { emit } = events;
+  constructor(base: Base, parts: HostParts) {
+    const { ports, options, clock, timings, log, networks, storage, upgrade } = base;
+    const { members } = options;
     this.#base = base;
     this.settings = base.settings;
-    this.#store = store;
-    this.#upgrade = new ClusterUpgrade({
-      self,
-      build,
-      loaded,
-      store,
-      clock,
-      emit,
-      peers: networks.peers,
-      members: memberNames,
-      file: options.levelFile,
-      log: log.child('upgrade'),
-      onChange: () => {
-        this.#enforceFloor();
-        this.#broadcastMembers();
-        this.#history.checkLevel();
-      },
-    });
-    this.#history = new ClusterHistory({
-      self,
-      clock,
-      events,
-      run: random.stream('history').id().slice(0, 16),
-      files: ports.history ?? null,
-      peers: [networks.ha, networks.storage],
-      members: memberNames,
-      level: () => this.#upgrade.level,
-      vm: (nameOrId) => this.manager.vm(nameOrId),
-      log: log.child('history'),
-    });
-    this.#runner = createRunner({
-      self,
-      kind,
-      clock,
-      probe,
-      timings,
-      emit,
-      storage: store,
-      guests: ports.guests,
-      storages: base.storages,
-      socketPath: options.socketPath,
-      serveImage: (wanted) => serveImage({ ...wanted, streams: ports.streams, log }),
-      nbd: createLocalNbd(ports.streams, log.child('nbd')),
-      scratchFiles: ports.scratchFiles,
-      peer: networks.storage,
-      requireLevel: (level, feature) => this.#upgrade.require(level, feature),
-      log: log.child('runner'),
-    });
-    this.#ha = (parts.createHa ?? createHa)({
-      self,
-      kind,
-      clock,
-      random,
-      probe,
-      timings,
-      members: memberNames,
-      peer: networks.ha,
-      log: log.child('ha'),
-      storage: store,
-      runner: this.#runner,
-      settings: this.settings,
-      level: () => this.#upgrade.level,
-      emit: (event) => events.add(event),
-    });
-    this.#policies = createPolicies({
-      peers: networks.peers,
-      file: options.policyFile,
-      clock,
-      timings,
-      log: log.child('policies'),
-    });
-    const disksLog = log.child('disks');
-    const exportFlat = createDiskExporter({
-      storage: store,
-      runner: this.#runner,
-      socketPath: options.socketPath,
-      serveImage: (wanted) => serveImage({ ...wanted, streams: ports.streams, log: disksLog }),
-    });
-    const layerFormat = () => ports.guests.layerFormat;
-    const exportDisks = withChains(exportFlat, { storage: store, layerFormat });
-    const hostContext: HostContext = {
-      ...ports,
-      self,
-      cluster: options.cluster,
-      timings,
-      log,
-      events,
-      emit,
-      random: random.stream('manager'),
-      peer: networks.ha,
-      storagePeer: networks.storage,
-      peers: [networks.ha, networks.storage],
-      storage: store,
-      runner: this.#runner,
-      ha: this.#ha,
-      settings: this.settings,
-      upgrade: this.#upgrade,
-      policies: this.#policies,
-      exportDisks,
-      copyExport: createExportCopier(ports.streams),
-      members: memberNames,
-      isWitness: (host) => members.list().some((it) => it.name === host && it.kind === 'witness'),
-      isLastIssuer: (host) => members.isLastIssuer(host),
-      caKeyHolders: () => options.caKey?.holders() ?? null,
+    this.#modules = createModules(base, parts, {
       removeHost: (host) => this.#removeHost(host),
       upSinceMs: () => this.#upSinceMs ?? clock.now(),
       onStop: (stop) => void this.#stops.push(stop),
-    };
-    const context = createManagerContext(hostContext);
-    this.#diskServices = context.diskServices;
-    this.#downtime = new PlannedDowntime(loggingAs(context, 'maintenance'));
-    this.manager = createManager(context, {
-      history: this.#history,
-      downtime: this.#downtime,
-      scheduleBackend: parts.scheduleBackend,
     });
+    this.manager = this.#modules.manager;
     this.#gossip = networks.peers.map((peer) =>
       gossipMembers({
         peer,
         members,
         log,
         onChange: () => this.#applyMembers(),
-        report: () => this.#upgrade.report(),
-        onReport: (from, report) => this.#upgrade.receive(from, report),
+        report: () => upgrade.report(),
+        onReport: (from, report) => upgrade.receive(from, report),
       }),
     );
-    const membership = { peer: networks.storage, members };
-    const onInstalled = () => this.#broadcastMembers();
-    this.#caKeySharing =
-      options.caKey === undefined
-        ? null
-        : new CaKeySharing({ ...membership, store: options.caKey, onInstalled });
-    this.#certificateRotation =
-      options.certificates === undefined
-        ? null
-        : new CertificateRotation({
-            ...membership,
-            store: options.certificates,
-            emit: base.events.emit,
-            caKeyHolders: () => options.caKey?.holders() ?? [],
-          });
-    this.#nameReuse = new NameReuse({
-      ...membership,
-      clock,
-      longestLeaseMs: () => store.longestLeaseMs(),
-    });
+    const { caKey, certificates } = options;
+    this.#caKeySharing = caKey && new CaKeySharing(base, caKey, () => this.#broadcastMembers());
+    this.#certificateRotation = certificates && new CertificateRotation(base, certificates);
+    this.#nameReuse = new NameReuse(base);
     this.claimName = createNameClaims({
       peer: networks.storage,
       clock,
       timeoutMs: timings.failAfterMs,
-      reachableHosts: () => store.reachableHosts(),
+      reachableHosts: () => storage.reachableHosts(),
     });
     this.#failedStore = watchFailedStore({
       clock,
       disk: ports.disk,
       log,
-      failure: () => store.failure(),
+      failure: () => storage.failure(),
       restart: ports.restart,
     });
   }
@@ -408,62 +96,70 @@ class RunningHost implements Omit<Host, 'addEvent'> {
   async start(): Promise<void> {
     const { networks, ports } = this.#base;
     this.#enforceFloor();
-    this.#upgrade.start();
-    this.#history.checkLevel();
+    this.#base.upgrade.start();
+    this.#modules.history.checkLevel();
     networks.storage.start();
     this.#applyMembers();
     this.#base.storages.start();
     // First adopt the guests of an earlier daemon. Until then no lock that names this host may be released as unused,
     // and nothing may be started here.
-    await this.#runner.adoptGuests();
-    this.#downtime.start();
-    this.#store.start();
-    this.#store.startBackgroundWork();
+    await this.#modules.runner.adoptGuests();
+    this.#modules.downtime.start();
+    this.#base.storage.start();
+    this.#base.storage.startBackgroundWork();
     networks.ha.start();
     this.#applyMembers();
-    this.#ha.start();
+    this.#modules.ha.start();
     this.#upSinceMs = ports.clock.now();
     if (this.#wasRemoved) this.#leave();
   }
 
+  /** Guests keep running under their guards until their deadlines. */
   async stop(): Promise<void> {
     await this.#fallBackToConfiguredLease();
     this.#failedStore.stop();
-    this.#upgrade.stop();
-    this.#policies.stop();
-    this.#downtime.stop();
+    this.#base.upgrade.stop();
+    this.#modules.downtime.stop();
     this.#base.settings.stop();
-    this.#ha.stop();
+    this.#modules.ha.stop();
     await Promise.all(this.#stops.map(async (stop) => stop()));
-    await this.#runner.detach();
+    await this.#modules.runner.detach();
     this.#base.storages.stop();
-    await Promise.all([this.#store.stop(), this.#history.stop()]);
+    await Promise.all([this.#base.storage.stop(), this.#modules.history.stop()]);
     await this.#base.networks.stop();
   }
 
   levels(): Levels {
-    return this.#upgrade.levels;
+    return this.#base.upgrade.levels;
   }
 
-  requireLevel(level: number, feature: string): void {
-    this.#upgrade.require(level, feature);
+  levelChanged(): void {
+    this.#enforceFloor();
+    this.#broadcastMembers();
+    this.#modules.history.checkLevel();
   }
 
+  /** For events that the daemon observes outside the host's modules. */
+  addEvent(event: ClusterEvent): void {
+    this.#base.events.add(event);
+  }
+
+  /** Call this when a host has joined through this one. Changes that arrive by gossip need no call. */
   membersChanged(): void {
     this.#applyMembers();
     this.#broadcastMembers();
   }
 
   async shareCaKey(hosts: readonly string[]): Promise<CaKeyShare> {
-    if (this.#caKeySharing === null)
+    if (this.#caKeySharing === undefined)
       throw new HoldfastError('bad-request', 'The cluster has no CA');
     return this.#caKeySharing.share(hosts);
   }
 
   async rotateCertificate(host: string): Promise<RotatedCertificate> {
-    if (this.#certificateRotation === null)
+    if (this.#certificateRotation === undefined)
       throw new HoldfastError('bad-request', 'The cluster has no CA');
-    this.requireLevel(2, 'Certificate rotation');
+    this.#base.upgrade.require(2, 'Certificate rotation');
     return this.#certificateRotation.rotate(host);
   }
 
@@ -476,7 +172,7 @@ class RunningHost implements Omit<Host, 'addEvent'> {
     const { options, settings, log } = this.#base;
     const { timings } = options;
     if (this.#upSinceMs === null || timingProfileOf(settings) !== 'fast') return;
-    await this.#runner
+    await this.#modules.runner
       .prepareRestart(timings.leaseDurationMs - timings.safetyMarginMs)
       .catch((error: unknown) => log.warn(`cannot extend the leases: ${String(error)}`));
   }
@@ -502,7 +198,7 @@ class RunningHost implements Omit<Host, 'addEvent'> {
     networks.connect(this.#wasRemoved);
     this.#nameReuse.membersChanged();
     this.#base.settings.membersChanged();
-    this.#upgrade.checkUnanimity();
+    this.#base.upgrade.checkUnanimity();
   }
 
   #broadcastMembers(): void {
@@ -510,16 +206,16 @@ class RunningHost implements Omit<Host, 'addEvent'> {
   }
 
   #enforceFloor(): void {
-    this.#base.networks.enforceFloor(() => this.#upgrade.levels.floor);
+    this.#base.networks.enforceFloor(() => this.#base.upgrade.levels.floor);
   }
 
   /** Stops all that a removed host still does. Users may have recreated the VMs that were lost with this host, from the
    * same disks if those are on shared storage. */
   #leave(): void {
-    this.#runner.leave();
-    this.#downtime.stop();
-    this.#ha.stop();
-    this.#diskServices.leave();
+    this.#modules.runner.leave();
+    this.#modules.downtime.stop();
+    this.#modules.ha.stop();
+    this.#modules.diskServices.leave();
     this.#base.networks.disconnect();
   }
 }

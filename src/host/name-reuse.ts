@@ -10,11 +10,10 @@
 
 import { asHoldfastError, HoldfastError, isError } from '../model/errors.ts';
 import type { HostId } from '../model/ids.ts';
-import type { Peer } from '../peer/peer.ts';
 import { type TypedPeer, typedPeer } from '../peer/typed-peer.ts';
-import { type Clock, pause } from '../ports/clock.ts';
-import type { MemberList } from './members.ts';
+import { pause } from '../ports/clock.ts';
 import type { MemberMessages } from './messages.ts';
+import type { Base } from './modules.ts';
 
 /** Together these stay below the timeout of the joining host. */
 const timeoutMs = 3000;
@@ -22,24 +21,16 @@ const longestWaitMs = 5000;
 /** How long a name stays promised to the issuer that asked for it. */
 const reservedForMs = 30_000;
 
-interface Options {
-  readonly peer: Peer;
-  readonly clock: Clock;
-  readonly members: Pick<MemberList, 'list' | 'removed' | 'isRemoved' | 'remove'>;
-  /** The longest lease that this host may have granted: one for a planned restart exceeds the configured one. */
-  readonly longestLeaseMs: () => number;
-}
-
 export class NameReuse {
-  readonly #options: Options;
+  readonly #base: Base;
   readonly #peer: TypedPeer<MemberMessages>;
   /** Since when this daemon has known that a host is removed. */
   #removedSinceMs = new Map<HostId, number>();
   readonly #reserved = new Map<HostId, { readonly issuer: HostId; readonly untilMs: number }>();
 
-  constructor(options: Options) {
-    this.#options = options;
-    this.#peer = typedPeer<MemberMessages>(options.peer);
+  constructor(base: Base) {
+    this.#base = base;
+    this.#peer = typedPeer<MemberMessages>(base.networks.storage);
     this.#peer.serve('cluster.reuseName', async ({ host }, { from }) => ({
       waitMs: await this.#confirm(host, from),
     }));
@@ -47,17 +38,19 @@ export class NameReuse {
 
   /** Must be called at the start, and after each change of the member list. */
   membersChanged(): void {
-    const { members, clock } = this.#options;
+    const { options, clock } = this.#base;
     const before = this.#removedSinceMs;
     this.#removedSinceMs = new Map(
-      members.removed().map(({ name }) => [name, before.get(name) ?? clock.now()]),
+      options.members.removed().map(({ name }) => [name, before.get(name) ?? clock.now()]),
     );
   }
 
   /** Resolves when all members have agreed. Rejects with `conflict` or `upgrade-required`. */
   async agree(host: HostId): Promise<void> {
-    const { members, clock } = this.#options;
-    const waits = await Promise.all(members.list().map(({ name }) => this.#ask(name, host)));
+    const { options, clock } = this.#base;
+    const waits = await Promise.all(
+      options.members.list().map(({ name }) => this.#ask(name, host)),
+    );
     const waitMs = Math.max(0, ...waits);
     if (waitMs <= longestWaitMs) return pause(clock, waitMs);
     const text = `Guests of the former ${host} may still hold leases. Join again in ${Math.ceil(waitMs / 1000)} s`;
@@ -81,15 +74,17 @@ export class NameReuse {
 
   /** Returns how long the issuer has to wait. */
   async #confirm(host: HostId, issuer: HostId): Promise<number> {
-    const { members, clock, longestLeaseMs } = this.#options;
-    if (!members.isRemoved(host)) throw new HoldfastError('conflict', `it has ${host} as a member`);
+    const { options, clock, storage } = this.#base;
+    if (!options.members.isRemoved(host))
+      throw new HoldfastError('conflict', `it has ${host} as a member`);
     const other = this.#reserved.get(host);
     if (other !== undefined && other.issuer !== issuer && clock.now() < other.untilMs) {
       throw new HoldfastError('conflict', `another ${host} is joining at ${other.issuer}`);
     }
     this.#reserved.set(host, { issuer, untilMs: clock.now() + reservedForMs });
-    await members.remove(host); // a removal that came by gossip is saved in the background
+    await options.members.remove(host); // a removal that came by gossip is saved in the background
     const sinceMs = this.#removedSinceMs.get(host) ?? clock.now();
-    return Math.max(0, Math.ceil(sinceMs + longestLeaseMs() - clock.now()));
+    // A lease for a planned restart exceeds the configured one.
+    return Math.max(0, Math.ceil(sinceMs + storage.longestLeaseMs() - clock.now()));
   }
 }

@@ -3,7 +3,7 @@
 import type { HaHostView } from '../ha/api.ts';
 import { timingProfileOf } from '../model/settings/timing-profile.ts';
 import type { StorageHostView } from '../storage/api/storage.ts';
-import { scheduleInfos } from './backup/schedules/schedules.ts';
+import { scheduleInfos } from './backup/schedules/records.ts';
 import { hostAccess, stateOf } from './ceph/storage-views.ts';
 import type { VmContext } from './context/vm.ts';
 import { byName } from './name-order.ts';

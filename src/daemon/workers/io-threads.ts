@@ -32,7 +32,8 @@ const newThread = (program: string | URL, options: WorkerOptions) => new Worker(
 
 /** Half of the CPUs, but at most 8. It is a power of two, so that a worker's objects belong to few workers of a host
  * with another number, and few connections are needed. */
-export function defaultWorkerCount(cpus = availableParallelism()): number {
+export function defaultWorkerCount(): number {
+  const cpus = availableParallelism();
   return Math.min(8, 2 ** Math.floor(Math.log2(Math.max(1, cpus / 2))));
 }
 

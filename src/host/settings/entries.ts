@@ -3,6 +3,8 @@
 
 import type { JsonValue } from '../../model/json.ts';
 import { crc32 } from '../../model/primitives/crc32.ts';
+import type { MergeRules } from '../../peer/replicated-map.ts';
+import { merged } from '../../peer/replicated-map.ts';
 
 /** Fields that a newer release adds are kept. */
 export type Entry = {
@@ -36,25 +38,14 @@ export function idOf(entry: Pick<Entry, 'kind' | 'key' | 'installation'>): strin
   return JSON.stringify([entry.kind, entry.key, entry.installation ?? 0]);
 }
 
-/** A total order, so that all hosts choose the same entry. */
+export const mergeRules: MergeRules<Entry> = { idOf, wins };
+
 function wins(one: Entry, other: Entry): boolean {
   if (one.final !== other.final) return one.final === true;
   if (one.version[0] !== other.version[0]) return one.version[0] > other.version[0];
   if (one.version[1] !== other.version[1]) return one.version[1] > other.version[1];
   // A host that has lost its file may use a version twice.
   return JSON.stringify(one) > JSON.stringify(other);
-}
-
-/** Returns `entries` itself if nothing is new. */
-export function merged(entries: Entries, received: readonly Entry[]): Entries {
-  let next: Map<string, Entry> | null = null;
-  for (const entry of received) {
-    const known = (next ?? entries).get(idOf(entry));
-    if (known !== undefined && !wins(entry, known)) continue;
-    next ??= new Map(entries);
-    next.set(idOf(entry), entry);
-  }
-  return next ?? entries;
 }
 
 export function nextCounter(entries: Entries): number {
@@ -102,7 +93,7 @@ export function parseSettingsFile(text: string): SettingsFile | null {
     const { entries, incomplete } = content;
     if (checksum !== checksumOf(content) || !Array.isArray(entries)) return null;
     if (!entries.every(isEntry)) return null;
-    return { entries: merged(new Map(), entries), incomplete: incomplete === true };
+    return { entries: merged(mergeRules, new Map(), entries), incomplete: incomplete === true };
   } catch {
     return null;
   }

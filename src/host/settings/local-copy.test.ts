@@ -1,7 +1,8 @@
 import { expect, it } from 'vitest';
 import { HoldfastError } from '../../model/errors.ts';
+import { merged } from '../../peer/replicated-map.ts';
 import type { Member } from '../members.ts';
-import { digestOf, type Entry, merged } from './entries.ts';
+import { digestOf, type Entry, mergeRules } from './entries.ts';
 import { LocalCopy } from './local-copy.ts';
 
 const entry = (counter: number, more: Partial<Entry> = {}): Entry => ({
@@ -32,13 +33,15 @@ it('keeps a revocation against later versions, in any order', () => {
     [entry(1), revoked, entry(9)],
     [entry(9), entry(1), revoked],
   ]) {
-    expect([...merged(new Map(), order).values()]).toEqual([revoked]);
+    expect([...merged(mergeRules, new Map(), order).values()]).toEqual([revoked]);
   }
 });
 
 it('chooses the same of two entries that have one version', () => {
   const both = [entry(1), entry(1, { value: 'other' })];
-  expect(digestOf(merged(new Map(), both))).toBe(digestOf(merged(new Map(), both.toReversed())));
+  expect(digestOf(merged(mergeRules, new Map(), both))).toBe(
+    digestOf(merged(mergeRules, new Map(), both.toReversed())),
+  );
 });
 
 it('ignores the entries of an earlier host of the same name, but not those of an unknown host', () => {

@@ -1,15 +1,15 @@
 // This host's copy of the cluster settings: the entries in memory, and their file.
 
 import type { HostId } from '../../model/ids.ts';
+import { merged, ReplicatedMap } from '../../peer/replicated-map.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { Log } from '../../ports/log.ts';
 import type { SmallFile } from '../../ports/small-file.ts';
 import type { MemberList } from '../members.ts';
 import {
-  type Entries,
   type Entry,
   formatSettingsFile,
-  merged,
+  mergeRules,
   parseSettingsFile,
   type SettingsFile,
 } from './entries.ts';
@@ -34,26 +34,20 @@ export async function loadSettings(file: SmallFile, log: Log): Promise<SettingsF
   return loaded ?? { ...empty, incomplete: true };
 }
 
-export class LocalCopy {
+export class LocalCopy extends ReplicatedMap<Entry> {
+  isIncomplete: boolean;
   readonly #options: LocalCopyOptions;
-  readonly #onChange: () => void;
-  #current: SettingsFile;
-  #inFile: SettingsFile;
-  #writes: Promise<unknown> = Promise.resolve();
 
   constructor(options: LocalCopyOptions, onChange: () => void) {
+    super({
+      ...mergeRules,
+      onChange,
+      write: (entries) =>
+        options.file.write(formatSettingsFile({ entries, incomplete: this.isIncomplete })),
+    });
     this.#options = options;
-    this.#onChange = onChange;
-    this.#current = options.loaded;
-    this.#inFile = options.loaded;
-  }
-
-  get entries(): Entries {
-    return this.#current.entries;
-  }
-
-  get isIncomplete(): boolean {
-    return this.#current.incomplete;
+    this.isIncomplete = options.loaded.incomplete;
+    this.load(options.loaded.entries);
   }
 
   /** Null if the host is not a member. */
@@ -62,35 +56,17 @@ export class LocalCopy {
     return member === undefined ? null : (member.installation ?? 1);
   }
 
-  /** Entries of other hosts take effect at once, even if this host cannot save them: the others act on them.
-   * `isComplete`: they are all that an undamaged host has and this one lacks. */
-  receive(received: readonly Entry[], isComplete = false): void {
+  /** `isComplete`: they are all that an undamaged host has and this one lacks. */
+  override receive(received: readonly Entry[], isComplete = false): void {
     const live = received.filter((entry) => !this.#isObsolete(entry));
-    this.#adopt(merged(this.entries, live), this.isIncomplete && !isComplete);
+    if (!this.isIncomplete || !isComplete) return super.receive(live);
+    this.isIncomplete = false;
+    this.adopt(new Map(merged(mergeRules, this.entries, live))); // a new map, so that the file is rewritten
   }
 
   dropObsolete(): void {
     const live = [...this.entries].filter(([, entry]) => !this.#isObsolete(entry));
-    if (live.length < this.entries.size) this.#adopt(new Map(live), this.isIncomplete);
-  }
-
-  /** Adds an entry of this host, which takes effect only when it is durable. */
-  add(make: (entries: Entries) => Entry): Promise<Entry> {
-    return this.#inTurn(async () => {
-      const entry = make(this.entries);
-      const before = this.#current;
-      const next = { ...before, entries: merged(before.entries, [entry]) };
-      await this.#write(next);
-      // Other entries may have arrived meanwhile.
-      const entries = this.#current === before ? next.entries : merged(this.entries, [entry]);
-      this.#adopt(entries, this.isIncomplete);
-      return entry;
-    });
-  }
-
-  /** Resolves when all that has taken effect is durable. */
-  save(): Promise<void> {
-    return this.#inTurn(() => this.#write(this.#current));
+    if (live.length < this.entries.size) this.adopt(new Map(live));
   }
 
   #isObsolete(entry: Entry): boolean {
@@ -106,24 +82,5 @@ export class LocalCopy {
     if (present !== null) return installation < present;
     const removed = this.#options.members.removed().find(({ name }) => name === (key as HostId));
     return removed !== undefined && installation <= (removed.installation ?? 1);
-  }
-
-  #adopt(entries: Entries, incomplete: boolean): void {
-    if (entries === this.entries && incomplete === this.isIncomplete) return;
-    this.#current = { entries, incomplete };
-    this.#onChange();
-  }
-
-  async #write(next: SettingsFile): Promise<void> {
-    const { entries, incomplete } = this.#inFile;
-    if (next.entries === entries && next.incomplete === incomplete) return;
-    await this.#options.file.write(formatSettingsFile(next));
-    this.#inFile = next;
-  }
-
-  #inTurn<T>(step: () => Promise<T>): Promise<T> {
-    const result = this.#writes.then(step);
-    this.#writes = result.catch(() => undefined);
-    return result;
   }
 }

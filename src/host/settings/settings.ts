@@ -171,7 +171,7 @@ export class GossipedSettings implements ClusterSettings {
     peer.serve('settings.save', (entries) => {
       if (this.#isStopped) throw new HoldfastError('stopped', 'The daemon is stopping');
       this.#copy.receive(entries.filter(isEntry));
-      return this.#copy.save();
+      return this.#copy.save().then(() => null);
     });
     peer.onSession((host, isUp) => {
       if (isUp) this.#compareWith(peer, [host]);

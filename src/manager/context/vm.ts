@@ -1,6 +1,6 @@
 // The context of the parts that look at VMs.
 
-import { createDiskServices } from '../disk/export.ts';
+import { DiskServices } from '../disk/export.ts';
 import { IdentityClaims } from '../identity/claims.ts';
 import { Tasks } from '../tasks/tasks.ts';
 import { createVmImports } from '../vm/import.ts';
@@ -12,7 +12,7 @@ import { loggingAs } from './host.ts';
 export type VmContext = ReturnType<typeof createVmContext>;
 
 export function createVmContext(host: HostContext) {
-  const diskServices = createDiskServices(loggingAs(host, 'disks'));
+  const diskServices = new DiskServices(loggingAs(host, 'disks'));
   const views = createVmViews(host, diskServices);
   return {
     ...host,

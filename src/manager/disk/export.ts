@@ -40,18 +40,6 @@ export interface DiskService {
   finish(): Promise<void>;
 }
 
-export interface DiskServices {
-  /** Exports a disk of a VM that is powered off as far as is known; the lock decides. */
-  serve(view: VmView, request: DiskServiceRequest): Promise<DiskService>;
-  /** Describes who exports a disk of the VM; null if nobody does. */
-  servedBy(view: VmView): string | null;
-  /** Whether it is `disk serve` that has the lock, which lasts until its user ends it. */
-  isExported(view: VmView): boolean;
-  /** To be called when this host was removed from the cluster. Ends the exports that need other hosts, as soon as their
-   * leases lapse. */
-  leave(): void;
-}
-
 interface Export {
   readonly view: VmView;
   readonly request: DiskServiceRequest;
@@ -95,71 +83,55 @@ export function noteOf(storage: StorageMetadata, { vm, lock }: VmView) {
   return note?.epoch === lock.epoch ? note : null;
 }
 
-export function createDiskServices(context: HostContext): DiskServices {
-  const { storage, self, log } = context;
-  const exports = new Map<VmId, Export>();
-  let isStopped = false;
+export class DiskServices {
+  readonly #context: HostContext;
+  readonly #exports = new Map<VmId, Export>();
+  #isStopped = false;
   /** Set once this host was removed from the cluster. */
-  let removal: HoldfastError | null = null;
+  #removal: HoldfastError | null = null;
 
-  storage.onLease({
-    extended() {},
-    // Requests wait in the disk until the lease is valid again, so nothing has to be stopped.
-    lapsed(vm, quiesced) {
-      const one = exports.get(vm);
-      if (one === undefined) return;
-      quiesced();
-      if (removal !== null) end(one, removal);
-    },
-    regained() {},
-    lost(vm) {
-      const one = exports.get(vm);
-      if (one === undefined) return;
-      end(one, new HoldfastError('fenced', `VM ${one.view.name}: another host has taken its lock`));
-    },
-  });
-
-  function abort(one: Export, reason: HoldfastError): void {
-    one.reason ??= reason;
-    one.signalEnded();
-  }
-
-  function end(one: Export, reason: HoldfastError): void {
-    abort(one, reason);
-    if (one.closing !== null) return;
-    log.warn(`${one.view.name}/${one.request.disk} is no longer served: ${reason.message}`);
-    void close(one).then(() => {
-      if (one.isServed) one.request.onEnded(reason);
+  constructor(context: HostContext) {
+    const { self, storage } = context;
+    this.#context = context;
+    storage.onLease({
+      extended() {},
+      // Requests wait in the disk until the lease is valid again, so nothing has to be stopped.
+      lapsed: (vm, quiesced) => {
+        const one = this.#exports.get(vm);
+        if (one === undefined) return;
+        quiesced();
+        if (this.#removal !== null) this.#end(one, this.#removal);
+      },
+      regained() {},
+      lost: (vm) => {
+        const one = this.#exports.get(vm);
+        if (one === undefined) return;
+        this.#end(
+          one,
+          new HoldfastError('fenced', `VM ${one.view.name}: another host has taken its lock`),
+        );
+      },
+    });
+    context.onStop(async () => {
+      this.#isStopped = true;
+      const reason = new HoldfastError('stopped', `The daemon of ${self} is stopping`);
+      await Promise.all(
+        [...this.#exports.values()].map(async (one) => {
+          abort(one, reason);
+          await this.#close(one);
+          if (one.isServed) one.request.onEnded(reason);
+        }),
+      );
     });
   }
 
-  /** `unless` is that of `OpenDisks.close`. */
-  function close(one: Export, unless?: Promise<unknown>): Promise<void> {
-    one.closing ??= (async () => {
-      await one.disks?.close(unless);
-      await storage.unlock(one.view.vm, one.epoch).catch((error: unknown) => {
-        const { message } = asHoldfastError(error);
-        log.warn(`the lock of ${one.view.name} will be released later: ${message}`);
-      });
-      if (exports.get(one.view.vm) === one) exports.delete(one.view.vm);
-    })();
-    return one.closing;
-  }
-
-  async function serve(view: VmView, request: DiskServiceRequest): Promise<DiskService> {
+  /** Exports a disk of a VM that is powered off as far as is known; the lock decides. */
+  async serve(view: VmView, request: DiskServiceRequest): Promise<DiskService> {
+    const { self, storage, log, exportDisks } = this.#context;
     const { disk, socket, readOnly } = request;
     const { vm, name } = view;
-    const disks = deviceDisks(view.spec.disks).flatMap((one) => (isPathDisk(one) ? [] : [one]));
-    const spec = disks.find((one) => one.name === disk);
-    if (spec === undefined) {
-      const names = disks.map((one) => one.name).join(', ');
-      throw new HoldfastError(
-        'unknown-object',
-        `VM ${name} has no disk "${disk}"; it has ${names}`,
-        { todo: '' },
-      );
-    }
-    if (isStopped) throw new HoldfastError('stopped', 'The daemon is stopping');
+    const spec = servedDisk(view, disk);
+    if (this.#isStopped) throw new HoldfastError('stopped', 'The daemon is stopping');
     const epoch = await storage.lock(vm, { use: 'serve', evenIfSuspended: readOnly });
     let signalEnded = (): void => {};
     const ended = new Promise<void>((resolve) => {
@@ -176,22 +148,22 @@ export function createDiskServices(context: HostContext): DiskServices {
       ended,
       signalEnded,
     };
-    exports.set(vm, one);
+    this.#exports.set(vm, one);
     try {
       // The lock guards the disk; this entry only explains it. So it must not wait for the disk to be opened.
       await recordExport(storage, vm, { epoch, host: self, disk, socket });
-      one.disks = await context.exportDisks(vm, {
+      one.disks = await exportDisks(vm, {
         epoch,
         guestRuns: false,
         onWritesLost: () =>
-          end(
+          this.#end(
             one,
             new HoldfastError('disk-error', `${name}/${disk}: acknowledged writes were lost`),
           ),
-        onImageError: (error) => end(one, error),
+        onImageError: (error) => this.#end(one, error),
         only: { disk, socket, readOnly },
       });
-      if (one.closing !== null || isStopped) {
+      if (one.closing !== null || this.#isStopped) {
         throw new HoldfastError(
           'stopped',
           `${name}/${disk}: the export was stopped while it was starting`,
@@ -199,7 +171,7 @@ export function createDiskServices(context: HostContext): DiskServices {
       }
     } catch (error) {
       await one.disks?.close();
-      await close(one);
+      await this.#close(one);
       throw error;
     }
     one.isServed = true;
@@ -210,43 +182,74 @@ export function createDiskServices(context: HostContext): DiskServices {
       socket,
       sizeBytes: spec.sizeBytes,
       readOnly,
-      close() {
+      close: () => {
         abort(one, new HoldfastError('stopped', `${name}/${disk}: the export was closed`));
-        return close(one);
+        return this.#close(one);
       },
-      async finish() {
-        await close(one, readOnly ? undefined : one.ended);
+      finish: async () => {
+        await this.#close(one, readOnly ? undefined : one.ended);
         if (one.reason !== null) throw one.reason;
       },
     };
   }
 
-  context.onStop(async () => {
-    isStopped = true;
-    const reason = new HoldfastError('stopped', `The daemon of ${self} is stopping`);
-    await Promise.all(
-      [...exports.values()].map(async (one) => {
-        abort(one, reason);
-        await close(one);
-        if (one.isServed) one.request.onEnded(reason);
-      }),
-    );
-  });
+  /** To be called when this host was removed from the cluster. Ends the exports that need other hosts, as soon as their
+   * leases lapse. */
+  leave(): void {
+    const { self, storage } = this.#context;
+    this.#removal = new HoldfastError('stopped', `${self} was removed from the cluster`);
+    for (const one of this.#exports.values()) {
+      if (storage.leaseDeadline(one.view.vm) === null) this.#end(one, this.#removal);
+    }
+  }
 
-  return {
-    serve,
-    leave() {
-      removal = new HoldfastError('stopped', `${self} was removed from the cluster`);
-      for (const one of exports.values()) {
-        if (storage.leaseDeadline(one.view.vm) === null) end(one, removal);
-      }
-    },
-    servedBy(view) {
-      const known = noteOf(storage, view);
-      if (known === null) return null;
-      if (known.purpose !== undefined) return `it is being ${known.purpose} on ${view.lock.holder}`;
-      return `its ${known.disk} is served by \`holdfast disk serve\` on ${view.lock.holder} at ${known.socket}`;
-    },
-    isExported: (view) => noteOf(storage, view)?.disk !== undefined,
-  };
+  /** Describes who exports a disk of the VM; null if nobody does. */
+  servedBy(view: VmView): string | null {
+    const known = noteOf(this.#context.storage, view);
+    if (known === null) return null;
+    if (known.purpose !== undefined) return `it is being ${known.purpose} on ${view.lock.holder}`;
+    return `its ${known.disk} is served by \`holdfast disk serve\` on ${view.lock.holder} at ${known.socket}`;
+  }
+
+  /** Whether it is `disk serve` that has the lock, which lasts until its user ends it. */
+  isExported(view: VmView): boolean {
+    return noteOf(this.#context.storage, view)?.disk !== undefined;
+  }
+
+  #end(one: Export, reason: HoldfastError): void {
+    abort(one, reason);
+    if (one.closing !== null) return;
+    this.#context.log.warn(
+      `${one.view.name}/${one.request.disk} is no longer served: ${reason.message}`,
+    );
+    void this.#close(one).then(() => {
+      if (one.isServed) one.request.onEnded(reason);
+    });
+  }
+
+  /** `unless` is that of `OpenDisks.close`. */
+  #close(one: Export, unless?: Promise<unknown>): Promise<void> {
+    one.closing ??= (async () => {
+      await one.disks?.close(unless);
+      await this.#context.storage.unlock(one.view.vm, one.epoch).catch((error: unknown) => {
+        const { message } = asHoldfastError(error);
+        this.#context.log.warn(`the lock of ${one.view.name} will be released later: ${message}`);
+      });
+      if (this.#exports.get(one.view.vm) === one) this.#exports.delete(one.view.vm);
+    })();
+    return one.closing;
+  }
+}
+
+function abort(one: Export, reason: HoldfastError): void {
+  one.reason ??= reason;
+  one.signalEnded();
+}
+
+function servedDisk({ name, spec }: VmView, disk: string) {
+  const disks = deviceDisks(spec.disks).flatMap((one) => (isPathDisk(one) ? [] : [one]));
+  const found = disks.find((one) => one.name === disk);
+  if (found !== undefined) return found;
+  const text = `VM ${name} has no disk "${disk}"; it has ${disks.map((one) => one.name).join(', ')}`;
+  throw new HoldfastError('unknown-object', text, { todo: '' });
 }

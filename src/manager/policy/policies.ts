@@ -19,11 +19,11 @@ import { compareNames } from '../name-order.ts';
 import type { Policies, PolicyInfo } from './api.ts';
 import {
   chosenDefault,
+  defaultKey,
   isUnsupported,
+  newEntry,
   policiesOf,
   policyNamed,
-  withDefault,
-  withPolicy,
 } from './policy-map.ts';
 import { PolicyReplica, type PolicyReplicaOptions } from './policy-replica.ts';
 
@@ -62,7 +62,7 @@ class NamedPolicies implements Policies {
           todo: `Choose another name, or remove it first: \`holdfast policy remove ${name}\`.`,
         });
       }
-      return withPolicy(map, name, policy, this.#replica.self);
+      return newEntry(map, name, policy, this.#replica.self);
     });
     this.#log.info(`created policy ${name}: ${policyText(policy)}`);
     return this.#info(name);
@@ -71,7 +71,7 @@ class NamedPolicies implements Policies {
   async setDefault(name: string): Promise<PolicyInfo> {
     await this.#replica.change((map) => {
       this.#info(name); // throws if there is no such policy
-      return withDefault(map, name, this.#replica.self);
+      return newEntry(map, defaultKey, name, this.#replica.self);
     });
     return this.#info(name);
   }
@@ -86,7 +86,7 @@ class NamedPolicies implements Policies {
           { todo: 'Set another default first: `holdfast policy default NAME`.' },
         );
       }
-      return withPolicy(map, name, null, this.#replica.self);
+      return newEntry(map, name, null, this.#replica.self);
     });
   }
 

@@ -3,19 +3,23 @@
 import { describe, expect, it } from 'vitest';
 import { SeededRandom } from '../../../test/support/seeded-random.ts';
 import { limits } from '../../model/limits.ts';
+import { merged } from '../../peer/replicated-map.ts';
 import {
   chosenDefault,
   digestOf,
   entriesOf,
-  merged,
+  mergeRules,
+  newEntry,
   type PolicyMap,
   policyNamed,
   readPolicyMap,
-  withDefault,
-  withPolicy,
 } from './policy-map.ts';
 
 const empty: PolicyMap = new Map();
+const joined = (map: PolicyMap, other: PolicyMap) => merged(mergeRules, map, other.values());
+const withPolicy = (...entry: Parameters<typeof newEntry>) =>
+  merged(mergeRules, entry[0], [newEntry(...entry)]);
+const withDefault = (map: PolicyMap, name: string, host: string) => withPolicy(map, '', name, host);
 
 describe('maps of policies', () => {
   it.each(Array.from({ length: 200 }, (_, seed) => seed))('converge (seed %d)', (seed) => {
@@ -37,24 +41,24 @@ describe('maps of policies', () => {
         const policy = { failuresToTolerate: pick(4), stripes: 1 + pick(12) };
         maps[at] = withPolicy(map, name, pick(2) === 0 ? policy : { ...policy, thick: true }, host);
       } else if (kind === 3) told.push(readPolicyMap(JSON.parse(JSON.stringify(entriesOf(map)))));
-      else if (told.length > 0) maps[at] = merged(map, told[pick(told.length)] as PolicyMap);
+      else if (told.length > 0) maps[at] = joined(map, told[pick(told.length)] as PolicyMap);
     }
-    const forwards = maps.reduce(merged, empty);
-    const backwards = [...maps].reverse().reduce(merged, empty);
+    const forwards = maps.reduce(joined, empty);
+    const backwards = [...maps].reverse().reduce(joined, empty);
     expect(entriesOf(forwards)).toEqual(entriesOf(backwards));
     expect(digestOf(forwards)).toBe(digestOf(backwards));
     // Nothing that any of them has is news to it, and the very map is given back.
-    for (const map of maps) expect(merged(forwards, map)).toBe(forwards);
+    for (const map of maps) expect(joined(forwards, map)).toBe(forwards);
   });
 
   it('a removal is not undone by an old telling, and a new policy of the name is', () => {
     const gold = { failuresToTolerate: 1, stripes: 2 };
     const made = withPolicy(empty, 'gold', gold, 'h1');
     const removed = withPolicy(made, 'gold', null, 'h2');
-    expect(policyNamed(merged(removed, made), 'gold')).toBeNull();
-    expect(policyNamed(merged(made, removed), 'gold')).toBeNull();
+    expect(policyNamed(joined(removed, made), 'gold')).toBeNull();
+    expect(policyNamed(joined(made, removed), 'gold')).toBeNull();
     const again = withPolicy(removed, 'gold', gold, 'h1');
-    expect(policyNamed(merged(removed, again), 'gold')).toEqual(gold);
+    expect(policyNamed(joined(removed, again), 'gold')).toEqual(gold);
     expect(chosenDefault(withDefault(again, 'gold', 'h1'))).toBe('gold');
   });
 
@@ -77,7 +81,7 @@ describe('maps of policies', () => {
 
   it('keeps further fields of a policy that it can apply', () => {
     const entry = ['gold', 1, 'h1', [1, 2, false, null, 'note'], { by: 'ada' }];
-    const map = merged(empty, readPolicyMap([entry]));
+    const map = joined(empty, readPolicyMap([entry]));
     expect(policyNamed(map, 'gold')).toEqual({ failuresToTolerate: 1, stripes: 2 });
     expect(entriesOf(map)).toEqual([entry]);
   });
@@ -88,7 +92,7 @@ describe('maps of policies', () => {
         (map, name) => withPolicy(map, name, { failuresToTolerate: 1, stripes: 1 }, host),
         empty,
       );
-    const both = merged(half('a'), half('b'));
+    const both = joined(half('a'), half('b'));
     expect(both.size).toBeGreaterThan(limits.maxPolicies);
     expect(policyNamed(withPolicy(both, 'a-1', null, 'a'), 'a-1')).toBe(null);
     expect(chosenDefault(withDefault(both, 'a-2', 'a'))).toBe('a-2');
@@ -102,6 +106,6 @@ it('hosts agree on a policy after an upgrade, though one of them knew only a par
   const policy = { failuresToTolerate: 1, stripes: 1, deviceClass: 'fast' } as const;
   const whole = withPolicy(new Map(), 'quick', policy, 'host-1');
   const part = readPolicyMap([['quick', 1, 'host-1', [1, 1, false]]]);
-  expect(policyNamed(merged(part, whole), 'quick')).toEqual(policy);
-  expect(merged(whole, part)).toBe(whole);
+  expect(policyNamed(joined(part, whole), 'quick')).toEqual(policy);
+  expect(joined(whole, part)).toBe(whole);
 });

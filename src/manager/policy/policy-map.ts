@@ -1,5 +1,4 @@
-// The named policies of a cluster as one host knows them: a last-writer-wins map. Entries are merged one by one, so
-// hosts that exchange them converge, in whatever order the entries arrive. An entry's version is a counter above all
+// The named policies of a cluster as entries of a replicated map. An entry's version is a counter above all
 // that its writer had seen, then the writer's name; the higher version wins. A removed policy leaves a tombstone, or an
 // old message would bring it back. Entries are stored and forwarded as they were received, so that nothing that a newer
 // release has added is lost.
@@ -10,6 +9,7 @@ import type { JsonValue } from '../../model/json.ts';
 import { limits } from '../../model/limits.ts';
 import type { StoragePolicy } from '../../model/policy.ts';
 import { crc32 } from '../../model/primitives/crc32.ts';
+import type { MergeRules } from '../../peer/replicated-map.ts';
 
 /** Stands for a value that only newer builds understand. */
 const unsupported = Symbol('unsupported');
@@ -17,7 +17,7 @@ const unsupported = Symbol('unsupported');
 /** The policy of an entry's name; under the empty name the name of the default policy. Null: it was removed. */
 type Value = StoragePolicy | string | null | typeof unsupported;
 
-interface Entry {
+export interface Entry {
   readonly name: string;
   readonly value: Value;
   readonly counter: number;
@@ -28,7 +28,7 @@ interface Entry {
 
 export type PolicyMap = ReadonlyMap<string, Entry>;
 
-const defaultKey = '';
+export const defaultKey = '';
 
 export function policyNamed(map: PolicyMap, name: string): StoragePolicy | null {
   const value = name === defaultKey ? null : map.get(name)?.value;
@@ -54,46 +54,25 @@ export function chosenDefault(map: PolicyMap): string | null {
   return typeof value === 'string' ? value : null;
 }
 
-export const withPolicy = (
-  map: PolicyMap,
-  name: string,
-  policy: StoragePolicy | null,
-  host: string,
-): PolicyMap => written(map, name, policy, host);
-
-export const withDefault = (map: PolicyMap, name: string, host: string): PolicyMap =>
-  written(map, defaultKey, name, host);
-
-function written(map: PolicyMap, name: string, value: Value, host: string): PolicyMap {
+export function newEntry(map: PolicyMap, name: string, value: Value, host: string): Entry {
   const counter = 1 + Math.max(0, ...[...map.values()].map((entry) => entry.counter));
-  const next = new Map(map).set(name, { name, value, counter, host });
   // The map may have grown beyond the limit when two partitions merged. Changes that make it no larger are
   // possible all the same.
-  if (next.size > limits.maxPolicies && next.size > map.size && name !== defaultKey) {
+  if (map.size >= limits.maxPolicies && !map.has(name) && name !== defaultKey) {
     throw new HoldfastError(
       'no-capacity',
       `The cluster has reached its limit of ${limits.maxPolicies} policy names, removed ones included`,
       { todo: 'Reuse the name of a removed policy.' },
     );
   }
-  return next;
+  return { name, value, counter, host };
 }
 
-/** Returns `map` itself if `other` has nothing new. */
-export function merged(map: PolicyMap, other: PolicyMap): PolicyMap {
-  let next: Map<string, Entry> | null = null;
-  for (const [name, entry] of other) {
-    const known = map.get(name);
-    if (known !== undefined && compareVersions(entry, known) <= 0) continue;
-    next ??= new Map(map);
-    next.set(name, entry);
-  }
-  return next ?? map;
-}
-
-function compareVersions(a: Entry, b: Entry): number {
-  return a.counter - b.counter || compareTexts(a.host, b.host) || compareContents(a, b);
-}
+export const mergeRules: MergeRules<Entry> = {
+  idOf: ({ name }) => name,
+  wins: (a, b) =>
+    (a.counter - b.counter || compareTexts(a.host, b.host) || compareContents(a, b)) > 0,
+};
 
 /** A host of an older release keeps an entry without the fields that were added since. When the host is upgraded, the
  * complete entry wins. */

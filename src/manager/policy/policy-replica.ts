@@ -7,15 +7,17 @@ import type { JsonValue } from '../../model/json.ts';
 import type { Timings } from '../../model/limits.ts';
 import { policyText } from '../../model/policy.ts';
 import type { Peer } from '../../peer/peer.ts';
+import { ReplicatedMap } from '../../peer/replicated-map.ts';
 import { type TypedPeer, typedPeer } from '../../peer/typed-peer.ts';
 import type { Clock, Timer } from '../../ports/clock.ts';
 import type { Log } from '../../ports/log.ts';
 import type { SmallFile } from '../../ports/small-file.ts';
 import type { PolicyMessages } from './messages.ts';
+import type { Entry } from './policy-map.ts';
 import {
   digestOf,
   entriesOf,
-  merged,
+  mergeRules,
   type PolicyMap,
   policiesOf,
   policyNamed,
@@ -37,15 +39,19 @@ export class PolicyReplica {
   readonly self: string;
   readonly #options: PolicyReplicaOptions;
   readonly #peers: readonly PolicyPeer[];
-  #map: PolicyMap = new Map();
+  readonly #replica = new ReplicatedMap<Entry>({
+    ...mergeRules,
+    onChange: () => this.#startGossip(),
+    write: (map) => {
+      const content = { policies: entriesOf(map), ...this.#otherFields };
+      return this.#options.file.write(`${JSON.stringify(content, null, 1)}\n`);
+    },
+  });
   /** Fields of the file that a newer release has added. */
   #otherFields: Readonly<Record<string, JsonValue>> = {};
-  /** False while the map has entries from other hosts that are not in the file yet. */
-  #isSaved = true;
   #isStopped = false;
   #digestTimer: Timer | null = null;
   #loading: Promise<void> | null = null;
-  #changes: Promise<unknown> = Promise.resolve();
 
   constructor(options: PolicyReplicaOptions) {
     this.#options = options;
@@ -55,7 +61,7 @@ export class PolicyReplica {
   }
 
   get map(): PolicyMap {
-    return this.#map;
+    return this.#replica.entries;
   }
 
   /** Reads the file, unless that has succeeded before. */
@@ -67,29 +73,10 @@ export class PolicyReplica {
     return this.#loading;
   }
 
-  /** Applies changes one at a time, and resolves to whether anything was written. A local change takes effect only when
-   * it is durable. One that `isReceived` takes effect at once, even if this host cannot save it yet: the other hosts
-   * have it and act on it. */
-  change(edit: (map: PolicyMap) => PolicyMap, { isReceived = false } = {}): Promise<boolean> {
-    const changed = this.#changes.then(async () => {
-      await this.loaded();
-      const next = edit(this.#map);
-      if (next === this.#map && this.#isSaved) return false;
-      if (isReceived) {
-        this.#isSaved = false;
-        this.#adopt(next);
-      }
-      const content = { policies: entriesOf(next), ...this.#otherFields };
-      await this.#options.file.write(`${JSON.stringify(content, null, 1)}\n`);
-      this.#isSaved = true;
-      this.#adopt(next);
-      for (const peer of this.#peers) {
-        peer.sendAll(othersOn(peer), 'cluster.policies', entriesOf(this.#map));
-      }
-      return true;
-    });
-    this.#changes = changed.catch(() => undefined);
-    return changed;
+  async change(make: (map: PolicyMap) => Entry): Promise<void> {
+    await this.loaded();
+    await this.#replica.add(make);
+    this.#sendToAll();
   }
 
   stop(): void {
@@ -99,7 +86,8 @@ export class PolicyReplica {
 
   async #load(): Promise<void> {
     const text = await this.#options.file.read();
-    if (text !== null) this.#adopt(merged(this.#map, this.#parse(text)));
+    if (text !== null) this.#replica.load(this.#parse(text));
+    this.#startGossip();
   }
 
   #parse(text: string): PolicyMap {
@@ -117,49 +105,58 @@ export class PolicyReplica {
   }
 
   /** No timer runs, and nothing is sent, while the map is empty. */
-  #adopt(next: PolicyMap): void {
-    this.#map = next;
-    if (next.size > 0 && this.#digestTimer === null && !this.#isStopped) this.#sendDigests();
+  #startGossip(): void {
+    if (this.map.size > 0 && this.#digestTimer === null && !this.#isStopped) this.#sendDigests();
   }
 
   #sendDigests(): void {
     const { clock, timings } = this.#options;
     this.#digestTimer = clock.after(timings.directorySyncMs, () => this.#sendDigests());
-    if (!this.#isSaved) this.#inBackground(this.change((map) => map));
+    this.#inBackground(this.#save());
     for (const peer of this.#peers) {
-      peer.sendAll(othersOn(peer), 'cluster.policyDigest', digestOf(this.#map));
+      peer.sendAll(othersOn(peer), 'cluster.policyDigest', digestOf(this.map));
     }
   }
 
   #listen(peer: PolicyPeer): void {
     const sendMap = (to: HostId) => {
-      if (this.#map.size === 0 || this.#isStopped) return;
-      peer.send(to, 'cluster.policies', entriesOf(this.#map));
+      if (this.map.size === 0 || this.#isStopped) return;
+      peer.send(to, 'cluster.policies', entriesOf(this.map));
     };
-    peer.on('cluster.policies', (from, entries) => this.#receive(from, readPolicyMap(entries)));
+    peer.on('cluster.policies', (from, entries) =>
+      this.#inBackground(this.#receive(from, readPolicyMap(entries))),
+    );
     peer.on('cluster.policyDigest', (from, digest) => {
-      if (digest === digestOf(this.#map)) return;
+      if (digest === digestOf(this.map)) return;
       sendMap(from);
-      if (this.#map.size === 0) peer.send(from, 'cluster.policyDigest', digestOf(this.#map));
+      if (this.map.size === 0) peer.send(from, 'cluster.policyDigest', digestOf(this.map));
     });
     peer.onSession((host, isUp) => {
       if (isUp) this.#inBackground(this.loaded().then(() => sendMap(host)));
     });
   }
 
-  #receive(from: HostId, received: PolicyMap): void {
-    const before = this.#map;
-    this.#inBackground(
-      this.change((map) => merged(map, received), { isReceived: true }).then((hasChanged) => {
-        if (hasChanged) this.#warnOfReplacements(before, from);
-      }),
-    );
+  async #receive(from: HostId, received: PolicyMap): Promise<void> {
+    await this.loaded();
+    const before = this.map;
+    this.#replica.receive(received.values());
+    this.#warnOfReplacements(before, from);
+    await this.#save();
+  }
+
+  async #save(): Promise<void> {
+    if (await this.#replica.save()) this.#sendToAll();
+  }
+
+  #sendToAll(): void {
+    const entries = entriesOf(this.map);
+    for (const peer of this.#peers) peer.sendAll(othersOn(peer), 'cluster.policies', entries);
   }
 
   /** Two partitions may have given one name to different policies. The merge keeps one of them. */
   #warnOfReplacements(before: PolicyMap, from: HostId): void {
     for (const [name, policy] of policiesOf(before)) {
-      const now = policyNamed(this.#map, name);
+      const now = policyNamed(this.map, name);
       if (now === null || policyText(now) === policyText(policy)) continue;
       this.#options.log.warn(
         `policy ${name} changed from ${policyText(policy)} to ${policyText(now)}, the version of ${from}; existing objects are not affected`,

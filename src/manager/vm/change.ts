@@ -57,153 +57,17 @@ export interface VmChanges {
 }
 
 export function createVmChanges(context: VmContext): VmChanges {
-  const { storage, ha, runner, upgrade, identities, emit } = context;
-
-  /** Otherwise a typo would be noticed only at the VM's next start. */
-  async function assertBootable(boot: string): Promise<void> {
-    await assertNotMedium(boot, runner);
-    const problem = await runner.bootProblem(boot);
-    if (problem !== null) throw refused('boot', problem);
-  }
-
-  function assertValues(vm: VmId, { name, memoryBytes, cpus, topology }: VmChange): void {
-    if (topology) within('topology', cpusOf(topology), 1, limits.maxCpus);
-    if (memoryBytes !== undefined) {
-      withinSize('memoryBytes', memoryBytes, limits.minMemoryBytes, limits.maxMemoryBytes);
-    }
-    if (cpus !== undefined) within('cpus', cpus, 1, limits.maxCpus);
-    if (name === undefined) return;
-    assertName(name);
-    const other = storage.vmsNamed(name).find((one) => one.vm !== vm);
-    if (other === undefined) return;
-    throw new HoldfastError('name-in-use', `There is a VM named ${other.name} already`);
-  }
-
-  /** Returns a pure function, because the register may call it several times. */
-  function editor(vm: VmId, change: VmChange): (current: VmSpec) => VmSpec {
-    const {
-      nics,
-      addNics,
-      machineType,
-      cpuModel,
-      cpuFlags,
-      skipRuleCheck: _skip,
-      ...rest
-    } = change;
-    const { disks, addTags = [], removeTags = [], newGeneration, ...withFirmware } = rest;
-    const { firmware: _f, secureBoot: _s, tpm: _t, resetEfivars: _r, ...values } = withFirmware;
-    const plain = { ...(values.topology ? { cpus: cpusOf(values.topology) } : {}), ...values };
-    const hosts = ha.hosts();
-    const hypervisors = hypervisorsOf(hosts, context);
-    const touchesNics = nics !== undefined || addNics !== undefined;
-    const owners = ownersAmong(touchesNics ? storage.vms().filter((one) => one.vm !== vm) : []);
-    return (current) => {
-      // The flag goes with the groups that it applies to.
-      const implied = plain.separate === null ? { separateRequired: null } : {};
-      let spec = merged(current, { ...implied, ...plain });
-      const tags = [...(spec.tags ?? []), ...addTags].filter((tag) => !removeTags.includes(tag));
-      spec = withStoredSettings({ ...withChangedDisks(spec, disks ?? {}), tags });
-      within('number of tags', spec.tags?.length ?? 0, 0, maxTags);
-      if (touchesFirmware(change)) {
-        spec = withChangedFirmware(spec, change);
-        assertSomeHostCanRun(spec, hosts);
-      }
-      if (newGeneration === true) spec = withNextGeneration(spec);
-      assertFirmware(spec, spec.boot);
-      assertTopology(spec);
-      if (plain.topology) assertApicIds(spec);
-      if (touchesNics) spec = withCards(spec, changedNics(vm, spec.nics ?? [], change, owners));
-      assertMachineLevel(spec, upgrade);
-      assertPlacementRules(spec, upgrade);
-      const touchesHardware = touchesNics || (machineType ?? cpuModel ?? cpuFlags) !== undefined;
-      if (touchesHardware) spec = withChangedHardware(spec, change, hosts);
-      if (touchesNics) spec = withSpareNicPorts(spec, upgrade.level);
-      const isLarge = Math.max(current.memoryBytes, spec.memoryBytes) > maxNarrowMemoryBytes;
-      const touchesCpu = cpuModel ?? cpuFlags ?? plain.topology ?? (isLarge && plain.memoryBytes);
-      if (touchesCpu) spec = withChangedCpu(spec, change, hypervisors);
-      if (touchesHardware || touchesCpu) assertSomeHostCanRun(spec, hosts);
-      if (plain.cpus ?? plain.memoryBytes ?? plain.affinity)
-        assertSomeHostIsLargeEnough(spec, hosts);
-      // Only a new affinity is checked: an older one may name a host that was removed since.
-      const { affinity: _, ...others } = spec;
-      assertRules(plain.affinity ? spec : others, hosts);
-      if (plain.bootOrder || touchesNics) assertBootOrder(spec);
-      return spec;
-    };
-  }
-
-  /** Other VMs name this one in `after`. Each has its own record, so these changes are separate. */
-  async function followRename(from: string, to: string): Promise<void> {
-    if (storage.vmsNamed(from).some(({ name }) => name === from)) return;
-    const rename = (spec: VmSpec): VmSpec => ({
-      ...spec,
-      after: (spec.after ?? []).map((name) => (name === from ? to : name)),
-    });
-    const failures: string[] = [];
-    for (const { vm, name } of storage.vms().filter(({ spec }) => spec.after?.includes(from))) {
-      await storage.changeSpec(vm, rename).catch((error: unknown) => {
-        failures.push(`${name} still starts after "${from}" (${asHoldfastError(error).message})`);
-      });
-    }
-    if (failures.length === 0) return;
-    throw new HoldfastError(
-      'conflict',
-      `VM ${from} was renamed to ${to}, but ${failures.join('; ')}`,
-      {
-        todo: `Correct that with \`holdfast vm set NAME --after ${to}\`.`,
-      },
-    );
-  }
-
-  async function checkedEditor(vm: VmId, wanted: VmChange): Promise<SpecEditor> {
-    upgrade.require(1, "Changing a VM's definition");
-    if (wanted.boot !== undefined) await assertBootable(wanted.boot);
-    await storage.caughtUp(); // for the names and MAC addresses of other VMs
-    assertValues(vm, wanted);
-    if (touchesFirmware(wanted)) await assertMayChangeFirmware(context, vm);
-    if (wanted.template === true) assertMayBeTemplate(context, vm);
-    return editor(vm, wanted);
-  }
-
-  async function change(
-    { vm, name, spec }: VmView,
-    request: VmChange,
-    condition?: VmCondition,
-  ): Promise<void> {
-    const { skipRuleCheck = false, ...wanted } = request;
-    const edit = await checkedEditor(vm, wanted);
-    if (!skipRuleCheck && contradictingFields.some((field) => wanted[field] != null)) {
-      await assertFitsOtherRules(context, { ...edit(storage.vm(vm)?.spec ?? spec), vm });
-    }
-    const check = specCheck(vm, condition);
-    if (wanted.template === true) await endStaleLock(storage, vm);
-    const claim = claimOf(vm, wanted, () => edit(storage.vm(vm)?.spec ?? spec));
-    await identities.holding(claim, async () => {
-      if (!touchesFirmware(wanted)) return storage.changeSpec(vm, edit, check);
-      const common = await context.policies.resolve('policy', undefined);
-      const objects = (current: VmSpec) => {
-        check?.(current);
-        edit(current); // refuses before anything is created
-        return objectsForChange(current, wanted, common);
-      };
-      await runner.changeFirmware(vm, { objects, edit });
-    });
-    const now = wanted.name ?? name;
-    const was = now === name ? '' : ` (formerly ${name})`;
-    const fields = Object.keys(wanted).join(', ');
-    emit('vm.changed', `VM ${now}${was} was changed: ${fields}`, { vm, name: now });
-    if (now !== name) await followRename(name, now);
-  }
+  const { storage, upgrade, identities, emit } = context;
 
   return {
-    change,
+    change: (...request) => changeVm(context, ...request),
     async check({ vm, spec }, wanted) {
-      const changed = (await checkedEditor(vm, wanted))(spec);
+      const changed = (await checkedEditor(context, vm, wanted))(spec);
       identities.check(claimOf(vm, wanted, () => changed));
       return changed;
     },
     async setBoot({ vm }, boot, condition) {
-      await assertBootable(boot);
+      await assertBootable(context, boot);
       const withBoot: SpecEditor = (spec) => {
         assertFirmware(spec, boot);
         return { ...spec, boot };
@@ -252,4 +116,142 @@ function merged(
 function withCards(spec: VmSpec, nics: NonNullable<VmSpec['nics']>): VmSpec {
   const { nics: _, ...rest } = spec;
   return nics.length === 0 ? rest : { ...spec, nics };
+}
+
+async function changeVm(
+  context: VmContext,
+  { vm, name, spec }: VmView,
+  request: VmChange,
+  condition?: VmCondition,
+): Promise<void> {
+  const { storage, runner, identities, emit } = context;
+  const { skipRuleCheck = false, ...wanted } = request;
+  const edit = await checkedEditor(context, vm, wanted);
+  if (!skipRuleCheck && contradictingFields.some((field) => wanted[field] != null)) {
+    await assertFitsOtherRules(context, { ...edit(storage.vm(vm)?.spec ?? spec), vm });
+  }
+  const check = specCheck(vm, condition);
+  if (wanted.template === true) await endStaleLock(storage, vm);
+  const claim = claimOf(vm, wanted, () => edit(storage.vm(vm)?.spec ?? spec));
+  await identities.holding(claim, async () => {
+    if (!touchesFirmware(wanted)) return storage.changeSpec(vm, edit, check);
+    const common = await context.policies.resolve('policy', undefined);
+    const objects = (current: VmSpec) => {
+      check?.(current);
+      edit(current); // refuses before anything is created
+      return objectsForChange(current, wanted, common);
+    };
+    await runner.changeFirmware(vm, { objects, edit });
+  });
+  const now = wanted.name ?? name;
+  const was = now === name ? '' : ` (formerly ${name})`;
+  const fields = Object.keys(wanted).join(', ');
+  emit('vm.changed', `VM ${now}${was} was changed: ${fields}`, { vm, name: now });
+  if (now !== name) await followRename(context, name, now);
+}
+
+async function checkedEditor(context: VmContext, vm: VmId, wanted: VmChange): Promise<SpecEditor> {
+  const { storage, upgrade } = context;
+  upgrade.require(1, "Changing a VM's definition");
+  if (wanted.boot !== undefined) await assertBootable(context, wanted.boot);
+  await storage.caughtUp(); // for the names and MAC addresses of other VMs
+  assertValues(context, vm, wanted);
+  if (touchesFirmware(wanted)) await assertMayChangeFirmware(context, vm);
+  if (wanted.template === true) assertMayBeTemplate(context, vm);
+  return editor(context, vm, wanted);
+}
+
+/** Otherwise a typo would be noticed only at the VM's next start. */
+async function assertBootable(context: VmContext, boot: string): Promise<void> {
+  const { runner } = context;
+  await assertNotMedium(boot, runner);
+  const problem = await runner.bootProblem(boot);
+  if (problem !== null) throw refused('boot', problem);
+}
+
+function assertValues(
+  context: VmContext,
+  vm: VmId,
+  { name, memoryBytes, cpus, topology }: VmChange,
+): void {
+  const { storage } = context;
+  if (topology) within('topology', cpusOf(topology), 1, limits.maxCpus);
+  if (memoryBytes !== undefined) {
+    withinSize('memoryBytes', memoryBytes, limits.minMemoryBytes, limits.maxMemoryBytes);
+  }
+  if (cpus !== undefined) within('cpus', cpus, 1, limits.maxCpus);
+  if (name === undefined) return;
+  assertName(name);
+  const other = storage.vmsNamed(name).find((one) => one.vm !== vm);
+  if (other === undefined) return;
+  throw new HoldfastError('name-in-use', `There is a VM named ${other.name} already`);
+}
+
+/** Returns a pure function, because the register may call it several times. */
+function editor(context: VmContext, vm: VmId, change: VmChange): (current: VmSpec) => VmSpec {
+  const { storage, ha, upgrade } = context;
+  const { nics, addNics, machineType, cpuModel, cpuFlags, skipRuleCheck: _skip, ...rest } = change;
+  const { disks, addTags = [], removeTags = [], newGeneration, ...withFirmware } = rest;
+  const { firmware: _f, secureBoot: _s, tpm: _t, resetEfivars: _r, ...values } = withFirmware;
+  const plain = { ...(values.topology ? { cpus: cpusOf(values.topology) } : {}), ...values };
+  const hosts = ha.hosts();
+  const hypervisors = hypervisorsOf(hosts, context);
+  const touchesNics = nics !== undefined || addNics !== undefined;
+  const owners = ownersAmong(touchesNics ? storage.vms().filter((one) => one.vm !== vm) : []);
+  return (current) => {
+    // The flag goes with the groups that it applies to.
+    const implied = plain.separate === null ? { separateRequired: null } : {};
+    let spec = merged(current, { ...implied, ...plain });
+    const tags = [...(spec.tags ?? []), ...addTags].filter((tag) => !removeTags.includes(tag));
+    spec = withStoredSettings({ ...withChangedDisks(spec, disks ?? {}), tags });
+    within('number of tags', spec.tags?.length ?? 0, 0, maxTags);
+    if (touchesFirmware(change)) {
+      spec = withChangedFirmware(spec, change);
+      assertSomeHostCanRun(spec, hosts);
+    }
+    if (newGeneration === true) spec = withNextGeneration(spec);
+    assertFirmware(spec, spec.boot);
+    assertTopology(spec);
+    if (plain.topology) assertApicIds(spec);
+    if (touchesNics) spec = withCards(spec, changedNics(vm, spec.nics ?? [], change, owners));
+    assertMachineLevel(spec, upgrade);
+    assertPlacementRules(spec, upgrade);
+    const touchesHardware = touchesNics || (machineType ?? cpuModel ?? cpuFlags) !== undefined;
+    if (touchesHardware) spec = withChangedHardware(spec, change, hosts);
+    if (touchesNics) spec = withSpareNicPorts(spec, upgrade.level);
+    const isLarge = Math.max(current.memoryBytes, spec.memoryBytes) > maxNarrowMemoryBytes;
+    const touchesCpu = cpuModel ?? cpuFlags ?? plain.topology ?? (isLarge && plain.memoryBytes);
+    if (touchesCpu) spec = withChangedCpu(spec, change, hypervisors);
+    if (touchesHardware || touchesCpu) assertSomeHostCanRun(spec, hosts);
+    if (plain.cpus ?? plain.memoryBytes ?? plain.affinity) assertSomeHostIsLargeEnough(spec, hosts);
+    // Only a new affinity is checked: an older one may name a host that was removed since.
+    const { affinity: _, ...others } = spec;
+    assertRules(plain.affinity ? spec : others, hosts);
+    if (plain.bootOrder || touchesNics) assertBootOrder(spec);
+    return spec;
+  };
+}
+
+/** Other VMs name this one in `after`. Each has its own record, so these changes are separate. */
+async function followRename(context: VmContext, from: string, to: string): Promise<void> {
+  const { storage } = context;
+  if (storage.vmsNamed(from).some(({ name }) => name === from)) return;
+  const rename = (spec: VmSpec): VmSpec => ({
+    ...spec,
+    after: (spec.after ?? []).map((name) => (name === from ? to : name)),
+  });
+  const failures: string[] = [];
+  for (const { vm, name } of storage.vms().filter(({ spec }) => spec.after?.includes(from))) {
+    await storage.changeSpec(vm, rename).catch((error: unknown) => {
+      failures.push(`${name} still starts after "${from}" (${asHoldfastError(error).message})`);
+    });
+  }
+  if (failures.length === 0) return;
+  throw new HoldfastError(
+    'conflict',
+    `VM ${from} was renamed to ${to}, but ${failures.join('; ')}`,
+    {
+      todo: `Correct that with \`holdfast vm set NAME --after ${to}\`.`,
+    },
+  );
 }

@@ -4,7 +4,7 @@
 // that finds the VM unfinished and its lease expired.
 
 import { HoldfastError } from '../../model/errors.ts';
-import type { Epoch, VmId } from '../../model/ids.ts';
+import type { Epoch, HostId, VmId } from '../../model/ids.ts';
 import type { Timer } from '../../ports/clock.ts';
 import type { OpenDisks } from '../../storage/api/storage.ts';
 import type { HostContext } from '../context/host.ts';
@@ -56,12 +56,9 @@ class Filling {
 }
 
 export function createVmImports(context: HostContext): VmImports {
-  const { self, storage, clock, timings } = context;
+  const { self, storage, clock } = context;
   const fillings = new Map<VmId, Filling>();
   let isListening = false;
-
-  const cutOff = (): HoldfastError =>
-    new HoldfastError('inaccessible', `${self} lost contact with the other hosts; ${notCreated}`);
 
   function listen(): void {
     if (isListening) return;
@@ -71,7 +68,7 @@ export function createVmImports(context: HostContext): VmImports {
       // Writes wait in the disks until the lease is valid again.
       lapsed: (vm, quiesced) => void (fillings.has(vm) && quiesced()),
       regained() {},
-      lost: (vm) => fillings.get(vm)?.abort(cutOff()),
+      lost: (vm) => fillings.get(vm)?.abort(cutOff(self)),
     });
     // A guest's writes wait for free space, or continue with fewer replicas. Neither is what an import is for.
     context.events.onEvent(({ type, vm, vmName }) => {
@@ -80,26 +77,6 @@ export function createVmImports(context: HostContext): VmImports {
         'See `holdfast host list`. Free space or add a device, and run the command again.';
       const text = `A device became full during the import of ${vmName}; ${notCreated}`;
       fillings.get(vm)?.abort(new HoldfastError('disk-full', text, { todo }));
-    });
-  }
-
-  /** Returns why nothing can be written at present; null if it can. */
-  function blocker(vm: VmId): HoldfastError | null {
-    if (storage.leaseDeadline(vm) === null) return cutOff();
-    for (const { accessible } of storage.objects(vm)) {
-      if (accessible.accessible) continue;
-      return new HoldfastError('inaccessible', `${accessible.text}; ${notCreated}`);
-    }
-    return null;
-  }
-
-  /** Aborts an import that has been blocked for longer than the restart of a daemon takes. */
-  function watch(vm: VmId, filling: Filling, workedAtMs: number): void {
-    filling.timer = clock.after(timings.resyncRetryMs, () => {
-      const reason = storage.vm(vm) === null ? cutOff() : blocker(vm);
-      if (reason === null) watch(vm, filling, clock.now());
-      else if (clock.now() - workedAtMs < timings.changeTimeoutMs) watch(vm, filling, workedAtMs);
-      else filling.abort(reason);
     });
   }
 
@@ -133,7 +110,7 @@ export function createVmImports(context: HostContext): VmImports {
         filling.abort(new HoldfastError('inaccessible', `${name} cannot be opened: ${reason}`));
       }
       filling.io = () => opened.io();
-      watch(vm, filling, clock.now());
+      watch(context, vm, filling, clock.now());
       if (filling.reason === null) onOpen(opened.disks);
       await Promise.race([filling.finished, filling.aborted]);
       await opened.close(filling.reason === null ? filling.aborted : undefined);
@@ -167,4 +144,34 @@ export function createVmImports(context: HostContext): VmImports {
         done.catch(reject);
       }),
   };
+}
+
+function cutOff(self: HostId): HoldfastError {
+  return new HoldfastError(
+    'inaccessible',
+    `${self} lost contact with the other hosts; ${notCreated}`,
+  );
+}
+
+/** Returns why nothing can be written at present; null if it can. */
+function blocker(context: HostContext, vm: VmId): HoldfastError | null {
+  const { self, storage } = context;
+  if (storage.leaseDeadline(vm) === null) return cutOff(self);
+  for (const { accessible } of storage.objects(vm)) {
+    if (accessible.accessible) continue;
+    return new HoldfastError('inaccessible', `${accessible.text}; ${notCreated}`);
+  }
+  return null;
+}
+
+/** Aborts an import that has been blocked for longer than the restart of a daemon takes. */
+function watch(context: HostContext, vm: VmId, filling: Filling, workedAtMs: number): void {
+  const { self, storage, clock, timings } = context;
+  filling.timer = clock.after(timings.resyncRetryMs, () => {
+    const reason = storage.vm(vm) === null ? cutOff(self) : blocker(context, vm);
+    if (reason === null) watch(context, vm, filling, clock.now());
+    else if (clock.now() - workedAtMs < timings.changeTimeoutMs)
+      watch(context, vm, filling, workedAtMs);
+    else filling.abort(reason);
+  });
 }

@@ -90,21 +90,9 @@ export function createVmViews(context: HostContext, diskServices: DiskServices):
   function powerOf(view: VmView, at: Place | null, now = haSnapshot()): PowerState {
     if (at !== null) return at.guest.state;
     const holder = holderOf(view, now);
-    const isKnown = holder === null ? isLockKnown(view) : isOnHaNetwork(holder, context.timings);
+    const isKnown =
+      holder === null ? isLockKnown(context, view) : isOnHaNetwork(holder, context.timings);
     return isKnown ? 'off' : 'unknown';
-  }
-
-  /** Whether the state of a VM's lock is known. If a majority of the voters is unreachable, another host may have taken
-   * the lock since. */
-  function isLockKnown({ vm, accessible }: VmView): boolean {
-    if (accessible.accessible) return true;
-    return storage.accessibility([vm], 'namespace').get(vm)?.accessible === true;
-  }
-
-  /** Returns the holder of a VM's lock. A host that was removed from the cluster runs nothing, whatever the lock
-   * says. */
-  function holderOf({ lock }: VmView, now: HaSnapshot): HaHostView | null {
-    return lock.holder === null ? null : (now.hosts.get(lock.holder) ?? null);
   }
 
   function info(view: VmView, at: Place | null = running(view), now = haSnapshot()): VmInfo {
@@ -117,7 +105,7 @@ export function createVmViews(context: HostContext, diskServices: DiskServices):
       power: powerOf(view, at, now),
       host: at?.host ?? holderOf(view, now)?.host ?? null,
       ready: at?.guest.ready ?? false,
-      protection: protectionOf(view, at, served !== null),
+      protection: protectionOf(context, view, at, served !== null),
       accessible: view.accessible.accessible,
       redundancy: storage.redundancy(view.vm),
       spec: view.spec,
@@ -129,62 +117,6 @@ export function createVmViews(context: HostContext, diskServices: DiskServices):
       ...(suspended === null ? {} : { suspended }),
       ...(migration === undefined ? {} : { migration }),
     };
-  }
-
-  function protectionOf(view: VmView, at: Place | null, isServed: boolean): ProtectionStatus {
-    if (at === null && isServed) return { status: 'unprotected', reason: 'it is powered off' };
-    const reason = view.spec.protected ? unrecorded(view, at) : null;
-    if (reason !== null) return { status: 'pending', reason };
-    const known = ha.protectionStatus(view.vm);
-    // The protection state is in the same record as the lock.
-    const isUnknown = known.status === 'unprotected' && view.spec.protected && !isLockKnown(view);
-    return isUnknown ? { status: 'unknown', reason: known.reason } : known;
-  }
-
-  /** Describes a power-off that cannot be recorded at present; null if there is none. */
-  function unrecorded({ accessible }: VmView, at: Place | null): string | null {
-    if (at?.guest.state !== 'stopping' || accessible.accessible) return null;
-    return `its power-off will be recorded when its objects are accessible again: ${accessible.text}`;
-  }
-
-  function noteOf(
-    view: VmView,
-    at: Place | null,
-    now: HaSnapshot,
-    served: string | null,
-  ): string | null {
-    if (view.lifecycle !== 'ready')
-      return view.lifecycle === 'creating' ? 'it is being created' : 'it is being removed';
-    const late = unrecorded(view, at);
-    if (late !== null) return late;
-    if (served !== null) return served;
-    if (view.repairedBy !== null && at === null) {
-      return `${view.repairedBy} is resyncing its disks; it can be started at any time`;
-    }
-    const waiting = now.waiting.get(view.vm);
-    if (waiting !== undefined) return waiting;
-    if (at?.guest.hung === true) return 'its guest is hung: no heartbeat and no disk I/O';
-    const accessible: Accessibility = view.accessible;
-    if (at !== null && view.detached.length > 0 && accessible.accessible) {
-      return `it is running without ${view.detached.join(', ')}, which will be attached when accessible`;
-    }
-    return accessible.accessible ? null : accessible.text;
-  }
-
-  function find(nameOrId: string): VmView {
-    const alike = storage.vmsNamed(nameOrId);
-    const named = alike.filter(({ name }) => name === nameOrId);
-    if (named.length > 1) {
-      const ids = named.map(({ vm }) => vm).sort();
-      const text = `There are ${ids.length} VMs named ${nameOrId}: ${ids.join(', ')}`;
-      throw new HoldfastError('conflict', text, { todo: 'Use the id instead of the name.' });
-    }
-    const view = named[0] ?? storage.vm(nameOrId as VmId);
-    if (view !== null) return view;
-    const [other] = alike;
-    const hint =
-      other === undefined ? {} : { todo: `Names are case-sensitive: there is ${other.name}.` };
-    throw new HoldfastError('unknown-vm', `There is no VM ${nameOrId}`, hint);
   }
 
   function again(vm: VmId): VmInfo {
@@ -201,7 +133,7 @@ export function createVmViews(context: HostContext, diskServices: DiskServices):
   }
 
   return {
-    find,
+    find: (nameOrId) => find(context, nameOrId),
     running,
     info,
     again,
@@ -260,4 +192,82 @@ export function hostOf(views: VmViews, view: VmView): HostId | null {
   const place = views.running(view);
   if (place !== null) return place.host;
   return view.lock.use === undefined ? views.info(view).host : null;
+}
+
+function find(context: HostContext, nameOrId: string): VmView {
+  const { storage } = context;
+  const alike = storage.vmsNamed(nameOrId);
+  const named = alike.filter(({ name }) => name === nameOrId);
+  if (named.length > 1) {
+    const ids = named.map(({ vm }) => vm).sort();
+    const text = `There are ${ids.length} VMs named ${nameOrId}: ${ids.join(', ')}`;
+    throw new HoldfastError('conflict', text, { todo: 'Use the id instead of the name.' });
+  }
+  const view = named[0] ?? storage.vm(nameOrId as VmId);
+  if (view !== null) return view;
+  const [other] = alike;
+  const hint =
+    other === undefined ? {} : { todo: `Names are case-sensitive: there is ${other.name}.` };
+  throw new HoldfastError('unknown-vm', `There is no VM ${nameOrId}`, hint);
+}
+
+/** Whether the state of a VM's lock is known. If a majority of the voters is unreachable, another host may have taken
+ * the lock since. */
+function isLockKnown(context: HostContext, { vm, accessible }: VmView): boolean {
+  const { storage } = context;
+  if (accessible.accessible) return true;
+  return storage.accessibility([vm], 'namespace').get(vm)?.accessible === true;
+}
+
+function protectionOf(
+  context: HostContext,
+  view: VmView,
+  at: Place | null,
+  isServed: boolean,
+): ProtectionStatus {
+  const { ha } = context;
+  if (at === null && isServed) return { status: 'unprotected', reason: 'it is powered off' };
+  const reason = view.spec.protected ? unrecorded(view, at) : null;
+  if (reason !== null) return { status: 'pending', reason };
+  const known = ha.protectionStatus(view.vm);
+  // The protection state is in the same record as the lock.
+  const isUnknown =
+    known.status === 'unprotected' && view.spec.protected && !isLockKnown(context, view);
+  return isUnknown ? { status: 'unknown', reason: known.reason } : known;
+}
+
+/** Returns the holder of a VM's lock. A host that was removed from the cluster runs nothing, whatever the lock
+ * says. */
+function holderOf({ lock }: VmView, now: HaSnapshot): HaHostView | null {
+  return lock.holder === null ? null : (now.hosts.get(lock.holder) ?? null);
+}
+
+/** Describes a power-off that cannot be recorded at present; null if there is none. */
+function unrecorded({ accessible }: VmView, at: Place | null): string | null {
+  if (at?.guest.state !== 'stopping' || accessible.accessible) return null;
+  return `its power-off will be recorded when its objects are accessible again: ${accessible.text}`;
+}
+
+function noteOf(
+  view: VmView,
+  at: Place | null,
+  now: HaSnapshot,
+  served: string | null,
+): string | null {
+  if (view.lifecycle !== 'ready')
+    return view.lifecycle === 'creating' ? 'it is being created' : 'it is being removed';
+  const late = unrecorded(view, at);
+  if (late !== null) return late;
+  if (served !== null) return served;
+  if (view.repairedBy !== null && at === null) {
+    return `${view.repairedBy} is resyncing its disks; it can be started at any time`;
+  }
+  const waiting = now.waiting.get(view.vm);
+  if (waiting !== undefined) return waiting;
+  if (at?.guest.hung === true) return 'its guest is hung: no heartbeat and no disk I/O';
+  const accessible: Accessibility = view.accessible;
+  if (at !== null && view.detached.length > 0 && accessible.accessible) {
+    return `it is running without ${view.detached.join(', ')}, which will be attached when accessible`;
+  }
+  return accessible.accessible ? null : accessible.text;
 }

@@ -1,7 +1,7 @@
 // Sets a scenario's world up for time 0: all hosts are up, all VMs are created, and the powered-on ones run on their
 // hosts and are protected.
 
-import type { HostParts } from '../../host/create-host.ts';
+import type { HostParts } from '../../host/options.ts';
 import type { VmRequest } from '../../manager/api.ts';
 import { type HostId, hostId } from '../../model/ids.ts';
 import { type Timings, timings } from '../../model/limits.ts';

@@ -1,8 +1,9 @@
 // A simulated machine: its clock, its disks, its guests under their guards, and a daemon. The daemon can be killed,
 // frozen and restarted on its own, and dies with everything else on a power loss.
 
-import { createHost, type Host, type HostOptions, type HostParts } from '../../host/create-host.ts';
+import { createHost, type Host } from '../../host/create-host.ts';
 import type { Member } from '../../host/members.ts';
+import type { HostOptions, HostParts } from '../../host/options.ts';
 import type { Manager } from '../../manager/api.ts';
 import { basicCpuModels } from '../../model/cpu/cpu.ts';
 import type { DeviceClass } from '../../model/device.ts';
@@ -319,7 +320,7 @@ export class Machine {
     this.#start(process).then(
       (host) => {
         if (!process.isAlive) return;
-        this.host = { ...host, manager: this.#overheard(host.manager, process) };
+        this.host = Object.assign(host, { manager: this.#overheard(host.manager, process) });
         host.manager.onEvent((event) => this.#world.emitted(this, event));
       },
       (error: unknown) => {

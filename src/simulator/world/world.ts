@@ -2,8 +2,8 @@
 // and the seed determine everything that happens. Observers see all of it and may inject faults; the hosts do not know
 // of them.
 
-import type { HostParts } from '../../host/create-host.ts';
 import type { Member } from '../../host/members.ts';
+import type { HostParts } from '../../host/options.ts';
 import type { Manager } from '../../manager/api.ts';
 import { type Ballot, compareBallots } from '../../model/ballot.ts';
 import type { ClusterEvent } from '../../model/events.ts';

@@ -1,11 +1,18 @@
 // Reads and changes the backup schedules in the VMs' records.
 
-import { type Schedule, scheduleService, schedulesKey } from '../../../model/backup/schedule.ts';
+import {
+  type Schedule,
+  scheduleService,
+  schedulesKey,
+  stateOf,
+} from '../../../model/backup/schedule.ts';
 import { isError } from '../../../model/errors.ts';
 import type { VmId } from '../../../model/ids.ts';
 import { type JsonValue, sameJson } from '../../../model/json.ts';
 import { pause } from '../../../ports/clock.ts';
+import type { VmView } from '../../../storage/api/storage.ts';
 import type { HostContext } from '../../context/host.ts';
+import type { ScheduleInfo } from './api.ts';
 
 const attempts = 5;
 const retryAfterMs = 200;
@@ -57,4 +64,19 @@ export async function changeSchedule(
       await pause(clock, retryAfterMs);
     }
   }
+}
+
+export function scheduleInfos(
+  context: RecordsContext,
+  isWanted: (view: VmView) => boolean = () => true,
+): ScheduleInfo[] {
+  return readSchedules(context).flatMap(({ vm, schedule }) => {
+    const view = context.storage.vm(vm);
+    return view !== null && isWanted(view) ? infoOf(view, schedule, context.clock.wallTime()) : [];
+  });
+}
+
+export function infoOf({ vm, name }: VmView, schedule: Schedule, now: number): ScheduleInfo {
+  const { plannedAt: _, missedAt: __, ...shown } = schedule;
+  return { vm, vmName: name, ...shown, state: stateOf(schedule, now) };
 }

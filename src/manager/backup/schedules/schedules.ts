@@ -5,7 +5,6 @@ import {
   type Schedule,
   type ScheduleSettings,
   scheduleLimits,
-  stateOf,
 } from '../../../model/backup/schedule.ts';
 import { parseCalendar } from '../../../model/calendar/calendar.ts';
 import { HoldfastError } from '../../../model/errors.ts';
@@ -18,26 +17,11 @@ import { requireRepositories } from '../create/backup-job.ts';
 import type { BackupSchedules, ScheduleInfo } from './api.ts';
 import type { ScheduleContext } from './context.ts';
 import { onDutyHere } from './duty.ts';
-import { changeSchedule, readSchedules } from './records.ts';
+import { changeSchedule, infoOf, readSchedules, scheduleInfos } from './records.ts';
 import { Scheduler } from './scheduler.ts';
 
 /** So that the results of all runs still fit into one metadata value. */
 const maxPathBytes = 2048;
-
-export function scheduleInfos(
-  context: Pick<ScheduleContext, 'storage' | 'clock'>,
-  isWanted: (view: VmView) => boolean = () => true,
-): ScheduleInfo[] {
-  return readSchedules(context).flatMap(({ vm, schedule }) => {
-    const view = context.storage.vm(vm);
-    return view !== null && isWanted(view) ? infoOf(view, schedule, context.clock.wallTime()) : [];
-  });
-}
-
-function infoOf({ vm, name }: VmView, schedule: Schedule, now: number): ScheduleInfo {
-  const { plannedAt: _, missedAt: __, ...shown } = schedule;
-  return { vm, vmName: name, ...shown, state: stateOf(schedule, now) };
-}
 
 export function createSchedules(context: ScheduleContext, { routed }: Forwarding): BackupSchedules {
   new Scheduler(context).start();

@@ -1,7 +1,7 @@
 // Ends the planned operations of a run as an administrator would, and lists what migrations have left behind.
 
 import { createHa } from '../../../ha/ha.ts';
-import type { HostParts } from '../../../host/create-host.ts';
+import type { HostParts } from '../../../host/options.ts';
 import { hasEnded } from '../../../model/ha/migration.ts';
 import type { VmRunner } from '../../../runner/api.ts';
 import { ask } from '../../run/requests.ts';

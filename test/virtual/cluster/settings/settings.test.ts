@@ -3,10 +3,11 @@
 import { expect, it } from 'vitest';
 import {
   formatSettingsFile,
-  merged,
+  mergeRules,
   parseSettingsFile,
 } from '../../../../src/host/settings/entries.ts';
 import { hostId } from '../../../../src/model/ids.ts';
+import { merged } from '../../../../src/peer/replicated-map.ts';
 import { QuietCluster } from '../maintenance/fixture.ts';
 
 const on = { vms: true, disks: false };
@@ -52,7 +53,10 @@ it('agrees after a partition in which both sides wrote', async () => {
 it('reports a damaged file until an intact host has refilled it, with unknown kinds too', async () => {
   const cluster = await QuietCluster.started({ hosts: 3 });
   const entry = { kind: 'token', key: 't1', version: [7, 'host-9'], value: 'x', more: 1 } as const;
-  const intact = formatSettingsFile({ entries: merged(new Map(), [entry]), incomplete: false });
+  const intact = formatSettingsFile({
+    entries: merged(mergeRules, new Map(), [entry]),
+    incomplete: false,
+  });
   for (const machine of cluster.machines) {
     machine.crash();
     machine.virtual.settingsFile = machine.name === 'host-3' ? intact : intact.replace('t1', 't2');

@@ -1,0 +1,109 @@
+// The daemon's connections to other hosts: its two networks, the streams of migrations, and those of its I/O workers.
+
+import { HoldfastError } from '../model/errors.ts';
+import { installationOf, type Members } from '../platform/net/members.ts';
+import { TlsMigrationStreams } from '../platform/net/migration-streams.ts';
+import { createTlsTransport } from '../platform/net/tls-transport.ts';
+import type { HostPorts } from '../ports/ports.ts';
+import { type HostConfig } from './config.ts';
+import type { HostCredentials } from './host-credentials.ts';
+import { noteSuperseded } from './installation.ts';
+import type { JoinTokens } from './join-tokens.ts';
+import { defaultWorkerCount, IoThreads } from './workers/io-threads.ts';
+
+interface Daemon extends Pick<HostPorts, 'clock' | 'random' | 'log'> {
+  readonly config: HostConfig;
+  readonly members: Members;
+  readonly certificates: HostCredentials;
+  readonly tokens: JoinTokens;
+  readonly membersChanged: () => void;
+}
+
+export function createTransports(daemon: Daemon) {
+  const { config, members, certificates, clock, random, log, tokens, membersChanged } = daemon;
+  const credentials = certificates.current;
+  const migrations = new TlsMigrationStreams({ credentials, log, memberOf: members.get });
+  // Between two heartbeats a session may well be silent.
+  const idleTimeoutMs = Math.max(2000, 4 * config.timings.heartbeatIntervalMs);
+  const workers = openWorkers(daemon, idleTimeoutMs);
+  const network = (name: string, address: string) =>
+    createTlsTransport({
+      self: config.name,
+      network: name,
+      address,
+      credentials,
+      clock,
+      random,
+      log,
+      idleTimeoutMs,
+      installationOf: (other) => installationOf(members.get(other)),
+      onSuperseded(by) {
+        if (noteSuperseded(members, config.name, by)) membersChanged();
+      },
+      ...(name === 'storage' ? { onMigrationStream: migrations.accept.bind(migrations) } : {}),
+      ...(name === 'storage' && workers
+        ? { onWorkerConnection: workers.accept.bind(workers) }
+        : {}),
+      onJoin: async (request, ticket) => {
+        const before = JSON.stringify(members.all());
+        try {
+          return await tokens.accept(request, ticket);
+        } finally {
+          // A join that is refused in its last step has added the member, too.
+          if (JSON.stringify(members.all()) !== before) membersChanged();
+        }
+      },
+    });
+  const storageNetwork = network('storage', config.storage.address);
+  const haNetwork = network('HA', config.ha.address);
+  for (const user of [storageNetwork, haNetwork, migrations]) {
+    certificates.onChange((next) => user.setCredentials(next));
+  }
+  return { storageNetwork, haNetwork, migrations, workers };
+}
+
+function openWorkers(
+  { config, members, certificates, log }: Daemon,
+  idleTimeoutMs: number,
+): IoThreads | undefined {
+  const count = config.storage.workers ?? defaultWorkerCount();
+  if (count === 0 || config.kind === 'witness') return undefined;
+  return new IoThreads({
+    count,
+    log,
+    logLevel: config.log.level,
+    idleTimeoutMs,
+    credentials: () => certificates.current,
+    peer(host) {
+      const member = members.get(host);
+      if (member === undefined || member.removed) return null;
+      return { address: member.storageAddress, installation: installationOf(member) };
+    },
+  });
+}
+
+type Network = ReturnType<typeof createTlsTransport>;
+
+/** Rejects unless the host can listen on at least one of its two networks. */
+export async function listenOnNetworks(
+  config: HostConfig,
+  members: Members,
+  storageNetwork: Network,
+  haNetwork: Network,
+): Promise<void> {
+  // A host is still useful with one network down, so an address that it had before may be missing. A missing address
+  // that it never had is a configuration error.
+  const own = members.get(config.name);
+  const bound = [
+    await storageNetwork.listen({ waitForAddress: own?.storageAddress === config.storage.address }),
+    await haNetwork.listen({ waitForAddress: own?.haAddress === config.ha.address }),
+  ];
+  // A clone of the host on another machine would impersonate it, and take over the locks of its running VMs.
+  if (bound.every((address) => address === null)) {
+    const both = `${config.storage.address} and ${config.ha.address}`;
+    throw new HoldfastError(
+      'bad-request',
+      `This machine has neither address of ${config.name}, or cannot resolve their names: ${both}`,
+    );
+  }
+}

@@ -1,0 +1,202 @@
+// Builds the modules of a host, bottom up: networks, settings, store, runner, HA, manager. Nothing is started here.
+
+import { createHa } from '../ha/ha.ts';
+import type { ExportDisks } from '../manager/ceph/image-exports.ts';
+import { createDiskExporter } from '../manager/ceph/image-exports.ts';
+import type { HostContext } from '../manager/context/host.ts';
+import { loggingAs } from '../manager/context/host.ts';
+import { createManagerContext } from '../manager/context/manager.ts';
+import { withChains } from '../manager/disk/chain-export.ts';
+import { createEventLog } from '../manager/history/event-log.ts';
+import { ClusterHistory } from '../manager/history/history.ts';
+import { PlannedDowntime } from '../manager/maintenance/planned-downtime.ts';
+import { createManager } from '../manager/manager.ts';
+import { createPolicies } from '../manager/policy/policies.ts';
+import { loadLevels } from '../manager/settings/level-setting.ts';
+import { ClusterUpgrade } from '../manager/settings/upgrade.ts';
+import { thisBuild } from '../model/feature-level.ts';
+import type { HostPorts } from '../ports/ports.ts';
+import type { Runner } from '../runner/api.ts';
+import { ImageIndex } from '../runner/ceph/image-index.ts';
+import { Storages } from '../runner/ceph/storages.ts';
+import { createVmImages } from '../runner/ceph/vm-images.ts';
+import { createRunner } from '../runner/runner.ts';
+import { serveImage } from '../storage/export/image-export.ts';
+import { createLocalNbd } from '../storage/export/local-nbd.ts';
+import { createExportCopier } from '../storage/export/nbd/sparse-copy.ts';
+import { createStore, type Store } from '../storage/store.ts';
+import { Networks } from './networks.ts';
+import type { HostOptions, HostParts } from './options.ts';
+import { loadSettings } from './settings/local-copy.ts';
+import { GossipedSettings } from './settings/settings.ts';
+
+export type Base = Awaited<ReturnType<typeof openBase>>;
+
+/** The store, and what all modules above it share. */
+export async function openBase(ports: HostPorts, options: HostOptions, onLevelChange: () => void) {
+  const { name: self, members, build = thisBuild } = options;
+  const log = ports.log.child(self);
+  const events = createEventLog(self, ports.clock, log.child('events'));
+  const loaded = await loadLevels(options.levelFile, build, log);
+  const networks = new Networks(self, ports, members, log);
+  const settings = new GossipedSettings({
+    self,
+    members,
+    peers: networks.peers,
+    file: options.settingsFile,
+    loaded: await loadSettings(options.settingsFile, log),
+    clock: ports.clock,
+    timings: options.timings,
+    log: log.child('settings'),
+    requireLevel: (): void => upgrade.require(2, 'This setting'),
+  });
+  const storages = new Storages({
+    self,
+    settings,
+    clock: ports.clock,
+    ceph: ports.ceph,
+    emit: events.emit,
+    runsVms: options.kind !== 'witness',
+    hasRbdDriver: () => ports.guests.capabilities().hasRbdDriver === true,
+    imagesIn: (name): readonly string[] => images.of(name),
+  });
+  const common = {
+    self,
+    kind: options.kind,
+    cluster: options.cluster,
+    timings: options.timings,
+    socketPath: options.socketPath,
+    clock: ports.clock,
+    random: ports.random,
+    probe: ports.probe,
+    log,
+    events,
+    emit: events.emit,
+    settings,
+    members: () => members.list().map(({ name }) => name),
+  };
+  const storage: Store = await createStore({
+    ...common,
+    ...deviceOptions(ports, options),
+    peer: networks.storage,
+    members: () =>
+      members.list().map(({ name, kind, site = null }) => ({ host: name, kind, site })),
+    isRemoved: (host) => members.isRemoved(host),
+    images: createVmImages(storages, options.cluster, ports.clock, log.child('ceph')),
+    floor: loaded.floor,
+    build,
+    onRollback(error, note) {
+      void networks.storage.stop();
+      void note().then(() => ports.restart(`its store cannot be used: ${error.message}`));
+    },
+  });
+  const images = new ImageIndex(storage, ports.clock);
+  const upgrade: ClusterUpgrade = new ClusterUpgrade({
+    ...common,
+    build,
+    loaded,
+    store: storage,
+    peers: networks.peers,
+    file: options.levelFile,
+    log: log.child('upgrade'),
+    onChange: onLevelChange,
+  });
+  return { ...common, ports, options, networks, storages, storage, upgrade };
+}
+
+function deviceOptions(ports: HostPorts, options: HostOptions) {
+  const { diskClass, thresholds, spareAfterMs } = options;
+  return {
+    disk: ports.disk,
+    devices: ports.devices ?? [],
+    streams: ports.streams,
+    workers: ports.workers,
+    capacityBytes: options.capacityBytes,
+    ...(diskClass === undefined ? {} : { diskClass }),
+    ...(thresholds === undefined ? {} : { thresholds }),
+    ...(spareAfterMs === undefined ? {} : { spareAfterMs }),
+  };
+}
+
+export function createModules(
+  base: Base,
+  parts: HostParts,
+  host: Pick<HostContext, 'removeHost' | 'upSinceMs' | 'onStop'>,
+) {
+  const { ports, options, networks, upgrade, random, log } = base;
+  const { members } = options;
+  const peers = [networks.ha, networks.storage];
+  const level = () => upgrade.level;
+  const history: ClusterHistory = new ClusterHistory({
+    ...base,
+    peers,
+    level,
+    run: random.stream('history').id().slice(0, 16),
+    files: ports.history ?? null,
+    vm: (nameOrId) => manager.vm(nameOrId),
+    log: log.child('history'),
+  });
+  const runner = runnerOf(base);
+  const ha = (parts.createHa ?? createHa)({
+    ...base,
+    runner,
+    level,
+    peer: networks.ha,
+    log: log.child('ha'),
+    emit: (event) => base.events.add(event),
+  });
+  const policies = createPolicies({
+    ...base,
+    peers: networks.peers,
+    file: options.policyFile,
+    log: log.child('policies'),
+  });
+  host.onStop(() => policies.stop());
+  const context = createManagerContext({
+    ...ports,
+    ...base,
+    ...host,
+    random: random.stream('manager'),
+    peer: networks.ha,
+    storagePeer: networks.storage,
+    peers,
+    runner,
+    ha,
+    policies,
+    exportDisks: exporterOf(base, runner),
+    copyExport: createExportCopier(ports.streams),
+    isWitness: (name) => members.list().some((it) => it.name === name && it.kind === 'witness'),
+    isLastIssuer: (name) => members.isLastIssuer(name),
+    caKeyHolders: () => options.caKey?.holders() ?? null,
+  });
+  const downtime = new PlannedDowntime(loggingAs(context, 'maintenance'));
+  const { scheduleBackend } = parts;
+  const manager = createManager(context, { history, downtime, scheduleBackend });
+  return { history, runner, ha, downtime, diskServices: context.diskServices, manager };
+}
+
+function runnerOf(base: Base): Runner {
+  const { ports, networks, upgrade, log } = base;
+  return createRunner({
+    ...base,
+    guests: ports.guests,
+    serveImage: (wanted) => serveImage({ ...wanted, streams: ports.streams, log }),
+    nbd: createLocalNbd(ports.streams, log.child('nbd')),
+    scratchFiles: ports.scratchFiles,
+    peer: networks.storage,
+    requireLevel: (level, feature) => upgrade.require(level, feature),
+    log: log.child('runner'),
+  });
+}
+
+function exporterOf(base: Base, runner: Runner): ExportDisks {
+  const { ports, storage, socketPath } = base;
+  const log = base.log.child('disks');
+  const flat = createDiskExporter({
+    storage,
+    runner,
+    socketPath,
+    serveImage: (wanted) => serveImage({ ...wanted, streams: ports.streams, log }),
+  });
+  return withChains(flat, { storage, layerFormat: () => ports.guests.layerFormat });
+}

@@ -1,0 +1,63 @@
+import { createHa } from '../ha/ha.ts';
+import type { ScheduleBackend } from '../manager/backup/schedules/context.ts';
+import type { DeviceClass } from '../model/device.ts';
+import { type Build } from '../model/feature-level.ts';
+import type { HostKind } from '../model/host.ts';
+import type { HostId, VmId } from '../model/ids.ts';
+import type { Timings } from '../model/limits.ts';
+import type { SmallFile } from '../ports/small-file.ts';
+import type { FullnessThresholds } from '../storage/devices/fullness.ts';
+import { type MemberList } from './members.ts';
+
+export interface HostOptions {
+  readonly cluster: string;
+  readonly name: HostId;
+  readonly kind: HostKind;
+  readonly members: MemberList;
+  /** Absent: the hosts have no certificates. */
+  readonly caKey?: CaKeyStore;
+  readonly certificates?: CertificateStore;
+  /** Where this host keeps the named storage policies. */
+  readonly policyFile: SmallFile;
+  /** Where this host keeps the cluster's feature level. It must not be in the store, which may be emptied. */
+  readonly levelFile: SmallFile;
+  /** Where this host keeps the cluster settings. Like the level, they are outside the store. */
+  readonly settingsFile: SmallFile;
+  /** The release that this host runs; absent: this one. */
+  readonly build?: Build;
+  readonly timings: Timings;
+  readonly socketPath: (vm: VmId, disk: string) => string;
+  /** Class of the main device; absent: the default class. */
+  readonly diskClass?: DeviceClass;
+  /** Bytes of the main device that components may use; null: all. */
+  readonly capacityBytes: number | null;
+  /** The utilisation at which a device is reported, and at which it takes no new objects; absent: the defaults. */
+  readonly thresholds?: FullnessThresholds;
+  /** When the journal reserves its space on the main device. Absent: late, which spares short-lived hosts the writes. */
+  readonly spareAfterMs?: number;
+}
+
+/** Parts that can be replaced, to compare other HA strategies or to do without real backups. A daemon passes none. */
+export interface HostParts {
+  readonly createHa?: typeof createHa;
+  readonly scheduleBackend?: ScheduleBackend;
+}
+
+/** This host's copy of the key. */
+export interface CaKeyStore {
+  /** The members that have the key, by the member list. */
+  holders(): readonly HostId[];
+  /** Rejects with `unauthorized` if this host does not have the key. */
+  read(): Promise<string>;
+  /** Saves the key durably, and enters this host as a holder in the member list. */
+  install(key: string): Promise<void>;
+}
+
+/** This host's key and certificate. */
+export interface CertificateStore {
+  /** Certifies the key of a signing request for a member. Rejects if this host does not have the CA key. */
+  sign(host: HostId, request: string): Promise<string>;
+  /** Generates a key, has `certify` answer its signing request, saves both and uses them for new connections. Resolves
+   * with the SHA-256 fingerprint of the certificate. */
+  replace(certify: (request: string) => Promise<string>): Promise<string>;
+}
