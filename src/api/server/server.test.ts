@@ -1,11 +1,18 @@
-import { existsSync, lstatSync, mkdtempSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { existsSync, lstatSync, statSync, writeFileSync } from 'node:fs';
 import { request } from 'node:http';
 import { createServer } from 'node:net';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import type { TSchema } from 'typebox';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { FakeManager, silentLog } from '../../../test/machine/cli/fake-manager.ts';
+import { beforeEach, describe, expect, it, vi } from 'vitest';
+import { testFolder } from '../../../test/machine/cli/run-cli.ts';
+import {
+  eventListeners,
+  hostCommands,
+  type Served,
+  served,
+} from '../../../test/machine/cli/served-cluster.ts';
+import type { Manager } from '../../manager/api.ts';
 import { errorCatalogue, HoldfastError } from '../../model/errors.ts';
 import { limits } from '../../model/limits.ts';
 import {
@@ -16,67 +23,23 @@ import {
 import { compileCheck } from '../../schema/problems.ts';
 import { VmDetailSchema, VmInfoSchema } from '../../schema/vm/vm.ts';
 import { ApiError, createClient } from '../client/client.ts';
-import { type ApiServer, serveApi } from './server.ts';
 
 let folder: string;
 let socketPath: string;
-let manager: FakeManager;
-let server: ApiServer;
-let token: () => Promise<string>;
-
-const serve = (heartbeatMs = 20): Promise<ApiServer> =>
-  serveApi({
-    socketPath,
-    manager,
-    hostCommands: {
-      shareCaKey: async () => ({ added: [], holders: [] }),
-      rotateCertificate: async (host) => ({ host, certificateFingerprint: 'AB:CD' }),
-      createToken: () => token(),
-    },
-    log: silentLog,
-    heartbeatMs,
-  });
+let host: Served;
 
 beforeEach(async () => {
-  folder = mkdtempSync(join(tmpdir(), 'hf-api-'));
+  folder = testFolder();
   socketPath = join(folder, 'run', 'api.sock');
-  manager = new FakeManager();
-  token = async () => 'secret';
-  server = await serve();
-});
-afterEach(async () => {
-  await server.close();
-  rmSync(folder, { recursive: true, force: true });
+  host = await served(undefined, { socketPath, heartbeatMs: 20 });
 });
 
-interface Answer {
-  readonly status: number;
-  readonly body: { readonly code?: string; readonly message?: string; readonly todo?: string };
+async function send(method: string, path: string, body?: string, type?: string) {
+  const reply = await host.send(`${method} ${path}`, body, type);
+  return { status: reply.status, body: JSON.parse(reply.body) };
 }
 
-/** Without the client: what it would not send. */
-function send(
-  method: string,
-  path: string,
-  body?: string,
-  type = 'application/json',
-): Promise<Answer> {
-  return new Promise((resolve, reject) => {
-    const headers = body === undefined ? {} : { 'content-type': type };
-    const call = request({ socketPath, method, path, agent: false, headers }, (response) => {
-      let text = '';
-      response.on('data', (part) => (text += part));
-      response.on('end', () =>
-        resolve({ status: response.statusCode ?? 0, body: JSON.parse(text) }),
-      );
-    });
-    call.on('error', reject);
-    call.end(body);
-  });
-}
-
-const post = (path: string, body: unknown): Promise<Answer> =>
-  send('POST', path, JSON.stringify(body));
+const post = (path: string, body: unknown) => send('POST', path, JSON.stringify(body));
 
 const good = { name: 'web', memoryBytes: 2 ** 27, disks: [{ sizeBytes: 2 ** 28 }] };
 
@@ -87,34 +50,35 @@ describe('the socket', () => {
   });
 
   it('is gone after the end', async () => {
-    await server.close();
+    await host.server.close();
     expect(existsSync(socketPath)).toBe(false);
   });
 
   it('replaces one that a killed daemon left', async () => {
-    await server.close();
+    await host.server.close();
     await leaveStaleSocket(socketPath);
     expect(lstatSync(socketPath).isSocket()).toBe(true);
-    server = await serve();
+    await host.serve();
     expect((await send('GET', '/v1/hosts')).status).toBe(200);
   });
 
   it('does not replace one that answers', async () => {
-    await expect(serve()).rejects.toMatchObject({ code: 'conflict' });
+    await expect(host.serve()).rejects.toMatchObject({ code: 'conflict' });
     expect((await send('GET', '/v1/hosts')).status).toBe(200);
   });
 
   it('does not replace a file', async () => {
-    await server.close();
+    await host.server.close();
     writeFileSync(socketPath, 'precious');
-    await expect(serve()).rejects.toThrow(/is not a socket/);
+    await expect(host.serve()).rejects.toThrow(/is not a socket/);
     expect(statSync(socketPath).size).toBe(8);
   });
 
   it('has a path that Linux can hold', async () => {
-    await server.close();
-    socketPath = join(folder, 'x'.repeat(120));
-    await expect(serve()).rejects.toThrow(/at most 107/);
+    await host.server.close();
+    await expect(host.serve({ socketPath: join(folder, 'x'.repeat(120)) })).rejects.toThrow(
+      /at most 107/,
+    );
   });
 });
 
@@ -126,7 +90,8 @@ describe('routes', () => {
     ['/v1/vms/web', 'object', VmDetailSchema],
     ['/v1/recoveries', 'list', VmRecoverySchema],
   ])('GET %s answers an %s as its schema says', async (path, kind, schema) => {
-    manager.add('web');
+    await host.runVm('web', 'host-2');
+    await host.crash('host-2');
     const { status, body } = await send('GET', path);
     expect(status).toBe(200);
     const check = compileCheck(schema);
@@ -138,46 +103,39 @@ describe('routes', () => {
   it('creates, starts, stops and removes', async () => {
     const created = await post('/v1/vms', { ...good, policy: 'mirror', protected: false, cpus: 2 });
     expect(created.status).toBe(201);
-    const placed = { hosts: ['h1', 'h2', 'h3'], objectHosts: { namespace: ['h3', 'h1', 'h2'] } };
+    expect(created.body.spec).toMatchObject({ protected: false, cpus: 2 });
+    const placed = { policy: 'single', hosts: ['host-2'], objectHosts: { namespace: ['host-3'] } };
     expect((await post('/v1/vms', { ...good, name: 'db', ...placed })).status).toBe(201);
-    expect(manager.calls.pop()).toEqual(['createVm', { ...good, name: 'db', ...placed }]);
+    expect(host.manager.vm('db').objects.map(({ voters }) => voters)).toEqual([
+      ['host-3'],
+      ['host-2'],
+    ]);
     expect((await post('/v1/vms/web/start', { on: 'host-2' })).body).toMatchObject({
       host: 'host-2',
     });
+    const stopVm = vi.fn<Manager['stopVm']>(host.manager.stopVm.bind(host.manager));
+    host.manager.stopVm = stopVm;
+    expect((await post('/v1/vms/web/stop', { force: true })).body.power).toBe('off');
     expect((await send('POST', '/v1/vms/web/start')).status).toBe(200);
-    expect((await post('/v1/vms/web/stop', { force: true })).status).toBe(200);
-    expect((await post('/v1/vms/web/stop', {})).status).toBe(200);
+    expect((await post('/v1/vms/web/stop', {})).body.power).toBe('off');
+    expect(stopVm.mock.calls.map(([, { force }]) => force)).toEqual([true, false]);
     expect((await send('DELETE', '/v1/vms/web')).status).toBe(200);
-    expect(manager.calls).toEqual([
-      ['createVm', { ...good, policy: 'mirror', protected: false, cpus: 2 }],
-      ['startVm', 'web', { on: 'host-2' }],
-      ['startVm', 'web', {}],
-      ['stopVm', 'web', { force: true }],
-      ['stopVm', 'web', { force: false }],
-      ['removeVm', 'web'],
-    ]);
+    expect(host.manager.vms()).toMatchObject([{ name: 'db' }]);
   });
 
   it('makes tokens, where the host can', async () => {
-    expect(await createClient([socketPath]).createToken()).toBe('secret');
-    const elsewhere = await serveApi({
-      socketPath: join(folder, 'other.sock'),
-      manager,
-      hostCommands: {
-        shareCaKey: async () => ({ added: [], holders: [] }),
-        rotateCertificate: async (host) => ({ host, certificateFingerprint: 'AB:CD' }),
-        createToken: () => Promise.reject(new HoldfastError('unauthorized', 'No.')),
-      },
-      log: silentLog,
-    });
+    expect(await createClient([socketPath]).createToken()).toBe('join');
+    const createToken = () => Promise.reject(new HoldfastError('unauthorized', 'No.'));
+    const refusing = { hostCommands: { ...hostCommands, createToken } };
+    const elsewhere = await host.serve({ ...refusing, socketPath: join(folder, 'other.sock') });
     const sockets = [join(folder, 'none.sock'), elsewhere.socketPath];
-    expect(await createClient([...sockets, socketPath]).createToken()).toBe('secret');
+    expect(await createClient([...sockets, socketPath]).createToken()).toBe('join');
     await expect(createClient(sockets).createToken()).rejects.toMatchObject({ message: 'No.' });
-    await elsewhere.close();
-    token = () => Promise.reject(new HoldfastError('unauthorized', 'Do it on host-1.'));
+    await host.server.close();
+    await host.serve(refusing);
     expect(await send('POST', '/v1/hosts/tokens')).toMatchObject({
       status: 401,
-      body: { code: 'unauthorized', message: 'Do it on host-1.' },
+      body: { code: 'unauthorized', message: 'No.' },
     });
   });
 });
@@ -252,7 +210,7 @@ describe('bad requests are refused, with the key and what was expected', () => {
     expect(answer).toMatchObject({ status: 400, body: { code: 'bad-request' } });
     expect(answer.body.message).toMatch(message);
     expect(answer.body.todo).toBe('');
-    expect(manager.calls).toEqual([]);
+    expect(host.manager.vms()).toEqual([]);
   });
 
   it('names the mistyped key before the missing one, and several at once', async () => {
@@ -263,7 +221,7 @@ describe('bad requests are refused, with the key and what was expected', () => {
   });
 
   it('unknown keys of commands', async () => {
-    manager.add('web');
+    await host.addVm('web');
     expect((await post('/v1/vms/web/start', { host: 'a' })).body.message).toMatch(
       /unknown key `host`/i,
     );
@@ -301,14 +259,14 @@ describe("the manager's errors", () => {
     ['outcome-unknown', 504],
     ['guest-failed', 500],
   ] as const)('%s is status %i', async (code, status) => {
-    manager.failure = new HoldfastError(code, 'It is so.');
+    host.manager.createVm = () => Promise.reject(new HoldfastError(code, 'It is so.'));
     const answer = await post('/v1/vms', good);
     expect(answer).toMatchObject({ status, body: { code, message: 'It is so.' } });
     expect(answer.body.todo).toBe(errorCatalogue[code].todo);
   });
 
   it('a name in use', async () => {
-    manager.add('web');
+    await host.addVm('web');
     expect(await post('/v1/vms', good)).toMatchObject({
       status: 409,
       body: { code: 'name-in-use' },
@@ -326,7 +284,7 @@ describe("the manager's errors", () => {
   });
 
   it('anything else is internal, and does not end the server', async () => {
-    manager.failure = new TypeError('x is undefined');
+    host.manager.createVm = () => Promise.reject(new TypeError('x is undefined'));
     expect(await post('/v1/vms', good)).toMatchObject({ status: 500, body: { code: 'internal' } });
     expect((await send('GET', '/v1/hosts')).status).toBe(200);
   });
@@ -334,8 +292,9 @@ describe("the manager's errors", () => {
 
 describe('events', () => {
   it('come from the past, then live, and end with the server', async () => {
-    manager.happen('one');
-    manager.happen('two');
+    const listeners = eventListeners(host.manager);
+    host.emit('one');
+    host.emit('two');
     const texts: string[] = [];
     const lost: string[] = [];
     const stop = new AbortController();
@@ -347,25 +306,27 @@ describe('events', () => {
         stop.abort();
       },
     })) {
+      if (event.type !== 'vm.ready') continue;
       texts.push(event.text);
-      if (texts.length === 2) manager.happen('three');
-      if (texts.length === 3) void server.close();
+      if (texts.length === 2) host.emit('three');
+      if (texts.length === 3) void host.server.close();
     }
     expect(texts).toEqual(['one', 'two', 'three']);
     expect(lost).toEqual([`${socketPath}: the host ended the stream`]);
-    expect(manager.listeners.size).toBe(0);
+    expect(listeners.size).toBe(0);
   });
 
   it('go on after the daemon was restarted, none of them twice', async () => {
-    manager.happen('one');
+    host.emit('one');
     const texts: string[] = [];
     const stop = new AbortController();
     for await (const event of createClient([socketPath]).events({ signal: stop.signal })) {
+      if (event.type !== 'vm.ready') continue;
       texts.push(event.text);
       if (texts.length === 1) {
-        await server.close();
-        server = await serve();
-        manager.happen('two');
+        await host.server.close();
+        await host.serve();
+        host.emit('two');
       }
       if (texts.length === 2) stop.abort();
     }
@@ -373,14 +334,15 @@ describe('events', () => {
   });
 
   it('forgets a reader that left', async () => {
+    const listeners = eventListeners(host.manager);
     const stop = new AbortController();
     const reading = createClient([socketPath]).events({ signal: stop.signal });
-    manager.happen('one');
+    host.emit('one');
     await reading.next();
-    expect(manager.listeners.size).toBe(1);
+    expect(listeners.size).toBe(1);
     stop.abort();
     await reading.next();
-    await expect.poll(() => manager.listeners.size).toBe(0);
+    await expect.poll(() => listeners.size).toBe(0);
   });
 
   it('show signs of life', async () => {
@@ -410,10 +372,10 @@ describe('the client', () => {
     const stale = join(folder, 'stale.sock');
     await leaveStaleSocket(stale);
     const missing = join(folder, 'missing.sock');
-    const client = createClient([missing, stale, frozen, socketPath], { questionTimeoutMs: 100 });
-    expect((await client.cluster()).cluster).toBe('test');
+    const client = createClient([missing, stale, frozen, socketPath], { questionTimeoutMs: 500 });
+    expect((await client.cluster()).cluster).toBe('virtual');
     await client.call('POST /v1/vms', { body: good });
-    expect(manager.calls).toHaveLength(1);
+    expect(host.manager.vms()).toHaveLength(1);
     silent.close();
   });
 
@@ -426,12 +388,14 @@ describe('the client', () => {
   });
 
   it('asks for thousands of VMs by their names', async () => {
-    const names = Array.from({ length: 2_000 }, (_, index) => `web-server-${index}`);
-    for (const name of names) manager.add(name);
+    const names = [...Array<string>(2000).fill('database-server'), 'web'];
+    await host.addVm('web');
+    await host.addVm('database-server');
+    await host.run('vm metadata set backup last 1 web');
     const { values } = await createClient([socketPath]).call('GET /v1/metadata', {
       query: { service: 'backup', key: 'last', vms: names },
     });
-    expect(values).toHaveLength(2_000);
+    expect(values).toMatchObject([{ name: 'web', value: 1 }]);
   });
 
   it('understands a refusal of what does not even reach the API', async () => {
@@ -442,7 +406,8 @@ describe('the client', () => {
   });
 
   it('waits for a command for as long as the host works on it', async () => {
-    manager.delayMs = 1000;
+    const created = await host.manager.createVm(good);
+    host.manager.createVm = () => sleep(1000, created);
     const client = createClient([socketPath], { commandTimeoutMs: 500 });
     await expect(client.call('POST /v1/vms', { body: good })).resolves.toMatchObject({
       name: good.name,
@@ -450,16 +415,18 @@ describe('the client', () => {
   });
 
   it('never sends a command twice: without an answer its outcome is unknown', async () => {
-    await server.close();
-    server = await serve(60_000);
-    manager.delayMs = 300;
+    await host.server.close();
+    await host.serve({ heartbeatMs: 60_000 });
+    const created = await host.manager.createVm(good);
+    const createVm = vi.fn<Manager['createVm']>(() => sleep(300, created));
+    host.manager.createVm = createVm;
     const client = createClient([socketPath, socketPath], { commandTimeoutMs: 50 });
     const failed = await client
       .call('POST /v1/vms', { body: good })
       .catch((error: unknown) => error);
     expect(failed).toBeInstanceOf(ApiError);
     expect(failed).toMatchObject({ code: 'outcome-unknown' });
-    expect(manager.calls).toHaveLength(1);
+    expect(createVm).toHaveBeenCalledOnce();
   });
 });
 

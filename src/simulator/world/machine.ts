@@ -23,6 +23,7 @@ import type { GuestLaunch } from '../../ports/guests.ts';
 import type { Log, LogFields } from '../../ports/log.ts';
 import type { Point } from '../../ports/probe.ts';
 import type { SmallFile } from '../../ports/small-file.ts';
+import type { WebhookSender } from '../../ports/webhooks.ts';
 import type { VirtualCeph } from './ceph/ceph.ts';
 import { VirtualProvider } from './ceph/provider.ts';
 import type { Copies } from './copies/copies.ts';
@@ -171,6 +172,8 @@ export class Machine {
   history: VirtualHistoryFiles | null = null;
   /** The backup repositories of its next daemon, if a test has its own. */
   repositories: BackupRepositories | null = null;
+  /** Sends the webhooks of its next daemon, if a test has a receiver. */
+  webhookSender: WebhookSender | null = null;
   /** Content of the machine's policy file. */
   #policies: string | null = null;
   readonly #world: Surroundings;
@@ -507,6 +510,7 @@ export class Machine {
         guests: this.#hypervisor.driver(process),
         ceph: { connect: (access) => new VirtualProvider(world.ceph, name, process, access) },
         repositories: this.repositories ?? virtualRepositories(world.copies, this.streams, process),
+        ...(this.webhookSender && { webhookSender: this.webhookSender }),
         scratchFiles: virtualScratchFiles(this.disk),
         ...(this.history === null ? {} : { history: this.history.attach(process) }),
         restart: (reason) => {

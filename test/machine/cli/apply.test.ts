@@ -1,65 +1,22 @@
 // `holdfast apply` through a real API server, against the real manager of a cluster on virtual time.
 
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
-import { afterEach, beforeEach, expect, it } from 'vitest';
+import { beforeEach, expect, it } from 'vitest';
 import { stringify } from 'yaml';
-import { type ApiServer, serveApi } from '../../../src/api/server/server.ts';
-import type { Manager } from '../../../src/manager/api.ts';
 import { HoldfastError } from '../../../src/model/errors.ts';
-import type { Cluster } from '../../support/cluster.ts';
-import { threeHosts } from '../../virtual/cluster/vm/support.ts';
-import { silentLog } from './fake-manager.ts';
-import { type Outcome, runCaptured } from './run-cli.ts';
+import { type Served, served } from './served-cluster.ts';
 
-let folder: string;
-let cluster: Cluster;
-let manager: Manager;
-let server: ApiServer;
-/** Its creation fails after it was planned. */
-let doomed: string | null = null;
-/** What somebody else does when a VM has been created. */
-let meanwhile: (() => Promise<unknown>) | undefined;
-
+let host: Served;
 beforeEach(async () => {
-  folder = mkdtempSync(join(tmpdir(), 'hf-apply-'));
-  cluster = await threeHosts();
-  manager = cluster.machine('host-1').manager;
-  meanwhile = undefined;
-  const createVm: Manager['createVm'] = (request) =>
-    request.name === doomed
-      ? Promise.reject(new HoldfastError('unreachable', 'host-2 went down'))
-      : manager.createVm(request).then(async (created) => {
-          await meanwhile?.();
-          return created;
-        });
-  server = await serveApi({
-    socketPath: join(folder, 'api.sock'),
-    manager: { ...manager, createVm },
-    hostCommands: {},
-    log: silentLog,
-  });
-});
-afterEach(async () => {
-  await server.close();
-  rmSync(folder, { recursive: true, force: true });
+  host = await served();
 });
 
-/** Lets virtual time pass while the command runs. */
-async function cli(...args: string[]): Promise<Outcome> {
-  const running = runCaptured(['--socket', server.socketPath, ...args]);
-  for (;;) {
-    const outcome = await Promise.race([running, sleep(2)]);
-    if (outcome !== undefined) return outcome;
-    await cluster.run(20);
-  }
-}
+const cli = (...args: string[]) => host.run(args);
 
-function apply(vms: readonly object[], ...options: string[]): Promise<Outcome> {
-  writeFileSync(join(folder, 'vms.yaml'), vms.map((one) => stringify(one)).join('---\n'));
-  return cli('apply', '-f', join(folder, 'vms.yaml'), ...options);
+function apply(vms: readonly object[], ...options: string[]) {
+  const file = host.file('vms.yaml', vms.map((one) => stringify(one)).join('---\n'));
+  return cli('apply', '-f', file, ...options);
 }
 
 const vm = (name: string, keys = {}) => ({
@@ -68,7 +25,7 @@ const vm = (name: string, keys = {}) => ({
   disks: [{ size: '1MiB' }],
   ...keys,
 });
-const specs = () => manager.vms().map(({ spec }) => spec);
+const specs = () => host.manager.vms().map(({ spec }) => spec);
 const cloudInit = { userData: '#cloud-config\n' };
 
 it('creates, shows and makes changes, and then has nothing to do', async () => {
@@ -103,7 +60,7 @@ it('creates, shows and makes changes, and then has nothing to do', async () => {
   expect(out).toContain('  priority: high -> medium\n  after: db -> none\n');
   expect(specs()).toEqual(created);
   expect((await apply(second)).out).toMatch(/Updated VM web2\. Pending .*: memory, nic0, nic1/);
-  expect(manager.vm('web2').spec).toMatchObject({
+  expect(host.manager.vm('web2').spec).toMatchObject({
     memoryBytes: 128 * 2 ** 20,
     priority: 'medium',
     whenHung: 'leave',
@@ -130,7 +87,7 @@ it('grows a disk, and never shrinks one', async () => {
   const sized = (size: string) => apply([vm('web', { disks: [{ size }] })]);
   await sized('1MiB');
   expect((await sized('3MiB')).out).toContain('disk0.size: 1MiB -> 3MiB');
-  expect(manager.object('web/disk0').sizeBytes).toBe(3 * 2 ** 20);
+  expect(host.manager.object('web/disk0').sizeBytes).toBe(3 * 2 ** 20);
   expect((await sized('2MiB')).err).toContain('disk0 has 3MiB, and cannot shrink to 2MiB');
   const { out } = await cli('disk', 'resize', 'web/disk0', '+1MiB');
   expect(out).toBe('Resized web/disk0 from 3MiB to 4MiB.\n');
@@ -169,7 +126,7 @@ it('changes nothing if one definition is impossible', async () => {
 });
 
 it('plans new VMs together: their space and their MAC addresses', async () => {
-  const freeBytes = Math.min(...manager.hosts().map((host) => host.diskFreeBytes));
+  const freeBytes = Math.min(...host.manager.hosts().map((host) => host.diskFreeBytes));
   const disks = [{ sizeBytes: Math.floor((freeBytes * 0.6) / 4096) * 4096 }];
   const nics = [{ user: true, mac: '52:54:00:00:00:01' }];
   const large = { memoryBytes: 2 ** 27, disks, imports: true };
@@ -178,22 +135,26 @@ it('plans new VMs together: their space and their MAC addresses', async () => {
     ...one,
     name: `a${index}`,
   }));
-  const plans = await cluster.wait(manager.planVms(definitions));
+  const plans = await host.manager.planVms(definitions);
   expect(plans.map(({ action, refusals }) => refusals[0]?.code ?? action)).toEqual([
     ...['create', 'no-capacity', 'create', 'name-in-use'],
   ]);
 });
 
 it('goes on after a failure, and does the rest the next time', async () => {
-  mkdirSync(join(folder, 'vms'));
+  mkdirSync(join(host.folder, 'vms'));
   for (const name of ['b1', 'b2'])
-    writeFileSync(join(folder, `vms/${name}.yml`), stringify(vm(name)));
-  doomed = 'b1';
-  const failed = await cli('apply', '-f', join(folder, 'vms'));
+    writeFileSync(join(host.folder, `vms/${name}.yml`), stringify(vm(name)));
+  const createVm = host.manager.createVm.bind(host.manager);
+  host.manager.createVm = (request) =>
+    request.name === 'b1'
+      ? Promise.reject(new HoldfastError('unreachable', 'host-2 went down'))
+      : createVm(request);
+  const failed = await cli('apply', '-f', join(host.folder, 'vms'));
   expect(failed).toMatchObject({ status: 1, out: expect.stringContaining('1 created') });
   expect(failed.err).toContain('error: b1: host-2 went down');
-  doomed = null;
-  const again = await cli('apply', '-f', join(folder, 'vms'));
+  host.manager.createVm = createVm;
+  const again = await cli('apply', '-f', join(host.folder, 'vms'));
   expect(again).toMatchObject({
     status: 0,
     out: expect.stringContaining('1 created, 0 updated, 1 unchanged'),
@@ -202,9 +163,11 @@ it('goes on after a failure, and does the rest the next time', async () => {
 
 it('does not overwrite what was changed after its plan', async () => {
   await apply([vm('old')]);
-  meanwhile = () => manager.changeVm('old', { cpus: 3 });
+  const createVm = host.manager.createVm.bind(host.manager);
+  host.manager.createVm = (request) =>
+    host.manager.changeVm('old', { cpus: 3 }).then(() => createVm(request));
   const { status, err } = await apply([vm('new'), vm('old', { cpus: 2 })]);
-  expect([status, manager.vm('old').spec.cpus]).toEqual([1, 3]);
+  expect([status, host.manager.vm('old').spec.cpus]).toEqual([1, 3]);
   expect(err).toContain('VM old has changed since it was read');
 });
 

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { served } from './monitoring/served.ts';
+import { served } from './served-cluster.ts';
 
 it('creates a schedule, changes only what is given, and removes it', async () => {
   const { run } = await served();
@@ -10,7 +10,7 @@ it('creates a schedule, changes only what is given, and removes it', async () =>
   expect(
     (await schedule('set web --calendar 02:30 --to /b --key-file /k --keep-last 2 --keep-daily 7'))
       .out,
-  ).toContain('Next run: 2027-01-02 02:30 UTC.');
+  ).toContain('Next run: 2026-01-01 02:30 UTC.');
 
   const changed = await schedule('set web --keep-last 0 --keep-monthly 6 -o json');
   const { calendar, repository, keyFile, keep } = JSON.parse(changed.out);

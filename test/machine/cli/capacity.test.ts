@@ -1,49 +1,24 @@
 // The commands for capacity, through a real API server, on a cluster on virtual time.
 
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
 import { Value } from 'typebox/value';
-import { expect, it, onTestFinished } from 'vitest';
-import { serveApi } from '../../../src/api/server/server.ts';
+import { expect, it } from 'vitest';
 import { hostId } from '../../../src/model/ids.ts';
 import { BalancePlanSchema, WhatIfSchema } from '../../../src/schema/cluster/capacity.ts';
 import { ClusterStatusSchema } from '../../../src/schema/cluster/cluster.ts';
 import { Cluster } from '../../support/cluster.ts';
-import { silentLog } from './fake-manager.ts';
-import { runCaptured } from './run-cli.ts';
+import { served } from './served-cluster.ts';
 
 it('shows what failures would cost, guards the reserve and balances', async () => {
   const cluster = new Cluster({ hosts: 3, sites: ['east', 'east', 'west'] });
-  cluster.workload.intervalMs = 10_000;
-  await cluster.start();
-  const { manager } = cluster.machine('host-1');
+  const { manager, run, json } = await served(cluster);
   const hosts = cluster.machines.map(({ name }) => name);
   for (const [name, gibibytes] of Object.entries({ web: 1, db: 1, big: 8 })) {
     const size = { cpus: 4, memoryBytes: gibibytes * 2 ** 30, disks: [{ sizeBytes: 2 ** 22 }] };
-    await cluster.wait(manager.createVm({ name, hosts, protected: name !== 'web', ...size }));
-    if (gibibytes === 1) await cluster.wait(manager.startVm(name, { on: hostId('host-1') }));
+    await manager.createVm({ name, hosts, protected: name !== 'web', ...size });
+    if (gibibytes === 1) await manager.startVm(name, { on: hostId('host-1') });
     cluster.world.load(name).setCpuShare(0.75, cluster.world.time.now());
   }
   await cluster.run(21_000);
-
-  const folder = mkdtempSync(join(tmpdir(), 'hf-cli-'));
-  onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
-  const socketPath = join(folder, 'api.sock');
-  const hostCommands = {
-    createToken: async () => '',
-    shareCaKey: async () => ({ added: [], holders: [] }),
-  };
-  const server = await serveApi({ socketPath, manager, hostCommands, log: silentLog });
-  onTestFinished(() => server.close());
-  async function run(line: string) {
-    const outcome = runCaptured([...line.split(' '), '--socket', socketPath]);
-    const tick = () => new Promise<null>((resolve) => setTimeout(resolve, 1, null));
-    while ((await Promise.race([outcome, tick()])) === null) await cluster.run(50);
-    return outcome;
-  }
-  const json = async (line: string): Promise<unknown> =>
-    JSON.parse((await run(`${line} -o json`)).out);
 
   expect(await run('cluster what-if --check')).toMatchObject({
     status: 1,

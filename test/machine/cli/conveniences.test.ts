@@ -2,71 +2,59 @@
 
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { createServer } from 'node:net';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { text } from 'node:stream/consumers';
-import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
+import { describe, expect, it, onTestFinished } from 'vitest';
 import { parse, parseAllDocuments } from 'yaml';
 import { commandsOf, fullName, silentProgram } from '../../../scripts/reference/command-tree.ts';
-import { type ApiServer, serveApi } from '../../../src/api/server/server.ts';
 import { argumentKind } from '../../../src/cli/completion/value-kinds.ts';
 import { scanLine } from '../../../src/cli/syntax/scan-line.ts';
 import { compareNames } from '../../../src/manager/name-order.ts';
-import { newSnapshot } from '../../../src/model/snapshots/edits.ts';
-import { FakeManager, silentLog } from './fake-manager.ts';
 import { runCaptured } from './run-cli.ts';
+import { type Served, served, webVm } from './served-cluster.ts';
 
-const manager = new FakeManager();
-let folder: string;
-let context: string;
-let server: ApiServer;
-
-beforeAll(async () => {
-  folder = mkdtempSync(join(tmpdir(), 'hf-conveniences-'));
-  const socketPath = join(folder, 'api.sock');
-  server = await serveApi({ socketPath, manager, hostCommands: {}, log: silentLog });
-  context = join(folder, 'context');
-  writeFileSync(context, 'sockets: [dead.sock, api.sock]');
-});
-beforeEach(() => {
-  manager.calls.length = 0;
-  manager.known.clear();
-  for (const name of ['db', 'web']) manager.add(name);
-});
-afterAll(async () => {
-  await server.close();
-  rmSync(folder, { recursive: true, force: true });
-});
-
-const cli = (line: string, io = {}) =>
-  runCaptured(line.split(' '), { env: { HOLDFAST_CONTEXT: context }, ...io });
+/** Serves the VMs db and web. `cli` finds the host through a context file. */
+async function twoVms() {
+  const host = await served();
+  for (const name of ['db', 'web']) await host.addVm(name);
+  const env = { HOLDFAST_CONTEXT: host.file('context', 'sockets: [dead.sock, api.sock]') };
+  return { ...host, cli: (line: string, io = {}) => runCaptured(line.split(' '), { env, ...io }) };
+}
 
 describe('-o', () => {
-  it.each(['-o json vm list', 'vm -ojson list', 'vm list -o=json', 'vm ls --output=json'])(
-    'is taken in `%s`',
-    async (line) => {
+  it('is taken anywhere in the line', async () => {
+    const { cli } = await twoVms();
+    for (const line of [
+      '-o json vm list',
+      'vm -ojson list',
+      'vm list -o=json',
+      'vm ls --output=json',
+    ]) {
       expect(JSON.parse((await cli(line)).out)).toMatchObject([{ name: 'db' }, { name: 'web' }]);
-    },
-  );
+    }
+  });
 
   it('yaml has the fields of json, also for a YAML 1.1 reader', async () => {
+    const { cli } = await twoVms();
     const json = JSON.parse((await cli('vm show web -o json')).out);
     expect(json.power).toBe('off');
     expect(parse((await cli('vm show web -o yaml')).out, { version: '1.1' })).toEqual(json);
   });
 
   it('formats errors, also of a line that does not parse and after `disk serve`', async () => {
+    const { cli, folder } = await twoVms();
     expect(parse((await cli('vm lst -o yaml')).err).error.code).toBe('wrong-usage');
-    const { err } = await cli(`disk serve web/disk0 --socket ${folder}/nbd -o json`);
-    expect(JSON.parse(err).error.code).toBe('not-running');
+    const { err } = await cli(`disk serve gone/disk0 --socket ${folder}/nbd -o json`);
+    expect(JSON.parse(err).error.code).toBe('unknown-vm');
   });
 
   it('leaves the value of another option alone', async () => {
+    const { cli, manager } = await twoVms();
     await cli('vm create new --memory 1GiB --disk 1GiB --anti-affinity -old');
-    expect(manager.calls).toMatchObject([['createVm', { separate: '-old' }]]);
+    expect(manager.vm('new').spec.separate).toBe('-old');
   });
 });
 
@@ -77,7 +65,8 @@ it.each([
   ['vm restart', 'vm reboot'],
   ['vm shutdown', 'vm stop'],
 ])('`%s` is `%s`', async (alias, name) => {
-  expect(await cli(`${alias} --help`)).toEqual(await cli(`${name} --help`));
+  const help = (command: string) => runCaptured([...command.split(' '), '--help']);
+  expect(await help(alias)).toEqual(await help(name));
 });
 
 it('sorts names in natural order', () => {
@@ -87,37 +76,41 @@ it('sorts names in natural order', () => {
 
 describe('several VMs', () => {
   it('start in order and once each, whichever fails', async () => {
-    const { status, out, err } = await cli('vm start web gone db web');
+    const { cli } = await twoVms();
+    const { status, out, err } = await cli('vm start web gone db web --on host-2');
     expect(status).toBe(1);
     expect(out).toBe('VM web is running on host-2.\nVM db is running on host-2.\n');
     expect(err).toContain('error: gone: There is no VM gone');
   });
 
   it('give a list as JSON, where one VM gives an object', async () => {
+    const { cli, manager } = await twoVms();
+    await cli('vm start web db');
     const { status, out, err } = await cli('vm stop web gone db --force -o json');
     expect(status).toBe(1);
     expect(JSON.parse(out)).toMatchObject([{ name: 'web' }, { name: 'db' }]);
     expect(JSON.parse(err)).toMatchObject({ vm: 'gone', error: { code: 'unknown-vm' } });
-    expect(manager.calls).toContainEqual(['stopVm', 'db', { force: true }]);
+    expect(manager.vm('db').power).toBe('off');
+    await cli('vm start web');
     expect(JSON.parse((await cli('vm stop web -o json')).out)).toMatchObject({ name: 'web' });
   });
 });
 
 it('lists the disks of all VMs or of one, with those at paths', async () => {
-  const web = manager.add('web');
-  const disks = [...web.spec.disks, { name: 'disk1', path: '/mnt/a', format: 'raw' as const }];
-  manager.known.set('web', { ...web, spec: { ...web.spec, disks } });
+  const { cli, addVm } = await twoVms();
+  await addVm('app', { disks: [...webVm.disks, { path: '/mnt/a', format: 'raw' }] });
   const { out } = await cli('disk list');
-  expect(out).toMatch(/^db\/disk0 +256 MiB +1 failure +host-1,host-2 +yes +inaccessible /m);
-  expect(out).toMatch(/^web\/disk1 .* \/mnt\/a \(raw\)$/m);
-  expect(JSON.parse((await cli('disk ls web -o json')).out)).toMatchObject([
-    { vm: 'web', disk: 'disk0', kind: 'disk' },
-    { vm: 'web', disk: 'disk1', kind: 'path', state: null },
+  expect(out).toMatch(/^db\/disk0 +4 MiB +1 failure +host-1,host-2 +yes +ok$/m);
+  expect(out).toMatch(/^app\/disk1 .* \/mnt\/a \(raw\)$/m);
+  expect(JSON.parse((await cli('disk ls app -o json')).out)).toMatchObject([
+    { vm: 'app', disk: 'disk0', kind: 'disk' },
+    { vm: 'app', disk: 'disk1', kind: 'path', state: null },
   ]);
 });
 
 it('takes, lists, reverts to and removes snapshots, and fills in a name that is left out', async () => {
-  manager.add('app');
+  const { cli, cluster, runVm } = await twoVms();
+  await runVm('app');
   expect((await cli('snapshot revert app')).err).toContain('VM app has no snapshots');
   expect((await cli('snapshot create app')).out).toBe('Created snapshot snap1 of VM app.\n');
   const made = await cli('snapshot create app new --description tested -o json');
@@ -125,37 +118,35 @@ it('takes, lists, reverts to and removes snapshots, and fills in a name that is 
   expect((await cli('snapshot list app')).out).toMatch(
     /^snap1 .*\nnew .* ready +running +tested$/m,
   );
+  expect((await cli('disk list app')).out).toMatch(
+    /^app\/disk0-s\d .* writes after snapshot snap1$/m,
+  );
+  await cli('vm stop app');
   expect((await cli('snapshot remove app')).err).toContain('several snapshots: snap1, new');
   expect((await cli('snapshot revert app')).out).toBe('Reverted VM app to snapshot new.\n');
   expect(await cli('snapshot revert app snap1')).toMatchObject({ status: 1, out: '' });
   expect(await cli('snapshot revert app snap1 --remove-later')).toMatchObject({ status: 0 });
+  await cluster.run(15_000); // the later one is removed in the background
   expect((await cli('snapshot remove app')).out).toBe('Removed snapshot snap1 of VM app.\n');
 });
 
-it('lists a layer with the name of its snapshot', async () => {
-  const web = manager.add('web');
-  const layer = { ...web.spec.disks[0], name: 'disk0-s4', media: 'layer', snapshot: 4 };
-  const snapshot = newSnapshot(web.spec, {}, { id: 4, createdAtMs: 0, guest: 'off' });
-  const spec = { ...web.spec, disks: [...web.spec.disks, layer], snapshots: [snapshot] };
-  manager.known.set('web', { ...web, spec: spec as typeof web.spec });
-  expect((await cli('disk list web')).out).toMatch(
-    /^web\/disk0-s4 .* writes after snapshot snap1$/m,
-  );
-});
-
 it('--watch reports an error, and goes on until its output is closed', async () => {
+  const { cli, manager, addVm } = await twoVms();
   const closed = new AbortController();
   let shown = '';
+  let change: Promise<unknown> = Promise.resolve();
+  const showVm = manager.showVm.bind(manager);
+  manager.showVm = (name) => change.then(() => showVm(name));
   const { status } = await cli('vm show web --watch -o yaml', {
     closed: closed.signal,
     out(document: string) {
-      if (shown !== '') closed.abort();
+      if (shown === '') change = manager.removeVm('web');
+      else closed.abort();
       shown += document;
-      manager.known.delete('web');
     },
     err(document: string) {
       shown += document;
-      manager.add('web');
+      change = addVm('web');
     },
   });
   expect(status).toBe(0);
@@ -167,8 +158,11 @@ it('--watch reports an error, and goes on until its output is closed', async () 
 });
 
 describe('completion', () => {
-  async function offered(line: string): Promise<string> {
-    const { out, err, status } = await cli(`__complete -- ${line}`);
+  async function offered(
+    run: (line: string) => ReturnType<Served['run']>,
+    line: string,
+  ): Promise<string> {
+    const { out, err, status } = await run(`__complete -- ${line}`);
     expect({ err, status }).toEqual({ err: '', status: 0 });
     return out
       .replace(/^words\n|\t.*/g, '')
@@ -176,7 +170,7 @@ describe('completion', () => {
       .replaceAll('\n', ' ');
   }
 
-  it.each([
+  const offers = [
     ['v', 'vm'],
     ['_', ''],
     ['help cl', 'cluster'],
@@ -186,27 +180,33 @@ describe('completion', () => {
     ['vm list -o ', 'table json yaml'],
     ['vm shutdown ', 'db web'],
     ['vm start db --on host-1 ', 'web'],
-    ['vm start web --on ', 'host-1 host-2'],
+    ['vm start web --on ', 'host-1 host-2 host-3'],
     ['vm set web --after=db,', '--after=db,web'],
     ['vm metadata get a b w', 'web'],
     ['vm create ', ''],
     ['vm create a --disk from=', 'files'],
-    ['host show h', 'host-1 host-2'],
+    ['host show h', 'host-1 host-2 host-3'],
     ['disk export w', 'web/disk0'],
     ['disk export web/disk0 ', 'files'],
     ['disk set-policy web/disk0 m', 'mirror mirror-3'],
     ['disk serve --socket nbd.sock d', 'db/disk0'],
     ['completion ', 'bash zsh fish'],
-  ])('of `%s` offers `%s`', async (line, expected) => {
-    expect(await offered(line)).toBe(expected);
+  ] as const;
+
+  it('offers commands, options, values and names', async () => {
+    const { cli } = await twoVms();
+    for (const [line, expected] of offers) {
+      expect([line, await offered(cli, line)]).toEqual([line, expected]);
+    }
   });
 
   it('offers no names if the daemon is dead or frozen, or the context unreadable', async () => {
+    const { cli, folder } = await twoVms();
     const frozen = createServer((client) => client.resume()).listen(join(folder, 'frozen.sock'));
     onTestFinished(() => void frozen.close());
     await once(frozen, 'listening');
     for (const where of ['--socket=%/dead.sock', '--socket=%/frozen.sock', '--context=%/none']) {
-      expect(await offered(`${where.replace('%', folder)} vm show `)).toBe('');
+      expect(await offered(cli, `${where.replace('%', folder)} vm show `)).toBe('');
     }
   });
 
@@ -230,6 +230,7 @@ describe('completion', () => {
       'db,web',
     ],
   ])('works in bash after `%s`', async (line, words, current, expected) => {
+    const { cli } = await twoVms();
     const script = `${(await cli('completion bash')).out}
       exec 3<&0 4>&2
       holdfast() { echo "$*" >&4; cat <&3; }

@@ -1,34 +1,14 @@
-// `holdfast ha`, and the disks' part of `cluster balance`, against a real API server with a fake manager.
+// `holdfast ha`, and the disks' part of `cluster balance`.
 
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
-import { expect, it, onTestFinished } from 'vitest';
-import { serveApi } from '../../../src/api/server/server.ts';
-import { hostId } from '../../../src/model/ids.ts';
-import { FakeManager, silentLog } from './fake-manager.ts';
-import { runCaptured } from './run-cli.ts';
-
-async function served() {
-  const folder = mkdtempSync(join(tmpdir(), 'hf-cli-'));
-  onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
-  const socketPath = join(folder, 'api.sock');
-  const manager = new FakeManager();
-  const hostCommands = {
-    createToken: async () => '',
-    shareCaKey: async () => ({ added: [], holders: [] }),
-  };
-  const server = await serveApi({ socketPath, manager, hostCommands, log: silentLog });
-  onTestFinished(() => server.close());
-  const run = (line: string) => runCaptured([...line.split(' '), '--socket', socketPath]);
-  return { manager, run };
-}
+import { expect, it } from 'vitest';
+import { Cluster } from '../../support/cluster.ts';
+import { served, webVm } from './served-cluster.ts';
 
 it('disarms HA with an expiry, and arms it', async () => {
   const { run } = await served();
   expect((await run('ha disarm --for 31d')).status).toBe(2);
   expect((await run('ha disarm --for 0s')).status).toBe(2);
-  expect((await run('ha disarm --for 1h30m')).out).toContain('until 2026-01-31 13:30:00 UTC');
+  expect((await run('ha disarm --for 1h30m')).out).toMatch(/until 2026-01-01 01:30:0\d UTC/);
   expect((await run('ha status')).out).toMatch(/HA:? +disarmed/);
   expect(JSON.parse((await run('ha arm -o json')).out)).toMatchObject({
     armed: true,
@@ -46,20 +26,25 @@ it('sets the timing profile, and refuses an unknown one', async () => {
 });
 
 it('shows the plan for disks, and fails if one of its moves does', async () => {
-  const { manager, run } = await served();
-  const places = {
-    from: hostId('h1'),
-    fromDevices: ['main'],
-    to: hostId('h4'),
-    toDevices: ['ssd'],
+  const { cluster, manager, run, crash } = await served(new Cluster({ hosts: 4 }));
+  await crash('host-4');
+  for (const name of ['a', 'b', 'c']) await manager.createVm({ ...webVm, name });
+  const empty = cluster.machine('host-4');
+  await empty.boot();
+  await cluster.run(2000);
+  expect((await run('cluster balance')).out).toMatch(
+    /\w\/disk0 .* host-\d \(main\) +host-4 \(main\)/,
+  );
+  const apply = manager.diskBalancing.apply.bind(manager.diskBalancing);
+  manager.diskBalancing.apply = async () => {
+    const plan = await apply();
+    empty.crash();
+    await cluster.run(120_000); // until the move is given up
+    return plan;
   };
-  const moves = [{ disk: 'web/disk0', sizeBytes: 2 ** 30, ...places }];
-  const idle = { moves, isRunning: false, blocker: null, error: null };
-  manager.diskBalances = [idle, { ...idle, isRunning: true }, { ...idle, error: 'h4 is full' }];
-  expect((await run('cluster balance')).out).toMatch(/web\/disk0 .* h1 \(main\) +h4 \(ssd\)/);
   expect(await run('cluster balance --only disks --apply')).toMatchObject({
     status: 1,
-    err: expect.stringContaining('h4 is full'),
+    err: expect.stringMatching(/^error: .*host-4/m),
   });
   expect((await run('cluster balance --auto-disks on')).out).toBe(
     'Automatic balancing of disks is on.\n',

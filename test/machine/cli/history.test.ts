@@ -1,56 +1,45 @@
-// `holdfast events` and `vm timeline`, against a real API server and the history of one host.
+// `holdfast events` and `vm timeline`, while host-2 is down.
 
-import { mkdtempSync, rmSync } from 'node:fs';
 import { createServer } from 'node:http';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
-import { afterEach, beforeEach, expect, it, onTestFinished } from 'vitest';
+import { beforeEach, expect, it, onTestFinished } from 'vitest';
 import { createClient } from '../../../src/api/client/client.ts';
 import { exchange } from '../../../src/api/client/exchange.ts';
-import { type ApiServer, serveApi } from '../../../src/api/server/server.ts';
 import type { ClusterEvent } from '../../../src/model/events.ts';
 import { HistoryPageSchema, VmTimelineSchema } from '../../../src/schema/monitoring/history.ts';
 import { compileCheck } from '../../../src/schema/problems.ts';
-import { FakeManager, silentLog } from './fake-manager.ts';
-import { runCaptured } from './run-cli.ts';
+import { type Served, served } from './served-cluster.ts';
 
-let folder: string;
-let socketPath: string;
-let manager: FakeManager;
-let server: ApiServer;
+let host: Served;
+/** When the events of a test begin: after those of the cluster itself. */
+const zero = Date.UTC(2026, 0, 1, 0, 0, 20);
 
-const serve = () => serveApi({ socketPath, manager, hostCommands: {} as never, log: silentLog });
-const run = (line: string, io = {}) =>
-  runCaptured([...line.split(' '), '--socket', socketPath], io);
+const run = (line: string, io = {}) => host.run(line, io);
 const textsOf = (out: string) => out.match(/(?<="text":")[^"]*/g) ?? [];
 
 beforeEach(async () => {
-  folder = mkdtempSync(join(tmpdir(), 'hf-history-'));
-  socketPath = join(folder, 'api.sock');
-  manager = new FakeManager();
-  server = await serve();
-});
-afterEach(async () => {
-  await server.close();
-  rmSync(folder, { recursive: true, force: true });
+  host = await served();
+  await host.crash('host-2');
+  await host.cluster.run(30_000 - host.cluster.now());
 });
 
 it('prints events by time, type and number, over several pages, and names a missing host', async () => {
   const texts = Array.from({ length: 1200 }, (_, index) => `e${index}`);
-  for (const text of texts) manager.happen(text);
+  for (const [index, text] of texts.entries()) host.emit(text, { at: zero + index });
   const listed = async (options: string) => textsOf((await run(`events -o json ${options}`)).out);
-  expect(await listed('--since 1970-01-01')).toEqual(texts);
+  expect(await listed('--since 2026-01-01 --type vm')).toEqual(texts);
   expect(await listed('-n 1100')).toEqual(texts.slice(100));
   expect(await listed('--no-follow')).toEqual(texts.slice(1100));
-  const range = '--since 1970-01-01T01:00:00.005+01:00 --until 1970-01-01T00:00:00.007';
+  const range = '--since 2026-01-01T01:00:20.005+01:00 --until 2026-01-01T00:00:20.007';
   expect(await listed(`${range} --type vm,failover.started`)).toEqual(['e5', 'e6']);
   expect(await listed('--type failover')).toEqual([]);
   expect(await run('events -n 1')).toEqual({
     status: 0,
-    out: '1970-01-01 00:00:01.199  host-1      vm.ready              e1199\n',
+    out: '2026-01-01 00:00:21.199  host-1      vm.ready              e1199\n',
     err: 'Warning: host-2 does not answer. No copy of its events was found.\n',
   });
-  const page = await createClient([socketPath]).call('GET /v1/history', { query: { limit: 2 } });
+  const page = await createClient([host.socketPath]).call('GET /v1/history', {
+    query: { limit: 2 },
+  });
   expect(compileCheck(HistoryPageSchema)(page)).toEqual([]);
 });
 
@@ -67,38 +56,39 @@ it('refuses bad options and parameters', async () => {
   }
   expect((await run('events --type vm.start')).err).toContain('There is no event type "vm.start"');
   for (const query of ['?cursor=x', '?limit=1001', '?since=-1', '?vm=a&vm=b', '/stream?type=x']) {
-    const reply = exchange(socketPath, { method: 'GET', path: `/v1/history${query}` }, 5000);
+    const reply = exchange(host.socketPath, { method: 'GET', path: `/v1/history${query}` }, 5000);
     await expect(reply).rejects.toMatchObject({ code: 'bad-request' });
   }
 });
 
 it('follows across a restart of the API, without a gap or a repeat', async () => {
-  for (const text of ['zero', 'one']) manager.happen(text);
+  for (const text of ['zero', 'one']) host.emit(text);
   const closed = new AbortController();
   let out = '';
-  const running = run('events -o json -n 1 --follow', {
+  const running = run('events -o json -n 1 --type vm --follow', {
     closed: closed.signal,
     out: (text: string) => (out += text),
   });
-  await expect.poll(() => out).toContain('one');
-  await server.close();
-  manager.happen('two');
-  server = await serve();
-  await expect.poll(() => out).toContain('two');
-  manager.happen('three');
-  await expect.poll(() => out).toContain('three');
+  const later = () => host.cluster.run(200).then(() => out);
+  await expect.poll(later, { timeout: 20_000 }).toContain('one');
+  await host.server.close();
+  host.emit('two');
+  await host.serve();
+  await expect.poll(later, { timeout: 20_000 }).toContain('two');
+  host.emit('three');
+  await expect.poll(later, { timeout: 20_000 }).toContain('three');
   closed.abort();
   expect((await running).status).toBe(0);
   expect(textsOf(out).filter((text) => text !== 'zero')).toEqual(['one', 'two', 'three']);
 });
 
 it('follows a daemon of a release without history', async () => {
-  await server.close();
+  await host.server.close();
   const old = createServer(({ url }, response) => {
     if (url === '/v1/events') return void response.write('data: {"text":"old"}\n\n');
     const message = `There is no GET ${url} in this API.`;
     response.writeHead(404).end(JSON.stringify({ code: 'bad-request', message, todo: '' }));
-  }).listen(socketPath);
+  }).listen(host.socketPath);
   onTestFinished(() => void old.close());
   const closed = new AbortController();
   let out = '';
@@ -118,30 +108,22 @@ it('draws a timeline to scale, from the events of the target if the master has d
     [
       2000,
       'failover.detected',
-      { from: 'h9', epoch: 1, failedAt: 0, detectedAt: 2000, election: null },
+      { from: 'h9', epoch: 1, failedAt: zero, detectedAt: zero + 2000, election: null },
     ],
     [3000, 'failover.lockFree'],
     [3000, 'failover.waiting', { reason: 'storage' }],
     [4000, 'failover.accessible'],
     [4000, 'failover.placed'],
-    [5000, 'vm.started', { restart: { ...restart, master: 'h8', term: 2, at: 4000 } }],
+    [5000, 'vm.started', { restart: { ...restart, master: 'h8', term: 2, at: zero + 4000 } }],
     [6000, 'vm.ready'],
     [7000, 'vm.paused'],
     [7500, 'vm.resumed'],
   ];
   for (const [at, type, details] of steps) {
-    manager.past.push({
-      at,
-      host: 'host-1',
-      type,
-      vm,
-      vmName,
-      text: type,
-      details,
-    } as ClusterEvent);
+    host.emit(type, { at: zero + at, type, vm, vmName, details } as ClusterEvent);
   }
   expect((await run(`vm timeline ${vmName}`)).out).toBe(`\
-1970-01-01 00:00:00 UTC  Outage on h9: restarted on host-1, 6.0 s in all, downtime 5.0 s
+2026-01-01 00:00:20 UTC  Outage on h9: restarted on host-1, 6.0 s in all, downtime 5.0 s
   failover.detected
   detection            2.0 s  |##########                    |
   lease                1.0 s  |          #####               |
@@ -152,7 +134,7 @@ it('draws a timeline to scale, from the events of the target if the master has d
   Evidence of master h8 (term 2): its host was unreachable on both networks
   - h9 is silent
 
-1970-01-01 00:00:07 UTC  Outage on host-1: resumed on host-1, 500 ms in all, downtime 500 ms
+2026-01-01 00:00:27 UTC  Outage on host-1: resumed on host-1, 500 ms in all, downtime 500 ms
   vm.paused
   paused              500 ms  |##############################|
 

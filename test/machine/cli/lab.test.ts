@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { runCli } from '../../../src/cli/program.ts';
+import { runCaptured } from './run-cli.ts';
 
 let folder: string;
 beforeEach(() => {
@@ -12,19 +12,7 @@ beforeEach(() => {
 });
 afterEach(() => rmSync(folder, { recursive: true, force: true }));
 
-async function lab(...args: string[]) {
-  let out = '';
-  let err = '';
-  const status = await runCli(['lab', ...args], {
-    out: (text) => (out += text),
-    err: (text) => (err += text),
-    closed: new AbortController().signal,
-    errIsTerminal: false,
-    env: {},
-    style: (_format, text) => text,
-  });
-  return { status, out, err };
-}
+const lab = (...args: string[]) => runCaptured(['lab', ...args]);
 
 function file(text: string): string {
   const path = join(folder, 'scenario.yaml');

@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { runCli } from '../../../src/cli/program.ts';
+import { runCaptured } from './run-cli.ts';
 
 let folder: string;
 
@@ -19,19 +19,7 @@ function file(text: string): string {
   return path;
 }
 
-async function sim(...args: string[]) {
-  let out = '';
-  let err = '';
-  const status = await runCli(['sim', ...args], {
-    out: (text) => (out += text),
-    err: (text) => (err += text),
-    closed: new AbortController().signal,
-    errIsTerminal: false,
-    env: {},
-    style: (_format, text) => text,
-  });
-  return { status, out, err };
-}
+const sim = (...args: string[]) => runCaptured(['sim', ...args]);
 
 const hostDies = `
 name: A host dies

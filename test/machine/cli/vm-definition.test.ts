@@ -1,52 +1,24 @@
-// What `vm create` and `vm set` send for network cards, cloud-init and rules, from options and from files.
+// What `vm create` and `vm set` store for network cards, cloud-init and rules, from options and from files.
 
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
-import { afterEach, beforeEach, expect, it } from 'vitest';
-import { type ApiServer, serveApi } from '../../../src/api/server/server.ts';
-import { runCli } from '../../../src/cli/program.ts';
-import { FakeManager, silentLog } from './fake-manager.ts';
+import { beforeEach, expect, it, vi } from 'vitest';
+import type { Manager } from '../../../src/manager/api.ts';
+import { type Served, served } from './served-cluster.ts';
 
 const key =
   'ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIOMqqnkVzrm0SdG6UOoqKLsabgH5C9okWi0dh2l9GKJl a: "b" #c';
 const create = ['vm', 'create', 'web', '--memory', '1GiB', '--disk', '1GiB'];
-let folder: string;
-let manager: FakeManager;
-let server: ApiServer;
-
+let host: Served;
 beforeEach(async () => {
-  folder = mkdtempSync(join(tmpdir(), 'hf-definition-'));
-  manager = new FakeManager();
-  const socketPath = join(folder, 'api.sock');
-  server = await serveApi({ socketPath, manager, hostCommands: {}, log: silentLog });
-});
-afterEach(async () => {
-  await server.close();
-  rmSync(folder, { recursive: true, force: true });
+  host = await served();
 });
 
-async function cli(...args: string[]) {
-  const said = { out: '', err: '' };
-  const status = await runCli(['--socket', server.socketPath, ...args], {
-    out: (text) => (said.out += text),
-    err: (text) => (said.err += text),
-    closed: new AbortController().signal,
-    errIsTerminal: false,
-    env: {},
-    style: (_format, text) => text,
-  });
-  return { status, ...said };
-}
-
-function file(name: string, content: string | Buffer): string {
-  writeFileSync(join(folder, name), content);
-  return join(folder, name);
-}
+const cli = (...args: string[]) => host.run(args);
+const spec = (name = 'web') => host.manager.vm(name).spec;
+const voters = () => host.manager.object('web/disk0').voters;
 
 const expected = {
   nics: [
-    { bridge: 'br0', vlan: 7, model: 'e1000e', mtu: 9000 },
+    { bridge: 'br0', vlan: 7, model: 'e1000e', mtu: 1400 },
     { user: true, restrict: true, forwards: [{ hostPort: 2222, guestPort: 22 }] },
   ],
   cloudInit: {
@@ -58,19 +30,19 @@ const expected = {
 
 it('sends cards and cloud-init from options, with files as Windows saves them', async () => {
   const { status } = await cli(
-    ...[...create, '--nic', 'bridge=br0,vlan=7,model=e1000e,mtu=9000'],
+    ...[...create, '--nic', 'bridge=br0,vlan=7,model=e1000e,mtu=1400'],
     ...['--nic', 'user,forward=2222:22,restrict=yes'],
-    ...['--ssh-key', file('key.pub', Buffer.from(`\ufeff# mine\r\n${key}\r\n`, 'utf16le'))],
+    ...['--ssh-key', host.file('key.pub', Buffer.from(`\ufeff# mine\r\n${key}\r\n`, 'utf16le'))],
     ...['--ip', '192.0.2.50/24,gateway=192.0.2.1', '--ip', 'dhcp'],
-    ...['--user-data', file('first-boot', '\ufeff#!/bin/sh\r\necho é\r\n')],
+    ...['--user-data', host.file('first-boot', '\ufeff#!/bin/sh\r\necho é\r\n')],
   );
   expect(status).toBe(0);
-  expect(manager.calls).toEqual([['createVm', expect.objectContaining(expected)]]);
+  expect(spec()).toMatchObject(expected);
 });
 
 it('sends the same from a VM file, whose paths are relative to it', async () => {
-  file('key.pub', key);
-  file('first-boot', expected.cloudInit.userData);
+  host.file('key.pub', key);
+  host.file('first-boot', expected.cloudInit.userData);
   const cloudInit = {
     sshKeyFiles: ['key.pub'],
     userDataFile: 'first-boot',
@@ -83,8 +55,10 @@ it('sends the same from a VM file, whose paths are relative to it', async () => 
     nics: expected.nics,
     cloudInit,
   };
-  expect((await cli('vm', 'create', '-f', file('vm.yaml', JSON.stringify(vm)))).status).toBe(0);
-  expect(manager.calls).toEqual([['createVm', expect.objectContaining(expected)]]);
+  expect((await cli('vm', 'create', '-f', host.file('vm.yaml', JSON.stringify(vm)))).status).toBe(
+    0,
+  );
+  expect(spec()).toMatchObject(expected);
 });
 
 it.each([
@@ -103,9 +77,9 @@ it.each([
   [['--user-data', '#cloud-config\npackages: [vim\n'], 'is not valid YAML'],
 ])('refuses %j', async ([option, value], refusal) => {
   const isFile = option === '--ssh-key' || option === '--user-data';
-  const { status, err } = await cli(...create, option, isFile ? file('given', value) : value);
+  const { status, err } = await cli(...create, option, isFile ? host.file('given', value) : value);
   expect(err).toContain(refusal);
-  expect([status, manager.calls]).toEqual([2, []]);
+  expect([status, host.manager.vms()]).toEqual([2, []]);
 });
 
 it('does not let a file name control the terminal', async () => {
@@ -114,51 +88,53 @@ it('does not let a file name control the terminal', async () => {
 });
 
 it('sends all changes of `vm set` as one, and shows what is pending', async () => {
-  const web = manager.add('web');
-  manager.changeVm = async (...call) => {
-    manager.calls.push(call);
-    return { ...web, pending: [{ field: 'memoryBytes', active: 2 ** 26 }] };
-  };
+  await host.addVm('db');
+  await host.runVm('web', 'host-1', { after: ['db'], nics: [{ user: true }] });
+  const changeVm = vi.fn<Manager['changeVm']>(host.manager.changeVm.bind(host.manager));
+  host.manager.changeVm = changeVm;
   const { out } = await cli(
     ...['vm', 'set', 'web', '--memory', '128MiB', '--protected', 'no', '--unset', 'after'],
-    ...['--nic', 'nic1,bridge=br1', '--remove-nic', 'nic0', '--affinity', 'h1,h2,required=yes'],
+    ...[
+      '--nic',
+      'nic1,bridge=br1',
+      '--remove-nic',
+      'nic0',
+      '--affinity',
+      'host-1,host-2,required=yes',
+    ],
   );
   const change = {
     memoryBytes: 2 ** 27,
     protected: false,
     after: null,
     nics: { nic1: { bridge: 'br1' }, nic0: null },
-    affinity: { hosts: ['h1', 'h2'], required: true },
+    affinity: { hosts: ['host-1', 'host-2'], required: true },
   };
-  expect(manager.calls).toEqual([['web', change]]);
-  expect(out).toContain('\n  memory: 64MiB -> 128MiB\n');
+  expect(changeVm.mock.calls).toEqual([['web', change]]);
+  expect(out).toContain('\n  memory: 96MiB -> 128MiB\n');
 });
 
 const stored = { separate: 'front', readyWhen: 'heard', whenHung: 'leave' };
 const vmFile = (keys: string) =>
-  file('vm.yaml', `name: web\nmemory: 1GiB\ndisks: [{size: 1GiB}]\n${keys}\n`);
+  host.file('vm.yaml', `name: web\nmemory: 1GiB\ndisks: [{size: 1GiB}]\n${keys}\n`);
 
 it.each([
   ['--anti-affinity', '--storage-hosts'],
   ['--separate', '--hosts'],
 ])('`vm create %s %s` sends the stored names', async (group, hosts) => {
-  await cli(...create, group, 'front', hosts, 'h1');
-  expect(manager.calls.pop()?.[1]).toMatchObject({ separate: 'front', hosts: ['h1'] });
+  await cli(...create, group, 'front', hosts, 'host-3', '--policy', 'single');
+  expect([spec().separate, voters()]).toEqual(['front', ['host-3']]);
 });
 
 it.each([
   ['--anti-affinity', 'heartbeat', 'ignore'],
   ['--separate', 'heard', 'leave'],
 ])('`vm set %s` with %s and %s sends the stored names', async (group, ready, hung) => {
-  const web = manager.add('web');
-  manager.changeVm = async (...call: unknown[]) => {
-    manager.calls.push(call);
-    return web;
-  };
+  await host.addVm('web');
   await cli('vm', 'set', 'web', group, 'front', '--ready-when', ready, '--when-hung', hung);
-  expect(manager.calls.pop()?.at(-1)).toEqual(stored);
+  expect(spec()).toMatchObject(stored);
   await cli('vm', 'set', 'web', '--unset', group.slice(2));
-  expect(manager.calls.pop()?.at(-1)).toEqual({ separate: null });
+  expect(spec().separate).toBeUndefined();
 });
 
 it('options and files send the same placement rules', async () => {
@@ -167,34 +143,44 @@ it('options and files send the same placement rules', async () => {
     separateRequired: true,
     together: 'g',
     maxRestarts: 0,
-    affinity: { hosts: ['h1', 'h2'], ranks: { h1: 2 }, required: true, failback: true },
+    affinity: {
+      hosts: ['host-1', 'host-2'],
+      ranks: { 'host-1': 2 },
+      required: true,
+      failback: true,
+    },
   };
   const options = '--anti-affinity a --anti-affinity b,c --separate-required yes --together g';
-  const more = '--max-restarts 0 --affinity h1:2,h2,failback=yes,required=yes';
+  const more = '--max-restarts 0 --affinity host-1:2,host-2,failback=yes,required=yes';
   await cli(...create, ...`${options} ${more}`.split(' '));
-  expect(manager.calls.pop()?.[1]).toMatchObject(rules);
+  expect(spec()).toMatchObject(rules);
+  await cli('vm', 'remove', 'web');
   const { separate: antiAffinity, ...others } = rules;
   const keys = Object.entries({ antiAffinity, ...others }).map(
     ([name, value]) => `${name}: ${JSON.stringify(value)}`,
   );
   await cli('vm', 'create', 'other', '-f', vmFile(keys.join('\n')));
-  expect(manager.calls.pop()?.[1]).toMatchObject({ name: 'other', ...rules });
+  expect(spec('other')).toMatchObject(rules);
 });
 
-it.each(['h1:', 'h1:x', 'h1:1001', 'required=yes', 'h1,fallback=yes', 'h1,failback=maybe'])(
-  '`--affinity %s` is refused',
-  async (affinity) => {
-    expect((await cli(...create, '--affinity', affinity)).err).toContain('--affinity');
-    expect(manager.calls).toEqual([]);
-  },
-);
+it.each([
+  'host-1:',
+  'host-1:x',
+  'host-1:1001',
+  'required=yes',
+  'host-1,fallback=yes',
+  'host-1,failback=maybe',
+])('`--affinity %s` is refused', async (affinity) => {
+  expect((await cli(...create, '--affinity', affinity)).err).toContain('--affinity');
+  expect(host.manager.vms()).toEqual([]);
+});
 
 it.each([
-  'antiAffinity: front\nstorageHosts: [h1]\nreadyWhen: heartbeat\nwhenHung: ignore',
-  'separate: front\nhosts: [h1]\nreadyWhen: heard\nwhenHung: leave',
+  'antiAffinity: front\nstorageHosts: [host-3]\npolicy: single\nreadyWhen: heartbeat\nwhenHung: ignore',
+  'separate: front\nhosts: [host-3]\npolicy: single\nreadyWhen: heard\nwhenHung: leave',
 ])('a VM file with %j sends the stored names', async (keys) => {
   await cli('vm', 'create', '-f', vmFile(keys));
-  expect(manager.calls.pop()?.[1]).toMatchObject({ ...stored, hosts: ['h1'] });
+  expect([spec(), voters()]).toMatchObject([stored, ['host-3']]);
 });
 
 it('refuses a former name beside the current one, and never suggests it', async () => {
@@ -202,7 +188,7 @@ it('refuses a former name beside the current one, and never suggests it', async 
   expect(both).toMatchObject({ status: 2, err: expect.stringContaining('cannot be used with') });
   const inFile = await cli('vm', 'create', '-f', vmFile('antiAffinity: a\nseparate: b'));
   expect(inFile.err).toMatch(/:5: separate: is the former name of antiAffinity/);
-  expect(manager.calls).toEqual([]);
+  expect(host.manager.vms()).toEqual([]);
   const suggestions = [
     (await cli('vm', 'create', '-f', vmFile('typo: 1'))).err,
     (await cli('vm', 'create', '-f', vmFile('readyWhen: never'))).err,

@@ -1,56 +1,35 @@
-// `vm why` and `host why`, against a real API server with a fake manager.
+// `vm why` and `host why`.
 
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
-import { expect, it, onTestFinished } from 'vitest';
-import { serveApi } from '../../../src/api/server/server.ts';
+import { expect, it } from 'vitest';
 import { HoldfastError } from '../../../src/model/errors.ts';
-import { FakeManager, silentLog } from './fake-manager.ts';
-import { runCaptured } from './run-cli.ts';
-
-async function served() {
-  const folder = mkdtempSync(join(tmpdir(), 'hf-cli-'));
-  onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
-  const socketPath = join(folder, 'api.sock');
-  const manager = new FakeManager();
-  const hostCommands = {
-    createToken: async () => '',
-    shareCaKey: async () => ({ added: [], holders: [] }),
-  };
-  const server = await serveApi({ socketPath, manager, hostCommands, log: silentLog });
-  onTestFinished(() => server.close());
-  const run = (line: string) => runCaptured([...line.split(' '), '--socket', socketPath]);
-  return { manager, run };
-}
+import { served } from './served-cluster.ts';
 
 it('answers in the first line, and puts each command on a line of its own', async () => {
-  const { run } = await served();
+  const { cluster, run, json, runVm, crash } = await served();
+  await runVm('web', 'host-2');
+  expect((await run('vm list')).out).not.toContain('vm why');
+  for (const { virtual } of cluster.machines) {
+    virtual.startFailure = new HoldfastError('guest-failed', '\u001b[2Jit\nfailed');
+  }
+  await crash('host-2');
+  expect((await run('vm list')).out).toContain('`holdfast vm why NAME`');
   const { out, status } = await run('vm why web');
   const lines = out.split('\n');
   expect(status).toBe(0);
-  expect(lines[0]).toMatch(/^VM web is down: .*it.*failed\.$/);
+  expect(lines[0]).toMatch(/^VM web is down .*it.*failed\.$/);
   expect(out).not.toContain('\u001b');
-  expect(out).toMatch(/Since +2026-01-31 11:55:00 UTC \(5 min ago\)/);
+  expect(out).toMatch(/Since +2026-01-01 00:00:\d\d UTC \([\d.]+ s ago\)/);
   expect(lines).toContain('    holdfast vm stop web');
-  expect(out).toContain('h1 sees only a part of the cluster');
-  expect(JSON.parse((await run('vm why web -o json')).out)).toMatchObject({ reason: 'retry' });
+  expect(out).toContain('host-1 sees only a part of the cluster');
+  expect(await json('vm why web')).toMatchObject({ reason: 'retry' });
   expect((await run('vm why other')).status).toBe(1);
-  expect((await run('host why h2')).out).toMatch(/^h2 is down\.\n.*HA network +not seen by h1/s);
+  expect((await run('host why host-2')).out).toMatch(
+    /^host-2 is down.*HA network +not seen by host-1/s,
+  );
 });
 
 it('points to `vm why` when a start is refused', async () => {
-  const { manager, run } = await served();
-  await run('vm create web --memory 1GiB --disk 1GiB');
-  manager.startVm = () => Promise.reject(new HoldfastError('no-capacity', 'No host', { todo: '' }));
-  expect((await run('vm start web')).err).toContain('No host\n`holdfast vm why web` says more.\n');
-});
-
-it('points to `vm why` below the list only while a VM is held up', async () => {
-  const { manager, run } = await served();
-  await run('vm create web --memory 1GiB --disk 1GiB');
-  expect((await run('vm list')).out).not.toContain('vm why');
-  const vms = manager.vms();
-  manager.vms = () => vms.map((vm) => ({ ...vm, protection: { status: 'protected' } }));
-  expect((await run('vm list')).out).toContain('`holdfast vm why NAME`');
+  const { run, addVm } = await served();
+  await addVm('web', { memoryBytes: 2 ** 36 });
+  expect((await run('vm start web')).err).toContain('`holdfast vm why web` says more.\n');
 });

@@ -7,7 +7,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { serveUntilStopped } from '../../../src/daemon/serve.ts';
-import { FakeManager, silentLog } from '../cli/fake-manager.ts';
+import { SilentLog } from '../../support/silent-log.ts';
+import { hostCommands, startedManager } from '../cli/served-cluster.ts';
 
 test.runIf(process.getuid?.() === 0)('a host whose API socket finds no inode goes on', async () => {
   const place = mkdtempSync(join(tmpdir(), 'no-inodes-'));
@@ -16,12 +17,9 @@ test.runIf(process.getuid?.() === 0)('a host whose API socket finds no inode goe
   let isStopped = false;
   const ended = serveUntilStopped({
     restart: new Promise(() => {}),
-    manager: new FakeManager(),
-    hostCommands: {
-      shareCaKey: async () => ({ added: [], holders: [] }),
-      createToken: async () => '',
-    },
-    log: silentLog,
+    manager: await startedManager(),
+    hostCommands,
+    log: new SilentLog(),
     socketPath: join(place, 'api.sock'),
     stop: async () => {
       isStopped = true;

@@ -12,7 +12,7 @@ import { password, remoteHost } from './remote-host.ts';
 const patiently = { timeout: 10_000 };
 
 async function pipeline(paths: readonly string[]) {
-  const { url, ca, tokenOf, manager } = await remoteHost();
+  const { url, ca, tokenOf, listeners } = await remoteHost();
   const headers = `Host: host-1\r\nAuthorization: Bearer ${await tokenOf('viewer')}\r\n\r\n`;
   const port = Number(new URL(url).port);
   const socket = connect({ host: '127.0.0.1', port, ca, servername: 'host-1' });
@@ -20,16 +20,16 @@ async function pipeline(paths: readonly string[]) {
   let received = '';
   socket.on('error', () => {}).on('data', (chunk) => (received += String(chunk)));
   socket.write(paths.map((path) => `GET ${path} HTTP/1.1\r\n${headers}`).join(''));
-  return { socket, manager, received: () => received };
+  return { socket, listeners, received: () => received };
 }
 
 it('answers pipelined requests in turn, and keeps nothing of those that were left', async () => {
   const paths = ['/healthz', '/healthz', '/v1/events', '/v1/events', '/v1/events'];
-  const { socket, manager, received } = await pipeline(paths);
+  const { socket, listeners, received } = await pipeline(paths);
   await vi.waitFor(() => expect(received()).toContain(': live'), patiently);
   expect(received().match(/HTTP\/1.1 200/g)).toHaveLength(3);
   socket.destroy();
-  await vi.waitFor(() => expect(manager.listeners.size).toBe(0), patiently);
+  await vi.waitFor(() => expect(listeners.size).toBe(0), patiently);
 });
 
 it('closes a connection on which too many requests wait', async () => {
@@ -109,7 +109,6 @@ it('hides user data from viewers in a list that is sent in parts', async () => {
 it('records writes to an import once, and refuses them below feature level 2', async () => {
   const { call, manager, tokenOf, events } = await remoteHost();
   const [operator, viewer] = [await tokenOf('operator'), await tokenOf('viewer')];
-  Object.assign(manager, { upgrade: { require() {} } });
   const route = 'PUT /v1/imports/web/disks/disk0?offset=0';
   const upload = async (token: string) =>
     (await call(route, token, 'part', { 'content-type': 'application/octet-stream' })).body['code'];

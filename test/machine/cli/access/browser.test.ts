@@ -8,6 +8,7 @@ import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { expect, it } from 'vitest';
 import { accessLimits } from '../../../../src/model/settings/access.ts';
+import { webVm } from '../served-cluster.ts';
 import { password, remoteHost } from './remote-host.ts';
 
 const login = 'POST /v1/browser-session';
@@ -93,12 +94,11 @@ it('serves only the files of the web UI, with a content security policy', async 
 });
 
 it('hides user data from viewers', async () => {
-  const { call, manager, tokenOf } = await remoteHost();
+  const { call, tokenOf } = await remoteHost();
   const operator = await tokenOf('operator');
-  const disks = [{ sizeBytes: 2 ** 30 }];
-  await call('POST /v1/vms', operator, { name: 'web', memoryBytes: 2 ** 30, disks });
-  const vm = { ...manager.vm('web'), cloudInit: { userData: 'secret' } };
-  Object.assign(manager, { vm: () => vm, showVm: async () => vm });
-  expect((await call('GET /v1/vms/web', await tokenOf('viewer'))).body['cloudInit']).toEqual({});
-  expect((await call('GET /v1/vms/web', operator)).body['cloudInit']).toEqual(vm.cloudInit);
+  const cloudInit = { userData: '#!/bin/sh\necho secret' };
+  await call('POST /v1/vms', operator, { ...webVm, cloudInit });
+  const seen = async (token: string) => JSON.stringify((await call('GET /v1/vms/web', token)).body);
+  expect(await seen(await tokenOf('viewer'))).toContain('"cloudInit":{}');
+  expect(await seen(operator)).toContain('echo secret');
 });

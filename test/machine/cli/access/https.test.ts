@@ -116,7 +116,7 @@ it('refuses an operator whatever reaches the host', async () => {
   ] as const) {
     expect([body, (await call(route, operator, body)).status]).toEqual([body, 403]);
   }
-  expect(manager.calls).toEqual([]);
+  expect(manager.vms()).toEqual([]);
   const nics = [{ bridge: 'br0' }, { user: true, restrict: true }];
   expect((await call('POST /v1/vms', operator, { ...vm, boot: 'disk', nics })).status).toBe(201);
   expect((await call('POST /v1/vms', admin, { ...atPath, name: 'db' })).status).toBe(201);
@@ -136,7 +136,7 @@ it('authenticates the console upgrade', async () => {
 it.each(['revoked', 'expired', 'demoted', 'removed', 'changed password', 'turned off'] as const)(
   'ends open streams with their credential: %s',
   async (reason) => {
-    const { access, call, send, tokenOf, manager, time } = await remoteHost();
+    const { access, call, send, tokenOf, manager, listeners, time } = await remoteHost();
     withDisplay(manager);
     const token = await tokenOf('operator');
     const [, display] = await once(
@@ -154,7 +154,7 @@ it.each(['revoked', 'expired', 'demoted', 'removed', 'changed password', 'turned
       'turned off': () => access.setEnabled(false),
     }[reason]();
     await Promise.all(reason === 'demoted' ? ends.slice(0, 1) : ends);
-    await vi.waitFor(() => expect(manager.listeners.size).toBe(reason === 'demoted' ? 1 : 0));
+    await vi.waitFor(() => expect(listeners.size).toBe(reason === 'demoted' ? 1 : 0));
   },
 );
 

@@ -98,8 +98,7 @@ it("reaches an import's disks through HTTPS", async () => {
   let finish = (): void => {};
   const done = new Promise<void>((resolve) => (finish = resolve));
   const work = { vm: id, disks: [{ name: 'disk0', socket }], done, finish, abort() {} };
-  Object.assign(manager, { importVm: async () => work, vm: () => ({ name: 'web' }) });
-  Object.assign(manager, { upgrade: { require() {} } });
+  Object.assign(manager, { importVm: async () => ({ ...work, writtenBytes: () => 0 }) });
   registerRemote(url, { ca, token: await tokenOf('operator') });
   const created = await importVm(
     url,

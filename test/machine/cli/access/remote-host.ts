@@ -1,16 +1,12 @@
-// A real API server with a fake manager, on a Unix socket and on an HTTPS port of loopback.
+// A served cluster with an HTTPS port on loopback. Its users are kept apart from the cluster, on a clock that tests set.
 
 import { once } from 'node:events';
-import { mkdtempSync, rmSync } from 'node:fs';
 import type { IncomingHttpHeaders, IncomingMessage } from 'node:http';
 import { request } from 'node:https';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
-import { onTestFinished } from 'vitest';
 import { createClient } from '../../../../src/api/client/client.ts';
 import type { HttpsOptions } from '../../../../src/api/server/access/https-listener.ts';
-import { serveApi } from '../../../../src/api/server/server.ts';
 import { createAccess } from '../../../../src/manager/access/access.ts';
 import type { ClusterEvent } from '../../../../src/model/events.ts';
 import { hostId } from '../../../../src/model/ids.ts';
@@ -19,7 +15,8 @@ import { createAuthority, createHostRequest, signHost } from '../../../../src/pl
 import { createRandom } from '../../../../src/platform/random.ts';
 import { createSecrets } from '../../../../src/platform/secrets.ts';
 import { memorySettings } from '../../../support/memory-settings.ts';
-import { FakeManager, silentLog } from '../fake-manager.ts';
+import { testFolder } from '../run-cli.ts';
+import { eventListeners, served } from '../served-cluster.ts';
 
 export const password = 'correct horse battery';
 
@@ -41,10 +38,8 @@ export async function remoteHost({
   isOff = false,
   ...https
 }: Partial<HttpsOptions> & { readonly isOff?: boolean } = {}) {
-  const folder = mkdtempSync(join(tmpdir(), 'hf-remote-'));
-  const socketPath = join(folder, 'api.sock');
+  const folder = testFolder();
   const credentials = await hostCredentials();
-  const manager = new FakeManager();
   const settings = memorySettings();
   const events: ClusterEvent[] = [];
   const time = { ms: Date.UTC(2026, 0, 31, 12) };
@@ -58,15 +53,7 @@ export async function remoteHost({
     level: () => 2,
     addEvent: (event) => events.push(event),
   });
-  const server = await serveApi({
-    socketPath,
-    manager,
-    log: silentLog,
-    hostCommands: {
-      createToken: async () => 'join',
-      shareCaKey: async () => ({ added: [], holders: [] }),
-      rotateCertificate: async (host: string) => ({ host, certificateFingerprint: 'AB:CD' }),
-    },
+  const { manager, socketPath } = await served(undefined, {
     remote: {
       host: 'host-1',
       access,
@@ -81,10 +68,6 @@ export async function remoteHost({
         ...https,
       },
     },
-  });
-  onTestFinished(async () => {
-    await server.close();
-    rmSync(folder, { recursive: true, force: true });
   });
   const local = createClient([socketPath]);
   if (!isOff) await access.setEnabled(true);
@@ -111,6 +94,7 @@ export async function remoteHost({
     folder,
     socketPath,
     manager,
+    listeners: eventListeners(manager),
     settings,
     events,
     time,

@@ -1,9 +1,28 @@
 // The real API server on the managers of a simulated cluster: conditions, retries, pages and tasks.
 
+import type { InjectOptions } from 'fastify';
 import { expect, it } from 'vitest';
-import { servedCluster, webVm as vm } from './served-cluster.ts';
+import type { App } from '../../../../src/api/server/app.ts';
+import { Cluster } from '../../../support/cluster.ts';
+import { appOf, settle, webVm } from '../served-cluster.ts';
 
 const key = { 'idempotency-key': 'one' };
+
+const vm = webVm;
+
+async function servedCluster() {
+  const cluster = new Cluster({ hosts: 3 });
+  await cluster.start();
+  const apps: App[] = [];
+  function send(host: number, route: string, payload?: object, headers = {}) {
+    const [method, url] = route.split(' ');
+    apps[host] ??= appOf(cluster.machines[host]!);
+    return apps[host].inject({ method, url, payload, headers } as InjectOptions);
+  }
+  const settled = <Result>(work: Promise<Result>) => settle(cluster, work);
+  const call = (...args: Parameters<typeof send>) => settled(send(...args));
+  return { cluster, send, settled, call };
+}
 
 it('lets one of two changes with the same ETag through, on different hosts', async () => {
   const { send, settled, call } = await servedCluster();

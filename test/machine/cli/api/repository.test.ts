@@ -7,7 +7,7 @@ import type { JsonValue } from '../../../../src/model/json.ts';
 import { hasTaskEnded, type Task } from '../../../../src/model/operations/task.ts';
 import type { BackupRepositories, NbdDisk } from '../../../../src/ports/backup-repositories.ts';
 import { Cluster } from '../../../support/cluster.ts';
-import { appOf, settle, webVm } from './served-cluster.ts';
+import { appOf, settle, webVm } from '../served-cluster.ts';
 
 const idOf = (day: number): string => `2027010${day}-020000-0000000${day}`;
 

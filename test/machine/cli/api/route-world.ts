@@ -12,10 +12,10 @@ import { csrfHeader } from '../../../../src/schema/protocol.ts';
 import { cephDefinition } from '../../../../src/simulator/world/ceph/ceph.ts';
 import { Cluster } from '../../../support/cluster.ts';
 import { SeededRandom } from '../../../support/seeded-random.ts';
+import { SilentLog } from '../../../support/silent-log.ts';
 import { hostCredentials, password } from '../access/remote-host.ts';
-import { silentLog } from '../fake-manager.ts';
+import { appOf, settle, webVm } from '../served-cluster.ts';
 import type { Hints } from './schema-values.ts';
-import { appOf, settle, webVm } from './served-cluster.ts';
 
 const hosts = ['host-1', 'host-2', 'host-3', 'host-4'];
 /** The simulated hosts have no sender of webhooks, and their paths are not this machine's. */
@@ -117,7 +117,7 @@ export class RouteWorld {
     };
     this.app = appOf(machine, (app) => {
       const options = { host: machine.name, access, https, hostUrls: () => [] };
-      const remote = addRemoteAccess(app, options, machine.manager, silentLog);
+      const remote = addRemoteAccess(app, options, machine.manager, new SilentLog());
       remote.start();
       onTestFinished(() => remote.close());
     });

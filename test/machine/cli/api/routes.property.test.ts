@@ -6,9 +6,9 @@ import { text } from 'node:stream/consumers';
 import type { InjectOptions } from 'fastify';
 import { expect, it } from 'vitest';
 import { SeededRandom } from '../../../support/seeded-random.ts';
+import { settle } from '../served-cluster.ts';
 import { RouteWorld } from './route-world.ts';
 import { fits, oddTexts, type Schema, Values } from './schema-values.ts';
-import { settle } from './served-cluster.ts';
 
 interface Described {
   readonly content?: Record<string, { readonly schema?: Schema } | undefined>;

@@ -2,13 +2,8 @@
 
 import { readFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
-import { definitionRoutes } from '../../../../src/api/routes/vm/definitions.ts';
-import { createApp } from '../../../../src/api/server/app.ts';
-import { bindRoutes } from '../../../../src/api/server/bind.ts';
-import { definitionHandlers } from '../../../../src/api/server/vm/definition-handlers.ts';
 import { type Conversion, convertDefinition } from '../../../../src/import/convert.ts';
-import type { Manager } from '../../../../src/manager/api.ts';
-import { silentLog } from '../fake-manager.ts';
+import { served } from '../served-cluster.ts';
 
 const fixture = (name: string): string =>
   readFileSync(new URL(`fixtures/${name}`, import.meta.url), 'utf8');
@@ -141,13 +136,10 @@ it('keeps a named CPU model and each flag only if every host has it', () => {
 });
 
 it('reads the default size of an OVF from VMware, through the API too', async () => {
-  const app = createApp(silentLog);
-  const manager = { upgrade: { level: 3 }, hosts: () => [] } as unknown as Manager;
-  bindRoutes<typeof definitionRoutes>(app, manager, definitionHandlers(manager));
+  const { send } = await served();
   const payload = { definition: vmware, networks: { 'VM Network': 'br0' } };
-  const conversion: Conversion = (
-    await app.inject({ method: 'POST', url: '/v1/conversions', payload })
-  ).json();
+  const reply = await send('POST /v1/conversions', JSON.stringify(payload));
+  const conversion: Conversion = JSON.parse(reply.body);
   expect(conversion.vm).toEqual({
     name: 'Buro-Mail',
     memoryBytes: 2 ** 29,

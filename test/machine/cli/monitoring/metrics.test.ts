@@ -5,8 +5,9 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { parse } from 'yaml';
-import { FakeManager } from '../fake-manager.ts';
-import { served } from './served.ts';
+import { hostId } from '../../../../src/model/ids.ts';
+import { Cluster } from '../../../support/cluster.ts';
+import { served } from '../served-cluster.ts';
 
 const root = join(import.meta.dirname, '../../../..');
 const read = (path: string): string => readFileSync(join(root, path), 'utf8');
@@ -26,67 +27,60 @@ function promtool(args: readonly string[], input = '') {
   return status === 0 ? 'accepted' : `${error?.message ?? ''}${stdout}${stderr}`;
 }
 
-async function scrape(manager = new FakeManager()): Promise<string> {
-  await manager.webhooks.create({ name: 'chat', url: 'http://127.0.0.1/', events: ['*'] });
-  const key = `AQ${'A'.repeat(36)}==`;
-  await manager.storages.add({ name: 'fast', conf: 'mon_host = a', pool: 'vms', user: 'u', key });
-  await manager.createVm({ name: 'web', memoryBytes: 2 ** 30, disks: [] });
-  const settings = { calendar: 'daily', repository: '/mnt/backup' };
-  await manager.backupSchedules.set('web', 'nightly', settings);
-  const snapshot = await manager.monitoring.snapshot();
-  const storages = [{ name: 'fast', state: 'ok' }] as const;
-  manager.monitoring.snapshot = async () => ({
-    ...snapshot,
-    status: { ...snapshot.status, storages },
-  });
-  const { type, body } = await (await served(manager)).get('/metrics');
+/** The metrics of a host that has one of everything, and has restarted a VM. */
+async function scrape(): Promise<string> {
+  const { cluster, manager, runVm, crash, send } = await served(
+    new Cluster({ hosts: 3, ceph: true }),
+  );
+  await manager.webhooks.create({ name: 'chat', url: 'http://hook.invalid/', events: ['*'] });
+  await cluster.addCeph();
+  await runVm('web', 'host-2', { affinity: { hosts: [hostId('host-1')], required: false } });
+  await manager.backupSchedules.set('web', 'nightly', { calendar: 'daily', repository: '/backup' });
+  await crash('host-2');
+  cluster.world.load('web').setCpuShare(0.5, cluster.world.time.now());
+  await cluster.run(3000);
+  cluster.world.load('web').setCpuShare(0, cluster.world.time.now());
+  const { type, body } = await send('GET /metrics');
   expect(type).toMatch(/^text\/plain; version=0\.0\.4/);
-  return body;
+  return body.replaceAll(manager.vm('web').id, 'ID');
 }
 
 it('serves metrics that follow the conventions of Prometheus', async () => {
-  const manager = new FakeManager();
-  manager.monitoring.onObservation = (listener) => {
-    listener({ kind: 'recovery', durationMs: 6000 });
-    return () => {};
-  };
-  const text = await scrape(manager);
+  const text = await scrape();
   expect(promtool(['check', 'metrics'], text)).toBe('accepted');
   expect(text.split('\n')).toEqual(
     expect.arrayContaining([
       'holdfast_host_reachable{host="host-2",network="ha"} 0',
       'holdfast_vms{state="running"} 1',
       'holdfast_vms{state="paused"} 0',
-      'holdfast_backup_schedule_failed{vm="web",vm_id="id-web",schedule="nightly"} 0',
-      'holdfast_vm_cpu_seconds_total{vm="web",vm_id="v1"} 1.5',
-      'holdfast_vm_disk_written_bytes_total{vm="web",vm_id="v1",disk="disk0"} 8192',
-      'holdfast_recovery_duration_seconds_bucket{le="5"} 0',
+      'holdfast_backup_schedule_failed{vm="web",vm_id="ID",schedule="nightly"} 0',
+      'holdfast_recovery_duration_seconds_bucket{le="2.5"} 0',
       'holdfast_recovery_duration_seconds_bucket{le="7.5"} 1',
     ]),
   );
+  expect(Number(captures(text, /_vm_cpu_seconds_total\{vm="web",vm_id="ID"\} (.*)/g))).toBeCloseTo(
+    1.5,
+  );
+  expect(text).toMatch(/_vm_disk_written_bytes_total\{vm="web",vm_id="ID",disk="disk0"\} \d{4}/);
 });
 
 it('leaves out what is gone or unknown', async () => {
-  const manager = new FakeManager();
-  const { get } = await served(manager);
+  const { cluster, run, runVm, send } = await served();
+  await runVm('web');
   const present = /^holdfast_(vm_cpus|tolerated_host_failures)\b/gm;
-  expect((await get('/metrics')).body.match(present)).toHaveLength(2);
-  const before = await manager.monitoring.snapshot();
-  manager.monitoring.snapshot = async () => ({
-    ...before,
-    guests: [],
-    toleratedHostFailures: null,
-  });
-  expect((await get('/metrics')).body.match(present)).toBeNull();
+  expect((await send('GET /metrics')).body.match(present)).toHaveLength(2);
+  await run('vm stop web');
+  cluster.machine('host-1').manager.capacity.forecast = () => new Promise(() => {});
+  expect((await send('GET /metrics')).body.match(present)).toBeNull();
 });
 
 it('answers probes without details', async () => {
-  const manager = new FakeManager();
-  const { get } = await served(manager);
-  expect(await get('/readyz')).toMatchObject({ status: 200, body: 'ok\n' });
-  manager.monitoring.isReady = async () => false;
-  expect(await get('/readyz')).toMatchObject({ status: 503, body: 'not ready\n' });
-  expect(await get('/healthz')).toMatchObject({ status: 200, body: 'ok\n' });
+  const { cluster, send } = await served();
+  expect(await send('GET /readyz')).toMatchObject({ status: 200, body: 'ok\n' });
+  cluster.machine('host-1').disk.isFailed = true;
+  await cluster.run(12_000);
+  expect(await send('GET /readyz')).toMatchObject({ status: 503, body: 'not ready\n' });
+  expect(await send('GET /healthz')).toMatchObject({ status: 200, body: 'ok\n' });
 });
 
 it('has rules and a dashboard that name only metrics and label values that exist', async () => {

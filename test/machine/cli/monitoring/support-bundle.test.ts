@@ -5,9 +5,8 @@ import { appendFileSync, mkdirSync, readFileSync, statSync, writeFileSync } from
 import { dirname, join } from 'node:path';
 import { expect, it } from 'vitest';
 import { readConfig, statePaths } from '../../../../src/daemon/config.ts';
-import { FakeManager } from '../fake-manager.ts';
-import { runCaptured } from '../run-cli.ts';
-import { served, testFolder } from './served.ts';
+import { runCaptured, testFolder } from '../run-cli.ts';
+import { served } from '../served-cluster.ts';
 
 function plant(path: string, content: string | object): void {
   mkdirSync(dirname(path), { recursive: true });
@@ -84,13 +83,12 @@ it('collects logs and state without secrets, with and without the daemon', async
   expect(down.missing.filter((name) => name.startsWith('host/'))).toEqual([]);
   expect(statSync(down.file).mode & 0o777).toBe(0o600);
 
-  const manager = new FakeManager();
-  const vm = manager.add('web');
-  const cloudInit = { userData: 'password: PLANTED', sshKeys: ['ssh-ed25519 PLANTED'] };
+  const { manager, addVm } = await served(undefined, { socketPath: config.api.socket });
+  const cloudInit = { userData: '#cloud-config\npassword: PLANTED' };
+  await addVm('web', { cloudInit });
   const pending = [{ field: 'cloudInit', active: 'PLANTED' }];
-  manager.known.set('web', { ...vm, spec: { ...vm.spec, cloudInit }, pending });
+  Object.assign(manager, { listVms: async () => manager.vms().map((vm) => ({ ...vm, pending })) });
   await manager.webhooks.create({ name: 'chat', url, events: ['*'] });
-  await served(manager, config.api.socket);
   const up = await bundle();
   expect(leaks(up.text)).toEqual([]);
   for (const name of ['status', 'vms', 'webhooks', 'events'])

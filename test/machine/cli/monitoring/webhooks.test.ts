@@ -8,7 +8,9 @@ import { join } from 'node:path';
 import { json } from 'node:stream/consumers';
 import { expect, it, onTestFinished } from 'vitest';
 import { createWebhookSender } from '../../../../src/platform/net/webhook-sender.ts';
-import { served, testFolder } from './served.ts';
+import { Cluster } from '../../../support/cluster.ts';
+import { testFolder } from '../run-cli.ts';
+import { served } from '../served-cluster.ts';
 
 /** `status` null: it never responds. */
 async function receiver() {
@@ -25,7 +27,12 @@ async function receiver() {
 }
 
 it('creates, tests and removes a webhook, and never shows its URL', async () => {
-  const { run } = await served();
+  const cluster = new Cluster({ hosts: 3 });
+  const machine = cluster.machine('host-1');
+  machine.virtual.webhookSender = createWebhookSender();
+  const { run, manager } = await served(cluster);
+  // The receiver answers in real time.
+  manager.webhooks.test = (name) => machine.manager.webhooks.test(name);
   const { state, address } = await receiver();
   const file = join(testFolder(), 'url');
   writeFileSync(file, `http://me:secret@${address}/secret\n`);

@@ -1,8 +1,8 @@
 // Machines as `ip` describes them, and the command line within the test's process.
 
-import { runCli } from '../../../../src/cli/program.ts';
 import type { Io } from '../../../../src/cli/shell/io.ts';
 import type { IpInterface, MachineNetwork } from '../../../../src/daemon/setup/machine-network.ts';
+import { runCaptured } from '../run-cli.ts';
 
 type IpAddress = NonNullable<IpInterface['addr_info']>[number];
 
@@ -36,11 +36,4 @@ export const quietIo: Io = {
   style: (_format, text) => text,
 };
 
-export async function run(
-  ...args: string[]
-): Promise<{ status: number; out: string; err: string }> {
-  let [out, err] = ['', ''];
-  const io: Io = { ...quietIo, out: (text) => (out += text), err: (text) => (err += text) };
-  const status = await runCli(args, io);
-  return { status, out, err };
-}
+export const run = (...args: string[]) => runCaptured(args);
