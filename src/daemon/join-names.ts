@@ -4,6 +4,7 @@ import { HoldfastError } from '../model/errors.ts';
 import { type Levels } from '../model/feature-level.ts';
 import type { HostId } from '../model/ids.ts';
 import { foldName, levelForHostName } from '../model/names.ts';
+import { featureLevels } from '../model/older-releases.ts';
 import { installationOf, type Member, type Members } from '../platform/net/members.ts';
 import { type HostConfig } from './config.ts';
 
@@ -28,7 +29,7 @@ export interface Issuer {
 }
 
 /** Older releases cannot tell two installations of a name apart, so no host may be rolled back to them afterwards. */
-const levelForNameReuse = 2;
+const levelForNameReuse = featureLevels["Reusing a host's name"];
 
 /** Throws if some member may be unable to read this name, or if users could mistake it for that of a member. */
 export function assertUsableName(context: Issuer, name: HostId): void {

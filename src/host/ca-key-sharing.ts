@@ -1,9 +1,10 @@
 // Copies the key of the cluster CA from a host that has it to hosts that do not, so that hosts can still join when one
 // holder is lost. The receiver asks the holder itself: the key passes through no third host.
 
-import { asHoldfastError, HoldfastError, isError } from '../model/errors.ts';
+import { asHoldfastError, HoldfastError } from '../model/errors.ts';
 import { wantedCaKeyHolders } from '../model/host.ts';
 import type { HostId } from '../model/ids.ts';
+import { isFromOlderRelease } from '../model/older-releases.ts';
 import { type TypedPeer, typedPeer } from '../peer/typed-peer.ts';
 import type { MemberMessages } from './messages.ts';
 import type { Base } from './modules.ts';
@@ -102,7 +103,7 @@ export class CaKeySharing {
 }
 
 function explained(error: unknown, host: HostId): HoldfastError {
-  if (!isError(error, 'bad-request')) return asHoldfastError(error);
+  if (!isFromOlderRelease(error)) return asHoldfastError(error);
   return new HoldfastError(
     'upgrade-required',
     `${host} runs a release that cannot share the CA key`,

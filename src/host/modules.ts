@@ -48,7 +48,7 @@ export async function openBase(ports: HostPorts, options: HostOptions, onLevelCh
     clock: ports.clock,
     timings: options.timings,
     log: log.child('settings'),
-    requireLevel: (): void => upgrade.require(2, 'This setting'),
+    requireLevel: (): void => upgrade.require('This setting'),
   });
   const storages = new Storages({
     self,
@@ -184,7 +184,7 @@ function runnerOf(base: Base): Runner {
     nbd: createLocalNbd(ports.streams, log.child('nbd')),
     scratchFiles: ports.scratchFiles,
     peer: networks.storage,
-    requireLevel: (level, feature) => upgrade.require(level, feature),
+    requireLevel: (feature) => upgrade.require(feature),
     log: log.child('runner'),
   });
 }

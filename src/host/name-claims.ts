@@ -3,8 +3,9 @@
 // answer, so two that try at once meet at some host, which refuses the second. The names of removed hosts need more:
 // see name-reuse.ts.
 
-import { HoldfastError, isError } from '../model/errors.ts';
+import { HoldfastError } from '../model/errors.ts';
 import type { HostId } from '../model/ids.ts';
+import { isFromOlderRelease } from '../model/older-releases.ts';
 import type { Peer } from '../peer/peer.ts';
 import { typedPeer } from '../peer/typed-peer.ts';
 import type { Clock } from '../ports/clock.ts';
@@ -59,7 +60,7 @@ export function createNameClaims(options: {
       return { host, rival: await peer.ask(host, 'cluster.claimName', { name }, timeoutMs) };
     } catch (error) {
       // Older releases keep no claims.
-      if (isError(error, 'bad-request')) return { host, rival: null };
+      if (isFromOlderRelease(error)) return { host, rival: null };
       if (!reachableHosts().includes(host)) return null;
       const text = `${host} did not confirm that the name "${name}" is free. Try again`;
       throw new HoldfastError('conflict', text, { cause: error });

@@ -8,8 +8,9 @@
 //
 // A release that cannot tell installations apart does not know the question, and so prevents the join.
 
-import { asHoldfastError, HoldfastError, isError } from '../model/errors.ts';
+import { asHoldfastError, HoldfastError } from '../model/errors.ts';
 import type { HostId } from '../model/ids.ts';
+import { isFromOlderRelease } from '../model/older-releases.ts';
 import { type TypedPeer, typedPeer } from '../peer/typed-peer.ts';
 import { pause } from '../ports/clock.ts';
 import type { MemberMessages } from './messages.ts';
@@ -63,7 +64,7 @@ export class NameReuse {
     } catch (error) {
       // The advice is part of the message, because a joining host is sent no hints.
       const what = `The name "${host}" belonged to a removed host`;
-      if (isError(error, 'bad-request')) {
+      if (isFromOlderRelease(error)) {
         const text = `${what}, and ${member} runs a release that cannot give it out again. Upgrade ${member}, or join under another name`;
         throw new HoldfastError('upgrade-required', text);
       }

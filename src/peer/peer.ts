@@ -4,8 +4,9 @@
 // Delivery is at most once. A request whose session breaks fails at once with `unreachable`; whether the other host
 // carried it out is then unknown.
 
-import { asHoldfastError, HoldfastError } from '../model/errors.ts';
+import { asHoldfastError } from '../model/errors.ts';
 import type { HostId } from '../model/ids.ts';
+import { unknownMessage } from '../model/older-releases.ts';
 import { releaseBuffer } from '../ports/buffers.ts';
 import type { Clock } from '../ports/clock.ts';
 import type { Log } from '../ports/log.ts';
@@ -38,11 +39,7 @@ export function createPeer(options: {
     if (frame.kind !== 'request' && frame.kind !== 'oneWay') return requests.receive(from, frame);
     const reply = frame.kind === 'oneWay' ? noReply : replyTo(from, frame, links, clock);
     const handler = handlers.get(frame.type);
-    if (handler === undefined) {
-      // Callers recognise an older release by this code and this text.
-      reply.fail(new HoldfastError('bad-request', `${self} knows no message "${frame.type}"`));
-      return;
-    }
+    if (handler === undefined) return reply.fail(unknownMessage(self, frame.type));
     try {
       handler(from, frame.body, frame.payload, reply);
     } catch (error) {

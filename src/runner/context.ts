@@ -5,6 +5,7 @@ import type { Emit } from '../model/events.ts';
 import type { HostKind } from '../model/host.ts';
 import type { HostId, VmId } from '../model/ids.ts';
 import type { Timings } from '../model/limits.ts';
+import type { Feature } from '../model/older-releases.ts';
 import type { Peer } from '../peer/peer.ts';
 import type { ScratchFiles } from '../ports/capture/scratch-files.ts';
 import type { Clock } from '../ports/clock.ts';
@@ -53,7 +54,7 @@ export interface RunnerContext {
   /** Connects to the other hosts over the storage network. */
   readonly peer: Peer;
   /** Throws if the cluster's feature level is lower. */
-  readonly requireLevel: (level: number, feature: string) => void;
+  readonly requireLevel: (feature: Feature) => void;
   readonly clock: Clock;
   readonly log: Log;
   readonly probe: Probe;

@@ -1,6 +1,7 @@
 // What the table says about a route. Its key there is its method and path: `POST /v1/vms/:vm/start`.
 
 import type { TObject, TSchema } from 'typebox';
+import type { Feature } from '../../model/older-releases.ts';
 import type { Role } from '../../model/settings/access.ts';
 
 /** `etag` and `task` are the reply's headers `ETag` and `Holdfast-Task`; the others are headers of the request. */
@@ -11,7 +12,7 @@ export interface RouteDefinition {
   readonly role: Role | 'anyone';
   /** The feature level that it needs, and what the refusal calls it. Leave it out where the manager checks the level,
    * as it does for every task and for what depends on the body. */
-  readonly needs?: { readonly level: number; readonly feature: string };
+  readonly needs?: Feature;
 
   /** What it does, in one sentence. */
   readonly summary: string;

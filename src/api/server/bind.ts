@@ -44,7 +44,7 @@ export function bindRoutes<Table = never>(
         if (request.validationError !== undefined) {
           throw new HoldfastError('bad-request', `The request is invalid: expected ${secretBody}`);
         }
-        if (route.needs) manager.upgrade.require(route.needs.level, route.needs.feature);
+        if (route.needs) manager.upgrade.require(route.needs);
         if (route.status) reply.code(route.status);
         return handler(request, reply);
       },

@@ -9,6 +9,7 @@ import {
   type MigrationRequest,
 } from '../../model/ha/migration.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
+import { featureLevels } from '../../model/older-releases.ts';
 import type { TypedReply } from '../../peer/typed-peer.ts';
 import { pause } from '../../ports/clock.ts';
 import type { OrderedStart } from '../failover/io.ts';
@@ -27,7 +28,7 @@ import { Publisher } from './publisher.ts';
 import { RuleMoves } from './rule-moves.ts';
 import { SourceAgent } from './source-agent.ts';
 
-const migrationLevel = 2;
+const migrationLevel = featureLevels['Live migration'];
 
 interface Mastership {
   readonly queue: MoveQueue;

@@ -29,7 +29,7 @@ export function assertIntact({ settings, self }: AccessContext): void {
 }
 
 export function assertWritable(context: AccessContext): void {
-  context.upgrade.require(2, 'Remote access');
+  context.upgrade.require('Remote access');
   assertIntact(context);
 }
 

@@ -55,7 +55,10 @@ function withRulesCompared(
     } catch (error) {
       return { ...plan, action: 'refuse', refusals: [refusalOf(error)] };
     }
-    const skips = hasDetour && context.upgrade.level >= 2 && hasLabels(definitions[index] ?? {});
+    const skips =
+      hasDetour &&
+      context.upgrade.has('Advanced placement rules') &&
+      hasLabels(definitions[index] ?? {});
     return skips ? { ...plan, change: { ...plan.change, skipRuleCheck: true } } : plan;
   });
 }
@@ -127,7 +130,7 @@ class Planner {
       refusals.push(refusalOf(error));
     }
     const action = refusals.length > 0 ? 'refuse' : differences.length > 0 ? 'update' : 'none';
-    const isTagged = action === 'update' && this.#context.upgrade.level >= 2;
+    const isTagged = action === 'update' && this.#context.upgrade.has('If-Match');
     const etag = isTagged ? { etag: vmEntityTag(id, spec) } : {};
     return { name, id, ...etag, action, differences, change, disks, notes, refusals };
   }

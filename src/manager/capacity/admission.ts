@@ -59,7 +59,7 @@ export class AdmissionControl {
 
   async set(change: Partial<Reserve>): Promise<AdmissionStatus> {
     const { settings, upgrade, ha, emit } = this.#context;
-    upgrade.require(2, 'Admission control');
+    upgrade.require('Admission control');
     const before = settings.get('admission');
     const { hostFailures = before?.hostFailures ?? 1, action = before?.action ?? 'warn' } = change;
     const hosts = ha.hosts().length;

@@ -1,8 +1,9 @@
 // Tries a storage definition from every host that runs VMs, before it is stored. A key that may not blocklist would
 // otherwise be noticed at the first failover.
 
-import { asHoldfastError, HoldfastError, isError } from '../../model/errors.ts';
+import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
 import type { HostId } from '../../model/ids.ts';
+import { isFromOlderRelease } from '../../model/older-releases.ts';
 import { accessOf, type StorageDefinition } from '../../model/storage/storage.ts';
 import { type TypedPeer, typedPeer } from '../../peer/typed-peer.ts';
 import type { StorageCheck } from '../../ports/disk-provider.ts';
@@ -45,7 +46,7 @@ export class HostCheck {
     try {
       return await peer.ask(host, 'storages.check', { name, definition }, checkTimeoutMs);
     } catch (error) {
-      const isOld = isError(error, 'bad-request');
+      const isOld = isFromOlderRelease(error);
       return { fsid: null, problem: isOld ? 'its release has no Ceph' : 'the host did not answer' };
     }
   }

@@ -54,7 +54,7 @@ export class NamedStorages implements StorageAdmin {
   async add(request: StorageRequest): Promise<SavedStorage> {
     const { settings, upgrade, clock, emit } = this.#context;
     const { name, force = false } = request;
-    upgrade.require(2, 'A Ceph storage');
+    upgrade.require('A Ceph storage');
     if (!labelRule.allows(name)) throw refused('name', `expected ${labelRule.syntax}`);
     const assertFree = ({ fsid, pool }: Partial<StorageDefinition>): void => {
       if (name === builtInStorage || settings.get('storage', name) !== null) {

@@ -15,7 +15,6 @@ export function createCloning(context: ManagerContext) {
   const clone = context.dispatcher.define<{ request: CloneRequest }, CloneResult>({
     kind: 'vm.clone',
     addsObjectsTo: (_source, { vm }) => vm,
-    level: 2,
     feature: 'Cloning a VM',
     message: 'manager.cloneVm',
     whileOff: 'lockHolder',

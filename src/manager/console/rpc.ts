@@ -4,6 +4,7 @@
 
 import { errorData, errorFrom, HoldfastError } from '../../model/errors.ts';
 import type { HostId } from '../../model/ids.ts';
+import { isFromOlderRelease } from '../../model/older-releases.ts';
 import type { Caller } from '../../peer/api.ts';
 import { WithPayload } from '../../peer/api.ts';
 import { noPayload } from '../../peer/frame.ts';
@@ -82,7 +83,7 @@ export function overloaded(host: HostId): HoldfastError {
 }
 
 function callFailure(host: HostId, cause: HoldfastError): HoldfastError {
-  if (cause.code === 'bad-request') {
+  if (isFromOlderRelease(cause)) {
     const text = `Host ${host} runs an older release of Holdfast that has no consoles`;
     return new HoldfastError('upgrade-required', text, { cause, todo: `Upgrade ${host}.` });
   }

@@ -36,7 +36,6 @@ interface Removal {
 }
 
 const diskChange = {
-  level: 2,
   feature: 'Adding or removing a disk',
   message: 'manager.changeDisks',
   whileOff: 'lockHolder',
@@ -78,7 +77,7 @@ export function createDiskChanges(context: ManagerContext) {
     ),
     /** Like `addDisk`, with content from the caller. The VM must not run on another host. */
     importDisk: forwarding.onlyHere(async (vm, request: DiskRequest, user: string | null) =>
-      importDisk(context, await dispatcher.find(diskChange, vm), request, user),
+      importDisk(context, await dispatcher.find(diskChange.feature, vm), request, user),
     ),
     removeDisk: forwarding.routed('removeDisk', (vm, disk: string, user: string | null) =>
       remove.request(vm, user, async (view) => {

@@ -18,7 +18,7 @@ export function createDiskBalancing(context: HostContext): DiskBalancing {
   const { storage, settings, upgrade } = context;
 
   async function balance(apply: boolean): Promise<DiskBalanceStatus> {
-    upgrade.require(2, 'Balancing');
+    upgrade.require('Balancing');
     const state = await storage.balanceDisks({ apply });
     return { ...state, isAutomatic: settings.get('balancing')?.disks === true };
   }
@@ -27,11 +27,11 @@ export function createDiskBalancing(context: HostContext): DiskBalancing {
     status: () => balance(false),
     apply: () => balance(true),
     async cancel() {
-      upgrade.require(3, 'Cancelling a rebalancing');
+      upgrade.require('Cancelling a rebalancing');
       await storage.balanceDisks({ apply: false, cancel: true });
     },
     async setAutomatic(isOn) {
-      upgrade.require(2, 'Balancing');
+      upgrade.require('Balancing');
       await settings.set('balancing', { vms: false, ...settings.get('balancing'), disks: isOn });
     },
   };

@@ -19,7 +19,6 @@ export function createDiskMoving(context: ManagerContext) {
   const assertShared = createSharedPathCheck(context);
   const move = dispatcher.define<MoveOrder, { disk: string; to: string }>({
     kind: 'disk.move',
-    level: 2,
     feature: 'Moving a disk',
     message: 'manager.moveDisk',
     whileOff: 'lockHolder',

@@ -9,7 +9,6 @@ import { diskNamed } from './disk-named.ts';
 export function createDiskResizing({ dispatcher, runner }: ManagerContext) {
   const resize = dispatcher.define<{ disk: string; change: SizeChange }, DiskResized>({
     kind: 'disk.resize',
-    level: 2,
     feature: 'Resizing a disk',
     message: 'manager.resizeDisk',
     whileOff: 'lockHolder',

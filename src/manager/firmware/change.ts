@@ -20,7 +20,7 @@ export async function assertMayChangeFirmware(
   }: { readonly upgrade: Upgrade; readonly views: VmViews; readonly inUse: InUseChecks },
   vm: VmId,
 ): Promise<void> {
-  upgrade.require(2, 'UEFI firmware or a TPM');
+  upgrade.require('UEFI firmware or a TPM');
   const view = views.find(vm);
   const at = views.running(view);
   if (at !== null && !(await inUse.isOffUnrecorded(view, at))) {

@@ -3,6 +3,7 @@
 import { HoldfastError, isError } from '../../model/errors.ts';
 import type { HostId } from '../../model/ids.ts';
 import type { HistoryGap } from '../../model/monitoring/history.ts';
+import { isFromOlderRelease } from '../../model/older-releases.ts';
 import { AnyNetwork } from '../../peer/any-network.ts';
 import type { Peer } from '../../peer/peer.ts';
 import { historyLimits } from './limits.ts';
@@ -35,7 +36,7 @@ export function gapAfter(host: HostId, error: unknown): HistoryGap {
     const text = `${host} was not asked: the history of other hosts needs \`holdfast cluster upgrade finish\`.`;
     return { ...gap, reason: 'upgradePending', text };
   }
-  return isError(error, 'bad-request')
+  return isFromOlderRelease(error)
     ? { ...gap, reason: 'olderRelease', text: `${host} runs a release that keeps no history.` }
     : { ...gap, reason: 'unreachable', text: `${host} does not answer.` };
 }

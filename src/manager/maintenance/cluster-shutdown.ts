@@ -82,7 +82,7 @@ export class ClusterShutdown {
 
   async begin({ timeoutMs = defaultTimeoutMs }: ShutdownRequest): Promise<ClusterShutdownStatus> {
     const { self, settings, upgrade, clock } = this.#context;
-    upgrade.require(2, 'A cluster shutdown');
+    upgrade.require('A cluster shutdown');
     // Each order is a new one, also during another: hosts that have restarted since that one must not end this one.
     const since = clock.wallTime();
     const id = `${self}-${since}`;

@@ -62,7 +62,7 @@ export class HostShutdown {
   /** Begins the shutdown or joins it. `advance` does the work. */
   async begin({ timeoutMs = defaultMigrateMs }: ShutdownRequest): Promise<HostShutdownStatus> {
     const { self, upgrade, runner, clock, emit } = this.#context;
-    upgrade.require(2, 'A clean shutdown');
+    upgrade.require('A clean shutdown');
     if (this.phase === 'done') return this.status();
     if (this.#run === null) emit('host.shuttingDown', `${self} is shutting down`);
     this.#run ??= {

@@ -78,7 +78,7 @@ export function createMaintenance(context: HostContext, origins: Origins): Maint
   return {
     async set(name, request) {
       const host = findHost(context, name);
-      upgrade.require(2, 'Maintenance');
+      upgrade.require('Maintenance');
       if (request.on) await turnOn(host, request);
       else await settings.set('maintenance', null, host);
       return status(host);

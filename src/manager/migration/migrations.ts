@@ -16,11 +16,11 @@ export function createMigrations(context: ManagerContext): Migrations {
   const { moves } = context.ha;
   return {
     start: forwarding.routed('startMigration', async (nameOrId, request) => {
-      upgrade.require(2, 'Live migration');
+      upgrade.require('Live migration');
       return moves.request(views.find(nameOrId).vm, 'user', request);
     }),
     cancel: forwarding.routed('cancelMigration', async (nameOrId) => {
-      upgrade.require(2, 'Live migration');
+      upgrade.require('Live migration');
       await moves.cancel(views.find(nameOrId).vm);
     }),
     list: () => moves.list(),

@@ -74,7 +74,7 @@ export class VmSampler implements VmStats {
 
   async of(nameOrId: string, after: number): ReturnType<VmStats['of']> {
     const { views, upgrade } = this.#context;
-    upgrade.require(2, 'Reading the statistics of a VM');
+    upgrade.require('Reading the statistics of a VM');
     const view = views.find(nameOrId);
     const { vm, name } = view;
     const host = hostOf(views, view);

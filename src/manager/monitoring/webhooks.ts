@@ -62,7 +62,7 @@ export class Webhooks {
   /** `url` must be normalised. Rejects with `name-in-use`, `bad-request`. */
   async create({ name, url, events }: WebhookRequest): Promise<WebhookInfo & SettingWrite> {
     const { settings, upgrade, clock } = this.#context;
-    upgrade.require(2, 'A webhook');
+    upgrade.require('A webhook');
     assertSelectors(events);
     if (settings.get('webhook', name) !== null) {
       throw new HoldfastError('name-in-use', `There is already a webhook ${name}`, {

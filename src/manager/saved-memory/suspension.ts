@@ -15,7 +15,6 @@ function suspendTask(
   return {
     kind: 'vm.suspend',
     addsObjectsTo: ({ vm }) => vm,
-    level: 2,
     feature: 'Suspending a VM',
     message: 'manager.suspend',
     whileOff: 'here',

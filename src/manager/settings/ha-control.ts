@@ -48,7 +48,7 @@ export function createHaControl(context: HostContext): HaControl {
   }
 
   async function write(value: SettingValues['disarmed'] | null): Promise<HaStatus & SettingWrite> {
-    upgrade.require(2, 'Disarming HA');
+    upgrade.require('Disarming HA');
     const written = await settings.set('disarmed', value);
     return { ...status(), ...written };
   }
@@ -62,7 +62,7 @@ export function createHaControl(context: HostContext): HaControl {
     },
     arm: () => write(null),
     async setTimingProfile(name) {
-      upgrade.require(2, 'A timing profile');
+      upgrade.require('A timing profile');
       const written = await settings.set('timingProfile', name === 'default' ? null : { name });
       return { ...status(), ...written };
     },

@@ -2,11 +2,13 @@
 // spreads to the others, each locks older builds out, and any host that sees that all have done so raises the level.
 // There is no coordinator whose failure could leave the upgrade half done. See docs/internals/protocols/feature-levels.md.
 
-import { HoldfastError, isError } from '../../model/errors.ts';
+import { HoldfastError } from '../../model/errors.ts';
 import type { Emit } from '../../model/events.ts';
 import type { Build, Levels } from '../../model/feature-level.ts';
 import type { HostId } from '../../model/ids.ts';
 import type { JsonValue } from '../../model/json.ts';
+import type { Feature } from '../../model/older-releases.ts';
+import { featureLevels, isFromOlderRelease } from '../../model/older-releases.ts';
 import { AnyNetwork } from '../../peer/any-network.ts';
 import type { Peer } from '../../peer/peer.ts';
 import { pause } from '../../ports/clock.ts';
@@ -29,8 +31,9 @@ const pollMs = 20;
 export interface Upgrade {
   /** The cluster's feature level, as far as this host knows. It never falls. */
   readonly level: number;
-  /** Throws `upgrade-required` if the cluster is below `level`. `feature` begins the message: "A network card". */
-  require(level: number, feature: string): void;
+  has(feature: Feature): boolean;
+  /** Throws `upgrade-required` if the cluster's level is too low. `subject` begins the message in place of the name. */
+  require(feature: Feature, subject?: string): void;
   /** The version of a host's build; null if the host has not reported. */
   versionOf(host: HostId): string | null;
   /** Asks every member for its build and level. */
@@ -114,10 +117,15 @@ export class ClusterUpgrade implements Upgrade {
     if (this.#options.members().every(hasSaved)) this.#merge({ floor, level: floor });
   }
 
-  require(level: number, feature: string): void {
+  has(feature: Feature): boolean {
+    return this.level >= featureLevels[feature];
+  }
+
+  require(feature: Feature, subject: string = feature): void {
+    const level = featureLevels[feature];
     if (this.level >= level) return;
     const members = this.#options.members().map((name) => this.#lastKnown(name));
-    throw upgradeRequired({ level, feature }, this.levels, this.#options.build, members);
+    throw upgradeRequired({ level, feature: subject }, this.levels, this.#options.build, members);
   }
 
   versionOf(host: HostId): string | null {
@@ -184,7 +192,7 @@ export class ClusterUpgrade implements Upgrade {
         peer
           .ask(name, 'cluster.level', null, probeTimeoutMs)
           .then(readReport, (error: unknown) =>
-            isError(error, 'bad-request') ? firstReleaseReport : null,
+            isFromOlderRelease(error) ? firstReleaseReport : null,
           ),
       ),
     );

@@ -28,7 +28,6 @@ export interface VmSnapshots {
 type SnapshotTask<Change> = TaskDefinition<{ readonly change: Change }, { snapshot: string }>;
 
 const common = {
-  level: 2,
   feature: 'A snapshot',
   message: 'manager.snapshot',
   whileOff: 'lockHolder',

@@ -2,6 +2,7 @@
 
 import type { HoldfastError } from '../../model/errors.ts';
 import type { VmId } from '../../model/ids.ts';
+import type { Feature } from '../../model/older-releases.ts';
 import type { Task } from '../../model/operations/task.ts';
 import type { VmView } from '../../storage/api/storage.ts';
 import type { StartedTask, TaskControl, TaskSpec } from './registry.ts';
@@ -9,9 +10,8 @@ import type { StartedTask, TaskControl, TaskSpec } from './registry.ts';
 /** `Order` travels between hosts and releases, as fields of `message`. */
 export interface TaskDefinition<Order extends object, Result> {
   readonly kind: string;
-  /** The feature level that it needs, and what the refusal calls it: "Moving a disk". */
-  readonly level: number;
-  readonly feature: string;
+  /** It decides the feature level that the task needs. */
+  readonly feature: Feature;
   /** The request on the HA network that begins the task on the receiver. */
   readonly message: string;
   /** Where kinds share a message: the key that this kind has in the order's `change`. */

@@ -4,6 +4,7 @@
 
 import { asHoldfastError, HoldfastError, isError } from '../../model/errors.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
+import type { Feature } from '../../model/older-releases.ts';
 import { hasVmMoved } from '../../model/operations/control.ts';
 import type { Task } from '../../model/operations/task.ts';
 import { type Message, type TypedPeer, typedPeer } from '../../peer/typed-peer.ts';
@@ -55,7 +56,7 @@ export class TaskDispatcher {
     this.#definitions.push(definition);
     return {
       request: async (nameOrId, user, prepare) => {
-        const view = await this.find(definition, nameOrId);
+        const view = await this.find(definition.feature, nameOrId);
         const job = { definition, vm: view.vm, order: await prepare(view), user };
         const host = await this.#place(job);
         return host === this.#peer.self ? this.#begin(job) : this.#send(host, job);
@@ -65,12 +66,9 @@ export class TaskDispatcher {
   }
 
   /** The first step of every request. */
-  async find(
-    { level, feature }: Pick<Job['definition'], 'level' | 'feature'>,
-    nameOrId: string,
-  ): Promise<VmView> {
+  async find(feature: Feature, nameOrId: string): Promise<VmView> {
     const { upgrade, storage, views } = this.#context;
-    upgrade.require(level, feature);
+    upgrade.require(feature);
     await storage.caughtUp(); // a host that has just started may not know that the VM was powered on
     return views.find(nameOrId);
   }

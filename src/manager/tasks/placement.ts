@@ -6,12 +6,9 @@ import type { VmView } from '../../storage/api/storage.ts';
 import type { VmContext } from '../context/vm.ts';
 import { assertAccessible } from '../vm/in-use.ts';
 
-/** From this feature level on, a host queues the tasks for a stopped VM that it is working on. */
-const queueLevel = 3;
-
 export function hostFor(context: VmContext, view: VmView, whileOff: 'lockHolder' | 'here'): HostId {
   const { peer, views, upgrade } = context;
-  const mayQueue = whileOff === 'lockHolder' && upgrade.level >= queueLevel;
+  const mayQueue = whileOff === 'lockHolder' && upgrade.has('Queueing the tasks of a stopped VM');
   return views.running(view)?.host ?? (mayQueue ? workerOn(context, view) : null) ?? peer.self;
 }
 

@@ -209,7 +209,7 @@ export class Tasks {
     type: Name,
     body: TaskMessages[Name]['request'],
   ) {
-    if (this.#context.upgrade.level < taskLimits.level) {
+    if (!this.#context.upgrade.has('The tasks of other hosts')) {
       const text = `${host} was not asked: the tasks of other hosts need \`holdfast cluster upgrade finish\``;
       throw new HoldfastError('upgrade-required', text);
     }

@@ -73,7 +73,7 @@ export function createVmChanges(context: VmContext): VmChanges {
         return { ...spec, boot };
       };
       const check = specCheck(vm, condition);
-      if (upgrade.level >= 1) await storage.changeSpec(vm, withBoot, check);
+      if (upgrade.has("Changing a VM's definition")) await storage.changeSpec(vm, withBoot, check);
       else await storage.changeSpec(vm, { boot }, check);
     },
     async setCdromEjected({ vm, name, spec }, wanted, condition) {
@@ -152,7 +152,7 @@ async function changeVm(
 
 async function checkedEditor(context: VmContext, vm: VmId, wanted: VmChange): Promise<SpecEditor> {
   const { storage, upgrade } = context;
-  upgrade.require(1, "Changing a VM's definition");
+  upgrade.require("Changing a VM's definition");
   if (wanted.boot !== undefined) await assertBootable(context, wanted.boot);
   await storage.caughtUp(); // for the names and MAC addresses of other VMs
   assertValues(context, vm, wanted);

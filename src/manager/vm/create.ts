@@ -1,7 +1,7 @@
 // Turns a request into the complete definition of a new VM, and creates the VM.
 
 import type { VmId } from '../../model/ids.ts';
-import { consistencyLevel, withNextGeneration } from '../../model/snapshots/consistency.ts';
+import { withNextGeneration } from '../../model/snapshots/consistency.ts';
 import { isFirmwareState } from '../../model/vm/firmware.ts';
 import { pathDisks, rbdDisks, type VmSpec } from '../../model/vm/vm.ts';
 import type { Creation } from '../../storage/api/storage.ts';
@@ -39,14 +39,13 @@ export interface VmCreation {
   createWithId(request: VmRequest, id: VmId): Promise<VmId>;
 }
 
-/** What needs feature level 1, as an error names it. */
-const levelOneFeatures = {
+/** The features that the fields of a request use. */
+const fieldFeatures = {
   nics: 'A network card',
   cdrom: 'A CD-ROM',
   cloudInit: 'cloud-init',
   bootOrder: 'A boot order',
   cpuModel: 'A CPU model',
-  cpuFlags: 'A CPU flag',
   machineType: 'A machine type',
 } as const;
 
@@ -85,14 +84,15 @@ export function createVmCreation(context: VmContext): VmCreation {
   ): Promise<{ spec: VmSpec; id: VmId | undefined }> {
     const request = withDefaultStorage(asked, runner.storages.defaultStorage());
     const hasNics = (request.nics?.length ?? 0) > 0;
-    for (const [key, feature] of Object.entries(levelOneFeatures)) {
+    for (const [key, feature] of Object.entries(fieldFeatures)) {
       const isUsed = key === 'nics' ? hasNics : request[key as keyof VmRequest] !== undefined;
-      if (isUsed) upgrade.require(1, feature);
+      if (isUsed) upgrade.require(feature);
     }
+    if (request.cpuFlags !== undefined) upgrade.require('A CPU model', 'A CPU flag'); // the list may be empty
     let base = withDiskLayout(normalised(await toSpec(request, policies)), request.layout);
     const hasImages = rbdDisks(base.disks).length > 0;
-    if (hasImages) upgrade.require(2, 'A disk on Ceph');
-    if (base.disks.some(isFirmwareState)) upgrade.require(2, 'UEFI firmware or a TPM');
+    if (hasImages) upgrade.require('A disk on Ceph');
+    if (base.disks.some(isFirmwareState)) upgrade.require('UEFI firmware or a TPM');
     assertPlacementRules(base, upgrade);
     assertMachineLevel(base, upgrade);
     if (base.uuid !== undefined) {
@@ -108,9 +108,9 @@ export function createVmCreation(context: VmContext): VmCreation {
     if (hasImages) base = await withImages(base, id as VmId, runner.storages, () => storage.vms());
     if (hasImages && origin.isTakeOver !== true)
       await assertUnowned(base, id as VmId, runner.storages);
-    if (request.cloudInit?.instanceId !== undefined) upgrade.require(2, 'A cloud-init instance id');
-    if (upgrade.level >= consistencyLevel) base = withNextGeneration(base);
-    return { spec: upgrade.level >= 1 ? withDevices(base, request, id) : base, id };
+    if (request.cloudInit?.instanceId !== undefined) upgrade.require('A cloud-init instance id');
+    if (upgrade.has('A generation id')) base = withNextGeneration(base);
+    return { spec: upgrade.has('A machine type') ? withDevices(base, request, id) : base, id };
   }
 
   async function createFrom(

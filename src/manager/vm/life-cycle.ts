@@ -5,7 +5,6 @@ import { HoldfastError } from '../../model/errors.ts';
 import { readRestartReason, restartKey } from '../../model/ha/restart.ts';
 import type { VmId } from '../../model/ids.ts';
 import { isDisarmed } from '../../model/settings/settings.ts';
-import { diskHistoryLevel } from '../../model/snapshots/disk-history.ts';
 import type { Boot } from '../../model/vm/vm.ts';
 import { runnerService } from '../../model/vm/vm.ts';
 import type { VmView } from '../../storage/api/storage.ts';
@@ -102,7 +101,7 @@ async function setRequired(
   const view = views.find(nameOrId);
   assertObjectDisk(view, disk);
   if (!required && view.spec.snapshots && disk.startsWith('disk')) {
-    upgrade.require(diskHistoryLevel, 'An optional disk with snapshots');
+    upgrade.require('An optional disk with snapshots');
   }
   await storage.changeSpec(view.vm, { disk, required }, specCheck(view.vm, condition));
   return views.again(view.vm);

@@ -50,7 +50,7 @@ function normalisedAffinity({ ranks = {}, failback, ...rest }: HostAffinity): Ho
 /** Checks normalised rules by themselves. */
 export function assertPlacementRules(rules: Rules, upgrade: Pick<Upgrade, 'require'>): void {
   const { separate, separateRequired, together, affinity, maxRestarts } = rules;
-  const levelTwoFeatures = {
+  const advanced = {
     'More than one anti-affinity group': Array.isArray(separate) ? separate : undefined,
     'Required anti-affinity': separateRequired,
     'A together group': together,
@@ -58,8 +58,8 @@ export function assertPlacementRules(rules: Rules, upgrade: Pick<Upgrade, 'requi
     Failback: affinity?.failback,
     'A restart limit': maxRestarts,
   };
-  for (const [feature, value] of Object.entries(levelTwoFeatures)) {
-    if (value !== undefined) upgrade.require(2, feature);
+  for (const [feature, value] of Object.entries(advanced)) {
+    if (value !== undefined) upgrade.require('Advanced placement rules', feature);
   }
   if (separateRequired === true && separate === undefined) {
     const todo = 'Give it one with `--anti-affinity GROUP`, or with `antiAffinity` in its file.';

@@ -12,8 +12,6 @@ import { isOnHaNetwork } from '../vm/views.ts';
 import type { Observation, Subject, VmObservation, WhyMessages } from './messages.ts';
 
 const observeTimeoutMs = 1000;
-/** The feature level from which hosts ask each other. */
-const surveyLevel = 2;
 
 export interface Survey {
   readonly own: Observation;
@@ -37,7 +35,7 @@ export class Surveyor {
   async survey(subject: Subject): Promise<Survey> {
     const { ha, upgrade } = this.#context;
     const before = this.#observe(subject);
-    const hasAsked = upgrade.level >= surveyLevel;
+    const hasAsked = upgrade.has('Asking other hosts why');
     const reached = hasAsked ? new Set([...before.ha, ...before.storage]) : new Set<HostId>();
     reached.delete(before.by);
     const answers = await Promise.all(

@@ -8,8 +8,6 @@ export const taskStates = ['queued', 'running', 'succeeded', 'failed', 'cancelle
 export type TaskState = (typeof taskStates)[number];
 
 export const taskLimits = {
-  /** Hosts ask each other for their tasks from this feature level on. */
-  level: 2,
   /** Ended tasks that one host keeps, and for how long. */
   maxEnded: 200,
   keepMs: 24 * 3600 * 1000,

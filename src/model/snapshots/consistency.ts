@@ -1,8 +1,6 @@
 // What a guest is told about copies of its disks: the freeze before a copy is made, and the new generation id when it runs
 // from one. Both settings exist from feature level 3 on. A revert restores neither.
 
-export const consistencyLevel = 3;
-
 export interface FreezeSetting {
   /** False: backups, snapshots and clones do not ask the guest agent to freeze the file systems. */
   readonly freeze?: boolean;

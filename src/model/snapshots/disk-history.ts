@@ -17,9 +17,6 @@ import {
 import { coveredDisks, partsOf, withHardwareOf, withoutSnapshots } from './chain.ts';
 import { disksAddedSince } from './snapshot.ts';
 
-/** The feature level from which a VM with snapshots can have optional disks, and change its disks. */
-export const diskHistoryLevel = 3;
-
 type Sizes = NonNullable<VmSnapshot['disks']>;
 
 export function presentSizes(spec: Pick<VmSpec, 'disks'>): Sizes {

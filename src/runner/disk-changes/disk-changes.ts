@@ -6,7 +6,6 @@ import type { VmId } from '../../model/ids.ts';
 import { limits } from '../../model/limits.ts';
 import type { Control } from '../../model/operations/control.ts';
 import { chainOf } from '../../model/snapshots/chain.ts';
-import { diskHistoryLevel } from '../../model/snapshots/disk-history.ts';
 import { locationOf } from '../../model/storage/disk-move.ts';
 import { freeDiskNames, withAddedDisk, withRemovedDisk } from '../../model/vm/disk-list.ts';
 import { imageNameOf } from '../../model/vm/rbd-disk.ts';
@@ -122,7 +121,7 @@ export class DiskChanges implements DiskChanger {
     what: string,
     work: (held: Held) => Promise<T>,
   ): Promise<T> {
-    this.#context.requireLevel(2, 'Adding or removing a disk');
+    this.#context.requireLevel('Adding or removing a disk');
     const { name } = this.#view(vm);
     try {
       return await this.#parts.operations.run(vm, kind, control, (it) =>
@@ -142,7 +141,7 @@ export class DiskChanges implements DiskChanger {
     const { vms, disks } = this.#parts;
     const { running } = operation;
     if (this.#view(operation.vm).spec.snapshots !== undefined) {
-      this.#context.requireLevel(diskHistoryLevel, 'Changing the disks of a VM with snapshots');
+      this.#context.requireLevel('Changing the disks of a VM with snapshots');
     }
     if (running === null) return work({ ...operation, running });
     const { entry, guest } = running;

@@ -36,7 +36,7 @@ export class DiskMoves implements DiskMover {
   }
 
   check(vm: VmId, disk: string, to: MoveDestination): void {
-    this.#context.requireLevel(2, 'Moving a disk');
+    this.#context.requireLevel('Moving a disk');
     try {
       this.#source(vm, disk, to);
     } catch (error) {

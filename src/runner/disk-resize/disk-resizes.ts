@@ -74,7 +74,7 @@ export class DiskResizes {
   /** The VM must run on this host, or be off. */
   async resize(vm: VmId, disk: string, change: SizeChange, control: Control): Promise<DiskResized> {
     const { storage, requireLevel } = this.#context;
-    requireLevel(2, 'Resizing a disk');
+    requireLevel('Resizing a disk');
     let hasBegun = false;
     const resize = (operation: Operation): Promise<DiskResized> => {
       operation.commit();

@@ -6,7 +6,7 @@ import type { VmId } from '../../model/ids.ts';
 import { limits } from '../../model/limits.ts';
 import { formatSize } from '../../model/quantities.ts';
 import { assertNotReverting, layersOf } from '../../model/snapshots/chain.ts';
-import { diskHistoryLevel, withDisksNoted } from '../../model/snapshots/disk-history.ts';
+import { withDisksNoted } from '../../model/snapshots/disk-history.ts';
 import { withSize } from '../../model/snapshots/edits.ts';
 import {
   type DiskResized,
@@ -72,7 +72,7 @@ export class Resizer {
     if (isRemovedDisk(disk)) throw this.#refused(name, 'it was removed meanwhile');
     const { spec } = locked.objects;
     if (spec.snapshots !== undefined && !isScratch(disk)) {
-      this.#context.requireLevel(diskHistoryLevel, 'Changing the disks of a VM with snapshots');
+      this.#context.requireLevel('Changing the disks of a VM with snapshots');
       assertNotReverting(spec);
       await locked.objects.edit(withDisksNoted);
     }

@@ -170,7 +170,7 @@ export class Standbys {
 
   #admitted(vm: VmId): VmView | null {
     try {
-      this.#context.requireLevel(2, 'A standby guest');
+      this.#context.requireLevel('A standby guest');
       return this.#admission.admit(vm);
     } catch (error) {
       this.#context.log.debug(`no standby guest: ${String(error)}`, { vm });

@@ -1,7 +1,8 @@
 // Finds the components of a disk that can still be read, and ranks those of each stripe.
 
-import { asHoldfastError, isError } from '../../model/errors.ts';
+import { asHoldfastError } from '../../model/errors.ts';
 import type { HostId } from '../../model/ids.ts';
+import { isFromOlderRelease } from '../../model/older-releases.ts';
 import type { Component, DiskRecord } from '../../model/record.ts';
 import type { TypedPeer } from '../../peer/typed-peer.ts';
 import type { SurvivingDisk, SurvivorState } from '../api/salvage.ts';
@@ -51,7 +52,7 @@ export async function inspect(
       isOutdated: false,
     };
   } catch (error) {
-    const isOutdated = isError(error, 'bad-request');
+    const isOutdated = isFromOlderRelease(error);
     const problem = isOutdated
       ? `${host} runs a release that cannot recover disks; upgrade it`
       : asHoldfastError(error).message;

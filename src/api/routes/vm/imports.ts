@@ -15,7 +15,7 @@ import type { RouteTable } from '../route.ts';
 
 const maxPartBytes = 1024 * 1024;
 const Offset = Type.String({ pattern: '^\\d{1,15}$', description: 'a number of bytes' });
-const remoteWrites = { level: 2, feature: 'Writing to an import through the API' };
+const remoteWrites = 'Writing to an import through the API';
 
 export const importRoutes = {
   'POST /v1/imports': {

@@ -20,7 +20,7 @@ export async function tagged<Vm extends VmInfo>(
 export function conditionOf(manager: Manager, request: FastifyRequest): [] | [VmCondition] {
   const ifMatch = ifMatchOf(request);
   if (ifMatch === null) return [];
-  manager.upgrade.require(2, 'If-Match');
+  manager.upgrade.require('If-Match');
   return [{ ifMatch }];
 }
 
@@ -31,6 +31,6 @@ export function withIdempotency(
 ): VmRequest {
   const idempotency = idempotencyOf(request);
   if (idempotency === null) return vm;
-  manager.upgrade.require(2, 'Idempotency-Key');
+  manager.upgrade.require('Idempotency-Key');
   return { ...vm, idempotency };
 }

@@ -36,7 +36,6 @@ function backupTask(
   const { emit } = context;
   return {
     kind: 'backup.create',
-    level: 2,
     feature: 'A backup',
     message: 'manager.backUpVm',
     whileOff: 'here',

@@ -144,7 +144,7 @@ export class RepositoryTasks implements RepositoryAdmin {
 
   get #repositories(): BackupRepositories {
     const { self, repositories, upgrade } = this.#context;
-    upgrade.require(2, 'A backup repository');
+    upgrade.require('A backup repository');
     if (repositories !== undefined) return repositories;
     throw new HoldfastError('repository-unusable', `${self} has no file system`, { todo: '' });
   }

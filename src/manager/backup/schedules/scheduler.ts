@@ -74,7 +74,7 @@ export class Scheduler {
     const all = readSchedules(this.#context);
     if (all.length === 0) return;
     this.#timer = clock.after(pollIntervalMs, () => this.#poll());
-    if (upgrade.level >= 2 && clock.now() - upSinceMs() >= settleMs) this.#visit(all);
+    if (upgrade.has('A backup schedule') && clock.now() - upSinceMs() >= settleMs) this.#visit(all);
   }
 
   #visit(all: readonly VmSchedule[]): void {

@@ -97,7 +97,7 @@ class Schedules {
 
   async #find(nameOrId: string): Promise<VmView> {
     const { upgrade, storage, views } = this.#context;
-    upgrade.require(2, 'A backup schedule');
+    upgrade.require('A backup schedule');
     await storage.caughtUp();
     return views.find(nameOrId);
   }

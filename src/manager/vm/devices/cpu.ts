@@ -30,7 +30,7 @@ export interface Hypervisors {
   readonly offers: readonly Offer[];
   /** Hosts that may run VMs, and have announced nothing since this daemon started. */
   readonly unknown: readonly string[];
-  readonly upgrade: Pick<Upgrade, 'level' | 'require'>;
+  readonly upgrade: Pick<Upgrade, 'level' | 'has' | 'require'>;
 }
 
 export function offersOf(hosts: readonly Pick<HaHostView, 'offer'>[]): Offer[] {
@@ -65,9 +65,9 @@ function modelOf(wanted: CpuRequest, hosts: Hypervisors, before: GuestCpu | unde
   const { cpuModel = before?.cpuModel ?? autoCpuModel } = wanted;
   if (cpuModel === before?.cpuModel) return before;
   if (cpuModel !== autoCpuModel) return { cpuModel, baseCpuFlags: wanted.baseCpuFlags ?? [] };
-  if (upgrade.level >= 3 && unknown.length === 0) return baselineCpu(offers);
+  if (upgrade.has('A CPU model of the hosts') && unknown.length === 0) return baselineCpu(offers);
   if (before === undefined) return portableCpu(offers);
-  upgrade.require(3, `The CPU model ${autoCpuModel}`);
+  upgrade.require('A CPU model of the hosts', `The CPU model ${autoCpuModel}`);
   const text = `cpuModel: the processor of ${unknown.join(', ')} is unknown`;
   throw new HoldfastError('unreachable', text, {
     todo: 'Try again when all hosts are up, or name a model.',
@@ -86,9 +86,11 @@ export function chooseCpu(
   const cpuFlags = canonicalFlags(wanted.cpuFlags ?? before?.cpuFlags ?? []);
   const conflict = flagConflict(cpuFlags);
   if (conflict !== null) throw refused('cpuFlags', conflict);
-  if (!basicCpuModels.includes(cpuModel)) upgrade.require(3, `The CPU model ${cpuModel}`);
-  if (cpuFlags.length + baseCpuFlags.length > 0) upgrade.require(3, 'A CPU flag');
-  const hasThreads = (topology?.threads ?? 1) > 1 && upgrade.level >= 3 && unknown.length === 0;
+  if (!basicCpuModels.includes(cpuModel))
+    upgrade.require('A CPU model of the hosts', `The CPU model ${cpuModel}`);
+  if (cpuFlags.length + baseCpuFlags.length > 0) upgrade.require('A CPU flag');
+  const hasThreads =
+    (topology?.threads ?? 1) > 1 && upgrade.has('A CPU model of the hosts') && unknown.length === 0;
   const forThreads = hasThreads && threadsNeedTopoext(offers) ? ['+topoext'] : [];
   const cpu = cpuChoiceOf({
     cpuModel,
@@ -97,8 +99,11 @@ export function chooseCpu(
   });
   if (memoryBytes <= maxNarrowMemoryBytes) return cpu;
   // Under KVM this model has the address width of its host, in every release.
-  if (cpuModel === 'host' && upgrade.level < 3) return cpu;
-  upgrade.require(3, `More than ${formatSize(maxNarrowMemoryBytes)} of memory`);
+  if (cpuModel === 'host' && !upgrade.has('Wide physical addresses')) return cpu;
+  upgrade.require(
+    'Wide physical addresses',
+    `More than ${formatSize(maxNarrowMemoryBytes)} of memory`,
+  );
   return { ...cpu, addressBits: addressBitsFor(memoryBytes) };
 }
 
@@ -106,7 +111,7 @@ export function suggestedCpu(
   { hardware }: VmSpec,
   { offers, unknown, upgrade }: Hypervisors,
 ): GuestCpu | null {
-  return hardware && upgrade.level >= 3 && unknown.length === 0
+  return hardware && upgrade.has('A CPU model of the hosts') && unknown.length === 0
     ? betterCpu(hardware, offers)
     : null;
 }

@@ -1,6 +1,6 @@
 // Applies and checks the optional settings of a VM's machine and disks, for creating and changing a VM.
 
-import { consistencyLevel, freezeSettingOf } from '../../../model/snapshots/consistency.ts';
+import { freezeSettingOf } from '../../../model/snapshots/consistency.ts';
 import {
   bandwidthKeys,
   type DiskBus,
@@ -57,12 +57,12 @@ export function assertTopology({ cpus, topology }: Pick<VmSpec, 'cpus' | 'topolo
 }
 
 export function assertMachineLevel(spec: VmSpec, upgrade: Pick<Upgrade, 'require'>): void {
-  if (usesGuestDevices(spec)) upgrade.require(2, 'This setting of the virtual hardware');
-  if ((spec.tags ?? spec.description) !== undefined) upgrade.require(2, 'A tag or a description');
-  if (spec.template === true) upgrade.require(2, 'A template');
-  if (spec.freeze === false) upgrade.require(consistencyLevel, 'Turning off the freeze');
-  if (spec.generation !== undefined) upgrade.require(consistencyLevel, 'A generation id');
-  if (spec.nics?.some((nic) => 'queues' in nic)) upgrade.require(3, 'A network card with `queues`');
+  if (usesGuestDevices(spec)) upgrade.require('This setting of the virtual hardware');
+  if ((spec.tags ?? spec.description) !== undefined) upgrade.require('A tag or a description');
+  if (spec.template === true) upgrade.require('A template');
+  if (spec.freeze === false) upgrade.require('Turning off the freeze');
+  if (spec.generation !== undefined) upgrade.require('A generation id');
+  if (spec.nics?.some((nic) => 'queues' in nic)) upgrade.require('A network card with `queues`');
 }
 
 /** The directory may lag, so this catches mistakes, such as a second import, and guarantees nothing. */

@@ -1,7 +1,8 @@
 // Forwards reboot, reset and device changes to the host that runs the VM.
 
 import { haLimits } from '../../../ha/limits.ts';
-import { asHoldfastError, HoldfastError } from '../../../model/errors.ts';
+import { HoldfastError } from '../../../model/errors.ts';
+import { isFromOlderRelease } from '../../../model/older-releases.ts';
 import { typedPeer } from '../../../peer/typed-peer.ts';
 import type { GuestControl } from '../../../runner/api.ts';
 import type { VmView } from '../../../storage/api/storage.ts';
@@ -45,7 +46,7 @@ export function createVmControl(
     const result = await peer
       .ask(at.host, `manager.${action}`, request, timeoutMs)
       .catch((error: unknown) => {
-        if (!asHoldfastError(error).message.includes('knows no message')) throw error;
+        if (!isFromOlderRelease(error)) throw error;
         const text = `VM ${name} is running on ${at.host}, whose release of Holdfast does not support this`;
         throw new HoldfastError('upgrade-required', text, { todo: `Upgrade ${at.host}.` });
       });

@@ -18,7 +18,7 @@ export function servePowerRequests(context: HostContext): void {
     assertRequestIsFresh(context);
     storage.importEntries(knowledge);
     // The runner lists the VM before this handler returns, so of two rivals that arrive at once, the second is refused.
-    const refusal = context.upgrade.level >= 2 ? ha.ruleRefusal(vm) : null;
+    const refusal = context.upgrade.has('Advanced placement rules') ? ha.ruleRefusal(vm) : null;
     if (refusal !== null) {
       const text = `VM ${storage.vm(vm)?.name ?? vm} cannot start on ${self}: ${refusal}`;
       throw new HoldfastError('rule-violation', text);

@@ -1,8 +1,9 @@
 // Carries the component protocol between the workers and the control thread's sessions, in both directions and in order.
 // This is the slow path: for hosts without workers, and while no lane can be had.
 
-import { HoldfastError, isError } from '../../../model/errors.ts';
+import { HoldfastError } from '../../../model/errors.ts';
 import type { ComponentId } from '../../../model/ids.ts';
+import { isFromOlderRelease } from '../../../model/older-releases.ts';
 import type { Peer, Reply } from '../../../peer/peer.ts';
 import { failing } from '../../../peer/replies.ts';
 import { typedPeer } from '../../../peer/typed-peer.ts';
@@ -85,7 +86,7 @@ export function startRelay(options: RelayOptions): Procedures {
     working: (request) => replies.get(request)?.working(),
     workersOf: (host, object) =>
       typed.ask(host, 'component.workers', { object }, timeoutMs).catch((error: unknown) => {
-        if (isError(error, 'bad-request')) return 0;
+        if (isFromOlderRelease(error)) return 0;
         throw error;
       }),
   };

@@ -117,7 +117,11 @@ it('allows 1 TiB at feature level 2 only with the model host', async () => {
   cluster = await threeHosts([skylake, skylake, skylake]);
   await create();
   const spec = { ...manager().vm('web').spec, memoryBytes: 2 ** 40 };
-  const upgrade = { level: 2, require: (level: number) => expect.unreachable(`level ${level}`) };
+  const upgrade = {
+    level: 2,
+    has: () => false,
+    require: (what: string) => expect.unreachable(what),
+  };
   const choose = (cpuModel: string) =>
     chooseCpu(spec, { cpuModel }, { offers: [], unknown: [], upgrade });
   expect(choose('host')).toEqual({ cpuModel: 'host' });
