@@ -1,13 +1,12 @@
 import { expect, it } from 'vitest';
-import { MemoryDisk } from '../../test/support/memory-disk.ts';
 import { SilentLog } from '../../test/support/silent-log.ts';
-import { VirtualClock } from '../../test/support/virtual-clock.ts';
+import { TestDisk, VirtualClock } from '../../test/support/virtual-ports.ts';
 import { HoldfastError } from '../model/errors.ts';
 import { watchFailedStore } from './failed-store.ts';
 
 it('a damaged store is recreated only after its directory has been emptied', async () => {
   const clock = new VirtualClock();
-  const disk = new MemoryDisk(clock).attach();
+  const disk = new TestDisk(clock).attach();
   const restarts: string[] = [];
   for (const name of ['age', 'registers/superblock.a'])
     await clock.wait(disk.open(name, { create: true }).then((file) => file.close()));

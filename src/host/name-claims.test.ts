@@ -1,8 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import { MemoryNetwork } from '../../test/support/memory-network.ts';
 import { SeededRandom } from '../../test/support/seeded-random.ts';
 import { SilentLog } from '../../test/support/silent-log.ts';
-import { VirtualClock } from '../../test/support/virtual-clock.ts';
+import { TestNetwork, VirtualClock } from '../../test/support/virtual-ports.ts';
 import { type HostId, hostId } from '../model/ids.ts';
 import { createPeer } from '../peer/peer.ts';
 import { type ClaimName, createNameClaims } from './name-claims.ts';
@@ -10,7 +9,7 @@ import { type ClaimName, createNameClaims } from './name-claims.ts';
 /** The issuers `a` and `c`, which reach `b` but not each other. With `isOld`, `b` runs a release without claims. */
 async function issuers(isOld = false) {
   const clock = new VirtualClock();
-  const network = new MemoryNetwork(clock, new SeededRandom(1), { maxDelayMs: 5, detectMs: 100 });
+  const network = new TestNetwork(clock, new SeededRandom(1), { maxDelayMs: 5, giveUpMs: 100 });
   const reaches = { a: ['b'], b: ['a', 'c'], c: ['b'] };
   const failed = new Set<string>();
   const transports = new Map<string, ReturnType<typeof network.attach>>();

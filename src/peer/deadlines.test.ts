@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { SeededRandom } from '../../test/support/seeded-random.ts';
-import { VirtualClock } from '../../test/support/virtual-clock.ts';
+import { VirtualClock } from '../../test/support/virtual-ports.ts';
 import { Deadlines, type Due } from './deadlines.ts';
 
 class Item implements Due {

@@ -1,8 +1,7 @@
 import { expect, it } from 'vitest';
-import { MemoryNetwork } from '../../test/support/memory-network.ts';
 import { SeededRandom } from '../../test/support/seeded-random.ts';
 import { SilentLog } from '../../test/support/silent-log.ts';
-import { VirtualClock } from '../../test/support/virtual-clock.ts';
+import { TestNetwork, VirtualClock } from '../../test/support/virtual-ports.ts';
 import { hostId } from '../model/ids.ts';
 import { createPeer } from './peer.ts';
 
@@ -12,7 +11,7 @@ it.each([
 ])('gives a request of %i MiB a timeout of %i ms', async (mebibytes, timeoutMs) => {
   const clock = new VirtualClock();
   const self = hostId('a');
-  const transport = new MemoryNetwork(clock, new SeededRandom(1), { detectMs: 30 }).attach(self);
+  const transport = new TestNetwork(clock, new SeededRandom(1), { giveUpMs: 30 }).attach(self);
   const peer = createPeer({ self, network: 'storage', transport, clock, log: new SilentLog() });
   peer.on('write', () => {});
   peer.start();

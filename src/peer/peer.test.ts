@@ -2,7 +2,7 @@
 
 import { expect, test } from 'vitest';
 import { SilentLog } from '../../test/support/silent-log.ts';
-import { VirtualClock } from '../../test/support/virtual-clock.ts';
+import { VirtualClock } from '../../test/support/virtual-ports.ts';
 import { HoldfastError } from '../model/errors.ts';
 import { hostId } from '../model/ids.ts';
 import type { JsonValue } from '../model/json.ts';

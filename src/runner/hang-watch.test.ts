@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { VirtualClock } from '../../test/support/virtual-clock.ts';
+import { VirtualClock } from '../../test/support/virtual-ports.ts';
 import type { DiskActivity } from '../ports/guests.ts';
 import { HangWatch } from './hang-watch.ts';
 

@@ -33,11 +33,9 @@ import { FailingReplicas } from '../../src/storage/disk/failing-replicas.ts';
 import type { OpenDisk } from '../../src/storage/disk/open-disk.ts';
 import type { Gate } from '../../src/storage/mirror/mirror.ts';
 import { BlockOracle, blockBytes } from './block-oracle.ts';
-import { MemoryDisk } from './memory-disk.ts';
-import { MemoryNetwork } from './memory-network.ts';
 import { SeededRandom } from './seeded-random.ts';
 import { SilentLog } from './silent-log.ts';
-import { VirtualClock } from './virtual-clock.ts';
+import { TestDisk, TestNetwork, VirtualClock } from './virtual-ports.ts';
 
 export interface DiskWorldOptions {
   readonly seed: number | string;
@@ -96,10 +94,10 @@ export class DiskWorld {
   readonly clock = new VirtualClock();
   readonly refusals = new FailingReplicas(this.clock);
   readonly random: SeededRandom;
-  readonly network: MemoryNetwork;
+  readonly network: TestNetwork;
   readonly log = new SilentLog();
   readonly hosts: readonly HostId[];
-  readonly disks = new Map<HostId, MemoryDisk>();
+  readonly disks = new Map<HostId, TestDisk>();
   readonly running = new Map<HostId, Running>();
   /** Running hosts whose daemons have been told to end. */
   readonly stopping = new Set<HostId>();
@@ -133,7 +131,7 @@ export class DiskWorld {
     this.hosts = Array.from({ length: options.hosts ?? 3 }, (_, index) =>
       hostId(`host-${index + 1}`),
     );
-    this.network = new MemoryNetwork(this.clock, this.random.stream('network'), { detectMs: 30 });
+    this.network = new TestNetwork(this.clock, this.random.stream('network'), { giveUpMs: 30 });
     const stripes = options.stripes ?? 1;
     const sizeBytes = options.sizeBytes ?? 24 * 1024;
     const mirrors = this.hosts.slice(0, options.copies ?? 2).map((host, mirror) => ({
@@ -162,7 +160,7 @@ export class DiskWorld {
 
   async start(): Promise<void> {
     for (const host of this.hosts) {
-      const disk = new MemoryDisk(this.clock);
+      const disk = new TestDisk(this.clock);
       const dice = this.random.stream(`latency of ${host}`);
       disk.latencyMs = () => dice.next() * dice.pick([0.1, 1, 1, this.slowestMs]);
       this.disks.set(host, disk);
@@ -236,8 +234,8 @@ export class DiskWorld {
     });
   }
 
-  disk(host: HostId): MemoryDisk {
-    return this.disks.get(host) as MemoryDisk;
+  disk(host: HostId): TestDisk {
+    return this.disks.get(host) as TestDisk;
   }
 
   /** Ends the present writer: its lease has ended, or its host has. */

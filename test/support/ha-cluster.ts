@@ -32,10 +32,9 @@ import type {
   VmRunner,
 } from '../../src/runner/api.ts';
 import type { Accessibility, ValueOfVm, VmView } from '../../src/storage/api/storage.ts';
-import { MemoryNetwork } from './memory-network.ts';
 import { memorySettings } from './memory-settings.ts';
 import { SeededRandom } from './seeded-random.ts';
-import { VirtualClock } from './virtual-clock.ts';
+import { TestNetwork, VirtualClock } from './virtual-ports.ts';
 
 const MiB = 2 ** 20;
 
@@ -70,7 +69,7 @@ export interface FakeHost {
   readonly peer: Peer;
   readonly events: ClusterEvent[];
   kill(): void;
-  clock: ReturnType<VirtualClock['process']> & { frozen: boolean };
+  clock: ReturnType<typeof freezable>;
 }
 
 /** Starts the VMs that it is told to, after a delay, unless the test has other plans for its next starts. */
@@ -248,7 +247,7 @@ export class FakeRunner implements VmRunner {
 export class HaCluster {
   readonly clock = new VirtualClock();
   readonly random: SeededRandom;
-  readonly network: MemoryNetwork;
+  readonly network: TestNetwork;
   readonly hosts = new Map<HostId, FakeHost>();
   readonly violations: string[] = [];
   readonly log: string[] = [];
@@ -275,7 +274,7 @@ export class HaCluster {
     options: { seed?: number; witnesses?: readonly string[] } = {},
   ) {
     this.random = new SeededRandom(options.seed ?? 1);
-    this.network = new MemoryNetwork(this.clock, this.random.stream('network'));
+    this.network = new TestNetwork(this.clock, this.random.stream('network'));
     this.#names = names.map(hostId);
     this.#witnesses = new Set((options.witnesses ?? []).map(hostId));
   }
@@ -594,7 +593,8 @@ export class HaCluster {
 /** A clock of a process whose timers do not fire while `frozen`, but late. */
 function freezable(process: ReturnType<VirtualClock['process']>) {
   const clock = {
-    ...process,
+    now: () => process.now(),
+    wallTime: () => process.wallTime(),
     frozen: false,
     after(delayMs: number, callback: () => void) {
       const late = (): void => {

@@ -15,17 +15,15 @@ import type { JsonValue } from '../../src/model/json.ts';
 import { type Timings, timings } from '../../src/model/limits.ts';
 import type { NamespaceRecord } from '../../src/model/record.ts';
 import { createPeer, type Peer } from '../../src/peer/peer.ts';
-import type { Clock } from '../../src/ports/clock.ts';
 import { noProbe } from '../../src/ports/probe.ts';
+import { MachineClock, Process } from '../../src/simulator/world/process.ts';
+import { LocalStreams } from '../../src/simulator/world/streams.ts';
 import { createProposer } from '../../src/storage/register/proposer.ts';
 import { VoterTimeouts } from '../../src/storage/register/timeouts.ts';
 import { createStore, type Store } from '../../src/storage/store.ts';
-import { MemoryDisk } from './memory-disk.ts';
-import { MemoryNetwork } from './memory-network.ts';
-import { MemoryStreams } from './memory-streams.ts';
 import { SeededRandom } from './seeded-random.ts';
 import { SilentLog } from './silent-log.ts';
-import { VirtualClock } from './virtual-clock.ts';
+import { TestDisk, TestNetwork, VirtualClock } from './virtual-ports.ts';
 
 interface Guest {
   readonly vm: VmId;
@@ -35,26 +33,15 @@ interface Guest {
   paused: boolean;
 }
 
-/** A clock that runs `rate` times as fast as true time. */
-function drifting(clock: Clock & { kill(): void }, rate: number): Clock & { kill(): void } {
-  return {
-    now: () => clock.now() * rate,
-    wallTime: () => clock.wallTime(),
-    after: (delayMs, callback) => clock.after(delayMs / rate, callback),
-    defer: (callback) => clock.defer(callback),
-    kill: () => clock.kill(),
-  };
-}
-
 export class LeaseHost {
   readonly name: HostId;
   /** May be replaced while the host is down. */
-  disk: MemoryDisk;
-  readonly rate: number;
+  disk: TestDisk;
+  readonly #machineClock: MachineClock;
   guest: Guest | null = null;
   store: Store | null = null;
   peer: (Peer & { start(): void }) | null = null;
-  clock: (Clock & { kill(): void }) | null = null;
+  clock: Process | null = null;
   isBusy = false;
   readonly #world: LeaseWorld;
   #runs = 0;
@@ -62,15 +49,13 @@ export class LeaseHost {
   constructor(world: LeaseWorld, name: HostId, rate: number) {
     this.#world = world;
     this.name = name;
-    this.rate = rate;
-    this.disk = new MemoryDisk(world.clock);
+    this.#machineClock = new MachineClock(world.clock, rate - 1);
+    this.disk = new TestDisk(world.clock, 2 ** 30);
   }
 
   get isRunning(): boolean {
     const { guest } = this;
-    return (
-      guest !== null && !guest.paused && this.#world.clock.now() * this.rate < guest.deadlineMs
-    );
+    return guest !== null && !guest.paused && this.#machineClock.now() < guest.deadlineMs;
   }
 
   /** Starts the daemon; a guest that is still under its guard is adopted. */
@@ -78,7 +63,7 @@ export class LeaseHost {
     const world = this.#world;
     this.#runs += 1;
     const run = this.#runs;
-    const clock = drifting(world.clock.process(), this.rate);
+    const clock = new Process(world.clock, this.#machineClock);
     const random = new SeededRandom(`${world.seed} ${this.name} ${run}`);
     const transport = world.network.attach(this.name);
     const peer = createPeer({
@@ -98,7 +83,7 @@ export class LeaseHost {
         probe: noProbe,
         cluster: 'leases',
         disk: this.disk.attach(),
-        streams: new MemoryStreams(world.clock).attach(),
+        streams: new LocalStreams(world.clock).attach(clock),
         timings: world.timings,
         members: () => world.hosts.map(({ name }) => ({ host: name, kind: 'full' })),
         isRemoved: () => false,
@@ -253,7 +238,7 @@ export class LeaseWorld {
   readonly clock = new VirtualClock();
   readonly seed: number | string;
   readonly random: SeededRandom;
-  readonly network: MemoryNetwork;
+  readonly network: TestNetwork;
   readonly log = new SilentLog();
   readonly timings: Timings;
   readonly hosts: LeaseHost[];
@@ -271,9 +256,9 @@ export class LeaseWorld {
     this.seed = options.seed;
     this.timings = { ...timings, ...options.timings };
     this.random = new SeededRandom(options.seed);
-    this.network = new MemoryNetwork(this.clock, this.random.stream('network'), {
+    this.network = new TestNetwork(this.clock, this.random.stream('network'), {
       maxDelayMs: 5,
-      detectMs: 100,
+      giveUpMs: 100,
     });
     this.hosts = Array.from(
       { length: options.hosts },
@@ -284,10 +269,7 @@ export class LeaseWorld {
 
   /** Boots the hosts, and waits until they have heard of each other. */
   async boot(): Promise<void> {
-    for (const host of this.hosts) {
-      host.disk.capacityBytes = 2 ** 30;
-      await host.boot();
-    }
+    for (const host of this.hosts) await host.boot();
     await this.clock.run(1500);
   }
 

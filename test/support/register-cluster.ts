@@ -17,6 +17,7 @@ import {
 import { createPeer, type Peer } from '../../src/peer/peer.ts';
 import type { Clock } from '../../src/ports/clock.ts';
 import { noProbe } from '../../src/ports/probe.ts';
+import type { NetworkProfile } from '../../src/simulator/world/network.ts';
 import {
   type Journal,
   type JournalBounds,
@@ -26,11 +27,9 @@ import type { Admission } from '../../src/storage/register/admission.ts';
 import type { ChangeOptions, Outcome } from '../../src/storage/register/outcome.ts';
 import { createRegisters, type Registers } from '../../src/storage/register/registers.ts';
 import type { Operation } from './linearizability.ts';
-import { MemoryDisk } from './memory-disk.ts';
-import { MemoryNetwork, type NetworkFaults } from './memory-network.ts';
 import { SeededRandom } from './seeded-random.ts';
 import { SilentLog } from './silent-log.ts';
-import { VirtualClock } from './virtual-clock.ts';
+import { TestDisk, TestNetwork, VirtualClock } from './virtual-ports.ts';
 
 export const object = objectId('object-1');
 
@@ -41,7 +40,7 @@ export interface ClusterOptions {
   readonly hosts?: number;
   /** Number of voters: the first hosts vote. */
   readonly voters?: number;
-  readonly network?: Partial<NetworkFaults>;
+  readonly network?: Partial<NetworkProfile>;
   readonly bounds?: Partial<JournalBounds>;
   readonly admission?: (host: HostId) => Admission;
   /** Puts a deliberate mistake between a host and its journal. */
@@ -58,10 +57,10 @@ interface Running {
 export class RegisterCluster {
   readonly clock = new VirtualClock();
   readonly random: SeededRandom;
-  readonly network: MemoryNetwork;
+  readonly network: TestNetwork;
   readonly log = new SilentLog();
   readonly hosts: HostId[];
-  readonly disks = new Map<HostId, MemoryDisk>();
+  readonly disks = new Map<HostId, TestDisk>();
   readonly running = new Map<HostId, Running>();
   /** All records that any host announced as committed. */
   readonly committed: { readonly record: ObjectRecord; readonly ballot: Ballot }[] = [];
@@ -78,7 +77,7 @@ export class RegisterCluster {
     this.#options = options;
     this.random = new SeededRandom(options.seed);
     this.#knowledge = this.random.stream('knowledge');
-    this.network = new MemoryNetwork(this.clock, this.random.stream('network'), options.network);
+    this.network = new TestNetwork(this.clock, this.random.stream('network'), options.network);
     this.hosts = Array.from({ length: options.hosts ?? 3 }, (_, index) =>
       hostId(`host-${index + 1}`),
     );
@@ -86,7 +85,7 @@ export class RegisterCluster {
 
   async start(): Promise<void> {
     for (const host of this.hosts) {
-      this.disks.set(host, new MemoryDisk(this.clock));
+      this.disks.set(host, new TestDisk(this.clock));
       await this.startHost(host);
     }
     this.voters = this.hosts.slice(0, this.#options.voters ?? 3).map((host) => {
@@ -151,8 +150,8 @@ export class RegisterCluster {
     else this.disk(host).kill(this.random.stream('disk'));
   }
 
-  disk(host: HostId): MemoryDisk {
-    return this.disks.get(host) as MemoryDisk;
+  disk(host: HostId): TestDisk {
+    return this.disks.get(host) as TestDisk;
   }
 
   registers(host: HostId): Registers {

@@ -2,7 +2,7 @@
 
 import { hostId } from '../../src/model/ids.ts';
 import { createSites, type Sites } from '../../src/storage/placement/sites.ts';
-import { VirtualClock } from './virtual-clock.ts';
+import { VirtualClock } from './virtual-ports.ts';
 
 /** `sites`: by host; none: there are no sites. */
 export function sitesOf(sites: Readonly<Record<string, string>> = {}): Sites {

@@ -1,7 +1,7 @@
 // A lookout does not tell of all VMs that were ever removed.
 
 import { expect, it } from 'vitest';
-import { VirtualClock } from '../../../test/support/virtual-clock.ts';
+import { VirtualClock } from '../../../test/support/virtual-ports.ts';
 import { hostId, type VmId, vmId } from '../../model/ids.ts';
 import type { Storage } from '../../storage/api/storage.ts';
 import type { ProtectionView } from '../view/protection-view.ts';

@@ -186,8 +186,8 @@ describe('a cluster', () => {
     const cluster = new HaCluster(names(2));
     cluster.boot();
     await cluster.run(2000);
-    cluster.network.faults = { ...cluster.network.faults, detectMs: 1e9 }; // the sessions stay up
-    cluster.network.cut(hostId('h1'), hostId('h2'), true);
+    Object.assign(cluster.network.manners, { giveUpMs: 1e9 }); // the sessions stay up
+    cluster.network.cut(hostId('h1'), hostId('h2'));
     await cluster.run(6000);
     expect(cluster.masters()).toEqual(['h1', 'h2']);
     cluster.network.healAll();

@@ -1,10 +1,9 @@
 // The console relay between real peers on virtual time, with guests and reports that the test controls.
 
 import { beforeEach, describe, expect, it } from 'vitest';
-import { MemoryNetwork } from '../../../test/support/memory-network.ts';
 import { SeededRandom } from '../../../test/support/seeded-random.ts';
 import { SilentLog } from '../../../test/support/silent-log.ts';
-import { VirtualClock } from '../../../test/support/virtual-clock.ts';
+import { TestNetwork, VirtualClock } from '../../../test/support/virtual-ports.ts';
 import { timings } from '../../model/limits.ts';
 import { createPeer } from '../../peer/peer.ts';
 import { pause } from '../../ports/clock.ts';
@@ -76,7 +75,7 @@ class FakeGuests {
 }
 
 let clock: VirtualClock;
-let network: MemoryNetwork;
+let network: TestNetwork;
 let hosts;
 let place;
 
@@ -126,7 +125,7 @@ function follower() {
 
 beforeEach(async () => {
   clock = new VirtualClock();
-  network = new MemoryNetwork(clock, new SeededRandom(1));
+  network = new TestNetwork(clock, new SeededRandom(1));
   hosts = Object.fromEntries(names.map((name) => [name, createHost(name)]));
   runOn('b');
   await clock.run(10);
@@ -256,7 +255,7 @@ describe('a channel', () => {
   });
 
   it.each([
-    ['the session breaks', () => network.cut('a', 'b')],
+    ['the session breaks', () => network.cutBothWays('a', 'b')],
     ["the viewer's host dies", () => network.detach('a')],
     ["the guest's daemon stops", () => hosts.b.stop()],
   ])('is closed when %s', async (_what, fault) => {
@@ -269,7 +268,7 @@ describe('a channel', () => {
 
   it('is closed when the session broke while it was being opened', async () => {
     hosts.b.guests.openDelayMs = 500;
-    clock.after(100, () => network.cut('a', 'b'));
+    clock.after(100, () => network.cutBothWays('a', 'b'));
     await expect(openVnc()).rejects.toMatchObject({ code: 'unreachable' });
     await clock.run(1000);
     expect(hosts.b.guests.channels[0].isClosed).toBe(true);

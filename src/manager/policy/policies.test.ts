@@ -1,10 +1,9 @@
 // Named policies on hosts that partition, merge and restart: every partition can create them, and all hosts converge.
 
 import { beforeEach, describe, expect, it } from 'vitest';
-import { MemoryNetwork } from '../../../test/support/memory-network.ts';
 import { SeededRandom } from '../../../test/support/seeded-random.ts';
 import { SilentLog } from '../../../test/support/silent-log.ts';
-import { VirtualClock } from '../../../test/support/virtual-clock.ts';
+import { TestNetwork, VirtualClock } from '../../../test/support/virtual-ports.ts';
 import { type HostId, hostId } from '../../model/ids.ts';
 import { timings } from '../../model/limits.ts';
 import { createPeer, type Peer } from '../../peer/peer.ts';
@@ -12,7 +11,7 @@ import { createPolicies } from './policies.ts';
 
 const names = ['h1', 'h2', 'h3'].map(hostId);
 let clock: VirtualClock;
-let network: MemoryNetwork;
+let network: TestNetwork;
 let hosts: Host[];
 
 class Host {
@@ -79,7 +78,7 @@ const policy = (failuresToTolerate: number) => ({ failuresToTolerate, stripes: 1
 
 beforeEach(async () => {
   clock = new VirtualClock();
-  network = new MemoryNetwork(clock, new SeededRandom(1));
+  network = new TestNetwork(clock, new SeededRandom(1));
   hosts = names.map((name) => new Host(name));
   for (const host of hosts) host.start();
   await clock.run(100);
@@ -127,7 +126,7 @@ describe('policies', () => {
   });
 
   it('arrive although messages are lost', async () => {
-    network.faults = { ...network.faults, loss: 0.5 };
+    Object.assign(network.manners, { drop: 0.5 });
     await clock.wait(at(1).policies.create('gold', policy(2)));
     await clock.run(600_000);
     expect(await agreed()).toEqual(['gold 2 false']);

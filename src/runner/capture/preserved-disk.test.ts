@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { VirtualClock } from '../../../test/support/virtual-clock.ts';
+import { VirtualClock } from '../../../test/support/virtual-ports.ts';
 import type { HoldfastError } from '../../model/errors.ts';
 import { clusterBytes } from '../../ports/capture/copy-before-write.ts';
 import { PreservedDisk } from './preserved-disk.ts';

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { VirtualClock } from '../../../test/support/virtual-clock.ts';
+import { VirtualClock } from '../../../test/support/virtual-ports.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import { newHardware, withCards } from '../../model/vm/hardware.ts';
 import { specOf } from '../../model/vm/vm.ts';

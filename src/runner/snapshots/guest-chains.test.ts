@@ -1,7 +1,7 @@
 // Two callers that settle one guest's layers at once.
 
 import { expect, it } from 'vitest';
-import { VirtualClock } from '../../../test/support/virtual-clock.ts';
+import { VirtualClock } from '../../../test/support/virtual-ports.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import type { GuestLayers, LayerWork } from '../../ports/hypervisor/disk-layers.ts';
 import type { RunnerContext } from '../context.ts';

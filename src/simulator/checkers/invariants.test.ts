@@ -104,8 +104,8 @@ it.each(['files', 'folder'])(
       disk.files.clear();
       // Its daemon finds no files then, and can make none.
       const isListed = (name: string) => ['', 'registers', 'components'].includes(name);
-      disk.fault = (operation, file) =>
-        what === 'folder' && machine.host === host && operation === 'open' && !isListed(file)
+      disk.fault = ({ kind, file }) =>
+        what === 'folder' && machine.host === host && kind === 'open' && !isListed(file)
           ? new DiskError('missing', `opening ${file}: ENOENT`)
           : null;
       const isBegun = () => disk.files.has('registers/superblock.a');

@@ -23,6 +23,18 @@ export interface NetworkProfile {
   /** How long after a daemon's start those others call it that are to call. On the real network this takes up to 400 ms
    * (`maxRedialMs`). */
   redialMs: number;
+  /** TCP's first retransmission time-out; each further one is twice as long. */
+  readonly retransmitMs: number;
+
+  // Faults that TCP excludes, for the tests of protocols that must survive them all the same.
+  /** Probability that a frame never arrives. */
+  readonly drop: number;
+  /** Probability that a frame arrives twice. */
+  readonly duplicate: number;
+  /** Frames of one session may overtake each other. */
+  readonly reorder: boolean;
+  /** A frame that runs into a cut link is lost even if its session outlives the cut. */
+  readonly dropsWhileCut: boolean;
 }
 
 const manners: NetworkProfile = {
@@ -31,10 +43,12 @@ const manners: NetworkProfile = {
   loss: 0,
   giveUpMs: 2000,
   redialMs: 0,
+  retransmitMs: 200,
+  drop: 0,
+  duplicate: 0,
+  reorder: false,
+  dropsWhileCut: false,
 };
-
-/** TCP's first retransmission time-out; each further one is twice as long. */
-const retransmitMs = 200;
 
 /** The largest frame that fits into a packet of 1500 bytes, after the headers of IP, TCP and TLS. */
 const smallFrameBytes = 1420;
@@ -332,7 +346,7 @@ export class VirtualNetwork {
   }
 
   /** Connects two hosts again after a random delay, which is no longer than the pause between two attempts. */
-  #connectSoon(a: HostId, b: HostId, withinMs = retransmitMs): void {
+  #connectSoon(a: HostId, b: HostId, withinMs = this.manners.retransmitMs): void {
     this.#time.after(this.#random.next() * withinMs, () => this.#connect(a, b));
   }
 
@@ -387,8 +401,13 @@ export class VirtualNetwork {
     const frame = chunks.length === 1 ? (chunks[0] as Uint8Array) : concatenate(chunks);
     if (chunks.length > 1) for (const chunk of chunks) releaseBuffer(chunk);
     const delayMs = chunks[1] === probePayload ? this.#probeDelayMs() : this.#delayMs();
-    if (delayMs > this.manners.giveUpMs) this.#breakSession(session);
+    const { giveUpMs, maxDelayMs, drop, duplicate } = this.manners;
+    if (drop > 0 && this.#random.chance(drop)) return true;
+    if (delayMs > Math.max(giveUpMs, maxDelayMs)) this.#breakSession(session);
     else this.#deliver(session, from.host, to, frame, delayMs);
+    if (duplicate > 0 && this.#random.chance(duplicate)) {
+      this.#deliver(session, from.host, to, frame.slice(), this.#delayMs());
+    }
     return true;
   }
 
@@ -407,7 +426,7 @@ export class VirtualNetwork {
   #withLosses(firstMs: number, random: SeededRandom): number {
     const { loss } = this.manners;
     let delayMs = firstMs;
-    let waitMs = retransmitMs;
+    let waitMs = this.manners.retransmitMs;
     while (loss > 0 && random.next() < loss) {
       delayMs += waitMs;
       waitMs *= 2;
@@ -418,7 +437,7 @@ export class VirtualNetwork {
   #deliver(session: Session, from: HostId, to: HostId, frame: Uint8Array, delayMs: number): void {
     const direction = session.to(to);
     const atMs = Math.max(this.#time.now() + delayMs, direction.lastArrivalMs);
-    direction.lastArrivalMs = atMs;
+    if (!this.manners.reorder) direction.lastArrivalMs = atMs;
     this.#time.at(atMs, this.#arrival(session, from, to, frame));
   }
 
@@ -439,7 +458,7 @@ export class VirtualNetwork {
       }
       if (session.isBroken) return;
       if (this.isCut(from, to) || direction.stuck.length > 0) {
-        direction.stuck.push(frame);
+        if (!this.manners.dropsWhileCut) direction.stuck.push(frame);
         return;
       }
       if (frame.length > smallFrameBytes && this.#isBlackHole(from, to)) {
@@ -468,7 +487,7 @@ export class VirtualNetwork {
   }
 
   #sendAgain(session: Session, from: HostId, to: HostId): void {
-    this.#time.after(this.#random.next() * retransmitMs, () => {
+    this.#time.after(this.#random.next() * this.manners.retransmitMs, () => {
       if (session.isBroken || this.isCut(from, to)) return;
       const direction = session.to(to);
       const frames = direction.stuck;

@@ -1,10 +1,9 @@
 // The checksums of a component: what they find, and that no crash makes them refuse what was flushed.
 
 import { beforeEach, describe, expect, it } from 'vitest';
-import { MemoryDisk } from '../../../test/support/memory-disk.ts';
 import { SeededRandom } from '../../../test/support/seeded-random.ts';
 import { haveRegionsOf } from '../../../test/support/small-regions.ts';
-import { VirtualClock } from '../../../test/support/virtual-clock.ts';
+import { TestDisk, VirtualClock } from '../../../test/support/virtual-ports.ts';
 import type { HoldfastError } from '../../model/errors.ts';
 import { componentId, epoch, objectId } from '../../model/ids.ts';
 import { limits } from '../../model/limits.ts';
@@ -17,7 +16,7 @@ const file = `components/${name}.data`;
 const sizeBytes = 6 * 4096 - 512;
 const sectorBytes = 512;
 let clock: VirtualClock;
-let device: MemoryDisk;
+let device: TestDisk;
 let component: OpenComponent;
 let token: string;
 let tokens = 0;
@@ -26,7 +25,7 @@ haveRegionsOf(8192);
 
 async function create(): Promise<void> {
   clock = new VirtualClock();
-  device = new MemoryDisk(clock);
+  device = new TestDisk(clock);
   const fence = { epoch: epoch(0), open: 0 };
   const meta = { component: componentId(name), object: objectId('disk'), sizeBytes, fence };
   await clock.wait(createComponentFiles(device.attach(), meta));
@@ -93,7 +92,7 @@ describe('a component', () => {
     expect(await wait(write(8192, filled(512, 9)))).toBe(null);
     expect((await wait(read(8192, 4096))).error).toMatchObject({ code: 'bad-block' });
     await wait(flush());
-    device.cutPower();
+    device.cutPower('lose');
     await reopen();
     expect((await wait(read(8192, 4096, true))).error).toMatchObject({ code: 'bad-block' });
     expect(await wait(write(8192, filled(4096, 8)))).toBe(null);
@@ -122,15 +121,15 @@ describe('a component', () => {
 
   it('keeps the bit of a region in which a crash may have left something', async () => {
     await wait(write(8192, filled(4096, 7)));
-    device.kill();
+    device.kill('keep');
     expect(await reopen()).toEqual([1]);
     expect((await wait(read(8192, 512))).error).toMatchObject({ code: 'unsettled-block' });
     await settleDown();
-    device.cutPower();
+    device.cutPower('lose');
     expect(await reopen()).toContain(1);
     await wait(read(8192, 8192, true));
     await settleDown();
-    device.cutPower();
+    device.cutPower('lose');
     expect(await reopen()).not.toContain(1);
     expect(await wait(read(8192, 4096))).toEqual({ error: null, bytes: filled(4096, 7) });
   });

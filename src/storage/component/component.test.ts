@@ -1,8 +1,7 @@
 // One component: who may use it, what it remembers, what it admits to have lost.
 
 import { beforeEach, describe, expect, it } from 'vitest';
-import { MemoryDisk } from '../../../test/support/memory-disk.ts';
-import { VirtualClock } from '../../../test/support/virtual-clock.ts';
+import { TestDisk, VirtualClock } from '../../../test/support/virtual-ports.ts';
 import type { HoldfastError } from '../../model/errors.ts';
 import { componentId, epoch, objectId } from '../../model/ids.ts';
 import { limits } from '../../model/limits.ts';
@@ -17,12 +16,12 @@ const fence = (at: number, open = 1) => ({ epoch: epoch(at), open });
 const bytes = (value: number) => new Uint8Array(512).fill(value);
 const meta = { component: componentId(name), object: objectId('disk'), sizeBytes: 65536 };
 let clock: VirtualClock;
-let device: MemoryDisk;
+let device: TestDisk;
 let tokens: number;
 
 beforeEach(async () => {
   clock = new VirtualClock();
-  device = new MemoryDisk(clock);
+  device = new TestDisk(clock);
   tokens = 0;
   await clock.wait(createComponentFiles(device.attach(), { ...meta, fence: fence(0) }));
 });
@@ -73,7 +72,7 @@ describe('a component', () => {
 
   it('remembers the fence over the loss of power', async () => {
     await take(await open(), 5, 3);
-    device.cutPower();
+    device.cutPower('lose');
     await expect(take(await open(), 5, 2)).rejects.toMatchObject({ code: 'fenced' });
     await expect(take(await open(), 5, 3)).resolves.toBeDefined();
   });
@@ -100,7 +99,7 @@ describe('a component', () => {
     const { token, mayHaveLost } = await take(before);
     expect(mayHaveLost).toBe(false);
     await clock.wait(write(before, token, 1));
-    device.cutPower();
+    device.cutPower('lose');
     expect((await take(await open())).mayHaveLost).toBe(true);
     // The answer may not have reached the writer, or the writer may have died of the same failure.
     expect((await take(await open())).mayHaveLost).toBe(true);
@@ -115,7 +114,7 @@ describe('a component', () => {
   it('has lost nothing when only its daemon restarts', async () => {
     const before = await open();
     await clock.wait(write(before, (await take(before)).token, 1));
-    device.kill();
+    device.kill('keep');
     const after = await open();
     const { token, mayHaveLost } = await take(after);
     expect(mayHaveLost).toBe(false);
@@ -138,7 +137,7 @@ describe('a component', () => {
     expect(await clock.wait(write(component, token, 2))).toMatchObject({ code: 'fenced' });
     expect((await take(component)).mayHaveLost).toBe(true);
     expect((await take(component)).mayHaveLost).toBe(true);
-    device.kill(); // the daemon alone
+    device.kill('keep'); // the daemon alone
     const after = await open();
     const again = await take(after);
     expect(again.mayHaveLost).toBe(true);
@@ -178,7 +177,7 @@ describe('a component', () => {
     expect(again.mayHaveLost).toBe(true);
     const seen = await content(after, again.token);
     expect(await clock.wait(flush(after, again.token))).toBe(null);
-    device.cutPower();
+    device.cutPower('lose');
     const last = await open();
     expect(await content(last, (await take(last, 3)).token)).toBe(seen);
   });
@@ -192,7 +191,7 @@ describe('a component', () => {
       await expect(take(component, attempt)).rejects.toThrow(DiskError);
     }
     device.fault = () => null;
-    device.cutPower();
+    device.cutPower('lose');
     expect((await open()).meta.fence).toEqual(fence(1));
   });
 
@@ -202,12 +201,12 @@ describe('a component', () => {
     const second = await open();
     void second.fence(fence(2)).catch(() => undefined);
     await clock.run(1);
-    device.kill(); // the newer slot is written and not synced
+    device.kill('keep'); // the newer slot is written and not synced
     const third = open();
     await clock.run(500);
     device.damage(`components/${name}.head`, slotBytes + 20, 0); // nothing: the files are intact
     void third.catch(() => undefined);
-    device.cutPower();
+    device.cutPower('lose');
     device.latencyMs = () => 0.1;
     expect([1, 2]).toContain((await open()).meta.fence.epoch);
   });
@@ -287,7 +286,7 @@ describe('a component', () => {
   it('writes through with FUA', async () => {
     const component = await open();
     await clock.wait(write(component, (await take(component)).token, 4, true));
-    device.cutPower();
+    device.cutPower('lose');
     const after = await open();
     expect(await content(after, (await take(after)).token)).toBe(4);
   });

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { SilentLog } from '../../../test/support/silent-log.ts';
-import { VirtualClock } from '../../../test/support/virtual-clock.ts';
+import { VirtualClock } from '../../../test/support/virtual-ports.ts';
 import { componentId } from '../../model/ids.ts';
 import type { OpenComponent } from './component.ts';
 import { createScrub } from './scrub.ts';

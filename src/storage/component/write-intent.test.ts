@@ -2,9 +2,8 @@
 // through is in the bitmap that is found afterwards, unless it was cleared since.
 
 import { describe, expect, it, vi } from 'vitest';
-import { MemoryDisk } from '../../../test/support/memory-disk.ts';
 import { SeededRandom } from '../../../test/support/seeded-random.ts';
-import { VirtualClock } from '../../../test/support/virtual-clock.ts';
+import { TestDisk, VirtualClock } from '../../../test/support/virtual-ports.ts';
 import { DiskError, type DiskFile } from '../../ports/disk.ts';
 import { RegionSet } from '../block/region-set.ts';
 import { createWriteIntent } from './write-intent.ts';
@@ -17,7 +16,7 @@ const bitmapBytes = 2 * 4096;
 async function live(seed: number): Promise<void> {
   const clock = new VirtualClock();
   const random = new SeededRandom(seed);
-  const device = new MemoryDisk(clock);
+  const device = new TestDisk(clock);
   device.latencyMs = () => random.next() * 3;
   device.fault = (operation) =>
     random.chance(0.05) && (operation.kind === 'sync' || operation.kind === 'write')
@@ -85,12 +84,12 @@ describe('the write-intent bitmap', () => {
 
   it('knows a bit that was read, but perhaps never synced, not as durable', async () => {
     const clock = new VirtualClock();
-    const device = new MemoryDisk(clock);
+    const device = new TestDisk(clock);
     const first = await clock.wait(device.attach().open('bitmap', { create: true }));
     device.latencyMs = ({ kind }) => (kind === 'sync' ? 1000 : 0.1);
     createWriteIntent(first, 0, new Uint8Array(1)).set(3, 3, () => {});
     await clock.run(10);
-    device.kill(); // written, not synced
+    device.kill('keep'); // written, not synced
     const again = await clock.wait(device.attach().open('bitmap', { create: true }));
     let passed = false;
     createWriteIntent(again, 0, device.bytesOf('bitmap').slice()).set(3, 3, () => {
@@ -100,7 +99,7 @@ describe('the write-intent bitmap', () => {
     expect(passed).toBe(false);
     await clock.run(2000);
     expect(passed).toBe(true);
-    device.cutPower();
+    device.cutPower('lose');
     expect(device.bytesOf('bitmap')[0]).toBe(8);
   });
 });

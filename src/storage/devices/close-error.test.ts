@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { unhandledIn } from '../../../test/support/unhandled.ts';
-import { VirtualClock } from '../../../test/support/virtual-clock.ts';
+import { VirtualClock } from '../../../test/support/virtual-ports.ts';
 import { DiskError, type LocalDisk } from '../../ports/disk.ts';
 import { PooledDevice, type PooledDeviceOptions } from './pooled-device.ts';
 

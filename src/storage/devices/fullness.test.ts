@@ -55,7 +55,7 @@ it('a full host takes no new objects, names itself, and has room for what is the
   const [one, two] = world.hosts;
   // 4% of the two devices are free, which is 40 times what the new disk needs.
   for (const host of [one, two]) {
-    if (host !== undefined) host.disk.capacityBytes = Math.ceil(host.disk.usedBytes() / 0.96);
+    if (host !== undefined) host.disk.capacityBytes = Math.ceil(host.disk.usedBytes / 0.96);
   }
   await world.clock.run(2000);
   expect(store.hosts().map((host) => host.fill)).toEqual(['full', 'full', 'ok']);

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { VirtualClock } from '../../../test/support/virtual-clock.ts';
+import { VirtualClock } from '../../../test/support/virtual-ports.ts';
 import { hostId, storeId } from '../../model/ids.ts';
 import type { StoreReport } from './report.ts';
 import { SlowDevices } from './slow-devices.ts';

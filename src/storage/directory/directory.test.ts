@@ -2,10 +2,9 @@
 // equal.
 
 import { describe, expect, it } from 'vitest';
-import { MemoryNetwork } from '../../../test/support/memory-network.ts';
 import { SeededRandom } from '../../../test/support/seeded-random.ts';
 import { SilentLog } from '../../../test/support/silent-log.ts';
-import { VirtualClock } from '../../../test/support/virtual-clock.ts';
+import { TestNetwork, VirtualClock } from '../../../test/support/virtual-ports.ts';
 import type { Ballot } from '../../model/ballot.ts';
 import { epoch, hostId, incarnation, objectId, revision, vmId } from '../../model/ids.ts';
 import { timings } from '../../model/limits.ts';
@@ -114,7 +113,7 @@ describe('two hosts with different directories', () => {
     loss = 0,
   ): Promise<number> {
     const clock = new VirtualClock();
-    const network = new MemoryNetwork(clock, new SeededRandom(1), { loss, detectMs: 50 });
+    const network = new TestNetwork(clock, new SeededRandom(1), { drop: loss, giveUpMs: 50 });
     const hosts = ['host-1', 'host-2'].map(hostId);
     const sides = hosts.map((self) => {
       const transport = network.attach(self);

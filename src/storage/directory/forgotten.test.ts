@@ -2,7 +2,7 @@
 
 import { describe, expect, it } from 'vitest';
 import { type LeaseHost, LeaseWorld } from '../../../test/support/lease-world.ts';
-import { MemoryDisk } from '../../../test/support/memory-disk.ts';
+import { TestDisk } from '../../../test/support/virtual-ports.ts';
 import { objectId } from '../../model/ids.ts';
 import type { Peer } from '../../peer/peer.ts';
 import { typedPeer } from '../../peer/typed-peer.ts';
@@ -33,8 +33,7 @@ const vms = (world: LeaseWorld) => world.hosts.flatMap(({ store }) => store?.vms
 
 async function bootEmpty(world: LeaseWorld, host: LeaseHost): Promise<void> {
   if (host.clock !== null) host.crash(true);
-  host.disk = new MemoryDisk(world.clock);
-  host.disk.capacityBytes = 2 ** 30;
+  host.disk = new TestDisk(world.clock, 2 ** 30);
   await host.boot();
 }
 

@@ -3,8 +3,8 @@
 
 import { describe, expect, it } from 'vitest';
 import { type LeaseHost, LeaseWorld } from '../../../test/support/lease-world.ts';
-import { MemoryDisk } from '../../../test/support/memory-disk.ts';
 import { ballot, disk, diskId, namespace, namespaceId } from '../../../test/support/records.ts';
+import { TestDisk } from '../../../test/support/virtual-ports.ts';
 import { objectId, type VmId } from '../../model/ids.ts';
 import type { JsonValue } from '../../model/json.ts';
 import type { ObjectRecord } from '../../model/record.ts';
@@ -150,8 +150,7 @@ describe('tombstones', () => {
     three.crash(true);
     const old = three.disk;
     await meanwhile(world, one, vm);
-    three.disk = new MemoryDisk(world.clock);
-    three.disk.capacityBytes = 2 ** 30;
+    three.disk = new TestDisk(world.clock, 2 ** 30);
     await three.boot();
     await remove(world, one, vm);
     await world.clock.run(2 * ageMs);

@@ -384,7 +384,7 @@ describe('a disk', () => {
       await wait(flush());
       await wait(write(2));
       for (const host of [one, two]) {
-        world.disk(host).cutPower();
+        world.disk(host).cutPower('lose');
         world.crash(host, false);
       }
       const restart = async () => {
@@ -429,7 +429,7 @@ describe('a disk', () => {
       const seen = await wait(read());
       await wait(write(3, 20_480)); // may be lost by all
       for (const host of counting) {
-        world.disk(host).cutPower();
+        world.disk(host).cutPower('lose');
         world.crash(host, true);
         world.startHost(host);
       }
@@ -446,12 +446,12 @@ describe('a disk', () => {
     await wait(write(1));
     await wait(write(1, 20_480));
     await wait(flush());
-    for (const host of unreached) world.network.cut(writer, host);
+    for (const host of unreached) world.network.cutBothWays(writer, host);
     void write(2);
     void write(2, 20_480);
     await world.clock.run(100);
     world.crash(writer, true);
-    for (const host of unreached) world.network.heal(writer, host);
+    for (const host of unreached) world.network.healBothWays(writer, host);
     world.startHost(writer);
     await world.clock.run(400);
     world.disk(one).latencyMs = ({ kind, file }) =>
@@ -750,7 +750,7 @@ describe('a disk', () => {
     old.disk?.read(0, 512, answered);
     await world.clock.run(100);
     // Another writer, which does not reach host 1, opens the disk and writes before the block is repaired.
-    world.network.cut(one, two);
+    world.network.cutBothWays(one, two);
     world.open(two);
     await world.clock.until(() => world.session?.disk != null, 1500);
     await world.clock.wait(write(2), 1500);

@@ -1,8 +1,7 @@
 import { expect, it } from 'vitest';
-import { MemoryDisk } from '../../../test/support/memory-disk.ts';
 import { SeededRandom } from '../../../test/support/seeded-random.ts';
 import { SilentLog } from '../../../test/support/silent-log.ts';
-import { VirtualClock } from '../../../test/support/virtual-clock.ts';
+import { TestDisk, VirtualClock } from '../../../test/support/virtual-ports.ts';
 import { hostId } from '../../model/ids.ts';
 import { type JournalBounds, openJournal } from './journal.ts';
 
@@ -12,7 +11,7 @@ const bounds = { compactionBytes: 512 * 1024, spareBytes: 256 * 1024 };
 /** A journal that keeps a single entry, and has its own space. */
 async function opened(bounds: Partial<JournalBounds> = {}) {
   const clock = new VirtualClock();
-  const disk = new MemoryDisk(clock);
+  const disk = new TestDisk(clock);
   const journal = await clock.wait(
     openJournal({
       disk: disk.attach(),
@@ -45,7 +44,7 @@ it.each([0, 900])(
       await clock.run(1);
     };
     for (let count = 0; count < before; count += 1) await put();
-    disk.capacityBytes = disk.usedBytes();
+    disk.capacityBytes = disk.usedBytes;
     for (let count = 0; count < 3000; count += 1) await put();
     expect([taken, refused]).toEqual([before + 3000, 0]);
   },
@@ -56,7 +55,7 @@ it('uses what is left of its own space where somebody has removed a part of it',
   expect(spare.length).toBe(16);
   // Guests fill the device, and take what is gained by the removal, too.
   disk.files.delete(spare[0] as string);
-  disk.capacityBytes = disk.usedBytes();
+  disk.capacityBytes = disk.usedBytes;
   const errors: string[] = [];
   for (let count = 0; count < 20; count += 1) {
     journal.append(entry, (error) => errors.push(error?.code ?? 'taken'));

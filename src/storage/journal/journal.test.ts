@@ -4,10 +4,9 @@
 
 import { describe, expect, it } from 'vitest';
 import { fc } from '../../../test/support/fast-check.ts';
-import { MemoryDisk } from '../../../test/support/memory-disk.ts';
 import { SeededRandom } from '../../../test/support/seeded-random.ts';
 import { SilentLog } from '../../../test/support/silent-log.ts';
-import { VirtualClock } from '../../../test/support/virtual-clock.ts';
+import { TestDisk, VirtualClock } from '../../../test/support/virtual-ports.ts';
 import { type HoldfastError, isError } from '../../model/errors.ts';
 import { hostId } from '../../model/ids.ts';
 import { DiskError } from '../../ports/disk.ts';
@@ -20,7 +19,7 @@ const bytes = (value: string) => new TextEncoder().encode(value);
 
 class Bench {
   readonly clock = new VirtualClock();
-  readonly disk = new MemoryDisk(this.clock);
+  readonly disk = new TestDisk(this.clock);
   readonly log = new SilentLog();
   /** What the owner holds in memory in this run. */
   readonly state = new Map<string, number>();
@@ -184,7 +183,7 @@ describe('group commit', () => {
     await bench.start();
     const first = bench.journal.superblock.state;
     await bench.clock.wait(bench.journal.superblock.update({ longestLeaseMs: 7000 }));
-    bench.disk.cutPower();
+    bench.disk.cutPower('lose');
     await bench.start();
     const second = bench.journal.superblock.state;
     expect(second.store).toBe(first.store);
@@ -197,7 +196,7 @@ describe('group commit', () => {
     await bench.start();
     const first = bench.journal.superblock.state;
     bench.disk.files.clear();
-    bench.disk.cutPower();
+    bench.disk.cutPower('lose');
     await bench.start();
     const second = bench.journal.superblock.state;
     expect(second.store).not.toBe(first.store);
@@ -262,7 +261,7 @@ describe('loss of power', () => {
       await bench.start();
       bench.verify();
       await bench.putAll(3);
-      bench.disk.cutPower();
+      bench.disk.cutPower('lose');
       await bench.start();
       bench.verify();
     }
@@ -292,7 +291,7 @@ describe('damage', () => {
     await bench.start();
     await bench.putAll(10);
     for (const offset of [3 * 512 + 4, 3 * 512 + 30, 3 * 512 + 35]) {
-      bench.disk.cutPower();
+      bench.disk.cutPower('lose');
       bench.disk.damage(bench.current(), offset);
       const error = await rejection(bench, bench.open());
       expect(isError(error, 'store-damaged')).toBe(true);
@@ -331,7 +330,7 @@ describe('damage', () => {
         const bench = new Bench();
         await bench.start();
         await bench.putAll(8);
-        bench.disk.cutPower();
+        bench.disk.cutPower('lose');
         const name = bench.current();
         const size = bench.disk.bytesOf(name).length;
         const offset = position % size;
@@ -357,7 +356,7 @@ describe('damage', () => {
     const bench = new Bench();
     await bench.start();
     await bench.putAll(2);
-    bench.disk.cutPower();
+    bench.disk.cutPower('lose');
     let isBad = true;
     // To write a part of a block, the kernel reads the rest of it first.
     bench.disk.fault = ({ kind, file, bytes }) => {
@@ -380,7 +379,7 @@ describe('damage', () => {
           for (let start = 0; start < starts + times; start += 1) {
             await bench.start();
             await bench.putAll(2);
-            bench.disk.cutPower();
+            bench.disk.cutPower('lose');
           }
           const { incarnation } = bench.journal.superblock.state;
           bench.disk.damage(`${folder}/${copy}`, 20);
@@ -391,7 +390,7 @@ describe('damage', () => {
       }
       const bench = new Bench();
       await bench.start();
-      bench.disk.cutPower();
+      bench.disk.cutPower('lose');
       bench.disk.damage(`${folder}/superblock.a`, 20);
       bench.disk.damage(`${folder}/superblock.b`, 20);
       expect((await rejection(bench, bench.open())).code).toBe('store-damaged');
@@ -406,7 +405,7 @@ describe('damage', () => {
       await bench.putAll(100);
       expect(bench.journal.superblock.state.journalGeneration).toBeGreaterThan(2);
       await bench.clock.run(100);
-      bench.disk.cutPower();
+      bench.disk.cutPower('lose');
       bench.disk.damage(`${folder}/superblock.${copy}`, 20);
       await bench.start();
       bench.verify();
@@ -463,7 +462,7 @@ describe('damage', () => {
     const bench = new Bench();
     await bench.start();
     await bench.putAll(2);
-    bench.disk.cutPower();
+    bench.disk.cutPower('lose');
     const journal = bench.disk.files.get(bench.current());
     bench.disk.files.delete(bench.current());
     expect((await rejection(bench, bench.open())).message).toContain('is missing');
@@ -475,7 +474,7 @@ describe('damage', () => {
   it('the store of another host is refused', async () => {
     const bench = new Bench();
     await bench.start();
-    bench.disk.cutPower();
+    bench.disk.cutPower('lose');
     const error = await rejection(bench, bench.open('host-2'));
     expect(error.code).toBe('bad-request');
     expect(error.message).toContain('belongs to host host-1');
@@ -487,7 +486,7 @@ describe('a device that fails', () => {
     const bench = new Bench();
     await bench.start();
     await bench.putAll(2);
-    bench.disk.capacityBytes = bench.disk.usedBytes() + 100;
+    bench.disk.capacityBytes = bench.disk.usedBytes + 100;
     const errors: unknown[] = [];
     bench.put('k0', (error) => errors.push(error?.code));
     bench.put('k1', (error) => errors.push(error?.code));
@@ -496,7 +495,7 @@ describe('a device that fails', () => {
     bench.disk.capacityBytes = Number.POSITIVE_INFINITY;
     await bench.putAll(2);
     expect(bench.acknowledged.get('k0')).toBe(3);
-    bench.disk.cutPower();
+    bench.disk.cutPower('lose');
     await bench.start();
     bench.verify();
   });
@@ -507,11 +506,11 @@ describe('a device that fails', () => {
     await bench.start();
     await bench.clock.run(601_000);
     expect(bench.spareBytes()).toBe(spareBytes);
-    bench.disk.capacityBytes = bench.disk.usedBytes();
+    bench.disk.capacityBytes = bench.disk.usedBytes;
     await bench.putAll(200);
     expect(bench.acknowledged.get('k0')).toBe(67);
     expect(bench.spareBytes()).toBeLessThan(spareBytes);
-    bench.disk.cutPower();
+    bench.disk.cutPower('lose');
     await bench.start();
     bench.verify();
     bench.disk.capacityBytes = Number.POSITIVE_INFINITY;
@@ -528,7 +527,7 @@ describe('a device that fails', () => {
     const fullBytes = bench.spareBytes() - 300 * 1024;
     bench.disk.fault = ({ kind }) =>
       kind === 'write' && bench.spareBytes() > fullBytes ? new DiskError('full', 'no space') : null;
-    bench.disk.cutPower();
+    bench.disk.cutPower('lose');
     await bench.start();
     bench.verify();
     expect(bench.spareBytes()).toBe(spareBytes / 2);
@@ -539,7 +538,7 @@ describe('a device that fails', () => {
     await bench.start();
     await bench.clock.run(601_000);
     for (let times = 0; times < 200; times += 1) {
-      bench.disk.capacityBytes = bench.disk.usedBytes();
+      bench.disk.capacityBytes = bench.disk.usedBytes;
       await bench.putAll(1);
     }
     expect(bench.acknowledged.get('k0')).toBe(200);
@@ -569,13 +568,13 @@ describe('a device that fails', () => {
           bench.disk.fault = () => null;
           if (count < last) return last;
           if (error !== null) expect(error).toMatchObject({ code });
-          bench.disk.cutPower();
+          bench.disk.cutPower('lose');
         }
       }
       expect(await startWithFaults()).toBeGreaterThan(10);
       await bench.start();
       await bench.putAll(2);
-      bench.disk.cutPower();
+      bench.disk.cutPower('lose');
       expect(await startWithFaults()).toBeGreaterThan(10);
       await bench.start();
       bench.verify();
@@ -592,7 +591,7 @@ describe('a device that fails', () => {
     await bench.putAll(12);
     expect(bench.current()).not.toBe(journalFile(folder, 2));
     expect(bench.journal.superblock.state.journalGeneration).toBeGreaterThan(2);
-    bench.disk.cutPower();
+    bench.disk.cutPower('lose');
     await bench.start();
     bench.verify();
   });
@@ -613,12 +612,12 @@ describe('a device that fails', () => {
     expect(errors).toEqual(['disk-error', 'disk-error', 'disk-error']);
     expect(bench.journal.failure?.code).toBe('disk-error');
     // The daemon restarts; the kernel still shows the batch whose sync failed.
-    bench.disk.kill();
+    bench.disk.kill('keep');
     await bench.start();
     expect(bench.state.get('k0')).toBe(2);
     for (const [key, value] of bench.state) bench.acknowledged.set(key, value);
     await bench.putAll(2);
-    bench.disk.cutPower();
+    bench.disk.cutPower('lose');
     await bench.start();
     bench.verify();
   });
@@ -641,7 +640,7 @@ describe('a device that fails', () => {
         );
       }
       bench.disk.fault = () => null;
-      bench.disk.kill();
+      bench.disk.kill('keep');
       await bench.start();
       bench.disk.cutPower(new SeededRandom(failing));
       await bench.start();
@@ -654,7 +653,7 @@ describe('a device that fails', () => {
     for (let cut = 0; cut < 1600; cut += 37) {
       const bench = new Bench();
       await bench.start();
-      bench.disk.cutPower();
+      bench.disk.cutPower('lose');
       await bench.start();
       const second = bench.journal.superblock.state.incarnation;
       bench.disk.fault = ({ kind }) => (kind === 'sync' ? new DiskError('failed', 'I/O') : null);
@@ -663,7 +662,7 @@ describe('a device that fails', () => {
       );
       bench.disk.fault = () => null;
       // The daemon restarts on what the kernel still shows, and the power fails during that.
-      bench.disk.kill();
+      bench.disk.kill('keep');
       bench.disk.cutPowerAfter(cut);
       const opened = await bench.tryStart();
       const least = opened ? bench.journal.superblock.state.incarnation : second;
@@ -692,11 +691,11 @@ describe('a compaction', () => {
     await bench.clock.run(20);
     expect(acknowledged).toBe(3000);
     expect(bench.journal.superblock.state.journalGeneration).toBeGreaterThan(5);
-    expect(bench.disk.usedBytes()).toBeLessThan(80 * 1024);
+    expect(bench.disk.usedBytes).toBeLessThan(80 * 1024);
     // An append waits at most for the sync of its own batch, two at the end of the compaction and one of the
     // superblock.
     expect(slowestMs).toBeLessThan(4);
-    bench.disk.cutPower();
+    bench.disk.cutPower('lose');
     await bench.start();
     bench.verify();
     expect(bench.state.size).toBe(100);

@@ -32,7 +32,8 @@ function trouble(world: LeaseWorld): void {
     );
   } else if (dice < 0.5) {
     world.note(`cut ${host.name} > ${other.name}`);
-    network.cut(host.name, other.name, random.chance(0.7));
+    if (random.chance(0.7)) network.cut(host.name, other.name);
+    else network.cutBothWays(host.name, other.name);
   } else if (dice < 0.7) {
     world.note('heal');
     network.healAll();

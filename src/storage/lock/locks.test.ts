@@ -30,7 +30,7 @@ describe('a lock', () => {
   it('is taken by one host, with a new epoch at each take', async () => {
     const { clock, vm } = world;
     const first = await clock.wait(store(1).lock(vm));
-    expect(store(1).leaseDeadline(vm)).toBeGreaterThan(clock.now() * host(1).rate);
+    expect(store(1).leaseDeadline(vm)).toBeGreaterThan(host(1).clock?.now() as number);
     await expect(clock.wait(store(2).lock(vm))).rejects.toMatchObject({ code: 'lock-held' });
     await expect(clock.wait(store(1).lock(vm))).rejects.toMatchObject({ code: 'already-running' });
     await clock.wait(store(1).unlock(vm, first));

@@ -1,7 +1,7 @@
 // Tests a single voter: whom it refuses what, and for how long.
 
 import { beforeEach, describe, expect, it } from 'vitest';
-import { VirtualClock } from '../../../test/support/virtual-clock.ts';
+import { VirtualClock } from '../../../test/support/virtual-ports.ts';
 import {
   epoch,
   type HostId,

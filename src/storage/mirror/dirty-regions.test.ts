@@ -2,7 +2,7 @@
 
 import { expect, it } from 'vitest';
 import { fc } from '../../../test/support/fast-check.ts';
-import { VirtualClock } from '../../../test/support/virtual-clock.ts';
+import { VirtualClock } from '../../../test/support/virtual-ports.ts';
 import { RegionSet } from '../block/region-set.ts';
 import { DirtyRegions } from './dirty-regions.ts';
 

@@ -1,7 +1,7 @@
 // One stripe with many regions that its last writer has left open.
 
 import { expect, it, vi } from 'vitest';
-import { VirtualClock } from '../../../test/support/virtual-clock.ts';
+import { VirtualClock } from '../../../test/support/virtual-ports.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import { limits } from '../../model/limits.ts';
 import { LinkedList } from '../../model/primitives/linked-list.ts';

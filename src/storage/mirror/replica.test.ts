@@ -1,7 +1,7 @@
 // One replica whose replies come in an order that the test chooses.
 
 import { expect, it, vi } from 'vitest';
-import { VirtualClock } from '../../../test/support/virtual-clock.ts';
+import { VirtualClock } from '../../../test/support/virtual-ports.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import { componentId, epoch, hostId, storeId } from '../../model/ids.ts';
 import { timings } from '../../model/limits.ts';

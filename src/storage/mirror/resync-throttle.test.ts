@@ -1,7 +1,7 @@
 // The pace of copying in the background beside guests of all kinds.
 
 import { beforeEach, describe, expect, it } from 'vitest';
-import { VirtualClock } from '../../../test/support/virtual-clock.ts';
+import { VirtualClock } from '../../../test/support/virtual-ports.ts';
 import { ProgressMeter, sumProgress } from '../api/progress.ts';
 import { GuestLoad, ResyncThrottle } from './resync-throttle.ts';
 

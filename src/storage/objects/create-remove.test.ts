@@ -230,13 +230,13 @@ describe('making a VM', () => {
     let taken = 0;
     for (let cutAtMs = 28; cutAtMs < 52; cutAtMs += 1) {
       await clusterOf(3, `maker ${cutAtMs}`);
-      world.network.faults = { ...world.network.faults, detectMs: 2000 };
+      Object.assign(world.network.manners, { giveUpMs: 2000 });
       const beganAtMs = world.clock.now();
       const [one, ...others] = world.hosts.map(({ name }) => name) as [HostId, ...HostId[]];
       const making = store(1).createVm(spec('web', 1));
       const made = making.catch(() => null);
       await world.clock.run(cutAtMs);
-      for (const other of others) world.network.cut(other, one, true); // the others hear it, and it hears nothing
+      for (const other of others) world.network.cut(other, one); // the others hear it, and it hears nothing
       await world.clock.run(3000);
       const [view] = store(2).vms();
       if (view?.lifecycle !== 'ready') continue;

@@ -53,7 +53,7 @@ it('takes the space of both copies at once, and a thin disk none', async () => {
 });
 
 it('is refused up front where there is no space', async () => {
-  for (const { disk } of world.hosts) disk.capacityBytes = disk.usedBytes() + 8 * MiB;
+  for (const { disk } of world.hosts) disk.capacityBytes = disk.usedBytes + 8 * MiB;
   await world.clock.run(2000);
   await expect(make(spec('thick', 9 * MiB, true))).rejects.toMatchObject({ code: 'no-capacity' });
   expect((host(1).store as Store).vms()).toEqual([]);

@@ -83,6 +83,6 @@ describe('a notice of accessibility', () => {
 });
 
 function cut(a: number, b: number): void {
-  world.network.cut(hostId(`host-${a}`), hostId(`host-${b}`));
-  world.network.cut(hostId(`host-${b}`), hostId(`host-${a}`));
+  world.network.cutBothWays(hostId(`host-${a}`), hostId(`host-${b}`));
+  world.network.cutBothWays(hostId(`host-${b}`), hostId(`host-${a}`));
 }

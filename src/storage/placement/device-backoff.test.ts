@@ -1,5 +1,5 @@
 import { beforeEach, expect, it } from 'vitest';
-import { VirtualClock } from '../../../test/support/virtual-clock.ts';
+import { VirtualClock } from '../../../test/support/virtual-ports.ts';
 import { hostId, storeId } from '../../model/ids.ts';
 import { DeviceBackoff } from './device-backoff.ts';
 import { type PlacementHost, placeAnother } from './placement.ts';

@@ -3,11 +3,10 @@
 // that ballot is not older than the newest one that the register has reported.
 
 import { describe, expect, it } from 'vitest';
-import { MemoryDisk } from '../../../test/support/memory-disk.ts';
 import { admitAll } from '../../../test/support/register-cluster.ts';
 import { SeededRandom } from '../../../test/support/seeded-random.ts';
 import { SilentLog } from '../../../test/support/silent-log.ts';
-import { VirtualClock } from '../../../test/support/virtual-clock.ts';
+import { TestDisk, VirtualClock } from '../../../test/support/virtual-ports.ts';
 import { type Ballot, compareBallots, formatBallot } from '../../model/ballot.ts';
 import {
   epoch,
@@ -34,7 +33,7 @@ const run = incarnation(1);
 
 class Bench {
   readonly clock = new VirtualClock();
-  readonly disk = new MemoryDisk(this.clock);
+  readonly disk = new TestDisk(this.clock);
   readonly random: SeededRandom;
   readonly objects: readonly ObjectId[];
   /** The one value of each ballot that was ever proposed. */
@@ -360,7 +359,7 @@ describe('changes of records', () => {
         if (ballot !== undefined) bench.acceptor.chosen(object, ballot);
       } else if (dice < 0.92) {
         disk.capacityBytes = random.chance(0.5)
-          ? disk.usedBytes() + random.below(3000)
+          ? disk.usedBytes + random.below(3000)
           : Number.POSITIVE_INFINITY;
       } else {
         disk.capacityBytes = Number.POSITIVE_INFINITY;

@@ -1,9 +1,8 @@
 import { describe, expect, it } from 'vitest';
-import { MemoryDisk } from '../../../test/support/memory-disk.ts';
 import { admitAll } from '../../../test/support/register-cluster.ts';
 import { SeededRandom } from '../../../test/support/seeded-random.ts';
 import { SilentLog } from '../../../test/support/silent-log.ts';
-import { VirtualClock } from '../../../test/support/virtual-clock.ts';
+import { TestDisk, VirtualClock } from '../../../test/support/virtual-ports.ts';
 import type { Ballot } from '../../model/ballot.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import {
@@ -36,7 +35,7 @@ function ballot(counter: number, host: HostId = a): Ballot {
 class Bench {
   readonly points: Point[] = [];
   readonly clock = new VirtualClock();
-  readonly disk = new MemoryDisk(this.clock);
+  readonly disk = new TestDisk(this.clock);
   readonly answers: (AcceptorAnswer | HoldfastError)[] = [];
   readonly open = new Set<string>();
   admission: Admission = admitAll;
@@ -159,7 +158,7 @@ describe('durable before answered', () => {
     bench.after(5);
     bench.accept(ballot(2), 'never answered');
     expect(bench.acceptor.accepted(object)?.durable).toBe(false);
-    bench.disk.cutPower();
+    bench.disk.cutPower('lose');
     await bench.start();
     expect(bench.acceptor.accepted(object)).toMatchObject({ ballot: ballot(1), durable: true });
     expect(bench.open.has(object)).toBe(true);
@@ -300,7 +299,7 @@ describe('learning', () => {
     bench.accept(ballot(6), 'w');
     bench.prepare(ballot(10, b));
     expect(bench.after(5)).toEqual(['outbid 9.b', 'promised z 5 committed']);
-    bench.disk.cutPower();
+    bench.disk.cutPower('lose');
     await bench.start();
     expect(bench.acceptor.accepted(object)).toMatchObject({ ballot: ballot(5), committed: true });
   });
@@ -315,7 +314,7 @@ describe('learning', () => {
     bench.learn(ballot(2), bench.record('x'));
     bench.prepare(ballot(3), { create: true });
     expect(bench.after(5)).toEqual(['notVoter', 'notVoter']);
-    bench.disk.cutPower();
+    bench.disk.cutPower('lose');
     await bench.start();
     expect(bench.acceptor.count).toBe(0);
     bench.learn(ballot(2), bench.record('x'));
@@ -330,7 +329,7 @@ describe('learning', () => {
     bench.acceptor.addForgotten(large, (error) => expect(error).toBe(null));
     await bench.clock.run(1000);
     expect([...bench.disk.files.keys()]).not.toContain(journalFile('registers', 1));
-    bench.disk.cutPower();
+    bench.disk.cutPower('lose');
     await bench.start();
     expect([object, ...large].every((one) => bench.acceptor.forgotten.has(one))).toBe(true);
   });
@@ -351,7 +350,7 @@ describe('a store that fails', () => {
     const bench = await new Bench().start();
     bench.prepare(ballot(1), { create: true });
     bench.after(5);
-    bench.disk.capacityBytes = bench.disk.usedBytes();
+    bench.disk.capacityBytes = bench.disk.usedBytes;
     bench.accept(ballot(1), 'x');
     bench.prepare(ballot(7, b));
     expect(bench.after(5)).toEqual(['disk-full', 'disk-full']);
@@ -363,7 +362,7 @@ describe('a store that fails', () => {
     bench.disk.capacityBytes = Number.POSITIVE_INFINITY;
     bench.prepare(ballot(7, b));
     expect(bench.after(5)).toEqual(['promised x 1']);
-    bench.disk.cutPower();
+    bench.disk.cutPower('lose');
     await bench.start();
     bench.accept(ballot(6), 'y');
     expect(bench.after(5)).toEqual(['outbid 7.b']);

@@ -2,8 +2,8 @@
 // must not.
 
 import { expect, it } from 'vitest';
-import { MemoryDisk } from '../../../test/support/memory-disk.ts';
 import { object, RegisterCluster } from '../../../test/support/register-cluster.ts';
+import { TestDisk } from '../../../test/support/virtual-ports.ts';
 import { type HostId, hostId, revision, type StoreId } from '../../model/ids.ts';
 import type { NamespaceRecord, ObjectRecord, Tombstone } from '../../model/record.ts';
 
@@ -82,14 +82,14 @@ it.each([[[h4]], [[h4, h5]]])(
     await hosts.clock.wait(hosts.change(h6, (now) => ({ ...now, name: 'x' })));
     await hosts.clock.run(2000);
     // Only host-4 hears of the joint record.
-    for (const host of [h1, h2, h3, h5]) hosts.network.cut(h6, host, true);
+    for (const host of [h1, h2, h3, h5]) hosts.network.cut(h6, host);
     void hosts.change(h6, joint(hosts, joining));
     await hosts.clock.until(() => hosts.registers(h4).accepted(object)?.durable === true);
     hosts.crash(h6);
     hosts.crash(h4);
     hosts.network.healAll();
     const former = hosts.disk(h4);
-    hosts.disks.set(h4, new MemoryDisk(hosts.clock));
+    hosts.disks.set(h4, new TestDisk(hosts.clock));
     await hosts.startHost(h4);
     await hosts.startHost(h6);
     await hosts.clock.run(2000);

@@ -5,7 +5,7 @@ import { describe, expect, it } from 'vitest';
 import { object, RegisterCluster } from '../../../test/support/register-cluster.ts';
 import { SeededRandom } from '../../../test/support/seeded-random.ts';
 import { SilentLog } from '../../../test/support/silent-log.ts';
-import { VirtualClock } from '../../../test/support/virtual-clock.ts';
+import { VirtualClock } from '../../../test/support/virtual-ports.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import {
   epoch,
@@ -46,7 +46,7 @@ describe('finishing', () => {
     await hosts.create();
     await hosts.clock.run(100);
     // host-4 reaches everybody, but all messages to it are lost: it never learns the outcome.
-    for (const host of [h1, h2, h3]) hosts.network.cut(host, h4, true);
+    for (const host of [h1, h2, h3]) hosts.network.cut(host, h4);
     void hosts.change(h4, (current) => ({ ...current, name: 'from the dead' }));
     hosts.network.healAll();
     hosts.clock.advance(1.2);

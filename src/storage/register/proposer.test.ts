@@ -2,7 +2,7 @@
 
 import { describe, expect, it } from 'vitest';
 import { SeededRandom } from '../../../test/support/seeded-random.ts';
-import { VirtualClock } from '../../../test/support/virtual-clock.ts';
+import { VirtualClock } from '../../../test/support/virtual-ports.ts';
 import type { Ballot } from '../../model/ballot.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import {

@@ -14,10 +14,10 @@ import type { Journal } from '../journal/journal.ts';
 const harsh = {
   minDelayMs: 0.1,
   maxDelayMs: 30,
-  loss: 0.03,
+  drop: 0.03,
   duplicate: 0.05,
   reorder: true,
-  detectMs: 50,
+  giveUpMs: 50,
 };
 
 interface Verdict {
@@ -40,9 +40,9 @@ async function live(options: ClusterOptions & Weather): Promise<Verdict> {
   const cluster = new RegisterCluster({ hosts: 5, network: harsh, ...options });
   const { random, clock, network, hosts } = cluster;
   await cluster.start();
-  network.faults = { ...network.faults, loss: 0, maxDelayMs: 1 };
+  Object.assign(network.manners, { drop: 0, maxDelayMs: 1 });
   await cluster.create();
-  network.faults = { ...network.faults, ...harsh, ...options.network };
+  Object.assign(network.manners, { ...harsh, ...options.network });
   for (const disk of cluster.disks.values()) {
     const syncMs = options.syncMs ?? random.pick([1, 8, 60]);
     disk.latencyMs = ({ kind }) => random.next() * (kind === 'sync' ? syncMs : 0.5);
@@ -88,7 +88,7 @@ async function live(options: ClusterOptions & Weather): Promise<Verdict> {
     }
     await clock.run(random.next() * random.pick([2, 10, 40, 150]));
   }
-  network.faults = { ...network.faults, loss: 0, duplicate: 0, maxDelayMs: 1 };
+  Object.assign(network.manners, { drop: 0, duplicate: 0, maxDelayMs: 1 });
   network.healAll();
   for (const host of hosts) if (!cluster.running.has(host)) await cluster.startHost(host);
   await clock.run(6_000);

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { h1 } from '../../../test/support/records.ts';
-import { VirtualClock } from '../../../test/support/virtual-clock.ts';
+import { VirtualClock } from '../../../test/support/virtual-ports.ts';
 import { storeId } from '../../model/ids.ts';
 import { timings } from '../../model/limits.ts';
 import type { StoreReport } from '../devices/report.ts';

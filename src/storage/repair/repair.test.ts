@@ -4,7 +4,7 @@ import { describe, expect, it } from 'vitest';
 import { ballot, disk, h1, namespace } from '../../../test/support/records.ts';
 import { SilentLog } from '../../../test/support/silent-log.ts';
 import { sitesOf } from '../../../test/support/sites.ts';
-import { VirtualClock } from '../../../test/support/virtual-clock.ts';
+import { VirtualClock } from '../../../test/support/virtual-ports.ts';
 import { revision } from '../../model/ids.ts';
 import { timings } from '../../model/limits.ts';
 import type { ObjectRecord } from '../../model/record.ts';

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { backOffAfterCrashLoop } from '../../../src/daemon/crash-loop.ts';
 import { SilentLog } from '../../support/silent-log.ts';
-import { VirtualClock } from '../../support/virtual-clock.ts';
+import { VirtualClock } from '../../support/virtual-ports.ts';
 
 it('a daemon in a crash loop waits for longer than its lease before it starts', async () => {
   const clock = new VirtualClock();

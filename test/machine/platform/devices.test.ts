@@ -20,7 +20,7 @@ import { measured } from '../../../src/storage/devices/measured-disk.ts';
 import { type HostDevices, openDevices } from '../../../src/storage/devices/pool.ts';
 import { canMount } from '../../support/can-mount.ts';
 import { SilentLog } from '../../support/silent-log.ts';
-import { VirtualClock } from '../../support/virtual-clock.ts';
+import { VirtualClock } from '../../support/virtual-ports.ts';
 
 let folder: string;
 let configFile: string;

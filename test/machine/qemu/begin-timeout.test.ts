@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { HoldfastError } from '../../../src/model/errors.ts';
 import { GuestMigration } from '../../../src/qemu/migration/guest-migration.ts';
-import { VirtualClock } from '../../support/virtual-clock.ts';
+import { VirtualClock } from '../../support/virtual-ports.ts';
 
 it('fails the start of a waiting guest whose QEMU never answers', async () => {
   const clock = new VirtualClock();

@@ -16,7 +16,7 @@ import { afterEach, beforeEach, expect, test } from 'vitest';
 import { createGuestConsoles } from '../../../src/qemu/console/consoles.ts';
 import { runFiles } from '../../../src/qemu/run-files.ts';
 import { SilentLog } from '../../support/silent-log.ts';
-import { VirtualClock } from '../../support/virtual-clock.ts';
+import { VirtualClock } from '../../support/virtual-ports.ts';
 
 let runDir, files, clock, consoles;
 const cleanups = [];

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { setImmediate as turn } from 'node:timers/promises';
 import { afterAll, afterEach, expect, test } from 'vitest';
 import { AgentPoller } from '../../../src/qemu/agent/agent-poller.ts';
-import { VirtualClock } from '../../support/virtual-clock.ts';
+import { VirtualClock } from '../../support/virtual-ports.ts';
 import { removeFolders, tempFolder, until } from './support.ts';
 
 const ends: (() => void)[] = [];

@@ -8,7 +8,7 @@ import { setImmediate as turn } from 'node:timers/promises';
 import { afterAll, expect, test } from 'vitest';
 import { HeartbeatReader } from '../../../src/qemu/agent/heartbeat.ts';
 import { log } from '../../support/guests.ts';
-import { VirtualClock } from '../../support/virtual-clock.ts';
+import { VirtualClock } from '../../support/virtual-ports.ts';
 import { removeFolders, tempFolder, until } from './support.ts';
 
 afterAll(removeFolders);

@@ -4,7 +4,7 @@ import { GuardClient } from '../../../src/qemu/guest/guard-client.ts';
 import { GuestProcess } from '../../../src/qemu/guest/process.ts';
 import type { RunFiles } from '../../../src/qemu/run-files.ts';
 import { SilentLog } from '../../support/silent-log.ts';
-import { VirtualClock } from '../../support/virtual-clock.ts';
+import { VirtualClock } from '../../support/virtual-ports.ts';
 
 afterEach(() => void vi.restoreAllMocks());
 

@@ -18,10 +18,9 @@ import { createDirectorySync } from '../../../src/storage/directory/sync.ts';
 import { Values } from '../../../src/storage/directory/values.ts';
 import { trackUsage } from '../../../src/storage/placement/usage.ts';
 import { LeaseWorld } from '../../support/lease-world.ts';
-import { MemoryNetwork } from '../../support/memory-network.ts';
 import { SeededRandom } from '../../support/seeded-random.ts';
 import { SilentLog } from '../../support/silent-log.ts';
-import { VirtualClock } from '../../support/virtual-clock.ts';
+import { TestNetwork, VirtualClock } from '../../support/virtual-ports.ts';
 
 const MiB = 2 ** 20;
 const vmCount = 10_000;
@@ -120,7 +119,7 @@ describe('a directory of 10,000 VMs with two disks each', () => {
 
   it('is compared by a few kilobytes when two hosts meet again', async () => {
     const clock = new VirtualClock();
-    const network = new MemoryNetwork(clock, new SeededRandom(1));
+    const network = new TestNetwork(clock, new SeededRandom(1));
     let sentBytes = 0;
     const counted = (transport: Transport): Transport => ({
       ...transport,

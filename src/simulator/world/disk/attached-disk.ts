@@ -10,8 +10,9 @@ import {
 import type { Receiver } from '../time.ts';
 import { apply, type Change, emptyFile, type StoredFile, supersede } from './stored-file.ts';
 
-export type DiskOperation =
+type OperationKind =
   | 'read'
+  | 'seek'
   | 'write'
   | 'discard'
   | 'sync'
@@ -19,6 +20,13 @@ export type DiskOperation =
   | 'open'
   | 'remove'
   | 'rename';
+
+export interface DiskOperation {
+  readonly kind: OperationKind;
+  readonly file: string;
+  readonly offset: number;
+  readonly bytes: number;
+}
 
 /** The device itself, which outlives the runs. */
 export interface Device {
@@ -29,6 +37,7 @@ export interface Device {
   readonly usedBytes: number;
   readonly isFull: boolean;
   readonly isFailed: boolean;
+  readonly endedWrites: number | null;
   readonly reportsHoles: boolean;
   readonly crc32: (bytes: Uint8Array) => number;
   isRun(run: number): boolean;
@@ -36,9 +45,9 @@ export interface Device {
     run: number,
     receiver: Receiver,
     operation: DiskOperation,
-    file: string,
     done: (error: DiskError | null) => void,
   ): void;
+  nextData(file: StoredFile, offset: number): number;
   admitWrite(file: StoredFile, name: string, offset: number, bytes: Uint8Array): Uint8Array;
   admitResize(file: StoredFile, sizeBytes: number): boolean;
   discarded(file: StoredFile, offset: number, length: number): void;
@@ -84,9 +93,8 @@ export class AttachedDisk implements LocalDisk {
     return new AttachedFile(this.#device, this.#run, this.#receiver, name, file);
   }
 
-  /** Not counted: nothing but its latency holds up a write that waits here. */
-  completedWrites(): null {
-    return null;
+  completedWrites(): number | null {
+    return this.#device.endedWrites;
   }
 
   async list(folder: string): Promise<string[]> {
@@ -121,10 +129,13 @@ export class AttachedDisk implements LocalDisk {
     };
   }
 
-  #do(operation: DiskOperation, file: string): Promise<void> {
+  #do(kind: OperationKind, file: string): Promise<void> {
     return new Promise((resolve, reject) => {
-      this.#device.perform(this.#run, this.#receiver, operation, file, (error) =>
-        error === null ? resolve() : reject(error),
+      this.#device.perform(
+        this.#run,
+        this.#receiver,
+        { kind, file, offset: 0, bytes: 0 },
+        (error) => (error === null ? resolve() : reject(error)),
       );
     });
   }
@@ -151,7 +162,7 @@ class AttachedFile implements DiskFile {
   }
 
   read(offset: number, target: Uint8Array, done: (error: DiskError | null) => void): void {
-    this.#perform('read', (error) => {
+    this.#perform('read', offset, target.length, (error) => {
       if (error === null) this.#file.content.read(offset, target);
       done(error);
     });
@@ -159,8 +170,8 @@ class AttachedFile implements DiskFile {
 
   nextData(offset: number, done: (next: number) => void): void {
     if (!this.#device.reportsHoles) return done(offset);
-    this.#perform('read', (error) =>
-      done(error === null ? this.#file.content.nextData(offset) : offset),
+    this.#perform('seek', offset, 0, (error) =>
+      done(error === null ? this.#device.nextData(this.#file, offset) : offset),
     );
   }
 
@@ -169,15 +180,15 @@ class AttachedFile implements DiskFile {
     chunks: readonly Uint8Array[],
     done: (error: DiskError | null) => void,
   ): void {
-    const isUsable = this.#device.isRun(this.#run) && !this.#device.isFailed;
-    if (!isUsable || this.hasSyncFailed) return this.#perform('write', done);
     const bytes = concatenate(chunks);
+    const isUsable = this.#device.isRun(this.#run) && !this.#device.isFailed;
+    if (!isUsable || this.hasSyncFailed) return this.#perform('write', offset, bytes.length, done);
     const file = this.#file;
     const admitted = this.#device.admitWrite(file, this.#name, offset, bytes);
     const change: Change = { kind: 'write', offset, bytes: admitted, state: 'flying' };
     supersede(file, change);
     file.changes.push(change);
-    this.#perform('write', (error) => {
+    this.#perform('write', offset, bytes.length, (error) => {
       change.state = 'written';
       done(
         error ?? (admitted.length < bytes.length ? new DiskError('full', 'no space left') : null),
@@ -187,7 +198,7 @@ class AttachedFile implements DiskFile {
 
   discard(offset: number, length: number, done: (error: DiskError | null) => void): void {
     const isUsable = this.#device.isRun(this.#run) && !this.#device.isFailed;
-    if (!isUsable || this.hasSyncFailed) return this.#perform('discard', done);
+    if (!isUsable || this.hasSyncFailed) return this.#perform('discard', offset, length, done);
     const file = this.#file;
     if (offset + length > file.content.sizeBytes) {
       throw new Error(`${this.#name}: discards ${offset}+${length}, beyond its end`);
@@ -196,7 +207,7 @@ class AttachedFile implements DiskFile {
     const change: Change = { kind: 'discard', offset, length, state: 'flying' };
     supersede(file, change);
     file.changes.push(change);
-    this.#perform('discard', (error) => {
+    this.#perform('discard', offset, length, (error) => {
       change.state = 'written';
       done(error);
     });
@@ -204,7 +215,7 @@ class AttachedFile implements DiskFile {
 
   sync(done: (error: DiskError | null) => void): void {
     const covered = this.#file.changes.filter((change) => change.state === 'written');
-    this.#perform('sync', (error) => {
+    this.#perform('sync', 0, 0, (error) => {
       // Another sync may have ended first, and what it made durable may have been overwritten since.
       const file = this.#file;
       const open = covered.filter((change) => file.changes.includes(change));
@@ -232,7 +243,7 @@ class AttachedFile implements DiskFile {
         supersede(this.#file, change);
         this.#file.changes.push(change);
       }
-      this.#perform('resize', (error) => {
+      this.#perform('resize', 0, sizeBytes, (error) => {
         change.state = 'written';
         if (error !== null) reject(error);
         else if (isAdmitted) resolve();
@@ -249,7 +260,7 @@ class AttachedFile implements DiskFile {
   dropCached(): Promise<void> {
     if (!this.#file.changes.some((change) => change.state === 'doomed')) return Promise.resolve();
     return new Promise((resolve, reject) => {
-      this.#device.perform(this.#run, this.#receiver, 'read', this.#name, (error) => {
+      this.#perform('read', 0, 0, (error) => {
         if (error !== null) return reject(error);
         this.#device.dropDoomed(this.#file);
         resolve();
@@ -259,9 +270,15 @@ class AttachedFile implements DiskFile {
 
   async close(): Promise<void> {}
 
-  #perform(operation: DiskOperation, done: (error: DiskError | null) => void): void {
-    const isVoid = this.hasSyncFailed && operation !== 'read';
-    this.#device.perform(this.#run, this.#receiver, operation, this.#name, (error) =>
+  #perform(
+    kind: OperationKind,
+    offset: number,
+    bytes: number,
+    done: (error: DiskError | null) => void,
+  ): void {
+    const isVoid = this.hasSyncFailed && kind !== 'read' && kind !== 'seek';
+    const operation = { kind, file: this.#name, offset, bytes };
+    this.#device.perform(this.#run, this.#receiver, operation, (error) =>
       done(isVoid ? this.#failure : error),
     );
   }

@@ -108,11 +108,11 @@ describe('a discard of the virtual device', () => {
     const file = await open();
     file.discard(0, fileBytes, () => {});
     time.advance(5);
-    disk.fault = (operation) =>
-      operation === 'sync' ? Object.assign(new Error('no'), { kind: 'failed' as const }) : null;
+    disk.fault = ({ kind }) =>
+      kind === 'sync' ? Object.assign(new Error('no'), { kind: 'failed' as const }) : null;
     file.sync(() => {});
     time.advance(5);
-    disk.fault = null;
+    disk.fault = () => null;
     expect(file.hasSyncFailed).toBe(true);
     const again = await open();
     again.write(4096, [new Uint8Array(4096).fill(8)], () => {});
@@ -165,7 +165,7 @@ describe('the length of a file', () => {
     const failing = async (file: DiskFile) => {
       disk.fault = () => new DiskError('failed', 'no');
       expect(await synced(file)).not.toBe(null);
-      disk.fault = null;
+      disk.fault = () => null;
     };
     const first = await open();
     await write(first, 4096, 7);

@@ -20,6 +20,9 @@ interface Rot {
   readonly before: Uint8Array;
 }
 
+/** What a loss of power does to the changes that were not synced: chance decides, or all are kept, or all are lost. */
+type Fate = SeededRandom | 'keep' | 'lose';
+
 export interface DiskWatcher {
   /** The daemon has written bytes to a file; they are not necessarily durable. */
   wrote(file: string, offset: number, bytes: Uint8Array): void;
@@ -52,7 +55,17 @@ export class VirtualDisk implements Device {
   /** Probability that an operation fails. */
   errorChance = 0;
   /** Called for each operation; may return an error to let it fail. */
-  fault: ((operation: DiskOperation, file: string) => DiskError | null) | null = null;
+  fault: (operation: DiskOperation) => DiskError | null = () => null;
+  latencyMs = ({ kind }: DiskOperation): number =>
+    (kind === 'sync' ? 0.3 : 0.05) * (0.75 + this.#random.next() / 2);
+  /** The number of completed writes that the device reports; null: it reports none. */
+  endedWrites: number | null = null;
+  /** Sectors of a guest's data are written whole or not at all, as guests may expect of a disk. All other files are
+   * torn anywhere, which is harsher than any device. */
+  hasAtomicSectors = true;
+  /** Bytes written so far, over all files. */
+  writtenBytes = 0;
+  syncs = 0;
   watcher: DiskWatcher | null = null;
   readonly crc32: (bytes: Uint8Array) => number;
   readonly #time: VirtualTime;
@@ -60,9 +73,9 @@ export class VirtualDisk implements Device {
   #incarnation = 1;
   readonly doubts = new Set<string>();
   #run = 0;
-  /** Runs that have ended although their daemon lives on: what they still ask for fails. */
   /** The size that each file was created with. A component that has grown has its first checksums where that ends. */
   readonly #firstSizes = new WeakMap<StoredFile, number>();
+  /** Runs that have ended although their daemon lives on: what they still ask for fails. */
   readonly #ended = new Set<number>();
   #usedBytes = 0;
   #rotten: Rot[] = [];
@@ -81,7 +94,7 @@ export class VirtualDisk implements Device {
   }
 
   /** The disk as one run of the daemon sees it; the run before it gets no more callbacks. */
-  attach(receiver: Receiver): LocalDisk {
+  attach(receiver: Receiver = { receive: (callback) => callback() }): LocalDisk {
     this.#run += 1;
     return new AttachedDisk(this, this.#run, receiver);
   }
@@ -113,20 +126,21 @@ export class VirtualDisk implements Device {
     this.#endRun(this.#run);
     this.#begunAnew();
     this.isPulled = true;
-    this.#loseUnsynced();
+    this.#loseUnsynced(this.#random);
   }
 
   /** The daemon dies and the machine stays up: completed writes stay, and those in flight may be torn. */
-  kill(): void {
+  kill(fate: SeededRandom | 'keep' = this.#random): void {
     this.#run += 1;
     for (const [name, file] of this.files) {
       for (const change of file.changes) {
         if (change.state !== 'flying') continue;
         change.state = 'written';
-        if (change.kind === 'discard') change.length = this.#random.below(change.length + 1);
+        if (fate === 'keep') continue;
+        if (change.kind === 'discard') change.length = fate.below(change.length + 1);
         if (change.kind !== 'write') continue;
-        const kept = this.#random.below(change.bytes.length + 1);
-        change.bytes = change.bytes.slice(0, wholeSectors(name, change.offset, kept));
+        const kept = fate.below(change.bytes.length + 1);
+        change.bytes = change.bytes.slice(0, this.#wholeSectors(name, change.offset, kept));
       }
       if (file.changes.length > 0) this.#replay(file, file.changes);
     }
@@ -138,20 +152,25 @@ export class VirtualDisk implements Device {
     this.#bytesToPowerCut = bytes;
   }
 
+  /** The limit of `cutPowerAfter` has been reached. */
+  get isOff(): boolean {
+    return this.#bytesToPowerCut <= 0;
+  }
+
   /** The power fails: each change that was not synced is lost, kept, or torn to pieces (a resize is never torn). */
-  cutPower(): void {
+  cutPower(fate: Fate = this.#random): void {
     this.#bytesToPowerCut = Number.POSITIVE_INFINITY;
     this.#run += 1;
     this.#begunAnew();
-    this.#loseUnsynced();
+    this.#loseUnsynced(fate);
   }
 
-  #loseUnsynced(): void {
+  #loseUnsynced(fate: Fate): void {
     for (const [name, file] of this.files) {
       if (file.changes.length > 0) {
         this.#replay(
           file,
-          file.changes.flatMap((change) => this.#survivorsOf(name, change)),
+          file.changes.flatMap((change) => this.#survivorsOf(name, change, fate)),
         );
         file.changes = [];
       }
@@ -275,13 +294,28 @@ export class VirtualDisk implements Device {
   }
 
   /** Flips the bits of one byte of a file, in what reads return and in what survives. */
-  damage(name: string, offset: number): void {
+  damage(name: string, offset: number, mask = 0xff): void {
+    const { content, durable } = this.#existing(name);
+    for (const image of [content, durable]) {
+      if (offset >= image.sizeBytes) continue;
+      const byte = new Uint8Array(1);
+      image.read(offset, byte);
+      image.write(offset, Uint8Array.of((byte[0] as number) ^ mask));
+    }
+  }
+
+  /** A copy of what reads of the file return. */
+  bytesOf(name: string): Uint8Array {
+    const { content } = this.#existing(name);
+    const bytes = new Uint8Array(content.sizeBytes);
+    content.read(0, bytes);
+    return bytes;
+  }
+
+  #existing(name: string): StoredFile {
     const file = this.files.get(name);
     if (file === undefined) throw new Error(`there is no file ${name}`);
-    const byte = new Uint8Array(1);
-    file.content.read(offset, byte);
-    file.content.write(offset, Uint8Array.of((byte[0] as number) ^ 0xff));
-    file.durable.share(file.content, file.content.indices());
+    return file;
   }
 
   /** Marks the point at which writes that were not synced may have been lost. */
@@ -305,14 +339,15 @@ export class VirtualDisk implements Device {
     run: number,
     receiver: Receiver,
     operation: DiskOperation,
-    file: string,
     done: (error: DiskError | null) => void,
   ): void {
     const isOver = this.#ended.has(run);
     if (!isOver && !this.isRun(run)) return;
-    const latencyMs = (operation === 'sync' ? 0.3 : 0.05) * (0.75 + this.#random.next() / 2);
-    const stallMs = operation === 'sync' ? Math.max(0, this.syncsAtMs - this.#time.now()) : 0;
-    const error = this.isFailed || isOver ? gone(file) : this.#errorOf(operation, file);
+    const { kind, file } = operation;
+    if (kind === 'sync') this.syncs += 1;
+    const latencyMs = this.latencyMs(operation);
+    const stallMs = kind === 'sync' ? Math.max(0, this.syncsAtMs - this.#time.now()) : 0;
+    const error = this.isFailed || isOver ? gone(file) : this.#errorOf(operation);
     this.#time.after(
       latencyMs + this.slowerByMs + stallMs,
       () => {
@@ -323,24 +358,33 @@ export class VirtualDisk implements Device {
     );
   }
 
-  #errorOf(operation: DiskOperation, file: string): DiskError | null {
-    const fault = this.fault?.(operation, file) ?? null;
+  #errorOf(operation: DiskOperation): DiskError | null {
+    const fault = this.fault(operation);
     if (fault !== null || this.errorChance === 0) return fault;
     return this.#random.chance(this.errorChance)
-      ? new DiskError('failed', `${operation} of ${file}: input/output error`)
+      ? new DiskError('failed', `${operation.kind} of ${operation.file}: input/output error`)
       : null;
   }
 
   isRun(run: number): boolean {
-    return run === this.#run && this.#bytesToPowerCut > 0;
+    return run === this.#run && !this.isOff;
+  }
+
+  nextData(file: StoredFile, offset: number): number {
+    return file.content.nextData(offset);
+  }
+
+  /** How many bytes of a write there is space for. */
+  fitting(file: StoredFile, offset: number, length: number): number {
+    const room = this.isFull ? 0 : Math.max(0, this.capacityBytes - this.#usedBytes);
+    return file.content.fitting(offset, length, room);
   }
 
   /** Writes as many of the bytes as fit, and returns those. The bytes must not change afterwards. */
   admitWrite(file: StoredFile, name: string, offset: number, bytes: Uint8Array): Uint8Array {
-    const room = this.isFull ? 0 : Math.max(0, this.capacityBytes - this.#usedBytes);
-    const fitting = file.content.fitting(offset, bytes.length, room);
-    const admitted = Math.min(fitting, this.#bytesToPowerCut);
+    const admitted = Math.min(this.fitting(file, offset, bytes.length), this.#bytesToPowerCut);
     this.#bytesToPowerCut -= admitted;
+    this.writtenBytes += admitted;
     const before = file.content.heldBytes;
     const taken = admitted === bytes.length ? bytes : bytes.subarray(0, admitted);
     file.content.write(offset, taken, file.dirty);
@@ -381,25 +425,28 @@ export class VirtualDisk implements Device {
     this.#usedBytes += file.content.heldBytes;
   }
 
-  #survivorsOf(name: string, change: Change): Change[] {
-    const random = this.#random;
-    if (change.state === 'doomed') return [];
-    const fate = random.next();
-    if (fate < 0.35) return [];
-    if (fate < 0.7 || change.kind === 'resize') return [change];
+  #survivorsOf(name: string, change: Change, fate: Fate): Change[] {
+    if (change.state === 'doomed' || fate === 'lose') return [];
+    if (fate === 'keep') return [change];
+    const dice = fate.next();
+    if (dice < 0.35) return [];
+    return dice < 0.7 || change.kind === 'resize' ? [change] : this.#tear(name, change, fate);
+  }
+
+  #tear(name: string, change: Exclude<Change, { kind: 'resize' }>, random: SeededRandom): Change[] {
     const pieces: Change[] = [];
     if (change.kind === 'discard') {
       const end = change.offset + change.length;
       for (let offset = change.offset; offset < end; ) {
         const drawn = random.pick([512, 4096, Math.ceil(change.length / 4)]);
-        const length = Math.min(end - offset, wholeSectors(name, offset, drawn));
+        const length = Math.min(end - offset, this.#wholeSectors(name, offset, drawn));
         if (random.chance(0.5)) pieces.push({ ...change, offset, length });
         offset += length;
       }
       return pieces;
     }
     for (let from = 0; from < change.bytes.length; ) {
-      const drawn = wholeSectors(name, change.offset + from, random.pick([1, 7, 512, 4096]));
+      const drawn = this.#wholeSectors(name, change.offset + from, random.pick([1, 7, 512, 4096]));
       const length = Math.min(change.bytes.length - from, Math.max(drawn, 1));
       const bytes = change.bytes.subarray(from, from + length);
       if (random.chance(0.5)) pieces.push({ ...change, offset: change.offset + from, bytes });
@@ -407,18 +454,16 @@ export class VirtualDisk implements Device {
     }
     return pieces;
   }
+
+  /** Returns `length`, extended to the end of a sector where sectors are atomic. */
+  #wholeSectors(name: string, offset: number, length: number): number {
+    if (!this.hasAtomicSectors || !name.endsWith('.data')) return length;
+    return Math.ceil((offset + length) / sectorBytes) * sectorBytes - offset;
+  }
 }
 
 function gone(file: string): DiskError {
   return new DiskError('failed', `${file}: the device does not answer`);
-}
-
-/** Returns `length`, extended to the end of a sector where the file holds a guest's data. Such sectors are written
- * whole or not at all, as guests may expect of a disk. All other files are torn anywhere, which is harsher than any
- * device. */
-function wholeSectors(name: string, offset: number, length: number): number {
-  if (!name.endsWith('.data')) return length;
-  return Math.ceil((offset + length) / sectorBytes) * sectorBytes - offset;
 }
 
 const sectorBytes = 512;

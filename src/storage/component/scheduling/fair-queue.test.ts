@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { VirtualClock } from '../../../../test/support/virtual-clock.ts';
+import { VirtualClock } from '../../../../test/support/virtual-ports.ts';
 import { costOf, depthBounds, FairQueue } from './fair-queue.ts';
 
 /** A queue in front of a device that serves one request at a time, in `msPerCost` for each unit of its cost. */

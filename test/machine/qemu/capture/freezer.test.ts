@@ -8,7 +8,7 @@ import { afterAll, expect, onTestFinished, test } from 'vitest';
 import { Freezer } from '../../../../src/qemu/agent/freezer.ts';
 import { whileFrozen } from '../../../../src/runner/capture/freeze.ts';
 import { log } from '../../../support/guests.ts';
-import { VirtualClock } from '../../../support/virtual-clock.ts';
+import { VirtualClock } from '../../../support/virtual-ports.ts';
 import { removeFolders, tempFolder } from '../support.ts';
 
 afterAll(removeFolders);

@@ -14,8 +14,8 @@ it.each(['registers/superblock.a', 'registers/journal.00000001'])(
     const { virtual } = cluster.machine('host-3');
     expect([...virtual.disk.files.keys()]).toContain(bad);
     virtual.killDaemon();
-    virtual.disk.fault = (operation, file) =>
-      operation === 'read' && file === bad ? new DiskError('failed', 'unreadable') : null;
+    virtual.disk.fault = ({ kind, file }) =>
+      kind === 'read' && file === bad ? new DiskError('failed', 'unreadable') : null;
     let starts = 0;
     const restart = virtual.restartDaemon.bind(virtual);
     virtual.restartDaemon = () => {

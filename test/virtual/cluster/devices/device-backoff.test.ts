@@ -3,6 +3,7 @@
 import { expect, it } from 'vitest';
 import { hostId } from '../../../../src/model/ids.ts';
 import { DiskError } from '../../../../src/ports/disk.ts';
+import type { DiskOperation } from '../../../../src/simulator/world/disk/attached-disk.ts';
 import { Cluster } from '../../../support/cluster.ts';
 
 const MiB = 2 ** 20;
@@ -10,11 +11,14 @@ const repairDelayMs = 20_000;
 
 it.each([
   // Inodes, quota or the pool below are used up: ENOSPC, though statfs tells of free space.
-  ['thin', (kind: string) => (kind === 'write' ? new DiskError('full', 'no space left') : null)],
+  [
+    'thin',
+    ({ kind }: DiskOperation) => (kind === 'write' ? new DiskError('full', 'no space left') : null),
+  ],
   // One bad area: all of a thick copy is written when it is made.
   [
     'thick',
-    (kind: string, file: string) =>
+    ({ kind, file }: DiskOperation) =>
       kind === 'write' && file.endsWith('.data')
         ? new DiskError('failed', 'input/output error')
         : null,
@@ -57,13 +61,13 @@ it('follows a policy soon after all devices for it had a bad moment', async () =
   await cluster.runWeb({ disks: [{ sizeBytes: 8 * MiB }], policy, hosts: [hostId('host-1')] });
   const disks = cluster.machines.map(({ virtual }) => virtual.device('nvme').disk);
   for (const disk of disks)
-    disk.fault = (kind, file) =>
+    disk.fault = ({ kind, file }) =>
       kind === 'write' && file.startsWith('components/') ? new DiskError('failed', 'no') : null;
   const { manager } = cluster.machine('host-1');
   await cluster.wait(manager.setDiskPolicy('web', 'disk0', { ...policy, deviceClass: 'fast' }));
   await cluster.run(10_000);
   expect(manager.object('web/disk0').problems).not.toEqual([]);
-  for (const disk of disks) disk.fault = null;
+  for (const disk of disks) disk.fault = () => null;
   await cluster.run(60_000);
   expect(manager.object('web/disk0').problems).toEqual([]);
   cluster.assertSafe();

@@ -48,7 +48,7 @@ describe('a full disk', () => {
   it('costs the copy on it, is said, and the copy comes back when there is space again', async () => {
     const { here, other } = await running();
     // A thin component: the file is there, its blocks are not.
-    other.disk.fault = (kind, file) =>
+    other.disk.fault = ({ kind, file }) =>
       kind === 'write' && file.endsWith('.data') ? new DiskError('full', 'no space left') : null;
     await cluster.until(
       () => said(here, new RegExp(`replica of web/disk0 on ${other.name} is out of sync`)),
@@ -56,7 +56,7 @@ describe('a full disk', () => {
     );
     expect(said(here, /full|space/i)).toBe(true);
     await goesOn();
-    other.disk.fault = null;
+    other.disk.fault = () => null;
     await cluster.until(() => copies(here.name).every((copy) => copy.state === 'active'), 90_000);
     await goesOn();
     cluster.assertSafe();

@@ -15,8 +15,8 @@ it('a store whose device has failed one sync is used again, also where the devic
   const { disk } = cluster.machine('host-2').virtual;
   disk.capacityBytes = disk.usedBytes;
   let failed = 0;
-  disk.fault = (operation, file) => {
-    if (operation !== 'sync' || !file.startsWith('registers/journal') || failed > 0) return null;
+  disk.fault = ({ kind, file }) => {
+    if (kind !== 'sync' || !file.startsWith('registers/journal') || failed > 0) return null;
     failed += 1;
     return new DiskError('failed', 'input/output error');
   };

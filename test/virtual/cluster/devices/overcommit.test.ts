@@ -83,8 +83,8 @@ it('an overcommitted disk is rebuilt', async () => {
 
 it('a disk that is too large for one file is refused with the policy that stripes it', async () => {
   const { cluster, create, manager } = await withRatio(1000, false);
-  cluster.machine('host-2').disk.fault = (operation, file) =>
-    operation === 'resize' && file.endsWith('.data')
+  cluster.machine('host-2').disk.fault = ({ kind, file }) =>
+    kind === 'resize' && file.endsWith('.data')
       ? new DiskError('failed', 'file too large', { cause: { code: 'EFBIG' } })
       : null;
   await expect(create('web', [32 * 1024])).rejects.toMatchObject({

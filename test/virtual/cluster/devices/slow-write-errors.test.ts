@@ -22,7 +22,7 @@ it.each([
     await cluster.runWeb({ disks: [{ sizeBytes: 8 * MiB }], policy });
     const { manager } = cluster.machine('host-1');
     const { disk } = cluster.machine('host-2').virtual.device('nvme');
-    disk.fault = mustFire((kind, file) => {
+    disk.fault = mustFire(({ kind, file }) => {
       const isBad = kind === what && file.endsWith('.data');
       disk.slowerByMs = isBad ? takesMs : 0; // of this operation alone
       return isBad ? new DiskError('failed', 'no') : null;

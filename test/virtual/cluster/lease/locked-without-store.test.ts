@@ -16,8 +16,7 @@ it('the disks of the VM are repaired all the same', async () => {
   const request = { disk: 'disk0', socket: '/s/web.sock', readOnly: false, onEnded: () => {} };
   await cluster.wait(server.manager.serveDisk('web', request));
   server.killDaemon();
-  server.disk.fault = (operation) =>
-    operation === 'sync' ? new DiskError('failed', 'I/O error') : null;
+  server.disk.fault = ({ kind }) => (kind === 'sync' ? new DiskError('failed', 'I/O error') : null);
   await server.boot();
   cluster.machine('host-2').crash(); // for good
   await cluster.run(repairDelayMs + 120_000);

@@ -12,8 +12,8 @@ it('a voter whose superblock could not be written once goes on to grant leases',
   const { disk } = cluster.machine('host-2').virtual;
   let syncs = 0;
   // The sixth notes the longest lease.
-  disk.fault = (operation, file) => {
-    if (operation !== 'sync' || !file.startsWith('registers/superblock')) return null;
+  disk.fault = ({ kind, file }) => {
+    if (kind !== 'sync' || !file.startsWith('registers/superblock')) return null;
     syncs += 1;
     return syncs === 6 ? new DiskError('failed', 'input/output error') : null;
   };

@@ -14,15 +14,15 @@ for (const isProtected of [true, false]) {
     await cluster.start();
     await cluster.makeWeb({ disks: [{ sizeBytes: 4 * MiB }], protected: isProtected });
     const { disk } = cluster.machine('host-2').virtual;
-    disk.fault = mustFire((operation, file) =>
-      operation === 'write' && file.startsWith('registers/journal')
+    disk.fault = mustFire(({ kind, file }) =>
+      kind === 'write' && file.startsWith('registers/journal')
         ? new DiskError('full', 'no space left')
         : null,
     );
     const { manager, name } = cluster.machine('host-1');
     await cluster.wait(manager.startVm('web', { on: name }));
     await cluster.run(20_000);
-    disk.fault = null;
+    disk.fault = () => null;
     await cluster.run(600_000);
     expect(manager.hosts().map(({ storage }) => storage)).toEqual(Array(4).fill('reachable'));
     expect(cluster.running('web')).toEqual(['host-1']);

@@ -3,6 +3,7 @@
 import { expect, it } from 'vitest';
 import { hostId } from '../../../../src/model/ids.ts';
 import { DiskError } from '../../../../src/ports/disk.ts';
+import type { DiskOperation } from '../../../../src/simulator/world/disk/attached-disk.ts';
 import { Cluster } from '../../../support/cluster.ts';
 import { mustFire } from '../../../support/must-happen.ts';
 
@@ -15,7 +16,7 @@ it('follows a policy that can be met within minutes after one that could not', a
   const policy = { failuresToTolerate: 0, stripes: 1 } as const;
   await cluster.runWeb({ disks: [{ sizeBytes: 8 * MiB }], policy, hosts: [hostId('host-1')] });
   const { manager } = cluster.machine('host-1');
-  const fault = mustFire((kind: string, file: string) =>
+  const fault = mustFire(({ kind, file }: DiskOperation) =>
     kind === 'write' && file.endsWith('.data') ? new DiskError('failed', 'no') : null,
   );
   for (const { virtual } of cluster.machines) virtual.device('nvme').disk.fault = fault;

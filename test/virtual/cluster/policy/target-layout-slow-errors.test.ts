@@ -18,7 +18,7 @@ it.each([0, 10_000])(
     await cluster.runWeb({ disks: [{ sizeBytes: 8 * MiB }], policy, hosts: [hostId('host-1')] });
     const { manager } = cluster.machine('host-1');
     const { disk } = cluster.machine('host-1').virtual.device('nvme');
-    disk.fault = mustFire((kind, file) => {
+    disk.fault = mustFire(({ kind, file }) => {
       const isBad = kind === 'write' && file.endsWith('.data');
       disk.slowerByMs = isBad ? takesMs : 0; // of this operation alone
       return isBad ? new DiskError('failed', 'no') : null;

@@ -15,7 +15,7 @@ it('moves a disk to devices that take it where one of them does not', async () =
   const policy = { failuresToTolerate: 0, stripes: 1 } as const;
   await cluster.runWeb({ disks: [{ sizeBytes: 8 * MiB }], policy, hosts: [hostId('host-1')] });
   const { manager } = cluster.machine('host-1');
-  cluster.machine('host-1').virtual.device('nvme').disk.fault = mustFire((kind, file) =>
+  cluster.machine('host-1').virtual.device('nvme').disk.fault = mustFire(({ kind, file }) =>
     kind === 'write' && file.endsWith('.data') ? new DiskError('failed', 'no') : null,
   );
   await cluster.wait(manager.setDiskPolicy('web', 'disk0', { ...policy, deviceClass: 'fast' }));
@@ -43,7 +43,7 @@ it.each([false, true])(
     }
     await cluster.runWeb({ disks });
     if (isTheirs)
-      cluster.machine('host-1').virtual.device('nvme').disk.fault = mustFire((kind, file) =>
+      cluster.machine('host-1').virtual.device('nvme').disk.fault = mustFire(({ kind, file }) =>
         kind === 'write' && file.endsWith('.data') ? new DiskError('failed', 'no') : null,
       );
     for (const name of names)

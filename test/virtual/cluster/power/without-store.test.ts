@@ -5,6 +5,7 @@ import { describe, expect, it } from 'vitest';
 import type { VmRequest } from '../../../../src/manager/api.ts';
 import { hostId } from '../../../../src/model/ids.ts';
 import { DiskError } from '../../../../src/ports/disk.ts';
+import type { DiskOperation } from '../../../../src/simulator/world/disk/attached-disk.ts';
 import { Cluster } from '../../../support/cluster.ts';
 
 const MiB = 2 ** 20;
@@ -26,8 +27,8 @@ async function startWithoutStore(cluster: Cluster, afterMs: number): Promise<voi
   const machine = cluster.machine(home);
   machine.killDaemon();
   await cluster.run(afterMs);
-  machine.disk.fault = (operation) =>
-    operation === 'sync' ? new DiskError('failed', 'I/O error') : null;
+  machine.disk.fault = ({ kind }) =>
+    kind === 'sync' ? new DiskError('failed', 'I/O error') : null;
   await machine.boot();
 }
 
@@ -61,7 +62,7 @@ describe('a guest of a host that starts without a store', () => {
     expect(guest.state).toBe('paused');
     const machine = cluster.machine(home);
     machine.killDaemon();
-    machine.disk.fault = null;
+    machine.disk.fault = () => null;
     await machine.boot();
     await cluster.run(2000);
     expect(guest.state).toBe('running');
@@ -71,8 +72,8 @@ describe('a guest of a host that starts without a store', () => {
 });
 
 describe('a host without a store', () => {
-  const failed = (operation: string) =>
-    operation === 'sync' ? new DiskError('failed', 'I/O error') : null;
+  const failed = ({ kind }: DiskOperation) =>
+    kind === 'sync' ? new DiskError('failed', 'I/O error') : null;
 
   it('has others record what it can not, where it is master', async () => {
     const cluster = new Cluster({ hosts: 4 });

@@ -157,8 +157,8 @@ it('does not go on to fill what is removed when a disk that gets thick is opened
   const { manager } = cluster.machine('host-1');
   const { disk: nvme } = cluster.machine('host-2').virtual.device('nvme');
   let vainBytes = 0;
-  nvme.fault = (operation, file) => {
-    if (operation === 'write' && !nvme.files.has(file)) vainBytes += 4 * MiB;
+  nvme.fault = ({ kind, file }) => {
+    if (kind === 'write' && !nvme.files.has(file)) vainBytes += 4 * MiB;
     return null;
   };
   nvme.slowerByMs = 200;

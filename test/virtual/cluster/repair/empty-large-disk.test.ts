@@ -12,7 +12,7 @@ async function largeDisk(timings = {}) {
   const work = { operations: 0 };
   for (const { disk } of cluster.machines) {
     disk.capacityBytes = 100 * TiB;
-    disk.fault = (_operation, file) => {
+    disk.fault = ({ file }) => {
       if (file.endsWith('.data')) work.operations += 1;
       return null;
     };

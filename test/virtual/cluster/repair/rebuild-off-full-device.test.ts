@@ -94,7 +94,7 @@ it('makes a copy anew elsewhere where its device works and does not take it, and
   const policy = { failuresToTolerate: 1, stripes: 1, deviceClass: 'fast' } as const;
   await cluster.runWeb({ disks: [{ sizeBytes: 8 * MiB }], policy });
   const { manager, events } = cluster.machine('host-1');
-  cluster.machine('host-2').virtual.device('nvme').disk.fault = mustFire((kind, file) =>
+  cluster.machine('host-2').virtual.device('nvme').disk.fault = mustFire(({ kind, file }) =>
     kind === 'write' && file.endsWith('.data') ? new DiskError('failed', 'no') : null,
   );
   await cluster.run(90_000);

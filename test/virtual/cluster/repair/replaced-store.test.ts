@@ -40,13 +40,13 @@ describe('a host', () => {
     const cluster = await running();
     const machine = cluster.machine('host-4');
     machine.killDaemon();
-    machine.disk.fault = (operation) =>
-      operation === 'sync' ? new DiskError('failed', 'I/O error') : null;
+    machine.disk.fault = ({ kind }) =>
+      kind === 'sync' ? new DiskError('failed', 'I/O error') : null;
     await machine.boot();
     await cluster.run(5000);
     expect(machine.manager.hosts().find((one) => one.name === 'host-4')?.storage).toBe('failed');
     machine.killDaemon();
-    machine.disk.fault = null;
+    machine.disk.fault = () => null;
     await machine.boot();
     await cluster.run(3000);
     await runsOn(cluster, 'host-4');

@@ -17,8 +17,8 @@ it.each(['head', 'data'])(
     const { disk } = cluster.machine('host-2').virtual;
     expect(disk.usedBytes).toBeGreaterThan(256 * MiB);
     let failures = 0;
-    disk.fault = (operation, file) => {
-      if (failures > 0 || operation !== 'remove' || !file.endsWith(part)) return null;
+    disk.fault = ({ kind, file }) => {
+      if (failures > 0 || kind !== 'remove' || !file.endsWith(part)) return null;
       failures += 1;
       return new DiskError('failed', 'input/output error');
     };
@@ -43,9 +43,9 @@ it('gives back the space of a copy that a further device did not take', async ()
   const all = cluster.machines.map(({ virtual }) => virtual.device('nvme').disk);
   let failures = 0;
   for (const disk of all)
-    disk.fault = (operation, file) => {
-      const isIt = file.startsWith('components/') && (operation === 'remove' || failures === 0);
-      if (failures === 2 || !isIt || (operation !== 'remove' && operation !== 'sync')) return null;
+    disk.fault = ({ kind, file }) => {
+      const isIt = file.startsWith('components/') && (kind === 'remove' || failures === 0);
+      if (failures === 2 || !isIt || (kind !== 'remove' && kind !== 'sync')) return null;
       failures += 1;
       return new DiskError('failed', 'input/output error');
     };

@@ -88,8 +88,8 @@ it.each([1, 3])(
     await lose(cluster, one, three);
     const { object } = manager.object('web/disk0');
     const operations = new Set<string>();
-    two.disk.fault = (operation, file) => {
-      if (file.includes(object)) operations.add(operation);
+    two.disk.fault = ({ kind, file }) => {
+      if (file.includes(object)) operations.add(kind);
       return null;
     };
 
@@ -107,7 +107,7 @@ it.each([1, 3])(
       disks: [{ unreadableBytes: 0 }],
     });
     expect(await holds(cluster, two, 'web2', image(10))).toBe(true);
-    expect([...operations].sort()).toEqual(['open', 'read']);
+    expect([...operations].sort()).toEqual(['open', 'read', 'seek']);
 
     await one.boot();
     await three.boot();
@@ -171,8 +171,8 @@ it('fails and leaves nothing if the original is used during the copy', async () 
   const recovery = two.manager.recoverVm('web', consent);
   recovery.catch(() => undefined);
   let isCopying = false;
-  two.disk.fault = (operation, file) => {
-    isCopying ||= operation === 'read' && file.endsWith('.data');
+  two.disk.fault = ({ kind, file }) => {
+    isCopying ||= kind === 'read' && file.endsWith('.data');
     if (isCopying) two.disk.slowerByMs = 250;
     return null;
   };
@@ -208,8 +208,8 @@ it('prefers a complete, stale replica to one whose rebuild was interrupted after
   const { object } = one.manager.object('web/disk0');
   let writes = 0;
   for (const { disk } of others) {
-    disk.fault = (operation, file) => {
-      if (operation === 'write' && file.includes(object) && file.endsWith('.data')) {
+    disk.fault = ({ kind, file }) => {
+      if (kind === 'write' && file.includes(object) && file.endsWith('.data')) {
         writes += 1;
         disk.slowerByMs = 200;
       }
@@ -241,8 +241,8 @@ it('fails and leaves nothing if a source that the survey found cannot be inspect
   await lose(cluster, one, three);
   const { object } = two.manager.object('web/disk0');
   let inspections = 0;
-  two.disk.fault = (operation, file) => {
-    if (operation !== 'open' || !file.includes(object) || !file.endsWith('.data')) return null;
+  two.disk.fault = ({ kind, file }) => {
+    if (kind !== 'open' || !file.includes(object) || !file.endsWith('.data')) return null;
     inspections += 1;
     return inspections === 2 ? new DiskError('failed', 'I/O error') : null;
   };
@@ -256,8 +256,8 @@ it('is refused while a stripe is only on a host with an older release', async ()
   await lose(cluster, one, three);
   const { object } = two.manager.object('web/disk0');
   // The inspection of one stripe gets the answer of a release that does not know the message.
-  two.disk.fault = (operation, file) => {
-    if (operation !== 'open' || !file.includes(object) || !file.includes('.s1')) return null;
+  two.disk.fault = ({ kind, file }) => {
+    if (kind !== 'open' || !file.includes(object) || !file.includes('.s1')) return null;
     throw new HoldfastError('bad-request', 'host-2 knows no message "salvage.inspect"');
   };
   const { refusal, disks } = await cluster.wait(two.manager.survivors('web'));

@@ -33,9 +33,9 @@ describe('a disk whose only copy had everything flushed when its power failed', 
     const disk = await loseNothing();
     const { network } = disk.world;
     await disk.done(() => disk.write(2));
-    network.cut(disk.host(1), disk.host(3));
+    network.cutBothWays(disk.host(1), disk.host(3));
     await disk.run(200);
-    network.heal(disk.host(1), disk.host(3));
+    network.healBothWays(disk.host(1), disk.host(3));
     expect(await disk.wait(disk.read(), 5000)).toBe(2);
     expect(disk.hasLostWrites).toBe(false);
   });
@@ -76,14 +76,14 @@ describe('both copies out of reach, one of which loses power', () => {
       () => disk.flush(),
       () => disk.write(2),
     );
-    for (const host of [one, two]) world.network.cut(three, host);
+    for (const host of [one, two]) world.network.cutBothWays(three, host);
     void disk.write(3, 8192);
     world.crash(one, true);
     await disk.run(3500);
     disk.session.setGate(false); // the lease is over, and nobody else can take the lock
     world.startHost(one);
     await disk.run(60_000 + 37 * seed);
-    for (const host of [one, two]) world.network.heal(three, host);
+    for (const host of [one, two]) world.network.healBothWays(three, host);
     await disk.run(100);
     disk.session.setGate(true);
     await disk.run(8000);

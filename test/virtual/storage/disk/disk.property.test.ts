@@ -64,11 +64,11 @@ class Life {
     for (let time = 0; time < times; time += 1) {
       const reached = random.pick(others);
       const missed = others.filter((host) => host !== reached && random.chance(0.7));
-      for (const host of missed) world.network.cut(writer, host);
+      for (const host of missed) world.network.cutBothWays(writer, host);
       for (let writes = 0; writes < 10; writes += 1) world.write(false);
       await clock.run(random.next() * 30);
       world.crash(writer, true);
-      for (const host of missed) world.network.heal(writer, host);
+      for (const host of missed) world.network.healBothWays(writer, host);
       world.startHost(writer);
       await clock.run(300);
       const readMs = random.pick([1, 100, 400, 900]);
@@ -158,13 +158,13 @@ class Life {
     for (const other of world.hosts) {
       if (other === host) continue;
       world.note(`cut ${host} from ${other}`);
-      world.network.cut(host, other);
+      world.network.cutBothWays(host, other);
       this.#cuts.push([host, other]);
     }
   }
 
   #healLinks(): void {
-    for (const [a, b] of this.#cuts.splice(0)) this.world.network.heal(a, b);
+    for (const [a, b] of this.#cuts.splice(0)) this.world.network.healBothWays(a, b);
     this.world.note('links healed');
     this.world.startedAtMs = this.world.clock.now(); // a writer that had given a copy up may not know yet
   }

@@ -282,7 +282,7 @@ describe('the device of the only copy', () => {
       world.stopHost(one);
       await world.clock.until(() => !world.running.has(one), 10_000);
       for (const file of device.files.values()) {
-        file.content = file.durable.slice();
+        file.content = file.durable.copy();
         file.changes = [];
       }
       device.fault = () => null;

@@ -4,9 +4,9 @@ import { beforeEach, expect, it } from 'vitest';
 import type { HostId } from '../../../../src/model/ids.ts';
 import { components } from '../../../../src/model/record.ts';
 import type { Peer } from '../../../../src/peer/peer.ts';
+import type { DiskOperation } from '../../../../src/simulator/world/disk/attached-disk.ts';
 import type { OpenDisk } from '../../../../src/storage/disk/open-disk.ts';
 import { DiskInHand } from '../../../support/disk-in-hand.ts';
-import type { DiskOperation } from '../../../support/memory-disk.ts';
 import { haveRegionsOf } from '../../../support/small-regions.ts';
 
 const region = 8192;
@@ -155,7 +155,7 @@ it('a resync does not rely on a hole that a power loss takes back', async () => 
       if (to === two && !isCut && error === null && bytes !== 0) {
         isCut = true;
         world.crash(two, false);
-        device.cutPower();
+        device.cutPower('lose');
         world.startHost(two);
       }
       done(error, bytes, rest);
@@ -210,7 +210,7 @@ it('a TRIM with FUA makes the holes durable that it skips', async () => {
   await disk.wait(zero(0, sizeBytes, true, true));
   expect(seen.filter(({ kind }) => kind === 'discard')).toEqual([]);
   for (const part of components(disk.world.record.blueprint)) {
-    disk.world.disk(part.host).cutPower();
+    disk.world.disk(part.host).cutPower('lose');
     expect(disk.world.dataOf(part)[7 * region]).toBe(0);
   }
 });

@@ -8,8 +8,7 @@ import { PageCache } from '../../../../src/storage/component/block-checksums.ts'
 import { type OpenComponent, openComponent } from '../../../../src/storage/component/component.ts';
 import { createComponentFiles } from '../../../../src/storage/component/files.ts';
 import { crowd } from '../../../support/full-page-cache.ts';
-import { MemoryDisk } from '../../../support/memory-disk.ts';
-import { VirtualClock } from '../../../support/virtual-clock.ts';
+import { TestDisk, VirtualClock } from '../../../support/virtual-ports.ts';
 
 const name = 'disk.m0.s0';
 const file = `components/${name}.data`;
@@ -18,7 +17,7 @@ const perPage = 1024;
 const sizeBytes = 2 * perPage * block;
 const bad = (perPage + 2) * block; // its entry is in the second page of the table
 let clock: VirtualClock;
-let device: MemoryDisk;
+let device: TestDisk;
 let component: OpenComponent;
 let token: string;
 let cache: PageCache;
@@ -54,7 +53,7 @@ const read = async (at: number) => {
 
 beforeEach(async () => {
   clock = new VirtualClock();
-  device = new MemoryDisk(clock);
+  device = new TestDisk(clock);
   opening = 0;
   const meta = {
     component: componentId(name),
@@ -79,11 +78,11 @@ beforeEach(async () => {
 
 it('a flushed write is there after a loss of power, though the device was full', async () => {
   const table0 = sizeBytes;
-  const { admitWrite } = device;
+  const { fitting } = device;
   let isFull = true;
   // There is no space for the first page of the table, which was never written.
-  device.admitWrite = (of, offset, bytes) =>
-    isFull && offset === table0 ? 0 : admitWrite.call(device, of, offset, bytes);
+  device.fitting = (of, offset, bytes) =>
+    isFull && offset === table0 ? 0 : fitting.call(device, of, offset, bytes);
   expect(await clock.wait(send(3, 0))).toBe(null);
   // The last copy asks again and again.
   for (let times = 0; times < 3; times += 1)
@@ -92,20 +91,20 @@ it('a flushed write is there after a loss of power, though the device was full',
   expect(await clock.wait(send(5, bad))).toBe(null);
   expect(await clock.wait(flush())).toBe(null);
   expect(await read(bad)).toBe(5);
-  device.cutPower();
+  device.cutPower('lose');
   await open();
   expect(await read(0)).toBe(3);
   expect(await read(bad)).toBe(5);
 });
 
 it('an acknowledged write is there when the daemon was killed, though its table was refused once', async () => {
-  const { admitWrite } = device;
+  const { fitting } = device;
   let left = 1;
-  device.admitWrite = (of, offset, bytes) =>
-    offset >= sizeBytes && left-- > 0 ? 0 : admitWrite.call(device, of, offset, bytes);
+  device.fitting = (of, offset, bytes) =>
+    offset >= sizeBytes && left-- > 0 ? 0 : fitting.call(device, of, offset, bytes);
   expect(await clock.wait(send(5, bad))).toBe('disk-full');
   expect(await clock.wait(send(5, bad))).toBe(null);
-  device.kill();
+  device.kill('keep');
   await open();
   expect(await read(bad)).toBe(5);
 });
@@ -153,7 +152,7 @@ it('a block that no copy knows is known to be bad before anything is written the
     op.kind === 'write' && op.file === file && op.offset === other ? 50 : latencyMs(op);
   component.writeBad(token, other, block, () => {});
   await clock.run(20);
-  device.kill();
+  device.kill('keep');
   await open();
   expect(await read(other)).toBe('bad-block');
 });

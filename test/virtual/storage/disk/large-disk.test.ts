@@ -11,7 +11,7 @@ import { decodeRegions, encodeRegions } from '../../../../src/storage/block/mess
 import { createWriteIntent } from '../../../../src/storage/component/write-intent.ts';
 import { Mirror } from '../../../../src/storage/mirror/mirror.ts';
 import { Replica } from '../../../../src/storage/mirror/replica.ts';
-import { VirtualClock } from '../../../support/virtual-clock.ts';
+import { VirtualClock } from '../../../support/virtual-ports.ts';
 
 const sizeBytes = 16 * 2 ** 40;
 const longestTurnMs = 500;

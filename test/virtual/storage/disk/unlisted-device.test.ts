@@ -8,7 +8,7 @@ import { createComponentStore } from '../../../../src/storage/component/store.ts
 import type { Device } from '../../../../src/storage/devices/pool.ts';
 import { SilentLog } from '../../../support/silent-log.ts';
 import { unhandledIn } from '../../../support/unhandled.ts';
-import { VirtualClock } from '../../../support/virtual-clock.ts';
+import { VirtualClock } from '../../../support/virtual-ports.ts';
 
 const list = async () => {
   await Promise.resolve();

@@ -8,8 +8,7 @@ import { PageCache } from '../../../../src/storage/component/block-checksums.ts'
 import { openComponent } from '../../../../src/storage/component/component.ts';
 import { createComponentFiles } from '../../../../src/storage/component/files.ts';
 import { crowd } from '../../../support/full-page-cache.ts';
-import { MemoryDisk } from '../../../support/memory-disk.ts';
-import { VirtualClock } from '../../../support/virtual-clock.ts';
+import { TestDisk, VirtualClock } from '../../../support/virtual-ports.ts';
 
 const name = 'disk.m0.s0';
 const file = `components/${name}.data`;
@@ -18,7 +17,7 @@ const sizeBytes = 6 * block;
 
 it('keeps what is known of bad blocks when its page leaves the memory', async () => {
   const clock = new VirtualClock();
-  const device = new MemoryDisk(clock);
+  const device = new TestDisk(clock);
   const fence = { epoch: epoch(0), open: 0 };
   const meta = { component: componentId(name), object: objectId('disk'), sizeBytes, fence };
   await clock.wait(createComponentFiles(device.attach(), meta));
