@@ -205,6 +205,10 @@ export const errorCatalogue = {
 
 export type ErrorCode = keyof typeof errorCatalogue;
 
+/** The ways in which a message names its VM before it says what is wrong. */
+const vmSubject =
+  /^(The migration of |Cannot migrate )?VM \S+( failed| cannot be migrated to \S+)?: /;
+
 export class HoldfastError extends Error {
   readonly code: ErrorCode;
   readonly todo: string;
@@ -215,6 +219,12 @@ export class HoldfastError extends Error {
     this.name = 'HoldfastError';
     this.code = code;
     this.todo = options?.todo ?? errorCatalogue[code].todo;
+  }
+
+  /** The message without its VM, for a text that names the VM itself. It is derived and not stored, because the error may
+   * come from another thread, process or release. */
+  get reason(): string {
+    return this.message.replace(vmSubject, '');
   }
 }
 

@@ -62,7 +62,7 @@ export function failing(reply: Pick<Reply, 'fail'>): (error: unknown) => void {
   return (error) => reply.fail(asHoldfastError(error));
 }
 
-/** A service that returns no promise is answered in the same turn. */
+/** A service that returns no promise is answered in the same turn. What it throws is logged, unlike a rejection. */
 export function serving(service: Service, clock: Clock, { keepaliveMs }: ServeOptions): Handler {
   return (from, body, payload, reply) => {
     const answer = (response: Awaited<ReturnType<Service>>): void => {

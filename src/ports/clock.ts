@@ -19,3 +19,15 @@ export interface Clock {
 export function pause(clock: Clock, ms: number): Promise<void> {
   return new Promise((resolve) => void clock.after(ms, resolve));
 }
+
+/** Resolves with null if the work takes longer. */
+export function within<Value>(
+  clock: Clock,
+  ms: number,
+  work: Promise<Value>,
+): Promise<Value | null> {
+  return new Promise((resolve, reject) => {
+    const timer = clock.after(ms, () => resolve(null));
+    void work.then(resolve, reject).finally(() => timer.cancel());
+  });
+}

@@ -50,10 +50,9 @@ export function createGuestControl(
       }
       await admission.assertRestartable(entry, view);
     } catch (error) {
-      const { code, message } = asHoldfastError(error, 'internal');
-      const why = message.replace(`VM ${view.name}: `, '');
+      const { code, reason } = asHoldfastError(error, 'internal');
       const advice = 'To move it to another host, stop it and start it';
-      throw new HoldfastError(code, `VM ${view.name} was not rebooted: ${why}. ${advice}`);
+      throw new HoldfastError(code, `VM ${view.name} was not rebooted: ${reason}. ${advice}`);
     }
   }
 

@@ -28,19 +28,12 @@ export class SourceAgent {
       reply.ok(null);
       void this.#migrate(move);
     });
-    peer.on('moves.pullReplicas', (_from, { vm }, _payload, reply) => {
-      context.storage.moveReplicasTo(vm, context.self).then(
-        () => reply.ok(null),
-        (error: unknown) => reply.fail(asHoldfastError(error)),
-      );
+    peer.serve('moves.pullReplicas', async ({ vm }) => {
+      await context.storage.moveReplicasTo(vm, context.self);
     });
-    peer.on('moves.abort', (from, { vm }, _payload, reply) => {
+    peer.serve('moves.abort', ({ vm }, { from }) => {
       const refusal = this.#notMaster(from);
-      if (refusal !== null) return reply.fail(refusal);
-      runner.migrations.cancel(vm).then(
-        () => reply.ok(null),
-        (error: unknown) => reply.fail(asHoldfastError(error)),
-      );
+      return refusal === null ? runner.migrations.cancel(vm) : Promise.reject(refusal);
     });
   }
 

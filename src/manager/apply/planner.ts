@@ -2,7 +2,7 @@
 // changes nothing. Like every answer from the directory, a plan may be out of date by the time it is carried out.
 
 import { hasLabels } from '../../ha/placement/rule-index.ts';
-import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
+import { errorData, HoldfastError } from '../../model/errors.ts';
 import type { VmId } from '../../model/ids.ts';
 import { foldName } from '../../model/names.ts';
 import { vmEntityTag } from '../../model/vm/entity-tag.ts';
@@ -53,7 +53,7 @@ function withRulesCompared(
     try {
       assertConsistent(idOf(plan));
     } catch (error) {
-      return { ...plan, action: 'refuse', refusals: [refusalOf(error)] };
+      return { ...plan, action: 'refuse', refusals: [errorData(error, 'internal')] };
     }
     const skips =
       hasDetour &&
@@ -83,7 +83,7 @@ class Planner {
       this.#take(name, [`The name ${foldName(name)}`]);
       return await (view === null ? this.#create(definition) : this.#update(view, definition));
     } catch (error) {
-      const refusals = [refusalOf(error)];
+      const refusals = [errorData(error, 'internal')];
       return { name, id: view?.vm ?? null, action: 'refuse', ...nothing, refusals };
     }
   }
@@ -127,7 +127,7 @@ class Planner {
         throw refused('disks[0].required', 'the VM boots from this disk, so it must be required');
       }
     } catch (error) {
-      refusals.push(refusalOf(error));
+      refusals.push(errorData(error, 'internal'));
     }
     const action = refusals.length > 0 ? 'refuse' : differences.length > 0 ? 'update' : 'none';
     const isTagged = action === 'update' && this.#context.upgrade.has('If-Match');
@@ -165,9 +165,4 @@ function assertCurrent(storage: Storage, view: VmView): void {
     throw new HoldfastError('conflict', text, { todo: 'Try again when that is done.' });
   }
   if (storage.accessibility([vm], 'namespace').get(vm)?.accessible !== true) assertAccessible(view);
-}
-
-function refusalOf(error: unknown): Refusal {
-  const { code, message, todo } = asHoldfastError(error, 'internal');
-  return { code, message, todo };
 }

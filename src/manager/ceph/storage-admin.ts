@@ -10,6 +10,7 @@ import {
   withoutClientPrefix,
 } from '../../model/storage/ceph-conf.ts';
 import { builtInStorage, type StorageDefinition } from '../../model/storage/storage.ts';
+import { within } from '../../ports/clock.ts';
 import type { PoolUsage } from '../../ports/disk-provider.ts';
 import type { ManagerContext } from '../context/manager.ts';
 import { refused } from '../vm/refused.ts';
@@ -169,10 +170,7 @@ export class NamedStorages implements StorageAdmin {
         .catch(() => null)
         .finally(() => this.#usages.delete(name));
     this.#usages.set(name, usage);
-    return new Promise((resolve) => {
-      const timer = clock.after(usageTimeoutMs, () => resolve(null));
-      void usage.then(resolve).finally(() => timer.cancel());
-    });
+    return within(clock, usageTimeoutMs, usage);
   }
 }
 

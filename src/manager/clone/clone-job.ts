@@ -2,7 +2,7 @@
 // The source is only read, and the import leaves nothing if this host dies.
 
 import type { VmCapture } from '../../model/capture/capture.ts';
-import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
+import { HoldfastError, reworded } from '../../model/errors.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
 import { roundSize } from '../../model/quantities.ts';
 import type { VmView } from '../../storage/api/storage.ts';
@@ -55,11 +55,8 @@ export class CloneJob {
     if (start !== true) return { vm, name, host: null, notes };
     task.progress(`Starting ${name}`, 100);
     const { host } = await this.#context.power.start(vm).catch((error: unknown) => {
-      const { code, message } = asHoldfastError(error);
       const todo = `Run \`holdfast vm start ${name}\` when that is solved.`;
-      throw new HoldfastError(code, `VM ${name} was created, but not started: ${message}`, {
-        todo,
-      });
+      throw reworded(error, (why) => `VM ${name} was created, but not started: ${why}`, todo);
     });
     return { vm, name, host, notes };
   }
@@ -80,9 +77,8 @@ export class CloneJob {
     const task = this.#task;
     void capture.broken.then((cause) => {
       if (task.isCommitted()) return;
-      const { code, message } = cause;
-      const text = `${message}; ${this.#request.name} was not created`;
-      work.abort(new HoldfastError(code, text, { todo: 'Run the command again.', cause }));
+      const text = (why: string) => `${why}; ${this.#request.name} was not created`;
+      work.abort(reworded(cause, text, 'Run the command again.'));
     });
     const disks = capture.disks.filter(({ name }) => isCopied(capture.spec, name, this.#request));
     const totalBytes = disks.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
@@ -99,8 +95,7 @@ export class CloneJob {
         .copyExport({ from, to: { socket, exportName: name }, onProgress, until: work.done })
         .catch(async (error: unknown) => {
           await capture.verify(); // a broken view has the better reason
-          const { code, message } = asHoldfastError(error);
-          throw new HoldfastError(code, `Cannot copy ${name}: ${message}`, { todo: '' });
+          throw reworded(error, (why) => `Cannot copy ${name}: ${why}`, '');
         });
       earlierBytes += sizeBytes;
     }

@@ -3,13 +3,9 @@
 import type { VmId } from '../../model/ids.ts';
 import { templateMustBeOff } from '../../model/vm/template.ts';
 import type { StorageCatalog, StorageLocks } from '../../storage/api/storage.ts';
-import type { InUseChecks } from '../vm/in-use.ts';
-import type { VmViews } from '../vm/views.ts';
+import type { VmContext } from '../context/vm.ts';
 
-export function assertMayBeTemplate(
-  { views, inUse }: { readonly views: VmViews; readonly inUse: InUseChecks },
-  vm: VmId,
-): void {
+export function assertMayBeTemplate({ views, inUse }: VmContext, vm: VmId): void {
   const view = views.find(vm);
   if (views.running(view) !== null) throw templateMustBeOff(view.name);
   inUse.assertNotProtected(view);

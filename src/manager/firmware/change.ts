@@ -6,18 +6,12 @@ import type { VmId } from '../../model/ids.ts';
 import type { StoragePolicy } from '../../model/policy.ts';
 import { efivarsName, firmwareSettingsOf } from '../../model/vm/firmware.ts';
 import type { ObjectDisk, VmSpec } from '../../model/vm/vm.ts';
-import type { Upgrade } from '../settings/upgrade.ts';
-import type { InUseChecks } from '../vm/in-use.ts';
+import type { VmContext } from '../context/vm.ts';
 import { refused } from '../vm/refused.ts';
-import type { VmViews } from '../vm/views.ts';
 import { type FirmwareChange, firmwareObjects } from './request.ts';
 
 export async function assertMayChangeFirmware(
-  {
-    upgrade,
-    views,
-    inUse,
-  }: { readonly upgrade: Upgrade; readonly views: VmViews; readonly inUse: InUseChecks },
+  { upgrade, views, inUse }: VmContext,
   vm: VmId,
 ): Promise<void> {
   upgrade.require('UEFI firmware or a TPM');

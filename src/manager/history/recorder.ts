@@ -5,6 +5,7 @@ import { HoldfastError } from '../../model/errors.ts';
 import type { ClusterEvent } from '../../model/events.ts';
 import type { HostId } from '../../model/ids.ts';
 import type { HistoryEvent } from '../../model/monitoring/history.ts';
+import { within } from '../../ports/clock.ts';
 import type { HistoryFiles } from '../../ports/history-files.ts';
 import { Archive, type ArchiveOptions } from './archive.ts';
 import { Copier } from './copier.ts';
@@ -63,13 +64,7 @@ export class Recorder {
     this.#isStopped = true;
     this.#unsubscribe();
     if (copier === null) return;
-    await new Promise<void>((resolve) => {
-      const timer = clock.after(limits.stopTimeoutMs, resolve);
-      void Promise.all([this.#archive.stop(), copier.stop()]).then(() => {
-        timer.cancel();
-        resolve();
-      });
-    });
+    await within(clock, limits.stopTimeoutMs, Promise.all([this.#archive.stop(), copier.stop()]));
   }
 
   #record({ details, ...event }: ClusterEvent): void {

@@ -66,9 +66,9 @@ export class MoveAttempts {
       attempt.isBusy = false;
       for (const migration of migrations) void this.#follow(migration);
     } catch (error) {
-      const { code, message } = asHoldfastError(error);
+      const { code, reason: why } = asHoldfastError(error);
       attempt.isBusy = false;
-      attempt.problem = message.replace(/^Cannot migrate VM \S+: /, '');
+      attempt.problem = why;
       if (code !== 'no-master') attempt.refusedSinceMs ??= clock.now();
     }
     attempt.retryAtMs = clock.now() + retryMs;

@@ -11,6 +11,7 @@ import {
   restartFacts,
 } from '../../model/ha/protection.ts';
 import type { VmId } from '../../model/ids.ts';
+import { within } from '../../ports/clock.ts';
 import type { RunningVm } from '../../runner/api.ts';
 import type { VmView } from '../../storage/api/storage.ts';
 import type { HostContext } from '../context/host.ts';
@@ -33,13 +34,7 @@ export class TemporaryProtection {
       ? view.spec.maxRestarts === 0
       : shutdownOf === 'cluster';
     if (!isNeeded) return;
-    await new Promise<void>((resolve) => {
-      const timer = clock.after(timings.failAfterMs, resolve);
-      void this.#write(view, row, true).then(() => {
-        timer.cancel();
-        resolve();
-      });
-    });
+    await within(clock, timings.failAfterMs, this.#write(view, row, true));
   }
 
   /** Whether the VM is protected only because of a cluster shutdown. */

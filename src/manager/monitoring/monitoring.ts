@@ -4,7 +4,7 @@
 import { forEachOf, inSlices, type Work } from '../../ha/capacity/slices.ts';
 import type { VmId } from '../../model/ids.ts';
 import { isDisarmed } from '../../model/settings/settings.ts';
-import type { Clock } from '../../ports/clock.ts';
+import { within } from '../../ports/clock.ts';
 import type { Capacity } from '../capacity/capacity.ts';
 import type { ManagerContext } from '../context/manager.ts';
 import type { Monitoring, Snapshot } from '../replies.ts';
@@ -123,14 +123,6 @@ export class HostMonitoring implements Monitoring {
     this.#reading.delete(vm);
     return usage;
   }
-}
-
-/** Resolves with null if the work takes longer. */
-function within<Value>(clock: Clock, ms: number, work: Promise<Value>): Promise<Value | null> {
-  return new Promise((resolve, reject) => {
-    const timer = clock.after(ms, () => resolve(null));
-    void work.then(resolve, reject).finally(() => timer.cancel());
-  });
 }
 
 function countBy<Item>(items: readonly Item[], keyOf: (item: Item) => string): Map<string, number> {

@@ -3,7 +3,7 @@
 // are durable. So an interrupted import leaves nothing: this host removes the VM, or, if this host has died, the host
 // that finds the VM unfinished and its lease expired.
 
-import { HoldfastError } from '../../model/errors.ts';
+import { HoldfastError, reworded } from '../../model/errors.ts';
 import type { Epoch, HostId, VmId } from '../../model/ids.ts';
 import type { Timer } from '../../ports/clock.ts';
 import type { OpenDisks } from '../../storage/api/storage.ts';
@@ -92,10 +92,8 @@ export function createVmImports(context: HostContext): VmImports {
         }),
       );
     const objects = storage.objects(vm).map(({ object }) => object);
-    const releaseSpace = storage.space.reserve({ objects }, ({ code, message, todo }) =>
-      filling.abort(
-        new HoldfastError(code, `The copy was stopped: ${message}; ${notCreated}`, { todo }),
-      ),
+    const releaseSpace = storage.space.reserve({ objects }, (error) =>
+      filling.abort(reworded(error, (why) => `The copy was stopped: ${why}; ${notCreated}`)),
     );
     fillings.set(vm, filling);
     try {
@@ -103,8 +101,7 @@ export function createVmImports(context: HostContext): VmImports {
         epoch,
         guestRuns: false,
         onWritesLost,
-        onImageError: ({ code, message, todo }) =>
-          filling.abort(new HoldfastError(code, `${message}; ${notCreated}`, { todo })),
+        onImageError: (error) => filling.abort(reworded(error, (why) => `${why}; ${notCreated}`)),
       });
       for (const { name, reason } of opened.missing) {
         filling.abort(new HoldfastError('inaccessible', `${name} cannot be opened: ${reason}`));

@@ -101,7 +101,7 @@ export class DeviceSync {
     for (const nic of wanted.filter(({ name }) => !has(active, name))) {
       await devices.addNic(nic).catch((error: unknown) => {
         if (!isError(error, 'guest-failed') && !isError(error, 'path-unusable')) throw error;
-        const why = asHoldfastError(error).message.replace(`VM ${view.name}: `, '');
+        const why = asHoldfastError(error).reason;
         problems.push(`${nic.name} is added at the next start: ${why}.`);
       });
     }

@@ -107,12 +107,8 @@ export class Resume {
   }
 
   #refused(error: unknown): HoldfastError {
-    const { code, message } = asHoldfastError(error, 'guest-failed');
+    const { code, reason: why } = asHoldfastError(error, 'guest-failed');
     const { name } = this.#entry;
-    const why = message.replace(
-      /^(The migration of )?VM \S+( failed| cannot be migrated to \S+)?: /,
-      '',
-    );
     const text = `VM ${name} cannot be resumed on ${this.#context.self}, and stays suspended: ${why}`;
     const todo = `Try another host with \`--on\`, or discard its saved memory: \`holdfast vm stop ${name} --force\`.`;
     return new HoldfastError(code, text, { todo, cause: error });

@@ -2,8 +2,8 @@
 
 import { HoldfastError } from '../../model/errors.ts';
 import type { ComponentId } from '../../model/ids.ts';
+import { WithPayload } from '../../peer/api.ts';
 import type { Peer } from '../../peer/peer.ts';
-import { failing } from '../../peer/replies.ts';
 import { typedPeer } from '../../peer/typed-peer.ts';
 import { DiskError } from '../../ports/disk.ts';
 import { componentError } from '../component/errors.ts';
@@ -26,13 +26,9 @@ export function serveSalvage(untyped: Peer, pool: DevicePool): void {
     }
   }
 
-  peer.on('salvage.inspect', (_from, { component }, _payload, reply) => {
-    using(component, (reader) => reader.facts()).then((facts) => reply.ok(facts), failing(reply));
-  });
-  peer.on('salvage.read', (_from, { component, offset, end }, _payload, reply) => {
-    using(component, (reader) => reader.piece(offset, end)).then(
-      ({ bytes, ...piece }) => reply.ok(piece, bytes),
-      failing(reply),
-    );
+  peer.serve('salvage.inspect', ({ component }) => using(component, (reader) => reader.facts()));
+  peer.serve('salvage.read', async ({ component, offset, end }) => {
+    const { bytes, ...piece } = await using(component, (reader) => reader.piece(offset, end));
+    return new WithPayload(piece, bytes);
   });
 }

@@ -1,31 +1,17 @@
 // Remote procedure calls between two threads of one daemon. Calls begin at the receiver in the order in which they were
 // made, and have no timeout: a thread either answers or is stuck, which the watchdog finds out.
 
-import { asHoldfastError, type ErrorCode, HoldfastError } from '../../model/errors.ts';
+import type { ErrorData } from '../../model/errors.ts';
+import { errorData, errorFrom, HoldfastError } from '../../model/errors.ts';
 import type { Channel } from '../../ports/workers.ts';
 
 type Procedures<P> = { readonly [Name in keyof P]: (...args: never[]) => unknown };
-
-export interface PlainError {
-  readonly code: ErrorCode;
-  readonly message: string;
-  readonly todo: string;
-}
 
 type Message =
   /** `id` is 0 if the caller wants no result. */
   | { readonly id: number; readonly name: string; readonly args: unknown[] }
   | { readonly id: number; readonly result: unknown }
-  | { readonly id: number; readonly error: PlainError };
-
-export function plainError(thrown: unknown): PlainError {
-  const { code, message, todo } = asHoldfastError(thrown);
-  return { code, message, todo };
-}
-
-export function errorFrom({ code, message, todo }: PlainError): HoldfastError {
-  return new HoldfastError(code, message, { todo });
-}
+  | { readonly id: number; readonly error: ErrorData };
 
 /** `Remote`: the procedures of the other thread. Bytes among the arguments, or in a result that is an array, are
  * copied. */
@@ -80,7 +66,7 @@ export class Calls<Remote extends Procedures<Remote>> {
       if (Array.isArray(result)) this.#post(result, (copies) => ({ id, result: copies }));
       else this.#channel.post({ id, result }, []);
     } catch (thrown) {
-      this.#channel.post({ id, error: plainError(thrown) }, []);
+      this.#channel.post({ id, error: errorData(thrown) }, []);
     }
   }
 

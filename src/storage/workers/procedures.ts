@@ -1,7 +1,7 @@
 // What the control thread and a worker ask of each other. Both run the same build, so none of this is a stable format.
 // Open disks, exports and other things in a worker are named by handles, which the control thread issues.
 
-import type { DiskError } from '../../model/errors.ts';
+import type { DiskError, ErrorData } from '../../model/errors.ts';
 import type { ComponentId, Epoch, HostId, ObjectId, StoreId } from '../../model/ids.ts';
 import type { JsonValue } from '../../model/json.ts';
 import type { Timings } from '../../model/limits.ts';
@@ -15,7 +15,6 @@ import type { DeviceFigures } from '../devices/measured-disk.ts';
 import type { FailureKind } from '../disk/failing-replicas.ts';
 import type { DiskEvent, DiskResync, FillProgress, OpenDisk } from '../disk/open-disk.ts';
 import type { ExportOptions, ParkedShape } from '../export/data-plane.ts';
-import type { PlainError } from './calls.ts';
 
 export type Handle = number;
 
@@ -137,7 +136,7 @@ export type ChangeResult =
 
 /** A request of the component protocol, as it passes between the threads. */
 export type Relayed = [host: HostId, type: string, body: JsonValue, payload: Uint8Array];
-export type RelayedResult = [error: PlainError | null, body: JsonValue, payload: Uint8Array];
+export type RelayedResult = [error: ErrorData | null, body: JsonValue, payload: Uint8Array];
 
 export interface DiskProcedures {
   openDisk(disk: Handle, request: OpenDiskRequest): Promise<void>;

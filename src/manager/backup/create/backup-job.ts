@@ -2,7 +2,7 @@
 
 import { type Backup, newBackupId } from '../../../model/backup/backup.ts';
 import type { CapturedDisk, VmCapture } from '../../../model/capture/capture.ts';
-import { asHoldfastError, HoldfastError } from '../../../model/errors.ts';
+import { asHoldfastError, HoldfastError, reworded } from '../../../model/errors.ts';
 import type { HostId } from '../../../model/ids.ts';
 import { hardDisks, isScratch } from '../../../model/vm/vm.ts';
 import type { OnProgress, RepositoryJob, SourceDisk } from '../../../ports/backup-repositories.ts';
@@ -81,10 +81,13 @@ export class BackupJob {
       await requireRepositories(this.#context).open(this.#address, { create: false });
     } catch (cause) {
       const { self } = this.#context;
-      const { code, message, todo } = asHoldfastError(cause);
+      const { code, todo } = asHoldfastError(cause);
       const mount = `The host that runs the VM writes the backup. Check that ${self} has mounted the share.`;
-      const hint = code === 'repository-unusable' ? mount : todo;
-      throw new HoldfastError(code, `On ${self}: ${message}`, { todo: hint, cause });
+      throw reworded(
+        cause,
+        (why) => `On ${self}: ${why}`,
+        code === 'repository-unusable' ? mount : todo,
+      );
     }
   }
 

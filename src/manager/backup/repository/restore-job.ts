@@ -1,7 +1,7 @@
 // One restore: an import whose disks the repository's worker fills. It replaces nothing, and leaves nothing if it fails.
 
 import type { Backup, RepositoryAddress } from '../../../model/backup/backup.ts';
-import { asHoldfastError, HoldfastError } from '../../../model/errors.ts';
+import { HoldfastError, reworded } from '../../../model/errors.ts';
 import type { VmId } from '../../../model/ids.ts';
 import type { Control } from '../../../model/operations/control.ts';
 import type { BackupRepositories, OnProgress } from '../../../ports/backup-repositories.ts';
@@ -52,9 +52,7 @@ export function restoreVm(
     const job = repositories.restore(at, backup.id, targets, onProgress);
     work.done.catch(() => job.cancel());
     await job.done.catch((cause: unknown) => {
-      const { code, message, todo } = asHoldfastError(cause);
-      const text = `${message}; ${copy.request.name} was not created`;
-      throw new HoldfastError(code, text, { cause, todo });
+      throw reworded(cause, (why) => `${why}; ${copy.request.name} was not created`);
     });
   };
   return createCopy(context, copy, cancellableFill(copy.request.name, control, fill));

@@ -1,6 +1,6 @@
 // Changes a VM's definition, and has its running guest follow: its CD-ROM drives, network cards and disk limits.
 
-import { asHoldfastError, HoldfastError, isError } from '../../../model/errors.ts';
+import { asHoldfastError, isError, reworded } from '../../../model/errors.ts';
 import type { VmView } from '../../../storage/api/storage.ts';
 import type { ManagerContext } from '../../context/manager.ts';
 import type { VmChange } from '../../requests.ts';
@@ -24,13 +24,11 @@ export function createLiveChanges({ views, changes }: ManagerContext, control: C
       await changes.setCdromEjected(views.find(vm), change, condition);
       await control(views.find(vm), 'syncCdrom').catch((error: unknown) => {
         if (isError(error, 'not-running')) return;
-        const { code, message } = asHoldfastError(error, 'internal');
-        throw new HoldfastError(
-          code,
-          `Cannot change the CD-ROM of running VM ${name}: ${message}`,
-          {
-            todo: 'The change takes effect at its next start, or when you repeat the command.',
-          },
+        const hint = 'The change takes effect at its next start, or when you repeat the command.';
+        throw reworded(
+          error,
+          (why) => `Cannot change the CD-ROM of running VM ${name}: ${why}`,
+          hint,
         );
       });
       return views.again(vm);

@@ -5,7 +5,7 @@ import type { Ha } from '../../../ha/api.ts';
 import { haLimits } from '../../../ha/limits.ts';
 import { unknownOutcomes } from '../../../ha/messages.ts';
 import { placeable, type Target } from '../../../ha/placement/placement.ts';
-import { asHoldfastError, HoldfastError, isError } from '../../../model/errors.ts';
+import { asHoldfastError, HoldfastError, isError, reworded } from '../../../model/errors.ts';
 import { drainText } from '../../../model/ha/drain.ts';
 import { footprintText, hypervisorOf } from '../../../model/ha/footprint.ts';
 import type { Epoch, HostId, VmId } from '../../../model/ids.ts';
@@ -99,11 +99,11 @@ export class VmPower {
 
   async #startOn(vm: VmId, target: HostId, admitted: AdmittedStart | null): Promise<VmInfo> {
     const epoch = await this.#askToStart(vm, target).catch((error: unknown) => {
-      const { code, message, todo } = asHoldfastError(error);
+      const { code, message } = asHoldfastError(error);
       admitted?.end(unknownOutcomes.includes(code));
       if (message.includes(target) || code === 'lock-held') throw error;
       // The message may say "here", or name files that each host has, so the host is added.
-      throw new HoldfastError(code, `${target}: ${message}`, { cause: error, todo });
+      throw reworded(error, (why) => `${target}: ${why}`);
     });
     admitted?.end(true);
     const info = this.#started(vm, target, epoch);
@@ -289,8 +289,7 @@ function withDrains(error: HoldfastError, ha: Ha): HoldfastError {
   }
   const drains = hosts.flatMap(({ host, drain }) => (drain ? `${host} ${drainText(drain)}` : []));
   if (drains.length === 0) return error;
-  const { code, message, todo } = error;
-  return new HoldfastError(code, `${message} (${drains.join(', ')})`, { todo });
+  return reworded(error, (why) => `${why} (${drains.join(', ')})`);
 }
 
 /** Explains why placement has found no host for the VM. */

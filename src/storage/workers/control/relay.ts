@@ -1,7 +1,7 @@
 // Carries the component protocol between the workers and the control thread's sessions, in both directions and in order.
 // This is the slow path: for hosts without workers, and while no lane can be had.
 
-import { HoldfastError } from '../../../model/errors.ts';
+import { errorData, errorFrom, HoldfastError } from '../../../model/errors.ts';
 import type { ComponentId } from '../../../model/ids.ts';
 import { isFromOlderRelease } from '../../../model/older-releases.ts';
 import type { Peer, Reply } from '../../../peer/peer.ts';
@@ -11,7 +11,6 @@ import { releaseBuffer } from '../../../ports/buffers.ts';
 import type { Clock } from '../../../ports/clock.ts';
 import type { ComponentMessages } from '../../block/messages.ts';
 import { objectOf } from '../../block/orphans.ts';
-import { errorFrom, plainError } from '../calls.ts';
 import { type ControlProcedures, type Handle, type Relayed, servedBy } from '../procedures.ts';
 import type { Worker, WorkerPool } from './worker-pool.ts';
 
@@ -79,7 +78,7 @@ export function startRelay(options: RelayOptions): Procedures {
     relay: (withinMs, to, type, body, payload) =>
       new Promise((resolve) =>
         peer.request(to, type, body, payload, withinMs, (error, answer, bytes) =>
-          resolve([error && plainError(error), answer, bytes]),
+          resolve([error && errorData(error), answer, bytes]),
         ),
       ),
     relayOneWay: (to, type, body, payload) => peer.send(to, type, body, payload),

@@ -4,7 +4,7 @@
 // All requests with one token take the path of the `component.take` that issued it. The protocol needs their order: a
 // `component.clear` that a later write overtook would clear the bit of that write.
 
-import { HoldfastError } from '../../../model/errors.ts';
+import { errorFrom, HoldfastError } from '../../../model/errors.ts';
 import type { ComponentId, HostId, ObjectId } from '../../../model/ids.ts';
 import type { JsonValue } from '../../../model/json.ts';
 import { noPayload } from '../../../peer/frame.ts';
@@ -12,7 +12,7 @@ import type { Done, Peer } from '../../../peer/peer.ts';
 import type { Clock } from '../../../ports/clock.ts';
 import type { Log } from '../../../ports/log.ts';
 import type { FenceResponse } from '../../block/messages.ts';
-import { type Calls, errorFrom } from '../calls.ts';
+import { type Calls } from '../calls.ts';
 import type { ControlProcedures } from '../procedures.ts';
 import type { Lanes } from './lanes.ts';
 

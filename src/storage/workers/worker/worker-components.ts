@@ -1,6 +1,4 @@
-// The server side in a worker: the open components of its objects, and the requests of their writers.
-
-import { asHoldfastError, HoldfastError } from '../../../model/errors.ts';
+import { asHoldfastError, errorData, HoldfastError } from '../../../model/errors.ts';
 import type { ComponentId } from '../../../model/ids.ts';
 import type { Handler } from '../../../peer/api.ts';
 import { noPayload } from '../../../peer/frame.ts';
@@ -11,7 +9,7 @@ import type { FenceComponent } from '../../block/messages.ts';
 import { type BorrowedComponent, OpenComponents } from '../../component/open-components.ts';
 import { DeviceScheduler } from '../../component/scheduling/device-scheduler.ts';
 import { ComponentServer } from '../../component/server.ts';
-import { type Calls, plainError } from '../calls.ts';
+import { type Calls } from '../calls.ts';
 import type {
   ComponentProcedures,
   ControlProcedures,
@@ -126,7 +124,7 @@ export class WorkerComponents {
       const reply: Reply = {
         // Copied now, because the handler releases its buffer.
         ok: (answer, bytes = noPayload) => resolve([null, answer, new Uint8Array(bytes)]),
-        fail: (error) => resolve([plainError(error), null, noPayload]),
+        fail: (error) => resolve([errorData(error), null, noPayload]),
         working: () => this.#control.notify('working', request),
         isAwaited: () => true,
       };
