@@ -32,8 +32,7 @@ import {
 } from '../platform/net/pki.ts';
 import { readCaKey } from './ca-key.ts';
 import { type HostConfig, statePaths } from './config.ts';
-import type { Issuer, IssuerHost } from './join-names.ts';
-import { assertUsableName, claimName } from './join-names.ts';
+import { assertUsableName, claimName, type Issuer, type IssuerHost } from './join-names.ts';
 import { advertisedAddress } from './own-entry.ts';
 
 export interface JoinTokens {

@@ -5,7 +5,7 @@ import { installationOf, type Members } from '../platform/net/members.ts';
 import { TlsMigrationStreams } from '../platform/net/migration-streams.ts';
 import { createTlsTransport } from '../platform/net/tls-transport.ts';
 import type { HostPorts } from '../ports/ports.ts';
-import { type HostConfig } from './config.ts';
+import type { HostConfig } from './config.ts';
 import type { HostCredentials } from './host-credentials.ts';
 import { noteSuperseded } from './installation.ts';
 import type { JoinTokens } from './join-tokens.ts';

@@ -4,7 +4,7 @@
 import type { Manager } from '../manager/api.ts';
 import { HoldfastError } from '../model/errors.ts';
 import type { ClusterEvent } from '../model/events.ts';
-import { type Levels } from '../model/feature-level.ts';
+import type { Levels } from '../model/feature-level.ts';
 import type { HostId } from '../model/ids.ts';
 import type { ClusterSettings } from '../model/settings/settings.ts';
 import { timingProfileOf } from '../model/settings/timing-profile.ts';
@@ -13,8 +13,7 @@ import { type CaKeyShare, CaKeySharing } from './ca-key-sharing.ts';
 import { CertificateRotation, type RotatedCertificate } from './certificate-rotation.ts';
 import { watchFailedStore } from './failed-store.ts';
 import { gossipMembers, type MemberGossip } from './members.ts';
-import type { Base } from './modules.ts';
-import { createModules, openBase } from './modules.ts';
+import { type Base, createModules, openBase } from './modules.ts';
 import { type ClaimName, createNameClaims } from './name-claims.ts';
 import { NameReuse } from './name-reuse.ts';
 import type { HostOptions, HostParts } from './options.ts';

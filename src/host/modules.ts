@@ -1,10 +1,8 @@
 // Builds the modules of a host, bottom up: networks, settings, store, runner, HA, manager. Nothing is started here.
 
 import { createHa } from '../ha/ha.ts';
-import type { ExportDisks } from '../manager/ceph/image-exports.ts';
-import { createDiskExporter } from '../manager/ceph/image-exports.ts';
-import type { HostContext } from '../manager/context/host.ts';
-import { loggingAs } from '../manager/context/host.ts';
+import { createDiskExporter, type ExportDisks } from '../manager/ceph/image-exports.ts';
+import { type HostContext, loggingAs } from '../manager/context/host.ts';
 import { createManagerContext } from '../manager/context/manager.ts';
 import { withChains } from '../manager/disk/chain-export.ts';
 import { createEventLog } from '../manager/history/event-log.ts';
@@ -13,7 +11,7 @@ import { PlannedDowntime } from '../manager/maintenance/planned-downtime.ts';
 import { createManager } from '../manager/manager.ts';
 import { createPolicies } from '../manager/policy/policies.ts';
 import { loadLevels } from '../manager/settings/level-setting.ts';
-import { ClusterUpgrade } from '../manager/settings/upgrade.ts';
+import { Upgrade } from '../manager/settings/upgrade.ts';
 import { thisBuild } from '../model/feature-level.ts';
 import type { HostPorts } from '../ports/ports.ts';
 import type { Runner } from '../runner/api.ts';
@@ -91,7 +89,7 @@ export async function openBase(ports: HostPorts, options: HostOptions, onLevelCh
     },
   });
   const images = new ImageIndex(storage, ports.clock);
-  const upgrade: ClusterUpgrade = new ClusterUpgrade({
+  const upgrade: Upgrade = new Upgrade({
     ...common,
     build,
     loaded,

@@ -1,13 +1,13 @@
 import { createHa } from '../ha/ha.ts';
 import type { ScheduleBackend } from '../manager/backup/schedules/context.ts';
 import type { DeviceClass } from '../model/device.ts';
-import { type Build } from '../model/feature-level.ts';
+import type { Build } from '../model/feature-level.ts';
 import type { HostKind } from '../model/host.ts';
 import type { HostId, VmId } from '../model/ids.ts';
 import type { Timings } from '../model/limits.ts';
 import type { SmallFile } from '../ports/small-file.ts';
 import type { FullnessThresholds } from '../storage/devices/fullness.ts';
-import { type MemberList } from './members.ts';
+import type { MemberList } from './members.ts';
 
 export interface HostOptions {
   readonly cluster: string;

@@ -22,12 +22,11 @@ import { createPolicySetting } from './disk/policy.ts';
 import { createDiskResizing } from './disk/resize.ts';
 import { serveDisk } from './disk/serve.ts';
 import { routedMetadata } from './forward/metadata.ts';
-import type { History } from './history/history.ts';
+import type { ClusterHistory } from './history/history.ts';
 import { HostRemoval } from './host/removal.ts';
 import type { PlannedDowntime } from './maintenance/planned-downtime.ts';
 import { createMigrations } from './migration/migrations.ts';
 import { HostMonitoring } from './monitoring/monitoring.ts';
-import type { VmStats } from './monitoring/vm-stats.ts';
 import { VmSampler } from './monitoring/vm-stats.ts';
 import { Webhooks } from './monitoring/webhooks.ts';
 import { createHaControl } from './settings/ha-control.ts';
@@ -40,7 +39,7 @@ export type Manager = Readonly<ReturnType<typeof createManager>>;
 
 /** The parts that the host starts and stops at particular moments, or replaces. */
 interface HostedParts {
-  readonly history: History;
+  readonly history: ClusterHistory;
   readonly downtime: PlannedDowntime;
   readonly scheduleBackend: ScheduleBackend | undefined;
 }
@@ -49,7 +48,7 @@ interface HostedParts {
 export function createManager(context: ManagerContext, parts: HostedParts) {
   const { storage, runner, ha, events, forwarding } = context;
   const { routed } = forwarding;
-  const stats: VmStats = new VmSampler(context);
+  const stats = new VmSampler(context);
   const capacity = createCapacity(context);
   const backups = createBackups(context);
   const removal = new HostRemoval(context);

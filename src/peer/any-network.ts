@@ -3,8 +3,7 @@
 import { HoldfastError, isError } from '../model/errors.ts';
 import type { HostId } from '../model/ids.ts';
 import type { Peer } from './api.ts';
-import type { MessageMap, TypedPeer } from './typed-peer.ts';
-import { typedPeer } from './typed-peer.ts';
+import { type MessageMap, type TypedPeer, typedPeer } from './typed-peer.ts';
 
 export class AnyNetwork<M extends MessageMap<M>> {
   /** In the order of preference. */

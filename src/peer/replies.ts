@@ -5,8 +5,7 @@ import { asHoldfastError, errorCatalogue, type HoldfastError } from '../model/er
 import type { HostId } from '../model/ids.ts';
 import type { JsonValue } from '../model/json.ts';
 import type { Clock } from '../ports/clock.ts';
-import type { Handler, Reply, ServeOptions, Service } from './api.ts';
-import { WithPayload } from './api.ts';
+import { type Handler, type Reply, type ServeOptions, type Service, WithPayload } from './api.ts';
 import { type Frame, noPayload } from './frame.ts';
 import { bulkBytes, type Links } from './links.ts';
 

@@ -1,8 +1,7 @@
 // The calling side of a request. Each request ends exactly once: with the reply, with a timeout, or with `unreachable`
 // when its session ends.
 
-import type { ErrorData } from '../model/errors.ts';
-import { errorFrom, HoldfastError } from '../model/errors.ts';
+import { type ErrorData, errorFrom, HoldfastError } from '../model/errors.ts';
 import type { HostId } from '../model/ids.ts';
 import type { JsonValue } from '../model/json.ts';
 import type { Clock } from '../ports/clock.ts';

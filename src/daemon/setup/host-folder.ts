@@ -123,5 +123,5 @@ function cannotCreate(place: string, cause: unknown): HoldfastError {
 }
 
 function notEmpty(place: string): HoldfastError {
-  return new HoldfastError('conflict', `${place} exists and is not empty`, { todo: '' });
+  return new HoldfastError('conflict', `${place} exists and is not empty`);
 }

@@ -3,8 +3,7 @@
 
 import type { JsonValue } from '../../model/json.ts';
 import { crc32 } from '../../model/primitives/crc32.ts';
-import type { MergeRules } from '../../peer/replicated-map.ts';
-import { merged } from '../../peer/replicated-map.ts';
+import { type MergeRules, merged } from '../../peer/replicated-map.ts';
 
 /** Fields that a newer release adds are kept. */
 export type Entry = {

@@ -51,7 +51,7 @@ export class Logins {
     this.#admit(caller.user, source);
     const current = await this.#matchingPassword(caller.userId, change.currentPassword);
     if (current === null) {
-      throw new HoldfastError('forbidden', 'The current password is wrong', { todo: '' });
+      throw new HoldfastError('forbidden', 'The current password is wrong');
     }
     return this.#users.setPassword(caller.userId, change.password, current);
   }

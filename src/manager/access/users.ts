@@ -124,7 +124,7 @@ export class Users {
       replaces !== undefined &&
       this.#context.settings.get('userPassword', user)?.id !== replaces
     ) {
-      throw new HoldfastError('conflict', 'The password was changed meanwhile', { todo: '' });
+      throw new HoldfastError('conflict', 'The password was changed meanwhile');
     }
     return this.#context.settings.set('userPassword', { id: newId(this.#context), hash }, user);
   }

@@ -150,7 +150,7 @@ class Planner {
       const owner = this.#taken.get(thing);
       if (owner !== undefined) {
         const text = `${thing} is also in the definition of VM ${owner}`;
-        throw new HoldfastError('name-in-use', text, { todo: '' });
+        throw new HoldfastError('name-in-use', text);
       }
       this.#taken.set(thing, vm);
     }

@@ -47,18 +47,6 @@ export interface SavedStorage extends StorageInfo, SettingWrite {
   readonly ignoredOptions: readonly string[];
 }
 
-/** Calls that name a storage reject with `unknown-storage`. */
-export interface StorageAdmin {
-  list(): Promise<StorageInfo[]>;
-  show(name: string): Promise<StorageInfo>;
-  /** Rejects with `storage-refused` if a host fails the check, and stores nothing then. */
-  add(request: StorageRequest): Promise<SavedStorage>;
-  change(name: string, change: StorageChange): Promise<SavedStorage>;
-  setDefault(name: string): Promise<SettingWrite>;
-  /** Rejects with `conflict` while VMs use it, or it is the default. */
-  remove(name: string): Promise<SettingWrite>;
-}
-
 export interface StorageRecoveryRequest {
   /** Names or former ids; absent: all. */
   readonly vms?: readonly string[];

@@ -14,13 +14,7 @@ import { within } from '../../ports/clock.ts';
 import type { PoolUsage } from '../../ports/disk-provider.ts';
 import type { ManagerContext } from '../context/manager.ts';
 import { refused } from '../vm/refused.ts';
-import type {
-  SavedStorage,
-  StorageAdmin,
-  StorageChange,
-  StorageInfo,
-  StorageRequest,
-} from './api.ts';
+import type { SavedStorage, StorageChange, StorageInfo, StorageRequest } from './api.ts';
 import { vmsWithRelays, vmsWithSpareImages } from './disk-move-users.ts';
 import { agreedFsid, HostCheck } from './host-check.ts';
 import { builtInInfo, cephInfo, type StorageFacts, stateOf } from './storage-views.ts';
@@ -28,7 +22,8 @@ import { builtInInfo, cephInfo, type StorageFacts, stateOf } from './storage-vie
 /** A list must not wait for a Ceph that is silent. */
 const usageTimeoutMs = 1500;
 
-export class NamedStorages implements StorageAdmin {
+/** Calls that name a storage reject with `unknown-storage`. */
+export class NamedStorages {
   readonly #context: ManagerContext;
   readonly #check: HostCheck;
   /** A query that hangs is not repeated. */
@@ -52,6 +47,7 @@ export class NamedStorages implements StorageAdmin {
     return cephInfo(name, this.#definition(name), await this.#usage(name), this.#facts());
   }
 
+  /** Rejects with `storage-refused` if a host fails the check, and stores nothing then. */
   async add(request: StorageRequest): Promise<SavedStorage> {
     const { settings, upgrade, clock, emit } = this.#context;
     const { name, force = false } = request;
@@ -105,6 +101,7 @@ export class NamedStorages implements StorageAdmin {
     return write;
   }
 
+  /** Rejects with `conflict` while VMs use it, or it is the default. */
   async remove(name: string): Promise<SettingWrite> {
     const { settings, storage, emit } = this.#context;
     await storage.caughtUp();

@@ -7,6 +7,7 @@ import { TestNetwork, VirtualClock } from '../../../test/support/virtual-ports.t
 import { timings } from '../../model/limits.ts';
 import { createPeer } from '../../peer/peer.ts';
 import { pause } from '../../ports/clock.ts';
+import type { VmContext } from '../context/vm.ts';
 import { maxChannels } from './channels.ts';
 import { createConsoles } from './consoles.ts';
 import { chunkBytes, maxPendingRequests } from './rpc.ts';
@@ -102,7 +103,7 @@ function createHost(self) {
   const stops: (() => void)[] = [];
   const onStop = (stop: () => void) => stops.push(stop);
   const options = { peer, consoles: guests, onStop, views, storage, ha, clock, timings };
-  const consoles = self === 'old' ? null : createConsoles(options);
+  const consoles = self === 'old' ? null : createConsoles(options as unknown as VmContext);
   peer.start();
   transport.setPeers(new Map(names.filter((name) => name !== self).map((name) => [name, name])));
   return { consoles, guests, stop: () => stops.map((stop) => stop()) };

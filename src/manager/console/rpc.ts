@@ -5,12 +5,10 @@
 import { errorData, errorFrom, HoldfastError } from '../../model/errors.ts';
 import type { HostId } from '../../model/ids.ts';
 import { isFromOlderRelease } from '../../model/older-releases.ts';
-import type { Caller } from '../../peer/api.ts';
-import { WithPayload } from '../../peer/api.ts';
+import { type Caller, WithPayload } from '../../peer/api.ts';
 import { noPayload } from '../../peer/frame.ts';
 import type { Peer } from '../../peer/peer.ts';
-import type { Outcome } from '../../peer/typed-peer.ts';
-import { type TypedPeer, typedPeer } from '../../peer/typed-peer.ts';
+import { type Outcome, type TypedPeer, typedPeer } from '../../peer/typed-peer.ts';
 import type { ConsoleCalls, ConsoleMessages } from './messages.ts';
 
 /** The largest payload of a message. */

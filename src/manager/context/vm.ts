@@ -6,8 +6,7 @@ import { Tasks } from '../tasks/tasks.ts';
 import { createVmImports } from '../vm/import.ts';
 import { createInUseChecks } from '../vm/in-use.ts';
 import { createVmViews } from '../vm/views.ts';
-import type { HostContext } from './host.ts';
-import { loggingAs } from './host.ts';
+import { type HostContext, loggingAs } from './host.ts';
 
 export type VmContext = ReturnType<typeof createVmContext>;
 

@@ -25,7 +25,7 @@ export function withChains(flat: ExportDisks, { storage, layerFormat }: Context)
     const format = layerFormat();
     if (format?.serve === undefined) {
       const text = `${spec.name}/${only.disk} has snapshots, which this host cannot read`;
-      throw new HoldfastError('conflict', text, { todo: '' });
+      throw new HoldfastError('conflict', text);
     }
     const without = spec.disks.map(({ name }) => name).filter((name) => !names.includes(name));
     const objects = await storage.openDisks(vm, { ...common, without });

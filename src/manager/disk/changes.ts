@@ -94,7 +94,7 @@ function assertAsAsked({ disks }: VmSpec, { remove, fromSnapshots }: Removal): v
   const disk = disks.find(({ name }) => name === remove);
   if (disk === undefined || isRemovedDisk(disk) === (fromSnapshots === true)) return;
   const text = fromSnapshots ? 'the VM has got it back meanwhile' : 'it was removed meanwhile';
-  throw new HoldfastError('conflict', text, { todo: '' });
+  throw new HoldfastError('conflict', text);
 }
 
 /** Without recorded addresses, the disks behind a removed one would move up. */

@@ -28,6 +28,6 @@ function assertResizable({ name, spec }: VmView, wanted: string): void {
   // CD-ROMs and whatever else the firmware keeps in the store have the size of their content.
   if ('media' in disk) {
     const text = `Cannot resize ${name}/${wanted}: it is not a hard disk`;
-    throw new HoldfastError('bad-request', text, { todo: '' });
+    throw new HoldfastError('bad-request', text);
   }
 }

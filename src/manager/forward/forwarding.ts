@@ -5,8 +5,7 @@
 
 import { errorData, errorFrom, HoldfastError, isError, reworded } from '../../model/errors.ts';
 import type { HostId } from '../../model/ids.ts';
-import type { Outcome, TypedPeer } from '../../peer/typed-peer.ts';
-import { typedPeer } from '../../peer/typed-peer.ts';
+import { type Outcome, type TypedPeer, typedPeer } from '../../peer/typed-peer.ts';
 import type { VmPlacement } from '../../storage/api/storage.ts';
 import type { VmContext } from '../context/vm.ts';
 import { assertAwakeSince, assertRequestIsFresh } from '../stalls.ts';

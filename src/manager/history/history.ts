@@ -33,15 +33,6 @@ export interface HistoryQuery extends EventFilter {
   readonly cursor?: string | undefined;
 }
 
-export interface History {
-  /** Rejects with `bad-request` for an unknown type or a malformed cursor, and with `unknown-host`. */
-  search(query: HistoryQuery): Promise<HistoryPage>;
-  /** Reports the new events of all hosts until the returned function is called. Throws `bad-request`. */
-  follow(filter: EventFilter, listener: HistoryListener): () => void;
-  /** Also finds a VM that was removed. Rejects with `unknown-vm`. */
-  timeline(nameOrId: string): Promise<VmTimeline>;
-}
-
 type KnownVm = Pick<VmInfo, 'id' | 'name' | 'power' | 'migration'>;
 
 interface HistoryOptions extends Omit<RecorderOptions, 'network' | 'limits'> {
@@ -51,7 +42,7 @@ interface HistoryOptions extends Omit<RecorderOptions, 'network' | 'limits'> {
   readonly vm: (nameOrId: string) => KnownVm;
 }
 
-export class ClusterHistory implements History {
+export class ClusterHistory {
   readonly #options: HistoryOptions;
   readonly #network: HistoryNetwork;
   readonly #recorder: Recorder;
@@ -75,6 +66,7 @@ export class ClusterHistory implements History {
     return this.#recorder.stop();
   }
 
+  /** Rejects with `bad-request` for an unknown type or a malformed cursor, and with `unknown-host`. */
   async search(query: HistoryQuery): Promise<HistoryPage> {
     const { order = 'desc', limit = defaultPageEvents, cursor, ...filter } = query;
     const after = cursor === undefined ? null : parseCursor(cursor);
@@ -82,6 +74,7 @@ export class ClusterHistory implements History {
     return searchCluster(this.#network, this.#hosts(), search);
   }
 
+  /** Reports the new events of all hosts until the returned function is called. Throws `bad-request`. */
   follow(filter: EventFilter, listener: HistoryListener): () => void {
     const resolved = this.#resolve(filter);
     return this.#follower.follow({
@@ -93,6 +86,7 @@ export class ClusterHistory implements History {
     });
   }
 
+  /** Also finds a VM that was removed. Rejects with `unknown-vm`. */
   async timeline(nameOrId: string): Promise<VmTimeline> {
     const { clock } = this.#options;
     const known = this.#known(nameOrId);

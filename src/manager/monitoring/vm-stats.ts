@@ -2,7 +2,7 @@
 // memory, and sends that over the HA network only on request.
 
 import { HoldfastError } from '../../model/errors.ts';
-import type { HostId, VmId } from '../../model/ids.ts';
+import type { VmId } from '../../model/ids.ts';
 import { type Message, type TypedPeer, typedPeer } from '../../peer/typed-peer.ts';
 import type { Timer } from '../../ports/clock.ts';
 import type { RunningVm } from '../../runner/api.ts';
@@ -34,20 +34,6 @@ interface StatsMessages {
   'stats.vm': Message<{ readonly vm: VmId; readonly after: number }, readonly VmSample[]>;
 }
 
-export interface VmStats {
-  /** Returns the samples that are later than `after`, a wall time. */
-  of(
-    nameOrId: string,
-    after: number,
-  ): Promise<{
-    readonly vm: VmId;
-    readonly name: string;
-    readonly host: HostId | null;
-    readonly intervalMs: number;
-    readonly samples: readonly VmSample[];
-  }>;
-}
-
 interface Series {
   readonly epoch: number;
   readonly samples: VmSample[];
@@ -55,7 +41,7 @@ interface Series {
   isReading: boolean;
 }
 
-export class VmSampler implements VmStats {
+export class VmSampler {
   readonly #context: VmContext;
   readonly #peer: TypedPeer<StatsMessages>;
   #series = new Map<VmId, Series>();
@@ -72,7 +58,8 @@ export class VmSampler implements VmStats {
     context.onStop(() => this.#timer.cancel());
   }
 
-  async of(nameOrId: string, after: number): ReturnType<VmStats['of']> {
+  /** Returns the samples that are later than `after`, a wall time. */
+  async of(nameOrId: string, after: number) {
     const { views, upgrade } = this.#context;
     upgrade.require('Reading the statistics of a VM');
     const view = views.find(nameOrId);

@@ -6,6 +6,7 @@ import { hostId } from '../../model/ids.ts';
 import { maxWebhooks } from '../../model/monitoring/webhook.ts';
 import type { Clock } from '../../ports/clock.ts';
 import { createEventLog } from '../history/event-log.ts';
+import type { Upgrade } from '../settings/upgrade.ts';
 import { maxQueuedEvents, retryDelaysMs } from './delivery-queue.ts';
 import { Webhooks } from './webhooks.ts';
 
@@ -34,7 +35,7 @@ function fixture(require: () => void = () => {}) {
     clock,
     log,
     events,
-    upgrade: { require },
+    upgrade: { require } as unknown as Upgrade,
     // The real settings notify in a later turn, and a webhook must work before that.
     settings: { ...memorySettings(), onChange: () => () => {} },
     webhookSender: {

@@ -71,7 +71,7 @@ export class Webhooks {
     }
     if (settings.all('webhook').size >= maxWebhooks) {
       const text = `A cluster has at most ${maxWebhooks} webhooks`;
-      throw new HoldfastError('bad-request', text, { todo: '' });
+      throw new HoldfastError('bad-request', text);
     }
     const webhook = { url, events: [...new Set(events)], createdAt: Math.round(clock.wallTime()) };
     const written = await settings.set('webhook', webhook, name);

@@ -13,9 +13,9 @@ import type { Clock, Timer } from '../../ports/clock.ts';
 import type { Log } from '../../ports/log.ts';
 import type { SmallFile } from '../../ports/small-file.ts';
 import type { PolicyMessages } from './messages.ts';
-import type { Entry } from './policy-map.ts';
 import {
   digestOf,
+  type Entry,
   entriesOf,
   mergeRules,
   type PolicyMap,

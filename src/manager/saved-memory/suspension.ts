@@ -22,7 +22,7 @@ function suspendTask(
     check({ name, spec }, _order, isRunning) {
       if (isRunning) return;
       const state = checkpointOf(spec) === null ? 'not running' : 'already suspended';
-      throw new HoldfastError('not-running', `VM ${name} is ${state}`, { todo: '' });
+      throw new HoldfastError('not-running', `VM ${name} is ${state}`);
     },
     admit: ({ vm }) => runner.suspensions.check(vm),
     async work({ vm }, _order, task) {

@@ -7,8 +7,7 @@ import type { Emit } from '../../model/events.ts';
 import type { Build, Levels } from '../../model/feature-level.ts';
 import type { HostId } from '../../model/ids.ts';
 import type { JsonValue } from '../../model/json.ts';
-import type { Feature } from '../../model/older-releases.ts';
-import { featureLevels, isFromOlderRelease } from '../../model/older-releases.ts';
+import { type Feature, featureLevels, isFromOlderRelease } from '../../model/older-releases.ts';
 import { AnyNetwork } from '../../peer/any-network.ts';
 import type { Peer } from '../../peer/peer.ts';
 import { pause } from '../../ports/clock.ts';
@@ -28,21 +27,6 @@ const probeTimeoutMs = 2000;
 const finishTimeoutMs = 15_000;
 const pollMs = 20;
 
-export interface Upgrade {
-  /** The cluster's feature level, as far as this host knows. It never falls. */
-  readonly level: number;
-  has(feature: Feature): boolean;
-  /** Throws `upgrade-required` if the cluster's level is too low. `subject` begins the message in place of the name. */
-  require(feature: Feature, subject?: string): void;
-  /** The version of a host's build; null if the host has not reported. */
-  versionOf(host: HostId): string | null;
-  /** Asks every member for its build and level. */
-  status(): Promise<UpgradeStatus>;
-  /** Raises the cluster to the level that this build supports. Rejects with `conflict`, naming the hosts that hold it
-   * up. If they do so from the start, nothing is changed. */
-  finish(): Promise<UpgradeStatus>;
-}
-
 export interface UpgradeOptions extends Omit<LevelSettingOptions, 'onSaved'> {
   readonly self: HostId;
   readonly build: Build;
@@ -54,7 +38,7 @@ export interface UpgradeOptions extends Omit<LevelSettingOptions, 'onSaved'> {
   readonly onChange: () => void;
 }
 
-export class ClusterUpgrade implements Upgrade {
+export class Upgrade {
   readonly #options: UpgradeOptions;
   readonly #network: AnyNetwork<UpgradeMessages>;
   readonly #setting: LevelSetting;
@@ -75,6 +59,7 @@ export class ClusterUpgrade implements Upgrade {
     this.#network.serve('cluster.level', () => this.report());
   }
 
+  /** The cluster's feature level, as far as this host knows. It never falls. */
   get level(): number {
     return this.#setting.current.level;
   }
@@ -121,6 +106,7 @@ export class ClusterUpgrade implements Upgrade {
     return this.level >= featureLevels[feature];
   }
 
+  /** Throws `upgrade-required` if the cluster's level is too low. `subject` begins the message in place of the name. */
   require(feature: Feature, subject: string = feature): void {
     const level = featureLevels[feature];
     if (this.level >= level) return;
@@ -128,15 +114,19 @@ export class ClusterUpgrade implements Upgrade {
     throw upgradeRequired({ level, feature: subject }, this.levels, this.#options.build, members);
   }
 
+  /** The version of a host's build; null if the host has not reported. */
   versionOf(host: HostId): string | null {
     return this.#reportOf(host)?.version ?? null;
   }
 
+  /** Asks every member for its build and level. */
   async status(): Promise<UpgradeStatus> {
     const members = await Promise.all(this.#options.members().map((name) => this.#probe(name)));
     return upgradeStatus(this.levels, this.#options.build, members);
   }
 
+  /** Raises the cluster to the level that this build supports. Rejects with `conflict`, naming the hosts that hold it
+   * up. If they do so from the start, nothing is changed. */
   async finish(): Promise<UpgradeStatus> {
     const { self, build } = this.#options;
     if (!this.#isMember()) {

@@ -50,74 +50,13 @@ const fieldFeatures = {
 } as const;
 
 export function createVmCreation(context: VmContext): VmCreation {
-  const { storage, ha, runner, policies, upgrade, emit } = context;
-
-  /** Adds what exists from feature level 1 on. `vm` is set if the VM has network cards or images. */
-  function withDevices(base: VmSpec, request: VmRequest, vm: VmId | undefined): VmSpec {
-    const { nics: addNics = [], cloudInit, bootOrder, layout } = request;
-    const named = layout?.nics.map((name, index) => [name, addNics[index] ?? null] as const);
-    const cards = named === undefined ? { addNics } : { nics: Object.fromEntries(named) };
-    const nics = vm === undefined ? [] : changedNics(vm, [], cards, ownersAmong(storage.vms()));
-    if (cloudInit !== undefined) assertCloudInit(cloudInit, nics);
-    const devices = {
-      ...(nics.length === 0 ? {} : { nics }),
-      ...(cloudInit === undefined ? {} : { cloudInit }),
-      ...(bootOrder === undefined ? {} : { bootOrder }),
-    };
-    const hosts = ha.hosts();
-    const spec = withSpareNicPorts(
-      withDiskPlaces(
-        withNewHardware({ ...base, ...devices }, request, hypervisorsOf(hosts, context)),
-        layout,
-      ),
-      upgrade.level,
-    );
-    assertBootOrder(spec);
-    assertMachineLevel(spec, upgrade);
-    assertSomeHostCanRun(spec, hosts);
-    return withNicQueues(spec, upgrade.level);
-  }
-
-  async function define(
-    asked: VmRequest,
-    origin: Origin = {},
-  ): Promise<{ spec: VmSpec; id: VmId | undefined }> {
-    const request = withDefaultStorage(asked, runner.storages.defaultStorage());
-    const hasNics = (request.nics?.length ?? 0) > 0;
-    for (const [key, feature] of Object.entries(fieldFeatures)) {
-      const isUsed = key === 'nics' ? hasNics : request[key as keyof VmRequest] !== undefined;
-      if (isUsed) upgrade.require(feature);
-    }
-    if (request.cpuFlags !== undefined) upgrade.require('A CPU model', 'A CPU flag'); // the list may be empty
-    let base = withDiskLayout(normalised(await toSpec(request, policies)), request.layout);
-    const hasImages = rbdDisks(base.disks).length > 0;
-    if (hasImages) upgrade.require('A disk on Ceph');
-    if (base.disks.some(isFirmwareState)) upgrade.require('UEFI firmware or a TPM');
-    assertPlacementRules(base, upgrade);
-    assertMachineLevel(base, upgrade);
-    if (base.uuid !== undefined) {
-      await storage.caughtUp();
-      context.identities.check({ vm: null, name: base.name, values: identityOf(base) });
-    }
-    await assertNotMedium(base.boot, runner);
-    if (pathDisks(base.disks).length > 0) await assertPathFormats(request.disks, runner);
-    if (hasNics || hasImages) await storage.caughtUp(); // for the MAC addresses and images of other VMs
-    assertRules(base, ha.hosts());
-    assertPathsFree(base, () => storage.vms());
-    const id = origin.id ?? (hasNics || hasImages ? storage.newVmId() : undefined);
-    if (hasImages) base = await withImages(base, id as VmId, runner.storages, () => storage.vms());
-    if (hasImages && origin.isTakeOver !== true)
-      await assertUnowned(base, id as VmId, runner.storages);
-    if (request.cloudInit?.instanceId !== undefined) upgrade.require('A cloud-init instance id');
-    if (upgrade.has('A generation id')) base = withNextGeneration(base);
-    return { spec: upgrade.has('A machine type') ? withDevices(base, request, id) : base, id };
-  }
+  const { storage, emit } = context;
 
   async function createFrom(
     origin: Origin,
     ...[request, fill, mayOvercommit = []]: Parameters<CreateVm>
   ): Promise<VmId> {
-    const { spec, id } = await define(request, origin);
+    const { spec, id } = await define(context, request, origin);
     if (request.skipRuleCheck !== true) {
       await assertFitsOtherRules(context, { ...spec, vm: spec.name as VmId });
     }
@@ -137,10 +76,82 @@ export function createVmCreation(context: VmContext): VmCreation {
   return {
     create: (...parameters) => createFrom({}, ...parameters),
     createWithId: (request, id) => createFrom({ id }, request),
-    check: async (request, origin) => (await define(request, origin)).spec,
+    check: async (request, origin) => (await define(context, request, origin)).spec,
   };
 }
 
 function keyOf({ idempotency }: VmRequest): Pick<VmSpec, 'idempotency'> {
   return idempotency === undefined ? {} : { idempotency };
+}
+
+async function define(
+  context: VmContext,
+  asked: VmRequest,
+  origin: Origin = {},
+): Promise<{ spec: VmSpec; id: VmId | undefined }> {
+  const { storage, ha, runner, policies, upgrade } = context;
+  const request = withDefaultStorage(asked, runner.storages.defaultStorage());
+  const hasNics = (request.nics?.length ?? 0) > 0;
+  for (const [key, feature] of Object.entries(fieldFeatures)) {
+    const isUsed = key === 'nics' ? hasNics : request[key as keyof VmRequest] !== undefined;
+    if (isUsed) upgrade.require(feature);
+  }
+  if (request.cpuFlags !== undefined) upgrade.require('A CPU model', 'A CPU flag'); // the list may be empty
+  let base = withDiskLayout(normalised(await toSpec(request, policies)), request.layout);
+  const hasImages = rbdDisks(base.disks).length > 0;
+  if (hasImages) upgrade.require('A disk on Ceph');
+  if (base.disks.some(isFirmwareState)) upgrade.require('UEFI firmware or a TPM');
+  assertPlacementRules(base, upgrade);
+  assertMachineLevel(base, upgrade);
+  if (base.uuid !== undefined) {
+    await storage.caughtUp();
+    context.identities.check({ vm: null, name: base.name, values: identityOf(base) });
+  }
+  await assertNotMedium(base.boot, runner);
+  if (pathDisks(base.disks).length > 0) await assertPathFormats(request.disks, runner);
+  if (hasNics || hasImages) await storage.caughtUp(); // for the MAC addresses and images of other VMs
+  assertRules(base, ha.hosts());
+  assertPathsFree(base, () => storage.vms());
+  const id = origin.id ?? (hasNics || hasImages ? storage.newVmId() : undefined);
+  if (hasImages) base = await withImages(base, id as VmId, runner.storages, () => storage.vms());
+  if (hasImages && origin.isTakeOver !== true)
+    await assertUnowned(base, id as VmId, runner.storages);
+  if (request.cloudInit?.instanceId !== undefined) upgrade.require('A cloud-init instance id');
+  if (upgrade.has('A generation id')) base = withNextGeneration(base);
+  return {
+    spec: upgrade.has('A machine type') ? withDevices(context, base, request, id) : base,
+    id,
+  };
+}
+
+/** Adds what exists from feature level 1 on. `vm` is set if the VM has network cards or images. */
+function withDevices(
+  context: VmContext,
+  base: VmSpec,
+  request: VmRequest,
+  vm: VmId | undefined,
+): VmSpec {
+  const { storage, ha, upgrade } = context;
+  const { nics: addNics = [], cloudInit, bootOrder, layout } = request;
+  const named = layout?.nics.map((name, index) => [name, addNics[index] ?? null] as const);
+  const cards = named === undefined ? { addNics } : { nics: Object.fromEntries(named) };
+  const nics = vm === undefined ? [] : changedNics(vm, [], cards, ownersAmong(storage.vms()));
+  if (cloudInit !== undefined) assertCloudInit(cloudInit, nics);
+  const devices = {
+    ...(nics.length === 0 ? {} : { nics }),
+    ...(cloudInit === undefined ? {} : { cloudInit }),
+    ...(bootOrder === undefined ? {} : { bootOrder }),
+  };
+  const hosts = ha.hosts();
+  const spec = withSpareNicPorts(
+    withDiskPlaces(
+      withNewHardware({ ...base, ...devices }, request, hypervisorsOf(hosts, context)),
+      layout,
+    ),
+    upgrade.level,
+  );
+  assertBootOrder(spec);
+  assertMachineLevel(spec, upgrade);
+  assertSomeHostCanRun(spec, hosts);
+  return withNicQueues(spec, upgrade.level);
 }

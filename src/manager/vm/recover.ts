@@ -76,10 +76,10 @@ export function createVmRecoverer(context: ManagerContext) {
   ): Promise<RecoveredVm> {
     const { survivors, survey } = await examine(nameOrId);
     const { vm, name, refusal } = survivors;
-    if (refusal !== null) throw new HoldfastError('conflict', refusal, { todo: '' });
+    if (refusal !== null) throw new HoldfastError('conflict', refusal);
     if (!wanted.acceptDataLoss) {
       const text = `acceptDataLoss: a recovered VM may lack writes that ${name} had flushed, so this must be true`;
-      throw new HoldfastError('bad-request', text, { todo: '' });
+      throw new HoldfastError('bad-request', text);
     }
     const request = requestLike(views.find(vm).spec, survey, wanted);
     const work = await imports.begin((fill) =>

@@ -3,7 +3,7 @@
 import type { FailoverProgress, Ha, HaHostView, RunningVm } from '../../ha/api.ts';
 import type { RuleViolation } from '../../ha/migration/api.ts';
 import { type Need, placeable, type Target } from '../../ha/placement/placement.ts';
-import { type GuestCpu } from '../../model/cpu/cpu.ts';
+import type { GuestCpu } from '../../model/cpu/cpu.ts';
 import { restartFacts } from '../../model/ha/protection.ts';
 import type { HostId } from '../../model/ids.ts';
 import type { Timings } from '../../model/limits.ts';

@@ -18,7 +18,7 @@ export function requireRepositories<Port>({
   readonly repositories?: Port | undefined;
 }): Port {
   if (repositories !== undefined) return repositories;
-  throw new HoldfastError('bad-request', `${self} cannot use backup repositories`, { todo: '' });
+  throw new HoldfastError('bad-request', `${self} cannot use backup repositories`);
 }
 
 export class BackupJob {

@@ -12,7 +12,6 @@ import type { TaskControl, TaskSpec } from '../../tasks/registry.ts';
 import type {
   BackupSelection,
   PruneRequest,
-  RepositoryAdmin,
   RepositoryRequest,
   RequestCheck,
   RestoreRequest,
@@ -26,7 +25,7 @@ const maxListedIds = 1000;
 
 const counted = (count: number): string => (count === 1 ? '1 backup' : `${count} backups`);
 
-export class RepositoryTasks implements RepositoryAdmin {
+export class RepositoryTasks {
   readonly #context: ManagerContext;
   readonly #restoreOn: Remote<[order: RestoreOrder, user: string | null], Task>;
   readonly #jobs = new Set<RepositoryJob<unknown>>();

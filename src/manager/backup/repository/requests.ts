@@ -1,7 +1,6 @@
 // What users can ask of a backup repository. It is done by the host that is asked.
 
-import type { BackupList, Retention } from '../../../model/backup/backup.ts';
-import type { Task } from '../../../model/operations/task.ts';
+import type { Retention } from '../../../model/backup/backup.ts';
 
 export interface RepositoryRequest {
   readonly repository: string;
@@ -30,15 +29,3 @@ export interface RestoreRequest extends RepositoryRequest {
 
 /** Says what is wrong with a VM request that was derived from a repository's content; null if nothing is. */
 export type RequestCheck = (request: object) => string | null;
-
-export interface RepositoryAdmin {
-  list(request: Omit<BackupSelection, 'backups'>): Promise<BackupList>;
-  verify(request: BackupSelection, user: string | null): Promise<Task>;
-  prune(request: PruneRequest, user: string | null): Promise<Task>;
-  restore(
-    backup: string,
-    request: RestoreRequest,
-    check: RequestCheck,
-    user: string | null,
-  ): Promise<Task>;
-}

@@ -15,7 +15,7 @@ import {
 } from '../../../model/cpu/cpu.ts';
 import { canonicalFlags, flagConflict } from '../../../model/cpu/flags.ts';
 import { HoldfastError } from '../../../model/errors.ts';
-import { type HostId } from '../../../model/ids.ts';
+import type { HostId } from '../../../model/ids.ts';
 import { formatSize } from '../../../model/quantities.ts';
 import type { Offer } from '../../../model/vm/capabilities.ts';
 import type { VmSpec } from '../../../model/vm/vm.ts';
