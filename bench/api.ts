@@ -7,7 +7,6 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
-import { accessCalls } from '../src/api/client/remote/access.ts';
 import { readConfig } from '../src/daemon/config.ts';
 import type { LabCluster } from '../src/lab/cluster.ts';
 import type { LabHost } from '../src/lab/host.ts';
@@ -34,14 +33,12 @@ const streamsPerUser = 125;
 
 async function clientOptions({ client, name, configFile }: LabHost): Promise<ClientOptions> {
   const tokenOfNewUser = async (user: string) => {
-    await accessCalls(client).createUser({
-      name: user,
-      role: 'viewer',
-      password: crypto.randomUUID(),
+    await client.call('POST /v1/users', {
+      body: { name: user, role: 'viewer', password: crypto.randomUUID() },
     });
-    return (await accessCalls(client).createToken({ name: 'bench', user })).token;
+    return (await client.call('POST /v1/tokens', { body: { name: 'bench', user } })).token;
   };
-  await accessCalls(client).setRemoteAccess({ enabled: true });
+  await client.call('PUT /v1/cluster/remote-access', { body: { enabled: true } });
   const streamTokens: string[] = [];
   while (streamTokens.length * streamsPerUser < streams) {
     streamTokens.push(await tokenOfNewUser(`streams-${streamTokens.length}`));

@@ -54,15 +54,12 @@ async function throughput(cluster: LabCluster, ceph: LabCeph) {
   const { client, lab } = cluster;
   const host = cluster.host('h1');
   const disks = [{ sizeBytes: 2 ** 26, storage: 'ceph' }];
-  const { id } = await client.createVm({
-    name: 'v',
-    memoryBytes: 96 * 2 ** 20,
-    boot: 'counter',
-    disks,
+  const { id } = await client.call('POST /v1/vms', {
+    body: { name: 'v', memoryBytes: 96 * 2 ** 20, boot: 'counter', disks },
   });
-  await client.startVm(id, { on: host.name });
+  await client.call('POST /v1/vms/:vm/start', { vm: id, body: { on: host.name } });
   const ours = await writesPerSecond(join(host.runDir, id, 'serial.log'));
-  await client.stopVm(id);
+  await client.call('POST /v1/vms/:vm/stop', { vm: id, body: {} });
 
   const { kernel, initrd, append } = await builtInGuest(host);
   const [conf, log] = [join(lab.folder, 'plain.conf'), join(lab.folder, 'serial.log')];

@@ -6,7 +6,6 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { getMigration, migrateVm } from '../../src/api/client/operations/migration.ts';
 import type { LabCluster } from '../../src/lab/cluster.ts';
 import { besideHosts } from '../../src/lab/infra/namespaces.ts';
 import type { LabRecord } from '../../src/lab/labs.ts';
@@ -52,11 +51,11 @@ async function pinged(lab: LabRecord, address: string, work: () => Promise<numbe
 async function migrateWithHoldfast({ client }: LabCluster, name: string) {
   const to = (await client.vm(name)).host === 'h1' ? 'h2' : 'h1';
   const beganAt = Date.now();
-  let [migration] = await migrateVm(client, name, { to });
+  let [migration] = await client.call('POST /v1/vms/:vm/migrate', { vm: name, body: { to } });
   if (migration === undefined) throw new Error(`${name} does not migrate`);
   while (!hasEnded(migration)) {
     await sleep(200);
-    migration = await getMigration(client, migration.id);
+    migration = await client.call('GET /v1/migrations/:id', { id: migration.id });
   }
   if (migration.phase !== 'completed') throw new Error(`${migration.phase}: ${migration.error}`);
   return Number(migration.endedAt) - beganAt;
@@ -68,7 +67,7 @@ async function measure(cluster: LabCluster, disks: number, { repetitions, memory
   const [ours, theirs] = [`192.0.2.${10 + disks}`, `192.0.2.${20 + disks}`];
   const devices = ['--nic=bridge=br0', ...Array<string>(disks).fill(`--disk=${diskBytes}B`)];
   await holdfast(cluster, 'vm', 'create', name, '--memory', memory, `--ip=${ours}/24`, ...devices);
-  const { id } = await client.startVm(name, { on: 'h1' });
+  const { id } = await client.call('POST /v1/vms/:vm/start', { vm: name, body: { on: 'h1' } });
   const { machine } = JSON.parse(
     readFileSync(join(cluster.host('h1').runDir, id, 'launch.json'), 'utf8'),
   );
@@ -88,7 +87,7 @@ async function measure(cluster: LabCluster, disks: number, { repetitions, memory
     results.plain.push(await pinged(lab, theirs, () => plain.migrate()));
   }
   plain.stop();
-  await client.stopVm(name, { force: true });
+  await client.call('POST /v1/vms/:vm/stop', { vm: name, body: { force: true } });
   return results;
 }
 

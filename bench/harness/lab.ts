@@ -57,7 +57,7 @@ export async function untilHealthy(cluster: LabCluster): Promise<void> {
   const { client } = cluster.host('h3');
   const isHealthy = async () =>
     (await client.hosts()).every(({ storage }) => storage === 'reachable') &&
-    (await client.objects({ problems: true })).length === 0;
+    (await client.call('GET /v1/objects', { query: { problems: true } })).length === 0;
   await waitFor('the cluster is healthy', isHealthy, null, 100);
 }
 

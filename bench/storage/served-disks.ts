@@ -19,7 +19,9 @@ export async function startServedDisks(folder: string) {
     async serve(vm: string, sizeBytes: number, replicas: number) {
       const disks = [{ sizeBytes, ...(replicas === 1 && { policy: 'single' }) }];
       const hosts = replicas === 1 ? ['h1'] : hostNames;
-      await client.createVm({ name: vm, memoryBytes: 96 * 2 ** 20, disks, hosts });
+      await client.call('POST /v1/vms', {
+        body: { name: vm, memoryBytes: 96 * 2 ** 20, disks, hosts },
+      });
       const socket = path.join(folder, `${vm}.sock`);
       await new Promise((onServing, reject) => {
         const events = { signal: new AbortController().signal, onServing };
@@ -31,7 +33,7 @@ export async function startServedDisks(folder: string) {
     },
     /** A disk that has lost a replica is faster, so its figures would be wrong. */
     async assertInSync() {
-      const objects = await client.objects({});
+      const objects = await client.call('GET /v1/objects');
       const states = objects.flatMap(({ components }) => components.map(({ state }) => state));
       if (states.some((state) => state !== 'active'))
         throw new Error('a replica has fallen out of sync');
