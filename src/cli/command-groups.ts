@@ -1,9 +1,9 @@
 // The top-level commands, loaded on demand: `vm list` need not wait for the simulator or the certificate library.
 
 import type { CommandUnknownOpts } from '@commander-js/extra-typings';
-import type { OpenSession } from './shell/command.ts';
+import type { Session } from './shell/session.ts';
 
-export type CommandGroup = (open: OpenSession) => CommandUnknownOpts;
+export type CommandGroup = (session: Session) => CommandUnknownOpts;
 
 /** By command name, in the order of the help. */
 const loaders = new Map<string, () => Promise<CommandGroup>>([

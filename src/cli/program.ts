@@ -5,10 +5,10 @@ import { Command, CommanderError, type CommandUnknownOpts } from '@commander-js/
 import { version } from '../model/version.ts';
 import { type CommandGroup, loadGroups } from './command-groups.ts';
 import { addCompletion } from './completion/completion-command.ts';
-import { sessions } from './shell/command.ts';
 import { exitStatus, printFailure, UsageError } from './shell/failure.ts';
-import { examples, helpConfiguration } from './shell/help.ts';
+import { helpConfiguration } from './shell/help.ts';
 import type { Io } from './shell/io.ts';
+import { createSession } from './shell/session.ts';
 import { guarded } from './shell/terminal.ts';
 import { addAliases } from './syntax/aliases.ts';
 import { outputOption, withOutputFirst } from './syntax/output-option.ts';
@@ -42,7 +42,6 @@ export function createProgram(
   groups: readonly CommandGroup[],
   args: readonly string[] = [],
 ): Command {
-  const open = sessions(io);
   const program = new Command('holdfast')
     .description('Keeps virtual machines running when hosts, networks or disks fail.')
     .version(version, '-V, --version', 'print the version')
@@ -52,8 +51,9 @@ export function createProgram(
     )
     .option('--socket <path>', 'API socket of one host, instead of a context file')
     .addOption(outputOption())
-    .addHelpText('after', examples('holdfast cluster status', 'holdfast vm list -o json'));
-  for (const group of groups) program.addCommand(group(open));
+    .examples('holdfast cluster status', 'holdfast vm list -o json');
+  const session = createSession(io, () => program.opts());
+  for (const group of groups) program.addCommand(group(session));
   addCompletion(program, io);
   addAliases(program);
   // `disk serve` has its own `--socket`, so the other global options must come before the command.

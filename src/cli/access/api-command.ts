@@ -6,25 +6,23 @@ import { text as readAll } from 'node:stream/consumers';
 import { Command, InvalidArgumentError } from '@commander-js/extra-typings';
 import { parseReply } from '../../api/client/exchange.ts';
 import { request } from '../../api/client/remote/transport.ts';
-import type { OpenSession } from '../shell/command.ts';
 import { UsageError } from '../shell/failure.ts';
 import { resultText } from '../shell/formats.ts';
-import { examples } from '../shell/help.ts';
+import type { Session } from '../shell/session.ts';
 
 /** Streams have a keep-alive every 5 s. */
 const silenceMs = 30_000;
 
-export function apiCommands(open: OpenSession): Command {
+export function apiCommands(session: Session): Command {
   const api = new Command('api')
     .description('Make a raw request to the HTTP API')
-    .addHelpText('after', examples('holdfast api get /v1/cluster'));
+    .examples('holdfast api get /v1/cluster');
   api
     .command('get')
     .description('Send a GET request, and print the reply')
     .argument('<route>', 'path and query of the request', pathArgument)
-    .addHelpText('after', examples("holdfast api get '/v1/objects?problems=true'"))
-    .action(async (path, _options, command) => {
-      const session = open(command);
+    .examples("holdfast api get '/v1/objects?problems=true'")
+    .action(async (path) => {
       const { io } = session;
       const socketPath = await (await session.client()).answeringSocket();
       const call = request({ socketPath, path, agent: false, signal: io.closed });

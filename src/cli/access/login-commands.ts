@@ -7,20 +7,20 @@ import { Command, InvalidArgumentError, Option } from '@commander-js/extra-typin
 import { ApiError, createClient } from '../../api/client/client.ts';
 import { presentedChain } from '../../api/client/remote/certificate.ts';
 import { registerRemote } from '../../api/client/remote/transport.ts';
+import { utcText } from '../../model/calendar/local-time.ts';
 import { defaultHttpsPort } from '../../model/settings/access.ts';
-import type { OpenSession } from '../shell/command.ts';
 import { confirm, isInteractive } from '../shell/confirm.ts';
 import { describeError, Interrupted, UsageError } from '../shell/failure.ts';
-import { examples, note } from '../shell/help.ts';
 import { readInput } from '../shell/input.ts';
 import type { Io } from '../shell/io.ts';
+import type { Session } from '../shell/session.ts';
 import { isTokenText, loadLogin, loginPath, saveLogin } from './login-file.ts';
 import { ask, passwordFileOption, readPassword } from './prompts.ts';
-import { changeText, timeText } from './texts.ts';
+import { changeText } from './texts.ts';
 
 const statusCommand = '`holdfast cluster remote-access status`';
 
-export function loginCommand(open: OpenSession) {
+export function loginCommand(session: Session) {
   return new Command('login')
     .description('Log in to a cluster over HTTPS, so that later commands go there')
     .argument('<urls...>', 'one or more hosts of the cluster; commands use the first that answers')
@@ -37,15 +37,11 @@ export function loginCommand(open: OpenSession) {
       'trust the CA with this fingerprint (default: ask)',
       fingerprintDigits,
     )
-    .addHelpText(
-      'after',
-      note(
-        `${statusCommand} on a host prints the URL and the fingerprint. The token is kept in ~/.config/holdfast/login.json. --socket and --context take precedence over it.`,
-      ),
+    .note(
+      `${statusCommand} on a host prints the URL and the fingerprint. The token is kept in ~/.config/holdfast/login.json. --socket and --context take precedence over it.`,
     )
-    .addHelpText('after', examples('holdfast login https://h1.example.com:7443 --user alice'))
-    .action(async (hosts, options, command) => {
-      const session = open(command);
+    .examples('holdfast login https://h1.example.com:7443 --user alice')
+    .action(async (hosts, options) => {
       const { io } = session;
       const urls = hosts.map(urlOf);
       const ca = await trustedCa(io, urls, options.fingerprint);
@@ -63,7 +59,7 @@ export function loginCommand(open: OpenSession) {
       const token = await (tokenFile === undefined ? byPassword() : readToken(tokenFile));
       const own = await clientWith(token).call('GET /v1/session');
       await saveLogin(io.env, { urls, ca, token });
-      const text = `Logged in as ${own.user} (${own.role}) until ${timeText(own.expiresAt)}.\n`;
+      const text = `Logged in as ${own.user} (${own.role}) until ${utcText(own.expiresAt)}.\n`;
       session.print({ ...own, urls }, () => text);
       if (io.env['HOLDFAST_CONTEXT']) {
         io.err('warning: HOLDFAST_CONTEXT is set. Commands use the login only if you unset it.\n');
@@ -71,13 +67,12 @@ export function loginCommand(open: OpenSession) {
     });
 }
 
-export function logoutCommand(open: OpenSession) {
+export function logoutCommand(session: Session) {
   return new Command('logout')
     .description('End the login, and delete its token from this machine')
-    .addHelpText('after', note('An API token stays valid until `holdfast token revoke`.'))
-    .addHelpText('after', examples('holdfast logout'))
-    .action(async (_options, command) => {
-      const session = open(command);
+    .note('An API token stays valid until `holdfast token revoke`.')
+    .examples('holdfast logout')
+    .action(async () => {
       const { io } = session;
       if (!existsSync(loginPath(io.env))) {
         return session.print({ revoked: false }, () => 'You are not logged in.\n');

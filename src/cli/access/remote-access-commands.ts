@@ -3,24 +3,22 @@
 import { type Command, InvalidArgumentError } from '@commander-js/extra-typings';
 import { defaultHttpsPort } from '../../model/settings/access.ts';
 import type { RemoteAccessReply } from '../../schema/access/access.ts';
-import type { OpenSession } from '../shell/command.ts';
 import { AlreadyReported } from '../shell/failure.ts';
-import { examples, note } from '../shell/help.ts';
 import type { Io } from '../shell/io.ts';
+import type { Session } from '../shell/session.ts';
 import { changeText } from './texts.ts';
 
-export function addRemoteAccess(cluster: Command, open: OpenSession): void {
+export function addRemoteAccess(cluster: Command, session: Session): void {
   const group = cluster
     .command('remote-access')
     .description('Serve the API over HTTPS, for `holdfast login`')
-    .addHelpText('after', examples('holdfast cluster remote-access on'));
+    .examples('holdfast cluster remote-access on');
 
   group
     .command('status')
     .description('Show whether the port is open, and how to log in at the host that answers')
-    .addHelpText('after', examples('holdfast cluster remote-access status'))
-    .action(async (_options, command) => {
-      const session = open(command);
+    .examples('holdfast cluster remote-access status')
+    .action(async () => {
       const status = await session.call('GET /v1/cluster/remote-access');
       session.print(status, () => `${statusText(session.io, status)}\n`);
     });
@@ -29,15 +27,11 @@ export function addRemoteAccess(cluster: Command, open: OpenSession): void {
     .command('on')
     .description('Open the HTTPS port on all hosts')
     .option('--port <port>', `the port (default: ${defaultHttpsPort})`, portNumber)
-    .addHelpText(
-      'after',
-      note(
-        'Each host listens on its address in the HA network, unless its configuration has `api.listen`. Nobody can log in until you create a user. The exit status is 1 if the host that answers cannot listen.',
-      ),
+    .note(
+      'Each host listens on its address in the HA network, unless its configuration has `api.listen`. Nobody can log in until you create a user. The exit status is 1 if the host that answers cannot listen.',
     )
-    .addHelpText('after', examples('holdfast cluster remote-access on --port 8443'))
-    .action(async ({ port }, command) => {
-      const session = open(command);
+    .examples('holdfast cluster remote-access on --port 8443')
+    .action(async ({ port }) => {
       const change = await session.call('PUT /v1/cluster/remote-access', {
         body: { enabled: true, port },
       });
@@ -48,9 +42,8 @@ export function addRemoteAccess(cluster: Command, open: OpenSession): void {
   group
     .command('off')
     .description('Close the HTTPS port on all hosts; users and tokens are kept')
-    .addHelpText('after', examples('holdfast cluster remote-access off'))
-    .action(async (_options, command) => {
-      const session = open(command);
+    .examples('holdfast cluster remote-access off')
+    .action(async () => {
       const change = await session.call('PUT /v1/cluster/remote-access', {
         body: { enabled: false },
       });

@@ -2,10 +2,6 @@
 
 import type { Io } from '../shell/io.ts';
 
-export function timeText(wallTimeMs: number): string {
-  return `${new Date(wallTimeMs).toISOString().slice(0, 16).replace('T', ' ')} UTC`;
-}
-
 /** `text`, and a warning if some host has not saved the change. */
 export function changeText(
   io: Io,

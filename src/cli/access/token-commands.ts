@@ -1,28 +1,27 @@
 // `holdfast token ...`: API tokens for scripts. Join tokens are `holdfast host token`.
 
 import { Command, Option } from '@commander-js/extra-typings';
+import { utcText } from '../../model/calendar/local-time.ts';
 import { accessLimits, roles } from '../../model/settings/access.ts';
 import type { ApiTokenReply } from '../../schema/access/access.ts';
-import type { OpenSession } from '../shell/command.ts';
-import { examples, note } from '../shell/help.ts';
 import type { Io } from '../shell/io.ts';
+import type { Session } from '../shell/session.ts';
 import { defined } from '../shell/settings.ts';
 import { columns } from '../shell/tables.ts';
 import { durationUpTo } from '../values/quantity-arguments.ts';
 import { isTokenText } from './login-file.ts';
-import { changeText, timeText } from './texts.ts';
+import { changeText } from './texts.ts';
 
-export function tokenCommands(open: OpenSession): Command {
+export function tokenCommands(session: Session): Command {
   const group = new Command('token')
     .description('Manage API tokens for scripts')
-    .addHelpText('after', examples('holdfast token create backup', 'holdfast token list'));
+    .examples('holdfast token create backup', 'holdfast token list');
 
   group
     .command('list')
     .description('List your tokens and logins; as an admin, those of all users')
-    .addHelpText('after', examples('holdfast token list'))
-    .action(async (_options, command) => {
-      const session = open(command);
+    .examples('holdfast token list')
+    .action(async () => {
       const tokens = await session.call('GET /v1/tokens');
       session.print(tokens, () => tokensText(session.io, tokens));
     });
@@ -42,16 +41,12 @@ export function tokenCommands(open: OpenSession): Command {
       'its lifetime, at most 366d (default: 30d)',
       durationUpTo(accessLimits.maxTokenLifetimeMs),
     )
-    .addHelpText('after', note('For the token with which a host joins, see `holdfast host token`.'))
-    .addHelpText(
-      'after',
-      examples('holdfast token create dashboard --user alice --role viewer --expires-in 90d'),
-    )
-    .action(async (name, { user, role, expiresIn }, command) => {
-      const session = open(command);
+    .note('For the token with which a host joins, see `holdfast host token`.')
+    .examples('holdfast token create dashboard --user alice --role viewer --expires-in 90d')
+    .action(async (name, { user, role, expiresIn }) => {
       const body = { name, ...defined({ user, role, lifetimeMs: expiresIn }) };
       const issued = await session.call('POST /v1/tokens', { body });
-      const text = `Created token ${issued.id} for ${issued.user} (${issued.role}), valid until ${timeText(issued.expiresAt)}. It is not shown again.`;
+      const text = `Created token ${issued.id} for ${issued.user} (${issued.role}), valid until ${utcText(issued.expiresAt)}. It is not shown again.`;
       if (!session.json) session.io.err(changeText(session.io, text, issued));
       session.print(issued, () => `${issued.token}\n`);
     });
@@ -60,9 +55,8 @@ export function tokenCommands(open: OpenSession): Command {
     .command('revoke')
     .description('Revoke a token or a login permanently')
     .argument('<id>', 'id of the token, see `holdfast token list`')
-    .addHelpText('after', examples('holdfast token revoke 5f0c1d2e3a4b6978'))
-    .action(async (text, _options, command) => {
-      const session = open(command);
+    .examples('holdfast token revoke 5f0c1d2e3a4b6978')
+    .action(async (text) => {
       const id = isTokenText(text) ? (text.split('.')[1] ?? '') : text;
       const token = await session.call('DELETE /v1/tokens/:id', { id });
       const done = `Revoked token ${token.id} of ${token.user}.`;
@@ -73,6 +67,6 @@ export function tokenCommands(open: OpenSession): Command {
 
 function tokensText(io: Io, tokens: readonly ApiTokenReply[]): string {
   if (tokens.length === 0) return 'No tokens.\n';
-  const rows = tokens.map((t) => [t.id, t.kind, t.name, t.user, t.role, timeText(t.expiresAt)]);
+  const rows = tokens.map((t) => [t.id, t.kind, t.name, t.user, t.role, utcText(t.expiresAt)]);
   return columns(io, ['ID', 'KIND', 'NAME', 'USER', 'ROLE', 'EXPIRES'], rows);
 }

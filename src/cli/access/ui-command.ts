@@ -4,23 +4,18 @@ import { Command } from '@commander-js/extra-typings';
 import { createClient } from '../../api/client/client.ts';
 import { isRemote } from '../../api/client/remote/transport.ts';
 import { accessLimits, defaultHttpsPort } from '../../model/settings/access.ts';
-import type { OpenSession } from '../shell/command.ts';
-import { examples, note } from '../shell/help.ts';
+import type { Session } from '../shell/session.ts';
 
-export function uiCommand(open: OpenSession) {
+export function uiCommand(session: Session) {
   return new Command('ui')
     .description('Print a link that opens the web UI and logs you in')
     .option('--enable', `first turn remote access on, which opens port ${defaultHttpsPort}`)
     .option('--user <user>', 'log in as this user (default: you, or `root` on a host)')
-    .addHelpText(
-      'after',
-      note(
-        'The link works once, for 5 minutes, and only at the host that has made it. `root` is an admin without a password, who is created on first use.',
-      ),
+    .note(
+      'The link works once, for 5 minutes, and only at the host that has made it. `root` is an admin without a password, who is created on first use.',
     )
-    .addHelpText('after', examples('holdfast ui --enable', 'holdfast ui --user alice'))
-    .action(async ({ enable, user }, command) => {
-      const session = open(command);
+    .examples('holdfast ui --enable', 'holdfast ui --user alice')
+    .action(async ({ enable, user }) => {
       const { io } = session;
       const endpoint = await (await session.client()).answeringSocket();
       const client = createClient([endpoint]);

@@ -1,34 +1,29 @@
 // `holdfast user ...`: the users of the API over HTTPS.
 
 import { Argument, Command, Option } from '@commander-js/extra-typings';
+import { utcText } from '../../model/calendar/local-time.ts';
 import { roles } from '../../model/settings/access.ts';
 import type { UserReply } from '../../schema/access/access.ts';
-import type { OpenSession } from '../shell/command.ts';
 import { UsageError } from '../shell/failure.ts';
-import { examples, note } from '../shell/help.ts';
 import type { Io } from '../shell/io.ts';
+import type { Session } from '../shell/session.ts';
 import { columns } from '../shell/tables.ts';
 import { passwordFileOption, readNewPassword, readPassword } from './prompts.ts';
-import { changeText, timeText } from './texts.ts';
+import { changeText } from './texts.ts';
 
-const rolesNote = note(
-  'A viewer reads. An operator also manages VMs and uses their consoles. An admin may do everything, which amounts to root on all hosts.',
-);
+const rolesNote =
+  'A viewer reads. An operator also manages VMs and uses their consoles. An admin may do everything, which amounts to root on all hosts.';
 
-export function userCommands(open: OpenSession): Command {
+export function userCommands(session: Session): Command {
   const group = new Command('user')
     .description('Manage the users who may log in over HTTPS')
-    .addHelpText(
-      'after',
-      examples('holdfast user create alice --role admin', 'holdfast user list'),
-    );
+    .examples('holdfast user create alice --role admin', 'holdfast user list');
 
   group
     .command('list')
     .description('List the users')
-    .addHelpText('after', examples('holdfast user list'))
-    .action(async (_options, command) => {
-      const session = open(command);
+    .examples('holdfast user list')
+    .action(async () => {
       const users = await session.call('GET /v1/users');
       session.print(users, () => usersText(session.io, users));
     });
@@ -41,10 +36,9 @@ export function userCommands(open: OpenSession): Command {
       new Option('--role <role>', 'what the user may do').choices(roles).makeOptionMandatory(),
     )
     .addOption(passwordFileOption())
-    .addHelpText('after', rolesNote)
-    .addHelpText('after', examples('holdfast user create alice --role operator'))
-    .action(async (name, { role, passwordFile }, command) => {
-      const session = open(command);
+    .note(rolesNote)
+    .examples('holdfast user create alice --role operator')
+    .action(async (name, { role, passwordFile }) => {
       const client = await session.client();
       const password = await readNewPassword(session.io, passwordFile);
       const user = await client.call('POST /v1/users', { body: { name, role, password } });
@@ -57,31 +51,29 @@ export function userCommands(open: OpenSession): Command {
     .description("Change a user's role, also for present logins and tokens")
     .argument('<user>', 'name or id of the user')
     .addArgument(new Argument('<role>', 'the new role').choices(roles))
-    .addHelpText('after', rolesNote)
-    .addHelpText('after', examples('holdfast user set-role alice viewer'))
-    .action(async (name, role, _options, command) => {
-      const session = open(command);
+    .note(rolesNote)
+    .examples('holdfast user set-role alice viewer')
+    .action(async (name, role) => {
       const user = await session.call('PUT /v1/users/:user/role', { user: name, body: { role } });
       const text = `User ${user.name} has the role ${role}.`;
       session.print(user, () => changeText(session.io, text, user));
     });
 
-  addSetPassword(group, open);
+  addSetPassword(group, session);
 
   group
     .command('remove')
     .description('Remove a user, and end all logins and tokens of that user')
     .argument('<user>', 'name or id of the user')
-    .addHelpText('after', examples('holdfast user remove alice'))
-    .action(async (name, _options, command) => {
-      const session = open(command);
+    .examples('holdfast user remove alice')
+    .action(async (name) => {
       const user = await session.call('DELETE /v1/users/:user', { user: name });
       session.print(user, () => changeText(session.io, `Removed user ${user.name}.`, user));
     });
   return group;
 }
 
-function addSetPassword(group: Command, open: OpenSession): void {
+function addSetPassword(group: Command, session: Session): void {
   group
     .command('set-password')
     .description("Change a password, which ends that user's logins but not the API tokens")
@@ -91,9 +83,8 @@ function addSetPassword(group: Command, open: OpenSession): void {
       '--current-password-file <file>',
       'for your own password: read the present one from here',
     )
-    .addHelpText('after', examples('holdfast user set-password', 'holdfast user set-password bob'))
-    .action(async (name, { passwordFile, currentPasswordFile }, command) => {
-      const session = open(command);
+    .examples('holdfast user set-password', 'holdfast user set-password bob')
+    .action(async (name, { passwordFile, currentPasswordFile }) => {
       const { io } = session;
       if (name === undefined && !(await session.isRemote())) {
         throw new UsageError('You are not logged in as a user.', 'Name the user.');
@@ -118,7 +109,7 @@ function addSetPassword(group: Command, open: OpenSession): void {
 
 function usersText(io: Io, users: readonly UserReply[]): string {
   if (users.length === 0) return 'No users. Create one with `holdfast user create`.\n';
-  const rows = users.map(({ name, role, id, createdAt }) => [name, role, id, timeText(createdAt)]);
+  const rows = users.map(({ name, role, id, createdAt }) => [name, role, id, utcText(createdAt)]);
   const duplicates = new Set(users.flatMap(({ name, duplicate }) => (duplicate ? [name] : [])));
   const warnings = [...duplicates].map(
     (name) =>

@@ -3,9 +3,7 @@
 
 import { Command } from '@commander-js/extra-typings';
 import { HoldfastError } from '../../model/errors.ts';
-import type { OpenSession } from '../shell/command.ts';
 import { describeError, Interrupted, printVmFailure, UsageError } from '../shell/failure.ts';
-import { examples, note } from '../shell/help.ts';
 import type { Session } from '../shell/session.ts';
 import { defined } from '../shell/settings.ts';
 import { readVmFiles } from '../vm/vm-file.ts';
@@ -14,7 +12,7 @@ import { withDirectoriesExpanded } from './files.ts';
 import { planText, summaryText } from './plan-text.ts';
 import { planSteps, type Step } from './steps.ts';
 
-export function applyCommand(open: OpenSession): Command {
+export function applyCommand(session: Session): Command {
   const apply = new Command('apply')
     .description('Create or update VMs from VM files')
     .requiredOption(
@@ -23,18 +21,11 @@ export function applyCommand(open: OpenSession): Command {
     )
     .option('--dry-run', 'check the files and show the changes, without making them')
     .option('--allow-degraded', 'as for `vm create`: create VMs even if hosts are down')
-    .addHelpText(
-      'after',
-      note(
-        'VMs are matched by name. If one definition is refused, nothing is changed. This never starts, stops or removes a VM, and never removes or overwrites a disk.',
-      ),
+    .note(
+      'VMs are matched by name. If one definition is refused, nothing is changed. This never starts, stops or removes a VM, and never removes or overwrites a disk.',
     )
-    .addHelpText(
-      'after',
-      examples('holdfast apply -f vms/ --dry-run', 'holdfast apply -f db.yaml web.yaml'),
-    )
-    .action(async ({ file, dryRun = false, allowDegraded }, command) => {
-      const session = open(command);
+    .examples('holdfast apply -f vms/ --dry-run', 'holdfast apply -f db.yaml web.yaml')
+    .action(async ({ file, dryRun = false, allowDegraded }) => {
       const { io, json, format } = session;
       const sources = await readVmFiles(await withDirectoriesExpanded(file), {
         needsImages: false,

@@ -3,34 +3,26 @@
 import type { Command } from '@commander-js/extra-typings';
 import { roundSize } from '../../model/quantities.ts';
 import type { CreatedBackupReply } from '../../schema/backup/create.ts';
-import type { OpenSession } from '../shell/command.ts';
-import { examples, note } from '../shell/help.ts';
+import type { Session } from '../shell/session.ts';
 import { inline } from '../shell/terminal.ts';
 import { resultOf } from '../tasks/wait-for-task.ts';
 import { keyFileOption, repositoryOf } from './repository-options.ts';
 
-export function addCreateCommand(group: Command, open: OpenSession): void {
+export function addCreateCommand(group: Command, session: Session): void {
   group
     .command('create')
     .description('Back up a VM, also while it runs')
     .argument('<vm>', 'name or id of the VM')
     .requiredOption('--to <dir>', 'the repository: a directory that all hosts have mounted')
     .addOption(keyFileOption())
-    .addHelpText(
-      'after',
-      note(
-        'A directory that is new or empty becomes a repository, encrypted if --key-file is given. Each backup is complete by itself, and stores only data that the repository does not have.',
-      ),
+    .note(
+      'A directory that is new or empty becomes a repository, encrypted if --key-file is given. Each backup is complete by itself, and stores only data that the repository does not have.',
     )
-    .addHelpText(
-      'after',
-      examples(
-        'holdfast backup create web --to /mnt/backup',
-        'holdfast backup create db --to /mnt/vault --key-file /etc/holdfast/backup.key',
-      ),
+    .examples(
+      'holdfast backup create web --to /mnt/backup',
+      'holdfast backup create db --to /mnt/vault --key-file /etc/holdfast/backup.key',
     )
-    .action(async (vm, { to, keyFile }, command) => {
-      const session = open(command);
+    .action(async (vm, { to, keyFile }) => {
       const at = repositoryOf(to, keyFile, await session.isRemote());
       const client = await session.client();
       const begun = await client.call('POST /v1/vms/:vm/backups', { vm, body: at });

@@ -5,16 +5,16 @@ import { ApiError } from '../../api/client/client.ts';
 import { backupIdPattern } from '../../model/backup/backup.ts';
 import type { PruneTaskResult } from '../../schema/backup/results.ts';
 import { wholeNumber } from '../shell/arguments.ts';
-import type { OpenSession } from '../shell/command.ts';
 import { confirm, isInteractive } from '../shell/confirm.ts';
 import { Interrupted, UsageError } from '../shell/failure.ts';
-import { examples, note } from '../shell/help.ts';
 import { vmName } from '../shell/names.ts';
+import type { Session } from '../shell/session.ts';
 import { defined } from '../shell/settings.ts';
 import { inline } from '../shell/terminal.ts';
+import { counted } from '../shell/texts.ts';
 import { resultOf } from '../tasks/wait-for-task.ts';
 import { keyFileOption, repositoryOf } from './repository-options.ts';
-import { backupTable, counted, pruneText, verifyText } from './repository-text.ts';
+import { backupTable, pruneText, verifyText } from './repository-text.ts';
 
 const fromOption = () =>
   new Option('--from <dir>', 'the repository: a directory on the host').makeOptionMandatory();
@@ -28,23 +28,22 @@ function backupId(text: string): string {
 
 const backupIds = (text: string, before: string[] = []): string[] => [...before, backupId(text)];
 
-export function addRepositoryCommands(group: Command, open: OpenSession): void {
-  addList(group, open);
-  addRestore(group, open);
-  addVerify(group, open);
-  addPrune(group, open);
+export function addRepositoryCommands(group: Command, session: Session): void {
+  addList(group, session);
+  addRestore(group, session);
+  addVerify(group, session);
+  addPrune(group, session);
 }
 
-function addList(group: Command, open: OpenSession): void {
+function addList(group: Command, session: Session): void {
   group
     .command('list')
     .description('List the backups in a repository, oldest first')
     .argument('[vm]', 'only those of this VM, by the name or id that it had')
     .addOption(fromOption())
     .addOption(keyFileOption())
-    .addHelpText('after', examples('holdfast backup list --from /mnt/backup'))
-    .action(async (vm, { from, keyFile }, command) => {
-      const session = open(command);
+    .examples('holdfast backup list --from /mnt/backup')
+    .action(async (vm, { from, keyFile }) => {
       const query = {
         ...repositoryOf(from, keyFile, await session.isRemote()),
         ...defined({ vm }),
@@ -55,7 +54,7 @@ function addList(group: Command, open: OpenSession): void {
     });
 }
 
-function addRestore(group: Command, open: OpenSession): void {
+function addRestore(group: Command, session: Session): void {
   group
     .command('restore')
     .description('Create a VM from a backup')
@@ -74,21 +73,14 @@ function addRestore(group: Command, open: OpenSession): void {
     )
     .option('--allow-degraded', 'create it even if too few hosts are up for its policy')
     .option('--no-wait', 'return when the task has begun')
-    .addHelpText(
-      'after',
-      note(
-        'The VM is new and powered off: a restore replaces nothing, and leaves nothing if it fails. Ctrl-C ends only the wait; `holdfast task cancel` ends the task.',
-      ),
+    .note(
+      'The VM is new and powered off: a restore replaces nothing, and leaves nothing if it fails. Ctrl-C ends only the wait; `holdfast task cancel` ends the task.',
     )
-    .addHelpText(
-      'after',
-      examples(
-        'holdfast backup restore 20270131-020000-5f3a9c1e --from /mnt/backup',
-        'holdfast backup restore 20270131-020000-5f3a9c1e --from /mnt/backup --as web2 --storage ceph',
-      ),
+    .examples(
+      'holdfast backup restore 20270131-020000-5f3a9c1e --from /mnt/backup',
+      'holdfast backup restore 20270131-020000-5f3a9c1e --from /mnt/backup --as web2 --storage ceph',
     )
-    .action(async (backup, { from, keyFile, as: name, wait, ...plain }, command) => {
-      const session = open(command);
+    .action(async (backup, { from, keyFile, as: name, wait, ...plain }) => {
       const at = repositoryOf(from, keyFile, await session.isRemote());
       const client = await session.client();
       const begun = await client.call('POST /v1/backups/:backup/restore', {
@@ -103,7 +95,7 @@ function addRestore(group: Command, open: OpenSession): void {
     });
 }
 
-function addVerify(group: Command, open: OpenSession): void {
+function addVerify(group: Command, session: Session): void {
   group
     .command('verify')
     .description('Read and check the data of backups')
@@ -111,13 +103,9 @@ function addVerify(group: Command, open: OpenSession): void {
     .addOption(fromOption())
     .addOption(keyFileOption())
     .option('--vm <vm>', 'only the backups of this VM')
-    .addHelpText(
-      'after',
-      note('It fails if it finds damage. Later backups store the damaged data again.'),
-    )
-    .addHelpText('after', examples('holdfast backup verify --from /mnt/backup'))
-    .action(async (ids = [], { from, keyFile, vm }, command) => {
-      const session = open(command);
+    .note('It fails if it finds damage. Later backups store the damaged data again.')
+    .examples('holdfast backup verify --from /mnt/backup')
+    .action(async (ids = [], { from, keyFile, vm }) => {
       const at = repositoryOf(from, keyFile, await session.isRemote());
       const client = await session.client();
       const which = defined({ vm, backups: ids.length === 0 ? undefined : ids });
@@ -127,13 +115,13 @@ function addVerify(group: Command, open: OpenSession): void {
       if (result.damagedCount === 0) return;
       throw new ApiError({
         code: 'backup-damaged',
-        message: `Found damage in ${counted(result.damagedCount)}`,
+        message: `Found damage in ${counted(result.damagedCount, 'backup')}`,
         todo: 'Back up their VMs again. The new backups will not use the damaged data.',
       });
     });
 }
 
-function addPrune(group: Command, open: OpenSession): void {
+function addPrune(group: Command, session: Session): void {
   const count = wholeNumber(1, 10_000);
   group
     .command('prune')
@@ -148,21 +136,14 @@ function addPrune(group: Command, open: OpenSession): void {
     .option('--keep-monthly <count>', 'keep the newest backup of this many months', count)
     .option('--dry-run', 'only show what would be removed')
     .option('-y, --yes', 'do not ask for confirmation at a terminal')
-    .addHelpText(
-      'after',
-      note(
-        'A backup stays if any --keep option keeps it. Days, weeks and months are those of UTC that have a backup. Without ids and --keep options, only what interrupted backups have left is removed.',
-      ),
+    .note(
+      'A backup stays if any --keep option keeps it. Days, weeks and months are those of UTC that have a backup. Without ids and --keep options, only what interrupted backups have left is removed.',
     )
-    .addHelpText(
-      'after',
-      examples(
-        'holdfast backup prune --from /mnt/backup --keep-daily 7 --keep-monthly 6',
-        'holdfast backup prune 20270131-020000-5f3a9c1e --from /mnt/backup',
-      ),
+    .examples(
+      'holdfast backup prune --from /mnt/backup --keep-daily 7 --keep-monthly 6',
+      'holdfast backup prune 20270131-020000-5f3a9c1e --from /mnt/backup',
     )
-    .action(async (ids = [], { from, keyFile, vm, dryRun = false, yes, ...rules }, command) => {
-      const session = open(command);
+    .action(async (ids = [], { from, keyFile, vm, dryRun = false, yes, ...rules }) => {
       const { keepLast: last, keepDaily: daily, keepWeekly: weekly, keepMonthly: monthly } = rules;
       const keep = defined({ last, daily, weekly, monthly });
       const hasRules = Object.keys(keep).length > 0;
@@ -181,7 +162,7 @@ function addPrune(group: Command, open: OpenSession): void {
       };
       if (!dryRun && yes !== true && isInteractive(session.io)) {
         const { removed, kept } = await prune(true);
-        const question = `Remove ${counted(removed)} from ${at.repository}, and keep ${kept}?`;
+        const question = `Remove ${counted(removed, 'backup')} from ${at.repository}, and keep ${kept}?`;
         if (removed > 0 && !(await confirm(session.io, question))) {
           throw new Interrupted('The prune was not confirmed.', 'Nothing was removed.');
         }

@@ -6,9 +6,7 @@ import type { PruneTaskResult, VerifyTaskResult } from '../../schema/backup/resu
 import type { Io } from '../shell/io.ts';
 import { columns } from '../shell/tables.ts';
 import { inline } from '../shell/terminal.ts';
-import { timeText } from '../tasks/task-text.ts';
-
-export const counted = (count: number): string => (count === 1 ? '1 backup' : `${count} backups`);
+import { counted, timeText } from '../shell/texts.ts';
 
 const lines = (texts: readonly string[]): string =>
   texts.map((text) => `${inline(text)}\n`).join('');
@@ -35,7 +33,7 @@ export function backupTable(io: Io, { backups, unreadable }: BackupListReply): s
 
 export function verifyText(result: VerifyTaskResult): string {
   const { backups, readBytes, damagedCount, damaged, problems } = result;
-  const checked = `Checked ${counted(backups)} (${roundSize(readBytes)} read)`;
+  const checked = `Checked ${counted(backups, 'backup')} (${roundSize(readBytes)} read)`;
   if (damagedCount === 0) return `${checked}, and found no damage.\n`;
   return lines([
     ...problems.map(({ text }) => `${text}.`),
@@ -46,8 +44,8 @@ export function verifyText(result: VerifyTaskResult): string {
 
 export function pruneText({ dryRun, removed, kept, freedBytes, backups }: PruneTaskResult): string {
   const summary = dryRun
-    ? `Would remove ${counted(removed)}, and keep ${kept}.`
-    : `Removed ${counted(removed)}, kept ${kept}, and freed ${roundSize(freedBytes)}.`;
+    ? `Would remove ${counted(removed, 'backup')}, and keep ${kept}.`
+    : `Removed ${counted(removed, 'backup')}, kept ${kept}, and freed ${roundSize(freedBytes)}.`;
   const more = removed > backups.length ? [`and ${removed - backups.length} more`] : [];
   return lines([...backups, ...more, summary]);
 }

@@ -4,24 +4,23 @@ import type { Command } from '@commander-js/extra-typings';
 import { type ApiClient, ApiError } from '../../api/client/client.ts';
 import type { Retention } from '../../model/backup/backup.ts';
 import { plainName, wholeNumber } from '../shell/arguments.ts';
-import type { OpenSession } from '../shell/command.ts';
 import { UsageError } from '../shell/failure.ts';
-import { examples, note } from '../shell/help.ts';
+import type { Session } from '../shell/session.ts';
 import { defined } from '../shell/settings.ts';
 import { showView, watchOption } from '../shell/watch.ts';
 import { keyFileOption, repositoryOf } from './repository-options.ts';
 import { scheduleSetText, scheduleTable } from './schedule-text.ts';
 
-export function addScheduleCommands(backup: Command, open: OpenSession): void {
+export function addScheduleCommands(backup: Command, session: Session): void {
   const group = backup
     .command('schedule')
     .description('Back up VMs by a calendar, and prune their old backups')
-    .addHelpText('after', examples('holdfast backup schedule list'));
-  addSet(group, open);
-  addOthers(group, open);
+    .examples('holdfast backup schedule list');
+  addSet(group, session);
+  addOthers(group, session);
 }
 
-function addSet(group: Command, open: OpenSession): void {
+function addSet(group: Command, session: Session): void {
   const count = wholeNumber(0, 10_000);
   group
     .command('set')
@@ -39,21 +38,14 @@ function addSet(group: Command, open: OpenSession): void {
     .option('--keep-daily <count>', 'keep its newest backup of this many days', count)
     .option('--keep-weekly <count>', 'keep its newest backup of this many weeks', count)
     .option('--keep-monthly <count>', 'keep its newest backup of this many months', count)
-    .addHelpText(
-      'after',
-      note(
-        'The calendar is a subset of OnCalendar in systemd, in UTC unless it names a zone. Without a --keep option, all backups stay. An existing schedule keeps what you leave out; a count of 0 removes that rule.',
-      ),
+    .note(
+      'The calendar is a subset of OnCalendar in systemd, in UTC unless it names a zone. Without a --keep option, all backups stay. An existing schedule keeps what you leave out; a count of 0 removes that rule.',
     )
-    .addHelpText(
-      'after',
-      examples(
-        'holdfast backup schedule set web --calendar 02:30 --to /mnt/backup --keep-daily 7 --keep-monthly 6',
-        "holdfast backup schedule set web offsite --calendar 'Sat 22:00 Europe/Berlin' --to /mnt/offsite",
-      ),
+    .examples(
+      'holdfast backup schedule set web --calendar 02:30 --to /mnt/backup --keep-daily 7 --keep-monthly 6',
+      "holdfast backup schedule set web offsite --calendar 'Sat 22:00 Europe/Berlin' --to /mnt/offsite",
     )
-    .action(async (vm, name, options, command) => {
-      const session = open(command);
+    .action(async (vm, name, options) => {
       const client = await session.client();
       const old = (await client.call('GET /v1/backup-schedules', { query: { vm } })).find(
         (one) => one.name === name,
@@ -82,15 +74,14 @@ function withoutZeros(rules: Retention): { keep?: Retention } {
   return left.length === 0 ? {} : { keep: Object.fromEntries(left) };
 }
 
-function addOthers(group: Command, open: OpenSession): void {
+function addOthers(group: Command, session: Session): void {
   group
     .command('list')
     .description('List backup schedules, with their last and next runs')
     .argument('[vm]', 'only those of this VM')
     .addOption(watchOption())
-    .addHelpText('after', examples('holdfast backup schedule list'))
-    .action(async (vm, { watch }, command) => {
-      const session = open(command);
+    .examples('holdfast backup schedule list')
+    .action(async (vm, { watch }) => {
       await showView(session, {
         watch,
         load: (client) => client.call('GET /v1/backup-schedules', { query: { vm } }),
@@ -102,9 +93,8 @@ function addOthers(group: Command, open: OpenSession): void {
     .description('Make a run of a backup schedule due now')
     .argument('<vm>', 'name or id of the VM')
     .argument('[schedule]', 'name of the schedule (default: the only one)', plainName)
-    .addHelpText('after', examples('holdfast backup schedule run web'))
-    .action(async (vm, wanted, _options, command) => {
-      const session = open(command);
+    .examples('holdfast backup schedule run web')
+    .action(async (vm, wanted) => {
       const client = await session.client();
       const name = wanted ?? (await onlyOf(client, vm));
       session.print(
@@ -121,9 +111,8 @@ function addOthers(group: Command, open: OpenSession): void {
     .description('Remove a backup schedule; its backups stay')
     .argument('<vm>', 'name or id of the VM')
     .argument('[schedule]', 'name of the schedule (default: the only one)', plainName)
-    .addHelpText('after', examples('holdfast backup schedule remove web offsite'))
-    .action(async (vm, wanted, _options, command) => {
-      const session = open(command);
+    .examples('holdfast backup schedule remove web offsite')
+    .action(async (vm, wanted) => {
       const client = await session.client();
       const name = wanted ?? (await onlyOf(client, vm));
       session.print(

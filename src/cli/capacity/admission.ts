@@ -3,12 +3,11 @@
 import { type Command, InvalidArgumentError, Option } from '@commander-js/extra-typings';
 import { reserveText } from '../../model/ha/capacity.ts';
 import type { AdmissionReply } from '../../schema/cluster/capacity.ts';
-import type { OpenSession } from '../shell/command.ts';
-import { examples, note } from '../shell/help.ts';
 import type { Io } from '../shell/io.ts';
+import type { Session } from '../shell/session.ts';
 import { pairs } from '../shell/tables.ts';
 
-export function addAdmission(cluster: Command, open: OpenSession): void {
+export function addAdmission(cluster: Command, session: Session): void {
   cluster
     .command('admission')
     .description('Show or set how much memory is kept free for failovers')
@@ -19,17 +18,13 @@ export function addAdmission(cluster: Command, open: OpenSession): void {
       ),
     )
     .addOption(new Option('--off', 'keep no reserve').conflicts(['hostFailures', 'action']))
-    .addHelpText('after', note('Restarts by HA are never refused.'))
-    .addHelpText(
-      'after',
-      examples(
-        'holdfast cluster admission',
-        'holdfast cluster admission --host-failures 1 --action refuse',
-        'holdfast cluster admission --off',
-      ),
+    .note('Restarts by HA are never refused.')
+    .examples(
+      'holdfast cluster admission',
+      'holdfast cluster admission --host-failures 1 --action refuse',
+      'holdfast cluster admission --off',
     )
-    .action(async ({ hostFailures, action, off }, command) => {
-      const session = open(command);
+    .action(async ({ hostFailures, action, off }) => {
       const client = await session.client();
       const change = {
         ...(off === true ? { hostFailures: 0 } : {}),

@@ -3,14 +3,12 @@
 import { type Command, Option } from '@commander-js/extra-typings';
 import type { BalancePlanReply } from '../../schema/cluster/capacity.ts';
 import { applyDiskPlan, diskPlanText } from '../disk/balance-disks.ts';
-import type { OpenSession } from '../shell/command.ts';
-import { examples, note } from '../shell/help.ts';
 import type { Io } from '../shell/io.ts';
 import type { Session } from '../shell/session.ts';
 import { columns } from '../shell/tables.ts';
 import { inline } from '../shell/terminal.ts';
 
-export function addBalance(cluster: Command, open: OpenSession): void {
+export function addBalance(cluster: Command, session: Session): void {
   cluster
     .command('balance')
     .description('Even out the load of the hosts, and the replicas on their devices')
@@ -30,18 +28,14 @@ export function addBalance(cluster: Command, open: OpenSession): void {
         .choices(['on', 'off'] as const)
         .conflicts('apply'),
     )
-    .addHelpText('after', note('Without options, this only shows the load and what it would move.'))
-    .addHelpText(
-      'after',
-      examples(
-        'holdfast cluster balance',
-        'holdfast cluster balance --apply',
-        'holdfast cluster balance --only disks --apply',
-        'holdfast cluster balance --auto on',
-      ),
+    .note('Without options, this only shows the load and what it would move.')
+    .examples(
+      'holdfast cluster balance',
+      'holdfast cluster balance --apply',
+      'holdfast cluster balance --only disks --apply',
+      'holdfast cluster balance --auto on',
     )
-    .action(async ({ apply, only, auto, autoDisks }, command) => {
-      const session = open(command);
+    .action(async ({ apply, only, auto, autoDisks }) => {
       if (auto !== undefined || autoDisks !== undefined) return setModes(session, auto, autoDisks);
       await (apply === true ? applyPlans(session, only) : showPlans(session, only));
     });

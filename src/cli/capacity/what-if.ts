@@ -2,17 +2,17 @@
 
 import { type Command, Option } from '@commander-js/extra-typings';
 import type { WhatIfReply } from '../../schema/cluster/capacity.ts';
-import type { OpenSession } from '../shell/command.ts';
 import { AlreadyReported, UsageError } from '../shell/failure.ts';
-import { examples, note } from '../shell/help.ts';
 import type { Io } from '../shell/io.ts';
+import type { Session } from '../shell/session.ts';
 import { columns } from '../shell/tables.ts';
 import { inline } from '../shell/terminal.ts';
+import { counted } from '../shell/texts.ts';
 import { accumulated } from '../values/option-rules.ts';
 
 type Failure = WhatIfReply['failures'][number];
 
-export function addWhatIf(cluster: Command, open: OpenSession): void {
+export function addWhatIf(cluster: Command, session: Session): void {
   cluster
     .command('what-if')
     .description('Show which VMs would be down if hosts failed, and why')
@@ -24,18 +24,14 @@ export function addWhatIf(cluster: Command, open: OpenSession): void {
     )
     .addOption(new Option('--pairs', 'check each pair of hosts').conflicts('site'))
     .option('--check', 'exit with status 1 if a protected VM would be down')
-    .addHelpText('after', note('This changes nothing.'))
-    .addHelpText(
-      'after',
-      examples(
-        'holdfast cluster what-if',
-        'holdfast cluster what-if h1 h2',
-        'holdfast cluster what-if --site east --check',
-      ),
+    .note('This changes nothing.')
+    .examples(
+      'holdfast cluster what-if',
+      'holdfast cluster what-if h1 h2',
+      'holdfast cluster what-if --site east --check',
     )
-    .action(async (hosts, { site: sites = [], pairs = false, check }, command) => {
+    .action(async (hosts, { site: sites = [], pairs = false, check }) => {
       if (pairs && hosts.length > 0) throw new UsageError('--pairs takes no hosts.');
-      const session = open(command);
       const asked = (await session.client()).call('POST /v1/cluster/what-if', {
         body: { hosts, sites, pairs },
       });
@@ -87,5 +83,5 @@ function nameOf({ hosts, site }: Failure, separator: string): string {
 }
 
 function vms(count: number): string {
-  return `${count} ${count === 1 ? 'VM' : 'VMs'}`;
+  return counted(count, 'VM');
 }

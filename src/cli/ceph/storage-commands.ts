@@ -4,9 +4,7 @@ import { Command } from '@commander-js/extra-typings';
 import { withoutClientPrefix } from '../../model/storage/ceph-conf.ts';
 import type { StorageSavedReply } from '../../schema/storage/ceph.ts';
 import { plainName } from '../shell/arguments.ts';
-import type { OpenSession } from '../shell/command.ts';
 import { UsageError } from '../shell/failure.ts';
-import { examples, note } from '../shell/help.ts';
 import type { Session } from '../shell/session.ts';
 import { defined, withHome } from '../shell/settings.ts';
 import { showView, watchOption } from '../shell/watch.ts';
@@ -21,22 +19,21 @@ const help = {
   force: 'accept hosts that are down or fail the check; no VM is placed where it fails',
 };
 
-export function storageCommands(open: OpenSession): Command {
+export function storageCommands(session: Session): Command {
   const storage = new Command('storage')
     .description('Keep VM disks in a Ceph pool')
-    .addHelpText('after', examples('holdfast storage list'));
-  addAdd(storage, open);
-  addViews(storage, open);
-  addSet(storage, open);
+    .examples('holdfast storage list');
+  addAdd(storage, session);
+  addViews(storage, session);
+  addSet(storage, session);
 
   storage
     .command('default')
     .description('Set the storage of new disks that name none')
     .argument('<name>', `${help.name}, or \`builtin\``)
-    .addHelpText('after', note('A disk with a storage policy always goes to the built-in store.'))
-    .addHelpText('after', examples('holdfast storage default fast'))
-    .action(async (name, _options, command) => {
-      const session = open(command);
+    .note('A disk with a storage policy always goes to the built-in store.')
+    .examples('holdfast storage default fast')
+    .action(async (name) => {
       const write = await session.call('POST /v1/storages/:storage/default', { storage: name });
       const text = `The default storage is ${name}.\n${pendingText(session.io, write)}`;
       session.print({ default: name, ...write }, () => text);
@@ -46,9 +43,8 @@ export function storageCommands(open: OpenSession): Command {
     .command('remove')
     .description('Remove a storage that no VM uses; nothing is deleted in Ceph')
     .argument('<name>', help.name)
-    .addHelpText('after', examples('holdfast storage remove fast'))
-    .action(async (name, _options, command) => {
-      const session = open(command);
+    .examples('holdfast storage remove fast')
+    .action(async (name) => {
       const write = await session.call('DELETE /v1/storages/:storage', { storage: name });
       const text = `Removed storage ${name}.\n${pendingText(session.io, write)}`;
       session.print({ removed: name, ...write }, () => text);
@@ -56,7 +52,7 @@ export function storageCommands(open: OpenSession): Command {
   return storage;
 }
 
-function addAdd(storage: Command, open: OpenSession): void {
+function addAdd(storage: Command, session: Session): void {
   storage
     .command('add')
     .description('Add a Ceph pool, after checking it from every host')
@@ -66,21 +62,14 @@ function addAdd(storage: Command, open: OpenSession): void {
     .requiredOption('--user <ceph-user>', help.user, withoutClientPrefix)
     .requiredOption('--keyring <file>', help.keyring, withHome)
     .option('--force', help.force)
-    .addHelpText(
-      'after',
-      note(
-        "The files are read here; the hosts need no copy. Create the user with: ceph auth get-or-create client.holdfast mon 'profile rbd' osd 'profile rbd pool=vms'",
-      ),
+    .note(
+      "The files are read here; the hosts need no copy. Create the user with: ceph auth get-or-create client.holdfast mon 'profile rbd' osd 'profile rbd pool=vms'",
     )
-    .addHelpText(
-      'after',
-      examples(
-        'holdfast storage add fast --ceph-conf /etc/ceph/ceph.conf --pool vms \\',
-        '    --user holdfast --keyring holdfast.keyring',
-      ),
+    .examples(
+      'holdfast storage add fast --ceph-conf /etc/ceph/ceph.conf --pool vms \\',
+      '    --user holdfast --keyring holdfast.keyring',
     )
-    .action(async (name, { cephConf, pool, user, keyring, force }, command) => {
-      const session = open(command);
+    .action(async (name, { cephConf, pool, user, keyring, force }) => {
       const conf = await readCephConf(cephConf, user);
       const key = await readCephKey(keyring, user);
       const body = { name, conf: conf.text, pool, user, key, ...defined({ force }) };
@@ -90,14 +79,13 @@ function addAdd(storage: Command, open: OpenSession): void {
     });
 }
 
-function addViews(storage: Command, open: OpenSession): void {
+function addViews(storage: Command, session: Session): void {
   storage
     .command('list')
     .description('List the storages, with their state and space')
     .addOption(watchOption())
-    .addHelpText('after', examples('holdfast storage list'))
-    .action(async ({ watch }, command) => {
-      const session = open(command);
+    .examples('holdfast storage list')
+    .action(async ({ watch }) => {
       await showView(session, {
         watch,
         load: (client) => client.call('GET /v1/storages'),
@@ -110,9 +98,8 @@ function addViews(storage: Command, open: OpenSession): void {
     .description('Show a storage, and which hosts can use it')
     .argument('<name>', help.name)
     .addOption(watchOption())
-    .addHelpText('after', examples('holdfast storage show fast'))
-    .action(async (name, { watch }, command) => {
-      const session = open(command);
+    .examples('holdfast storage show fast')
+    .action(async (name, { watch }) => {
       await showView(session, {
         watch,
         load: (client) => client.call('GET /v1/storages/:storage', { storage: name }),
@@ -121,7 +108,7 @@ function addViews(storage: Command, open: OpenSession): void {
     });
 }
 
-function addSet(storage: Command, open: OpenSession): void {
+function addSet(storage: Command, session: Session): void {
   storage
     .command('set')
     .description("Replace a storage's key, user or ceph.conf, after checking it from every host")
@@ -130,21 +117,12 @@ function addSet(storage: Command, open: OpenSession): void {
     .option('--user <ceph-user>', `${help.user}; needs --keyring`, withoutClientPrefix)
     .option('--ceph-conf <file>', help.conf, withHome)
     .option('--force', help.force)
-    .addHelpText(
-      'after',
-      note(
-        'A running VM keeps the old key until it is migrated or restarted. Revoke it after that.',
-      ),
-    )
-    .addHelpText(
-      'after',
-      examples('holdfast storage set fast --user holdfast2 --keyring holdfast2.keyring'),
-    )
-    .action(async (name, { cephConf, user, keyring, force }, command) => {
+    .note('A running VM keeps the old key until it is migrated or restarted. Revoke it after that.')
+    .examples('holdfast storage set fast --user holdfast2 --keyring holdfast2.keyring')
+    .action(async (name, { cephConf, user, keyring, force }) => {
       if (keyring === undefined && (user !== undefined || cephConf === undefined)) {
         throw new UsageError(`Give --keyring${user === undefined ? ' or --ceph-conf' : ' too'}.`);
       }
-      const session = open(command);
       const client = await session.client();
       const current = await client.call('GET /v1/storages/:storage', { storage: name });
       const owner = user ?? current.user;

@@ -1,15 +1,15 @@
 // `holdfast vm clone`: a full copy of a VM, template or snapshot.
 
 import { type Command, Option } from '@commander-js/extra-typings';
-import type { OpenSession } from '../shell/command.ts';
-import { examples, note } from '../shell/help.ts';
 import { vmName } from '../shell/names.ts';
+import type { Session } from '../shell/session.ts';
+import { defined } from '../shell/settings.ts';
 import { resultOf } from '../tasks/wait-for-task.ts';
 import { each, ipArgument } from '../values/device-arguments.ts';
 import { tagsArgument } from '../values/machine-options.ts';
 import { cloudInitOf } from '../vm/vm-create.ts';
 
-export function addClone(vm: Command, open: OpenSession): void {
+export function addClone(vm: Command, session: Session): void {
   vm.command('clone')
     .description('Create a full copy of a VM, template or snapshot')
     .argument('<vm>', 'name or id of the source, which may be running')
@@ -34,23 +34,16 @@ export function addClone(vm: Command, open: OpenSession): void {
     .option('--template', 'mark the clone as a template')
     .addOption(new Option('--start', 'start the clone when it is complete').conflicts('template'))
     .option('--no-wait', 'return when the task has begun')
-    .addHelpText(
-      'after',
-      note(
-        'The clone gets new MAC addresses, a new UUID and a new cloud-init identity, and does not depend on its source. Ctrl-C ends only the wait; `holdfast task cancel` ends the task.',
-      ),
+    .note(
+      'The clone gets new MAC addresses, a new UUID and a new cloud-init identity, and does not depend on its source. Ctrl-C ends only the wait; `holdfast task cancel` ends the task.',
     )
-    .addHelpText(
-      'after',
-      examples(
-        'holdfast vm clone debian web1 --ip 192.0.2.51/24,gateway=192.0.2.1 --start',
-        'holdfast vm clone db db-test --snapshot before-upgrade --policy single',
-        'holdfast vm clone web web-template --template',
-      ),
+    .examples(
+      'holdfast vm clone debian web1 --ip 192.0.2.51/24,gateway=192.0.2.1 --start',
+      'holdfast vm clone db db-test --snapshot before-upgrade --policy single',
+      'holdfast vm clone web web-template --template',
     )
-    .action(async (source, name, { wait, sshKey, ip, userData, ...plain }, command) => {
-      const session = open(command);
-      const cloudInit = await cloudInitOf({ sshKey, ip, userData });
+    .action(async (source, name, { wait, sshKey, ip, userData, ...plain }) => {
+      const cloudInit = await cloudInitOf(defined({ sshKey, ip, userData }));
       const client = await session.client();
       const begun = await client.call('POST /v1/vms/:vm/clone', {
         vm: source,

@@ -10,20 +10,19 @@ import { addBalance } from '../capacity/balance.ts';
 import { addWhatIf } from '../capacity/what-if.ts';
 import { addClusterShutdown } from '../maintenance/shutdown-commands.ts';
 import { addInit } from '../setup/init-command.ts';
-import type { OpenSession } from '../shell/command.ts';
 import { AlreadyReported, UsageError } from '../shell/failure.ts';
-import { examples } from '../shell/help.ts';
+import type { Session } from '../shell/session.ts';
 import { showView, watchOption } from '../shell/watch.ts';
 import { clusterText } from '../tables/host.ts';
 import { accumulated } from '../values/option-rules.ts';
 import { upgradeCommands } from './upgrade.ts';
 
-export function clusterCommands(open: OpenSession): Command {
+export function clusterCommands(session: Session): Command {
   const cluster = new Command('cluster')
     .description('Create, inspect and upgrade the cluster')
-    .addHelpText('after', examples('holdfast cluster status'));
+    .examples('holdfast cluster status');
 
-  addInit(cluster, open);
+  addInit(cluster, session);
 
   cluster
     .command('status')
@@ -34,17 +33,13 @@ export function clusterCommands(open: OpenSession): Command {
       'warnings that --check accepts, separated by commas',
       accumulated(knownCodes),
     )
-    .addHelpText(
-      'after',
-      examples(
-        'holdfast cluster status',
-        'holdfast cluster status --check --ignore vm-not-redundant',
-      ),
+    .examples(
+      'holdfast cluster status',
+      'holdfast cluster status --check --ignore vm-not-redundant',
     )
     .addOption(watchOption().conflicts('check'))
-    .action(async ({ check, ignore, watch }, command) => {
+    .action(async ({ check, ignore, watch }) => {
       if (ignore !== undefined && check !== true) throw new UsageError('--ignore needs --check.');
-      const session = open(command);
       const status = await showView(session, {
         watch,
         load: (client) => client.cluster(),
@@ -52,12 +47,12 @@ export function clusterCommands(open: OpenSession): Command {
       });
       if (check === true) assertHealthy(status, ignore ?? []);
     });
-  addClusterShutdown(cluster, open);
-  addWhatIf(cluster, open);
-  addRemoteAccess(cluster, open);
-  addAdmission(cluster, open);
-  addBalance(cluster, open);
-  cluster.addCommand(upgradeCommands(open));
+  addClusterShutdown(cluster, session);
+  addWhatIf(cluster, session);
+  addRemoteAccess(cluster, session);
+  addAdmission(cluster, session);
+  addBalance(cluster, session);
+  cluster.addCommand(upgradeCommands(session));
   return cluster;
 }
 

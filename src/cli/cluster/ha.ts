@@ -4,26 +4,25 @@ import { Argument, Command, InvalidArgumentError } from '@commander-js/extra-typ
 import { maxDisarmMs } from '../../model/ha/disarm.ts';
 import { timingProfiles } from '../../model/settings/timing-profile.ts';
 import type { HaChangeReply, HaStatusReply } from '../../schema/cluster/ha.ts';
-import type { OpenSession } from '../shell/command.ts';
-import { examples, note } from '../shell/help.ts';
 import type { Io } from '../shell/io.ts';
+import type { Session } from '../shell/session.ts';
 import { columns, pairs } from '../shell/tables.ts';
+import { timeText } from '../shell/texts.ts';
 import { showView, watchOption } from '../shell/watch.ts';
 import { durationUpTo } from '../values/quantity-arguments.ts';
 
 const fastText = 'VMs restart about 2 s after their host fails, and a stall of 1 s can pause them.';
 
-export function haCommands(open: OpenSession): Command {
+export function haCommands(session: Session): Command {
   const ha = new Command('ha')
     .description('Suspend, resume and tune automatic restarts and moves')
-    .addHelpText('after', examples('holdfast ha status', 'holdfast ha disarm --for 30min'));
+    .examples('holdfast ha status', 'holdfast ha disarm --for 30min');
 
   ha.command('status')
     .description('Show whether HA is armed, and which VMs wait for a restart')
-    .addHelpText('after', examples('holdfast ha status'))
+    .examples('holdfast ha status')
     .addOption(watchOption())
-    .action(async ({ watch }, command) => {
-      const session = open(command);
+    .action(async ({ watch }) => {
       const text = (status: HaStatusReply) => statusText(session.io, status);
       await showView(session, { watch, load: (client) => client.call('GET /v1/ha'), text });
     });
@@ -31,13 +30,9 @@ export function haCommands(open: OpenSession): Command {
   ha.command('disarm')
     .description('Stop HA from restarting and moving VMs by itself')
     .option('--for <duration>', 'arm HA again after this time', expiry)
-    .addHelpText(
-      'after',
-      note('Failovers under way are finished. A guest whose host loses its lease is still paused.'),
-    )
-    .addHelpText('after', examples('holdfast ha disarm', 'holdfast ha disarm --for 2h'))
-    .action(async (options, command) => {
-      const session = open(command);
+    .note('Failovers under way are finished. A guest whose host loses its lease is still paused.')
+    .examples('holdfast ha disarm', 'holdfast ha disarm --for 2h')
+    .action(async (options) => {
       const change = await session.call('POST /v1/ha/disarm', { body: { forMs: options.for } });
       const until = change.disarmedUntil === null ? '' : ` until ${utcText(change.disarmedUntil)}`;
       const text = `HA is disarmed${until}. It does not restart VMs that fail.\n`;
@@ -46,9 +41,8 @@ export function haCommands(open: OpenSession): Command {
 
   ha.command('arm')
     .description('Arm HA, and restart the protected VMs that have failed meanwhile')
-    .addHelpText('after', examples('holdfast ha arm'))
-    .action(async (_options, command) => {
-      const session = open(command);
+    .examples('holdfast ha arm')
+    .action(async () => {
       const change = await session.call('POST /v1/ha/arm');
       session.print(change, () => `HA is armed.\n${pendingText(session.io, change)}`);
     });
@@ -56,13 +50,9 @@ export function haCommands(open: OpenSession): Command {
   ha.command('timing')
     .description("Set the cluster's timing profile")
     .addArgument(new Argument('<profile>', 'the timing profile').choices(timingProfiles))
-    .addHelpText(
-      'after',
-      note(`With fast, ${fastText} With default, each host uses its configured timings.`),
-    )
-    .addHelpText('after', examples('holdfast ha timing fast', 'holdfast ha timing default'))
-    .action(async (profile, _options, command) => {
-      const session = open(command);
+    .note(`With fast, ${fastText} With default, each host uses its configured timings.`)
+    .examples('holdfast ha timing fast', 'holdfast ha timing default')
+    .action(async (profile) => {
       const change = await session.call('PUT /v1/ha/timing', { body: { profile } });
       const text = `The timing profile is ${profile}${profile === 'fast' ? `: ${fastText}` : '.'}\n`;
       session.print(change, () => text + pendingText(session.io, change));
@@ -77,7 +67,7 @@ function expiry(text: string): number {
 }
 
 function utcText(wallTimeMs: number): string {
-  return `${new Date(wallTimeMs).toISOString().slice(0, 19).replace('T', ' ')} UTC`;
+  return `${timeText(wallTimeMs)} UTC`;
 }
 
 function pendingText(io: Io, { pendingOn }: HaChangeReply): string {

@@ -2,24 +2,22 @@
 
 import { Command } from '@commander-js/extra-typings';
 import type { UpgradeReply } from '../../schema/cluster/upgrade.ts';
-import type { OpenSession } from '../shell/command.ts';
-import { examples, note } from '../shell/help.ts';
 import type { Io } from '../shell/io.ts';
+import type { Session } from '../shell/session.ts';
 import { columns, pairs } from '../shell/tables.ts';
 import { showView, watchOption } from '../shell/watch.ts';
 
-export function upgradeCommands(open: OpenSession): Command {
+export function upgradeCommands(session: Session): Command {
   const upgrade = new Command('upgrade')
     .description('Check and finish a rolling upgrade')
-    .addHelpText('after', examples('holdfast cluster upgrade status'));
+    .examples('holdfast cluster upgrade status');
 
   upgrade
     .command('status')
     .description("Show each host's version, the feature level and the next step")
-    .addHelpText('after', examples('holdfast cluster upgrade status'))
+    .examples('holdfast cluster upgrade status')
     .addOption(watchOption())
-    .action(async ({ watch }, command) => {
-      const session = open(command);
+    .action(async ({ watch }) => {
       await showView(session, {
         watch,
         load: (client) => client.call('GET /v1/cluster/upgrade'),
@@ -30,10 +28,9 @@ export function upgradeCommands(open: OpenSession): Command {
   upgrade
     .command('finish')
     .description('Enable the new features once every host is upgraded')
-    .addHelpText('after', note('After this, no host can be rolled back to the older release.'))
-    .addHelpText('after', examples('holdfast cluster upgrade finish'))
-    .action(async (_options, command) => {
-      const session = open(command);
+    .note('After this, no host can be rolled back to the older release.')
+    .examples('holdfast cluster upgrade finish')
+    .action(async () => {
       const finishing = (await session.client()).call('POST /v1/cluster/upgrade/finish');
       const status = await session.during('finishing the upgrade', finishing);
       session.print(status, () => `The cluster is at feature level ${status.level}.\n`);

@@ -1,7 +1,6 @@
 // `holdfast completion SHELL`, and the hidden command that the printed script calls.
 
 import { Argument, Command, type CommandUnknownOpts } from '@commander-js/extra-typings';
-import { examples, note } from '../shell/help.ts';
 import type { Io } from '../shell/io.ts';
 import { complete } from './complete.ts';
 import { completionScripts } from './scripts.ts';
@@ -10,20 +9,14 @@ export function addCompletion(program: CommandUnknownOpts, io: Io): void {
   const script = new Command('completion')
     .description('Print the completion script of a shell')
     .addArgument(new Argument('<shell>', 'the shell').choices(['bash', 'zsh', 'fish'] as const))
-    .addHelpText(
-      'after',
-      note(
-        'It completes commands, options, and the names of VMs, disks, hosts and policies. Names need access to an API socket.',
-      ),
+    .note(
+      'It completes commands, options, and the names of VMs, disks, hosts and policies. Names need access to an API socket.',
     )
-    .addHelpText(
-      'after',
-      examples(
-        'holdfast completion bash > ~/.local/share/bash-completion/completions/holdfast',
-        '# Into a directory of $fpath',
-        'holdfast completion zsh > ~/.zfunc/_holdfast',
-        'holdfast completion fish > ~/.config/fish/completions/holdfast.fish',
-      ),
+    .examples(
+      'holdfast completion bash > ~/.local/share/bash-completion/completions/holdfast',
+      '# Into a directory of $fpath',
+      'holdfast completion zsh > ~/.zfunc/_holdfast',
+      'holdfast completion fish > ~/.config/fish/completions/holdfast.fish',
     )
     .action((shell) => io.out(completionScripts[shell]));
   program.addCommand(script);

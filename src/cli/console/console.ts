@@ -8,22 +8,21 @@ import { printLog } from '../console/logs.ts';
 import { saveScreenshot } from '../console/screenshot.ts';
 import { serveVnc } from '../console/vnc-proxy.ts';
 import { wholeNumber } from '../shell/arguments.ts';
-import type { OpenSession } from '../shell/command.ts';
 import { UsageError } from '../shell/failure.ts';
-import { examples, note } from '../shell/help.ts';
 import { hostName } from '../shell/names.ts';
+import type { Session } from '../shell/session.ts';
 import { durationUpTo } from '../values/quantity-arguments.ts';
 
 const maxLingerMs = 24 * 3_600_000;
 
-export function addConsoleCommands(vm: Command, open: OpenSession): void {
-  addConsole(vm, open);
-  addLogs(vm, open);
-  addScreenshot(vm, open);
-  addVnc(vm, open);
+export function addConsoleCommands(vm: Command, session: Session): void {
+  addConsole(vm, session);
+  addLogs(vm, session);
+  addScreenshot(vm, session);
+  addVnc(vm, session);
 }
 
-function addConsole(vm: Command, open: OpenSession): void {
+function addConsole(vm: Command, session: Session): void {
   vm.command('console')
     .description("Connect to a VM's serial console; reconnects after a failover")
     .argument('<name>', 'name or id of the VM')
@@ -39,12 +38,8 @@ function addConsole(vm: Command, open: OpenSession): void {
         .argParser(durationUpTo(maxLingerMs))
         .default(2000, '2s'),
     )
-    .addHelpText(
-      'after',
-      examples('holdfast vm console web', 'echo uptime | holdfast vm console web --lines 0'),
-    )
-    .action(async (name, options, command) => {
-      const session = open(command);
+    .examples('holdfast vm console web', 'echo uptime | holdfast vm console web --lines 0')
+    .action(async (name, options) => {
       if (session.json) {
         const todo = 'Use `holdfast vm logs --follow --output json`.';
         throw new UsageError('The console has no JSON output.', todo);
@@ -54,7 +49,7 @@ function addConsole(vm: Command, open: OpenSession): void {
     });
 }
 
-function addLogs(vm: Command, open: OpenSession): void {
+function addLogs(vm: Command, session: Session): void {
   vm.command('logs')
     .description("Print a VM's serial output, even if it is off or failed to start")
     .argument('<name>', 'name or id of the VM')
@@ -62,25 +57,23 @@ function addLogs(vm: Command, open: OpenSession): void {
     .option('-n, --lines <count>', 'lines to show, or "all"', lineCount, defaultLogLines)
     .option('--qemu', "print QEMU's own messages instead")
     .option('--host <host>', 'read the log on this host (default: where the VM ran last)', hostName)
-    .addHelpText('after', examples('holdfast vm logs web -f', 'holdfast vm logs web --qemu -n 20'))
-    .action(async (name, { follow = false, lines, qemu, host }, command) => {
+    .examples('holdfast vm logs web -f', 'holdfast vm logs web --qemu -n 20')
+    .action(async (name, { follow = false, lines, qemu, host }) => {
       const source = qemu === true ? 'qemu' : 'serial';
-      await printLog(open(command), name, { source, lines, follow, host });
+      await printLog(session, name, { source, lines, follow, host });
     });
 }
 
-function addScreenshot(vm: Command, open: OpenSession): void {
+function addScreenshot(vm: Command, session: Session): void {
   vm.command('screenshot')
     .description("Save a VM's display as a PNG file")
     .argument('<name>', 'name or id of the VM')
     .argument('[file]', 'file to write or replace, or - for standard output (default: NAME.png)')
-    .addHelpText('after', examples('holdfast vm screenshot web boot.png'))
-    .action((name, file, _options, command) =>
-      saveScreenshot(open(command), name, file ?? `${name}.png`),
-    );
+    .examples('holdfast vm screenshot web boot.png')
+    .action((name, file) => saveScreenshot(session, name, file ?? `${name}.png`));
 }
 
-function addVnc(vm: Command, open: OpenSession): void {
+function addVnc(vm: Command, session: Session): void {
   vm.command('vnc')
     .description("Serve a VM's display to VNC viewers on 127.0.0.1, until Ctrl-C")
     .argument('<name>', 'name or id of the VM')
@@ -89,9 +82,9 @@ function addVnc(vm: Command, open: OpenSession): void {
       'port on 127.0.0.1, or 0 for any (default: the first free one from 5900)',
       wholeNumber(0, 65_535),
     )
-    .addHelpText('after', note('The port has no password: every user of this machine can connect.'))
-    .addHelpText('after', examples('holdfast vm vnc web --port 5901'))
-    .action((name, { port }, command) => serveVnc(open(command), name, port));
+    .note('The port has no password: every user of this machine can connect.')
+    .examples('holdfast vm vnc web --port 5901')
+    .action((name, { port }) => serveVnc(session, name, port));
 }
 
 function lineCount(text: string): number {

@@ -2,11 +2,10 @@
 
 import { Command } from '@commander-js/extra-typings';
 import { wholeNumber } from '../shell/arguments.ts';
-import type { OpenSession } from '../shell/command.ts';
 import { AlreadyReported, UsageError } from '../shell/failure.ts';
-import { examples } from '../shell/help.ts';
+import type { Session } from '../shell/session.ts';
 
-export function demoCommand(open: OpenSession): Command {
+export function demoCommand(session: Session): Command {
   const demo = new Command('demo')
     .description(
       'Start a cluster on this machine, kill a host, and watch its VMs restart on the others',
@@ -22,17 +21,13 @@ export function demoCommand(open: OpenSession): Command {
       'Working directory, which must be new or empty (default: a temporary one)',
     )
     .option('--stop', 'Stop a cluster left by --keep and remove its directory; needs --context')
-    .addHelpText(
-      'after',
-      examples(
-        'holdfast demo',
-        '# Keep the cluster to try commands on it, then remove it',
-        'holdfast demo --keep --dir /tmp/demo',
-        'holdfast demo --stop --context /tmp/demo/context.yaml',
-      ),
+    .examples(
+      'holdfast demo',
+      '# Keep the cluster to try commands on it, then remove it',
+      'holdfast demo --keep --dir /tmp/demo',
+      'holdfast demo --stop --context /tmp/demo/context.yaml',
     )
-    .action(async (options, command) => {
-      const session = open(command);
+    .action(async (options) => {
       const { io } = session;
       const json = session.json || options.json === true;
       if (options.stop) {

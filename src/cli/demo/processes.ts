@@ -51,8 +51,8 @@ export function processesBelow(folder: string, root: number | null): number[] {
 }
 
 /** Ends all processes of the demo; rejects if some cannot be ended. */
-export async function endDemoProcesses(folder: string, timeoutMs = 10_000): Promise<void> {
-  const until = Date.now() + timeoutMs;
+export async function endDemoProcesses(folder: string): Promise<void> {
+  const until = Date.now() + 10_000;
   const told = new Set<number>();
   for (;;) {
     const found = processesOfDemo(folder);

@@ -5,10 +5,8 @@ import type { ApiClient } from '../../api/client/client.ts';
 import { limits } from '../../model/limits.ts';
 import { roundSize } from '../../model/quantities.ts';
 import { addWithImage, type DiskSource, planImport } from '../images/import.ts';
-import type { OpenSession } from '../shell/command.ts';
 import { confirm, isInteractive } from '../shell/confirm.ts';
 import { Interrupted } from '../shell/failure.ts';
-import { examples, note } from '../shell/help.ts';
 import { interruption } from '../shell/process/signals.ts';
 import type { Session } from '../shell/session.ts';
 import { resultOf } from '../tasks/wait-for-task.ts';
@@ -17,7 +15,7 @@ import { parseDiskName } from '../values/disk-name.ts';
 
 type Added = { readonly disk: string; readonly isAttached: boolean };
 
-export function addDiskChanges(disk: Command, open: OpenSession): void {
+export function addDiskChanges(disk: Command, session: Session): void {
   disk
     .command('add')
     .description('Add a disk to a VM, also while it runs')
@@ -27,22 +25,15 @@ export function addDiskChanges(disk: Command, open: OpenSession): void {
       'SIZE, from=FILE, path=PATH or image=NAME, with the options of `vm create --disk`',
       (text) => diskArguments(text)[0] as DiskSource,
     )
-    .addHelpText(
-      'after',
-      note(
-        "A running guest gets a virtio disk at once, and a SCSI disk if it was started with one. Otherwise the VM must be off. With from= and a running VM, run the command on the VM's host.",
-      ),
+    .note(
+      "A running guest gets a virtio disk at once, and a SCSI disk if it was started with one. Otherwise the VM must be off. With from= and a running VM, run the command on the VM's host.",
     )
-    .addHelpText(
-      'after',
-      examples(
-        'holdfast disk add db 100GiB,policy=mirror-3',
-        'holdfast disk add db from=data.qcow2',
-        'holdfast disk add db 8GiB,scratch=yes',
-      ),
+    .examples(
+      'holdfast disk add db 100GiB,policy=mirror-3',
+      'holdfast disk add db from=data.qcow2',
+      'holdfast disk add db 8GiB,scratch=yes',
     )
-    .action(async (vm, source, _options, command) => {
-      const session = open(command);
+    .action(async (vm, source) => {
       const added = await add(session, vm, source);
       const state = added.isAttached
         ? 'Its guest has the disk.'
@@ -54,15 +45,11 @@ export function addDiskChanges(disk: Command, open: OpenSession): void {
     .description('Remove a disk from a VM and delete its data, also while the VM runs')
     .argument('<disk>', 'VM/DISK, such as web/disk1')
     .option('-y, --yes', 'do not ask for confirmation at a terminal')
-    .addHelpText(
-      'after',
-      note(
-        'Unmount the disk in the guest first. If the guest does not release it within 30 s, the disk stays. A file or an adopted image is not deleted. Snapshots keep the disk until you remove it a second time.',
-      ),
+    .note(
+      'Unmount the disk in the guest first. If the guest does not release it within 30 s, the disk stays. A file or an adopted image is not deleted. Snapshots keep the disk until you remove it a second time.',
     )
-    .addHelpText('after', examples('holdfast disk remove web/disk1'))
-    .action(async (name, { yes }, command) => {
-      const session = open(command);
+    .examples('holdfast disk remove web/disk1')
+    .action(async (name, { yes }) => {
       const place = parseDiskName(name);
       const client = await session.client();
       if (yes !== true && isInteractive(session.io)) await confirmRemoval(session, client, place);

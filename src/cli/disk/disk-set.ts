@@ -2,9 +2,8 @@
 
 import { type Command, Option } from '@commander-js/extra-typings';
 import { diskBuses, type LimitKey } from '../../model/vm/disk-settings.ts';
-import type { OpenSession } from '../shell/command.ts';
 import { UsageError } from '../shell/failure.ts';
-import { examples, note } from '../shell/help.ts';
+import type { Session } from '../shell/session.ts';
 import { defined } from '../shell/settings.ts';
 import { limitsText } from '../tables/machine.ts';
 import { changedText, warnOfLag } from '../tables/vm-devices.ts';
@@ -20,7 +19,7 @@ const limit = (key: LimitKey) => orNone((text) => limitArgument(key, text));
 const nullIfNone = <Value>(value: Value | 'none'): Value | null =>
   value === 'none' ? null : value;
 
-export function addDiskSet(disks: Command, open: OpenSession): void {
+export function addDiskSet(disks: Command, session: Session): void {
   disks
     .command('set')
     .description("Change a disk's I/O limits, bus or serial number")
@@ -33,27 +32,20 @@ export function addDiskSet(disks: Command, open: OpenSession): void {
     .option('--write-bandwidth <size>', 'data written per second', limit('writeBandwidth'))
     .addOption(new Option('--bus <bus>', 'how the guest sees the disk').choices(diskBuses))
     .option('--serial <serial>', 'serial number that the guest sees', orNone(serialArgument))
-    .addHelpText(
-      'after',
-      note(
-        'The value `none` removes a limit or the serial number. Limits take effect at once; the rest at the next start or `vm reboot`.',
-      ),
+    .note(
+      'The value `none` removes a limit or the serial number. Limits take effect at once; the rest at the next start or `vm reboot`.',
     )
-    .addHelpText(
-      'after',
-      examples(
-        'holdfast disk set web/disk0 --iops 500 --bandwidth 100MiB',
-        'holdfast disk set web/disk0 --iops none --write-iops 200',
-        'holdfast disk set win/disk0 --bus scsi',
-      ),
+    .examples(
+      'holdfast disk set web/disk0 --iops 500 --bandwidth 100MiB',
+      'holdfast disk set web/disk0 --iops none --write-iops 200',
+      'holdfast disk set win/disk0 --bus scsi',
     )
-    .action(async (name, { bus, serial, ...rates }, command) => {
+    .action(async (name, { bus, serial, ...rates }) => {
       const { vm, disk } = parseDiskName(name);
       const given = Object.entries(rates).map(([key, value]) => [key, nullIfNone(value)]);
       const limits = given.length === 0 ? undefined : Object.fromEntries(given);
       const change = defined({ bus, serial: nullIfNone(serial), limits });
       if (Object.keys(change).length === 0) throw new UsageError('No change was given.');
-      const session = open(command);
       const info = await session.call('PATCH /v1/vms/:vm', {
         vm,
         body: { disks: { [disk]: change } },

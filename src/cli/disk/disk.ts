@@ -6,11 +6,10 @@ import { ApiError } from '../../api/client/client.ts';
 import { policyText } from '../../model/policy.ts';
 import { exportDisk } from '../images/export.ts';
 import { formatOfName, imageFormats } from '../images/qemu-img.ts';
-import type { OpenSession } from '../shell/command.ts';
 import { UsageError } from '../shell/failure.ts';
 import { recordText } from '../shell/formats.ts';
-import { examples, note } from '../shell/help.ts';
 import { interruption } from '../shell/process/signals.ts';
+import type { Session } from '../shell/session.ts';
 import { showView, watchOption } from '../shell/watch.ts';
 import { diskEntries, diskTable } from '../tables/disk.ts';
 import { waitForTask } from '../tasks/wait-for-task.ts';
@@ -19,29 +18,32 @@ import { addDiskChanges } from './disk-changes.ts';
 import { addDiskSet } from './disk-set.ts';
 import { addResize } from './resize-command.ts';
 
-export function diskCommands(open: OpenSession): Command {
+export function diskCommands(session: Session): Command {
   const disk = new Command('disk')
     .description(
       'List, add, remove, resize, move, export and serve VM disks, and change their settings',
     )
-    .addHelpText('after', examples('holdfast disk export web/disk0 web.qcow2'));
-  addList(disk, open);
-  addDiskChanges(disk, open);
-  addMove(disk, open);
-  addDiskSet(disk, open);
-  addResize(disk, open);
+    .examples('holdfast disk export web/disk0 web.qcow2');
+  addList(disk, session);
+  addDiskChanges(disk, session);
+  addMove(disk, session);
+  addDiskSet(disk, session);
+  addResize(disk, session);
+  addSetPolicy(disk, session);
+  addExport(disk, session);
+  addServe(disk, session);
+  return disk;
+}
+
+function addSetPolicy(disk: Command, session: Session): void {
   disk
     .command('set-policy')
     .description("Change a disk's storage policy, also while its VM runs")
     .argument('<disk>', 'VM/DISK, such as web/disk0')
     .argument('<policy>', 'name of a policy, see `holdfast policy list`')
-    .addHelpText(
-      'after',
-      note('The data moves in the background. `holdfast object show` shows the progress.'),
-    )
-    .addHelpText('after', examples('holdfast disk set-policy web/disk0 mirror-3'))
-    .action(async (name, policy, _options, command) => {
-      const session = open(command);
+    .note('The data moves in the background. `holdfast object show` shows the progress.')
+    .examples('holdfast disk set-policy web/disk0 mirror-3')
+    .action(async (name, policy) => {
       const { vm, disk: one } = parseDiskName(name);
       const object = await session.call('POST /v1/vms/:vm/disks/:disk/policy', {
         vm,
@@ -56,6 +58,9 @@ export function diskCommands(open: OpenSession): Command {
         return `Set the policy of ${name} to ${policy} (${policyText(object.policy)}). ${state}\n`;
       });
     });
+}
+
+function addExport(disk: Command, session: Session): void {
   disk
     .command('export')
     .description('Copy a disk of a powered-off VM, or of a snapshot, into an image file')
@@ -68,15 +73,11 @@ export function diskCommands(open: OpenSession): Command {
     )
     .option('--force', 'replace the file if it exists')
     .option('--snapshot <snapshot>', 'copy the disk as this snapshot has it; the VM may run')
-    .addHelpText(
-      'after',
-      examples(
-        'holdfast disk export web/disk0 web.qcow2',
-        'holdfast disk export web/disk0 web.qcow2 --snapshot before-upgrade',
-      ),
+    .examples(
+      'holdfast disk export web/disk0 web.qcow2',
+      'holdfast disk export web/disk0 web.qcow2 --snapshot before-upgrade',
     )
-    .action(async (name, target, options, command) => {
-      const session = open(command);
+    .action(async (name, target, options) => {
       const place = parseDiskName(name);
       const file = resolve(target);
       const format = options.format ?? formatOfName(file) ?? 'raw';
@@ -90,6 +91,9 @@ export function diskCommands(open: OpenSession): Command {
       const result = { ...place, file, format, sizeBytes };
       session.print(result, () => `Exported ${name} to ${file} (${format}).\n`);
     });
+}
+
+function addServe(disk: Command, session: Session): void {
   disk
     .command('serve')
     .description('Serve a disk of a powered-off VM, or of a snapshot, over NBD, until Ctrl-C')
@@ -103,23 +107,15 @@ export function diskCommands(open: OpenSession): Command {
       '--snapshot <snapshot>',
       'serve the disk as this snapshot has it, read-only; the VM may run',
     )
-    .addHelpText(
-      'after',
-      note(
-        'The VM cannot start or migrate meanwhile. If it runs, use the command on its host. --context and the global --socket must come before `disk`, because this command has its own --socket.',
-      ),
+    .note(
+      'The VM cannot start or migrate meanwhile. If it runs, use the command on its host. --context and the global --socket must come before `disk`, because this command has its own --socket.',
     )
-    .addHelpText(
-      'after',
-      examples(
-        'holdfast disk serve web/disk0 --socket /tmp/web.sock --read-only',
-        'holdfast disk serve web/disk0 --socket /tmp/web.sock --snapshot nightly',
-      ),
+    .examples(
+      'holdfast disk serve web/disk0 --socket /tmp/web.sock --read-only',
+      'holdfast disk serve web/disk0 --socket /tmp/web.sock --snapshot nightly',
     )
-    .action(async (name, { socket, readOnly = false, snapshot }, command) => {
+    .action(async (name, { socket, readOnly = false, snapshot }) => {
       const place = parseDiskName(name);
-      // The parent command's options, because this one has a `--socket` of its own.
-      const session = open(command.parent as Command);
       const stop = new AbortController();
       // A second signal ends the process at once; what was written may not be durable then.
       const interrupted = (): void => stop.abort();
@@ -150,10 +146,9 @@ export function diskCommands(open: OpenSession): Command {
         process.off('SIGINT', interrupted).off('SIGTERM', interrupted);
       }
     });
-  return disk;
 }
 
-function addMove(disk: Command, open: OpenSession): void {
+function addMove(disk: Command, session: Session): void {
   disk
     .command('move')
     .description('Move a disk of a VM to other storage')
@@ -164,18 +159,11 @@ function addMove(disk: Command, open: OpenSession): void {
     )
     .option('--policy <name>', 'storage policy in the built-in store (default: the default policy)')
     .option('--no-wait', 'return when the move has begun')
-    .addHelpText(
-      'after',
-      note(
-        'The former disk is deleted, unless it is a file or an adopted image. A path must be on storage that all hosts share. Ctrl-C ends only the wait; `holdfast task cancel` ends the move.',
-      ),
+    .note(
+      'The former disk is deleted, unless it is a file or an adopted image. A path must be on storage that all hosts share. Ctrl-C ends only the wait; `holdfast task cancel` ends the move.',
     )
-    .addHelpText(
-      'after',
-      examples('holdfast disk move db/disk0 --to fast', 'holdfast disk move db/disk0 --to builtin'),
-    )
-    .action(async (name, { to, policy, wait }, command) => {
-      const session = open(command);
+    .examples('holdfast disk move db/disk0 --to fast', 'holdfast disk move db/disk0 --to builtin')
+    .action(async (name, { to, policy, wait }) => {
       const place = parseDiskName(name);
       const client = await session.client();
       const begun = await client.call('POST /v1/vms/:vm/disks/:disk/move', {
@@ -189,18 +177,17 @@ function addMove(disk: Command, open: OpenSession): void {
     });
 }
 
-function addList(disk: Command, open: OpenSession): void {
+function addList(disk: Command, session: Session): void {
   disk
     .command('list')
     .description('List the disks of VMs, with their replicas and state')
     .argument('[vm]', 'only the disks of this VM')
     .addOption(new Option('--vm <name>').hideHelp()) // as `object list` has it
     .addOption(watchOption())
-    .addHelpText('after', examples('holdfast disk list', 'holdfast disk list web'))
-    .action(async (name, options, command) => {
+    .examples('holdfast disk list', 'holdfast disk list web')
+    .action(async (name, options) => {
       if (name !== undefined && options.vm !== undefined) throw new UsageError('Name only one VM.');
       const vm = name ?? options.vm;
-      const session = open(command);
       await showView(session, {
         watch: options.watch,
         async load(client) {

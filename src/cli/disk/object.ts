@@ -1,28 +1,23 @@
 // `holdfast object list|show`.
 
 import { Command } from '@commander-js/extra-typings';
-import type { OpenSession } from '../shell/command.ts';
-import { examples } from '../shell/help.ts';
+import type { Session } from '../shell/session.ts';
 import { showView, watchOption } from '../shell/watch.ts';
 import { objectTable, objectText } from '../tables/object.ts';
 
-export function objectCommands(open: OpenSession): Command {
+export function objectCommands(session: Session): Command {
   const object = new Command('object')
     .description('Inspect storage objects: the replicated disks and definitions of VMs')
-    .addHelpText('after', examples('holdfast object list --problems'));
+    .examples('holdfast object list --problems');
 
   object
     .command('list')
     .description('List storage objects and their health')
     .option('--vm <name>', 'only the objects of this VM')
     .option('--problems', 'only objects that do not comply with their storage policy')
-    .addHelpText(
-      'after',
-      examples('holdfast object list --vm web', 'holdfast object list --problems'),
-    )
+    .examples('holdfast object list --vm web', 'holdfast object list --problems')
     .addOption(watchOption())
-    .action(async ({ vm, problems = false, watch }, command) => {
-      const session = open(command);
+    .action(async ({ vm, problems = false, watch }) => {
       await showView(session, {
         watch,
         load: (client) => client.call('GET /v1/objects', { query: { vm, problems } }),
@@ -37,10 +32,9 @@ export function objectCommands(open: OpenSession): Command {
       '<object>',
       'VM/DISK, VM/namespace (the definition and lock of the VM), or an object id',
     )
-    .addHelpText('after', examples('holdfast object show web/disk0'))
+    .examples('holdfast object show web/disk0')
     .addOption(watchOption())
-    .action(async (name, { watch }, command) => {
-      const session = open(command);
+    .action(async (name, { watch }) => {
       await showView(session, {
         watch,
         load: (client) => client.call('GET /v1/objects/:object', { object: name }),

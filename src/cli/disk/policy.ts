@@ -4,15 +4,14 @@ import { Command, Option } from '@commander-js/extra-typings';
 import { deviceClasses } from '../../model/device.ts';
 import { limits } from '../../model/limits.ts';
 import { plainName, wholeNumber } from '../shell/arguments.ts';
-import type { OpenSession } from '../shell/command.ts';
-import { examples } from '../shell/help.ts';
+import type { Session } from '../shell/session.ts';
 import { showView, watchOption } from '../shell/watch.ts';
 import { policyTable, policyText } from '../tables/policy.ts';
 
-export function policyCommands(open: OpenSession): Command {
+export function policyCommands(session: Session): Command {
   const policy = new Command('policy')
     .description('Manage storage policies: replicas, striping, provisioning')
-    .addHelpText('after', examples('holdfast policy list'));
+    .examples('holdfast policy list');
 
   policy
     .command('create')
@@ -36,12 +35,8 @@ export function policyCommands(open: OpenSession): Command {
         'use only this device class; without it, large devices are used first',
       ).choices(deviceClasses),
     )
-    .addHelpText(
-      'after',
-      examples('holdfast policy create gold --failures-to-tolerate 2 --stripes 2 --thick'),
-    )
-    .action(async (name, { failuresToTolerate, stripes, thick, class: deviceClass }, command) => {
-      const session = open(command);
+    .examples('holdfast policy create gold --failures-to-tolerate 2 --stripes 2 --thick')
+    .action(async (name, { failuresToTolerate, stripes, thick, class: deviceClass }) => {
       const body = {
         name,
         failuresToTolerate,
@@ -56,10 +51,9 @@ export function policyCommands(open: OpenSession): Command {
   policy
     .command('list')
     .description('List the storage policies')
-    .addHelpText('after', examples('holdfast policy list'))
+    .examples('holdfast policy list')
     .addOption(watchOption())
-    .action(async ({ watch }, command) => {
-      const session = open(command);
+    .action(async ({ watch }) => {
       await showView(session, {
         watch,
         load: (client) => client.call('GET /v1/policies'),
@@ -71,9 +65,8 @@ export function policyCommands(open: OpenSession): Command {
     .command('show')
     .description('Show a storage policy')
     .argument('<name>', 'name of the policy, or `default`')
-    .addHelpText('after', examples('holdfast policy show default'))
-    .action(async (name, _options, command) => {
-      const session = open(command);
+    .examples('holdfast policy show default')
+    .action(async (name) => {
       const found = await session.call('GET /v1/policies/:policy', { policy: name });
       session.print(found, () => `Policy ${policyText(found)}.\n`);
     });
@@ -82,9 +75,8 @@ export function policyCommands(open: OpenSession): Command {
     .command('default')
     .description('Set the default storage policy')
     .argument('<name>', 'name of the policy')
-    .addHelpText('after', examples('holdfast policy default mirror-3'))
-    .action(async (name, _options, command) => {
-      const session = open(command);
+    .examples('holdfast policy default mirror-3')
+    .action(async (name) => {
       const found = await session.call('POST /v1/policies/:policy/default', { policy: name });
       session.print(found, () => `Policy ${policyText(found)}.\n`);
     });
@@ -93,9 +85,8 @@ export function policyCommands(open: OpenSession): Command {
     .command('remove')
     .description('Remove a storage policy; existing disks keep its settings')
     .argument('<name>', 'name of the policy')
-    .addHelpText('after', examples('holdfast policy remove gold'))
-    .action(async (name, _options, command) => {
-      const session = open(command);
+    .examples('holdfast policy remove gold')
+    .action(async (name) => {
       await session.call('DELETE /v1/policies/:policy', { policy: name });
       session.print({ removed: name }, () => `Removed policy ${name}.\n`);
     });

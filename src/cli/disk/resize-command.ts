@@ -5,12 +5,11 @@ import { ApiError } from '../../api/client/client.ts';
 import { limits } from '../../model/limits.ts';
 import { formatSize, readSize } from '../../model/quantities.ts';
 import type { DiskResized, SizeChange } from '../../model/storage/disk-resize.ts';
-import type { OpenSession } from '../shell/command.ts';
 import { UsageError } from '../shell/failure.ts';
-import { examples, note } from '../shell/help.ts';
+import type { Session } from '../shell/session.ts';
 import { waitForTask } from '../tasks/wait-for-task.ts';
 
-export function addResize(disk: Command, open: OpenSession): void {
+export function addResize(disk: Command, session: Session): void {
   disk
     .command('resize')
     .description('Grow a disk, also while its VM runs')
@@ -18,22 +17,15 @@ export function addResize(disk: Command, open: OpenSession): void {
     .argument('<disk>', 'name of the disk, such as disk0')
     .argument('[size]', 'the new size, such as 40GiB, or what to add, such as +10GiB')
     .option('--no-wait', 'return when the resize has begun')
-    .addHelpText(
-      'after',
-      note('A disk cannot shrink. Afterwards, grow the partition and file system in the guest.'),
-    )
-    .addHelpText(
-      'after',
-      examples('holdfast disk resize db disk0 40GiB', 'holdfast disk resize db/disk0 +10GiB'),
-    )
-    .action(async (first, second, third, { wait }, command) => {
+    .note('A disk cannot shrink. Afterwards, grow the partition and file system in the guest.')
+    .examples('holdfast disk resize db disk0 40GiB', 'holdfast disk resize db/disk0 +10GiB')
+    .action(async (first, second, third, { wait }) => {
       const words = third === undefined ? [...first.split('/'), second] : [first, second, third];
       const [vm, disk, size, extra] = words;
       if (!vm || !disk || size === undefined || extra !== undefined) {
         throw new UsageError('Expected VM, DISK and SIZE, such as `db disk0 40GiB`.');
       }
       const change = parseSizeChange(size);
-      const session = open(command);
       const client = await session.client();
       const begun = await client.call('POST /v1/vms/:vm/disks/:disk/resize', {
         vm,

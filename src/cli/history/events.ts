@@ -6,17 +6,15 @@ import { ApiError, createClient } from '../../api/client/client.ts';
 import type { FollowOptions } from '../../api/client/event-reader.ts';
 import { followHistory } from '../../api/client/history.ts';
 import { defaultPageEvents, type EventFilter } from '../../model/monitoring/history.ts';
-import type { OpenSession } from '../shell/command.ts';
 import { findContext } from '../shell/context.ts';
 import { UsageError } from '../shell/failure.ts';
-import { examples, note } from '../shell/help.ts';
 import type { Session } from '../shell/session.ts';
 import { EventPrinter, eventText } from './event-printer.ts';
 import { pointInTime } from './time-argument.ts';
 
 const maxLimit = 1_000_000;
 
-export function eventCommand(open: OpenSession): Command {
+export function eventCommand(session: Session): Command {
   return new Command('events')
     .description('Print the events of all hosts, and follow new ones')
     .option('--since <time>', 'from a duration ago, or from a UTC time on', pointInTime)
@@ -31,25 +29,21 @@ export function eventCommand(open: OpenSession): Command {
     )
     .option('-f, --follow', 'go on printing new events, until Ctrl-C')
     .option('--no-follow', 'exit after the recorded events')
-    .addHelpText('after', note('Without any of these options, it follows.'))
-    .addHelpText(
-      'after',
-      examples(
-        'holdfast events',
-        'holdfast events --since 2h --vm web',
-        'holdfast events --since 2026-01-31 --until "2026-01-31 14:30" --type failover,host.failed',
-        '# One JSON object per line',
-        'holdfast events --follow --output json',
-      ),
+    .note('Without any of these options, it follows.')
+    .examples(
+      'holdfast events',
+      'holdfast events --since 2h --vm web',
+      'holdfast events --since 2026-01-31 --until "2026-01-31 14:30" --type failover,host.failed',
+      '# One JSON object per line',
+      'holdfast events --follow --output json',
     )
-    .action(async ({ since, until, vm, host, type, limit, follow }, command) => {
+    .action(async ({ since, until, vm, host, type, limit, follow }) => {
       if (until !== undefined && follow === true) {
         throw new UsageError('--until and --follow exclude each other.');
       }
       if (since !== undefined && until !== undefined && since >= until) {
         throw new UsageError('--since must be earlier than --until.');
       }
-      const session = open(command);
       const filter = { since, until, vms: vm, hosts: host, types: type };
       const isPlain = [limit, ...Object.values(filter)].every((value) => value === undefined);
       const follows = follow ?? isPlain;

@@ -2,8 +2,6 @@
 
 import type { Command } from '@commander-js/extra-typings';
 import type { TimelineEntryReply, VmTimelineReply } from '../../schema/monitoring/history.ts';
-import type { OpenSession } from '../shell/command.ts';
-import { examples } from '../shell/help.ts';
 import type { Io } from '../shell/io.ts';
 import type { Session } from '../shell/session.ts';
 import { inline } from '../shell/terminal.ts';
@@ -23,14 +21,13 @@ const partLabels: Readonly<Record<string, string>> = {
   switchover: 'switch-over',
 };
 
-export function addTimeline(vm: Command, open: OpenSession): void {
+export function addTimeline(vm: Command, session: Session): void {
   vm.command('timeline')
     .description("List a VM's outages and migrations, and where their time went")
     .argument('<name>', 'name or id of the VM')
     .addOption(watchOption())
-    .addHelpText('after', examples('holdfast vm timeline web'))
-    .action(async (name, { watch }, command) => {
-      const session = open(command);
+    .examples('holdfast vm timeline web')
+    .action(async (name, { watch }) => {
       await showView(session, {
         watch,
         load: (client) => client.call('GET /v1/vms/:vm/timeline', { vm: name }),

@@ -9,29 +9,28 @@ import { addMaintenance } from '../maintenance/maintenance-commands.ts';
 import { addHostShutdown } from '../maintenance/shutdown-commands.ts';
 import { addHostWhy } from '../monitoring/why.ts';
 import { addJoining } from '../setup/join-commands.ts';
-import type { OpenSession } from '../shell/command.ts';
-import { examples, note } from '../shell/help.ts';
+import type { Session } from '../shell/session.ts';
 import { showView, watchOption } from '../shell/watch.ts';
 import { hostTable, hostText } from '../tables/host.ts';
 import { deviceCapacity } from '../values/quantity-arguments.ts';
 import { addPrepareRestart } from './prepare-restart.ts';
 import { addRotateCertificate } from './rotate-certificate.ts';
 
-export function hostCommands(open: OpenSession): Command {
+export function hostCommands(session: Session): Command {
   const host = new Command('host')
     .description('Run, join, inspect, maintain and remove hosts')
-    .addHelpText('after', examples('holdfast host list'));
+    .examples('holdfast host list');
   addRun(host);
-  addPrepareRestart(host, open);
-  addJoining(host, open);
-  addShareCaKey(host, open);
-  addRotateCertificate(host, open);
-  addInspection(host, open);
-  addHostWhy(host, open);
-  addMaintenance(host, open);
-  addHostShutdown(host, open);
-  addDeviceCommand(host, open);
-  addRemove(host, open);
+  addPrepareRestart(host, session);
+  addJoining(host, session);
+  addShareCaKey(host, session);
+  addRotateCertificate(host, session);
+  addInspection(host, session);
+  addHostWhy(host, session);
+  addMaintenance(host, session);
+  addHostShutdown(host, session);
+  addDeviceCommand(host, session);
+  addRemove(host, session);
   return host;
 }
 
@@ -41,13 +40,10 @@ function addRun(host: Command): void {
     .description('Run the host daemon in the foreground')
     .requiredOption('--config <file>', "the host's configuration file")
     .option('--check', 'only check the file, and start nothing')
-    .addHelpText(
-      'after',
-      note(
-        'SIGTERM or Ctrl-C stops the daemon. Its guests survive a quick restart; with the default timings they are paused after 3 s without a daemon, unless you run `holdfast host prepare-restart` first.',
-      ),
+    .note(
+      'SIGTERM or Ctrl-C stops the daemon. Its guests survive a quick restart; with the default timings they are paused after 3 s without a daemon, unless you run `holdfast host prepare-restart` first.',
     )
-    .addHelpText('after', examples('holdfast host run --config /var/lib/holdfast/config.yaml'))
+    .examples('holdfast host run --config /var/lib/holdfast/config.yaml')
     .action(async ({ config, check }) => {
       if (check) return void (await readConfig(config));
       // Imported here, because no other command needs the daemon's code, and loading it takes time.
@@ -56,7 +52,7 @@ function addRun(host: Command): void {
     });
 }
 
-function addShareCaKey(host: Command, open: OpenSession): void {
+function addShareCaKey(host: Command, session: Session): void {
   host
     .command('share-ca-key')
     .description(
@@ -66,9 +62,8 @@ function addShareCaKey(host: Command, open: OpenSession): void {
       '[hosts...]',
       'hosts that get the key (default: as many as it takes for three to have it)',
     )
-    .addHelpText('after', examples('holdfast host share-ca-key', 'holdfast host share-ca-key h4'))
-    .action(async (hosts, _options, command) => {
-      const session = open(command);
+    .examples('holdfast host share-ca-key', 'holdfast host share-ca-key h4')
+    .action(async (hosts) => {
       const shared = await session.call('POST /v1/cluster/ca-key/share', {
         body: hosts.length === 0 ? {} : { hosts },
       });
@@ -78,14 +73,13 @@ function addShareCaKey(host: Command, open: OpenSession): void {
     });
 }
 
-function addInspection(host: Command, open: OpenSession): void {
+function addInspection(host: Command, session: Session): void {
   host
     .command('list')
     .description('List the hosts with their state and capacity')
-    .addHelpText('after', examples('holdfast host list'))
+    .examples('holdfast host list')
     .addOption(watchOption())
-    .action(async ({ watch }, command) => {
-      const session = open(command);
+    .action(async ({ watch }) => {
       await showView(session, {
         watch,
         load: (client) => client.call('GET /v1/hosts', { query: { load: true } }),
@@ -97,10 +91,9 @@ function addInspection(host: Command, open: OpenSession): void {
     .command('show')
     .description('Show a host with its capabilities and storage devices')
     .argument('<host>', 'name of the host')
-    .addHelpText('after', examples('holdfast host show h1'))
+    .examples('holdfast host show h1')
     .addOption(watchOption())
-    .action(async (name, { watch }, command) => {
-      const session = open(command);
+    .action(async (name, { watch }) => {
       await showView(session, {
         watch,
         async load(client) {
@@ -115,7 +108,7 @@ function addInspection(host: Command, open: OpenSession): void {
     });
 }
 
-function addDeviceCommand(host: Command, open: OpenSession): void {
+function addDeviceCommand(host: Command, session: Session): void {
   host
     .command('add-device')
     .description("Add a mounted, empty file system to this host's storage")
@@ -134,15 +127,11 @@ function addDeviceCommand(host: Command, open: OpenSession): void {
     )
     .option('--skip-mount-check', 'accept a directory that is not a mount point')
     .addOption(new Option('--shared').hideHelp().implies({ skipMountCheck: true }))
-    .addHelpText(
-      'after',
-      examples(
-        'holdfast host add-device /mnt/nvme1 --class fast \\',
-        '    --config /var/lib/holdfast/config.yaml',
-      ),
+    .examples(
+      'holdfast host add-device /mnt/nvme1 --class fast \\',
+      '    --config /var/lib/holdfast/config.yaml',
     )
-    .action(async (path, options, command) => {
-      const session = open(command);
+    .action(async (path, options) => {
       const { config: configFile, class: deviceClass, capacity, skipMountCheck } = options;
       const added = await addDevice({
         configFile,
@@ -158,21 +147,17 @@ function addDeviceCommand(host: Command, open: OpenSession): void {
     });
 }
 
-function addRemove(host: Command, open: OpenSession): void {
+function addRemove(host: Command, session: Session): void {
   host
     .command('remove')
     .description('Permanently remove a host that is down')
     .argument('<host>', 'name of the host')
     .option('--force', 'remove it even if it may hold the last replica of some data')
-    .addHelpText(
-      'after',
-      note(
-        'Its replicas and quorum votes move to other hosts. This installation is never accepted again, but a reinstalled machine can join under the same name.',
-      ),
+    .note(
+      'Its replicas and quorum votes move to other hosts. This installation is never accepted again, but a reinstalled machine can join under the same name.',
     )
-    .addHelpText('after', examples('holdfast host remove h3'))
-    .action(async (name, { force = false }, command) => {
-      const session = open(command);
+    .examples('holdfast host remove h3')
+    .action(async (name, { force = false }) => {
       await session.call('DELETE /v1/hosts/:host', { host: name, query: { force } });
       session.print({ removed: name }, () => `Removed host ${name} from the cluster.\n`);
     });

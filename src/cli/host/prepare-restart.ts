@@ -4,14 +4,14 @@ import { type Command, InvalidArgumentError, Option } from '@commander-js/extra-
 import { limits } from '../../model/limits.ts';
 import { formatDuration, parseDuration } from '../../model/quantities.ts';
 import type { RestartPreparationReply } from '../../schema/cluster/restart.ts';
-import type { OpenSession } from '../shell/command.ts';
 import { findContext } from '../shell/context.ts';
 import { AlreadyReported, UsageError } from '../shell/failure.ts';
-import { examples, note } from '../shell/help.ts';
 import type { Io } from '../shell/io.ts';
+import type { Session } from '../shell/session.ts';
 import { columns } from '../shell/tables.ts';
+import { counted } from '../shell/texts.ts';
 
-export function addPrepareRestart(host: Command, open: OpenSession): void {
+export function addPrepareRestart(host: Command, session: Session): void {
   host
     .command('prepare-restart')
     .description("Let this host's guests keep running during a restart of its daemon")
@@ -20,15 +20,11 @@ export function addPrepareRestart(host: Command, open: OpenSession): void {
         .argParser(restartDuration)
         .default(limits.defaultRestartMs, formatDuration(limits.defaultRestartMs)),
     )
-    .addHelpText(
-      'after',
-      note(
-        'The guests get a longer lease, which ends by itself. If the host fails meanwhile, its VMs are restarted only when that lease has ended. The exit status is 1 if some VM did not get it.',
-      ),
+    .note(
+      'The guests get a longer lease, which ends by itself. If the host fails meanwhile, its VMs are restarted only when that lease has ended. The exit status is 1 if some VM did not get it.',
     )
-    .addHelpText('after', examples('holdfast host prepare-restart && systemctl restart holdfast'))
-    .action(async (options, command) => {
-      const session = open(command);
+    .examples('holdfast host prepare-restart && systemctl restart holdfast')
+    .action(async (options) => {
       const client = await session.hostClient('host prepare-restart');
       const { sockets } = await findContext(session.options, session.io.env);
       if (sockets.length > 1) {
@@ -56,7 +52,7 @@ function restartDuration(text: string): number {
 function preparationText(io: Io, { host, forMs, leaseMs, vms }: RestartPreparationReply): string {
   if (vms.length === 0) return `${host} runs no VMs. Its daemon can be restarted.\n`;
   const failed = vms.flatMap(({ name, problem }) => (problem === null ? [] : [[name, problem]]));
-  const all = vms.length === 1 ? '1 VM' : `${vms.length} VMs`;
+  const all = counted(vms.length, 'VM');
   const count = failed.length === 0 ? all : `${vms.length - failed.length} of ${all}`;
   const summary =
     `${count} on ${host} can run without the daemon for the next ${formatDuration(forMs)}.\n` +

@@ -9,9 +9,7 @@ import { diskBuses } from '../../model/vm/disk-settings.ts';
 import { vmRequestProblem } from '../../schema/vm/vm-request-check.ts';
 import type { ImportPlan, VmSource } from '../images/import.ts';
 import { plainName } from '../shell/arguments.ts';
-import type { OpenSession } from '../shell/command.ts';
 import { FileError, UsageError } from '../shell/failure.ts';
-import { examples } from '../shell/help.ts';
 import { vmName } from '../shell/names.ts';
 import { interruption } from '../shell/process/signals.ts';
 import type { Session } from '../shell/session.ts';
@@ -37,7 +35,7 @@ Mappings of disks (FROM is a disk such as vda or scsi0, a storage, or a folder):
 
 type Pair = readonly [from: string, to: string];
 
-export function addImport(vm: Command, open: OpenSession): void {
+export function addImport(vm: Command, session: Session): void {
   vm.command('import')
     .description('Create a VM from libvirt, Proxmox, OVF or OVA, powered off')
     .argument('<file>', 'domain XML, Proxmox VM configuration, OVF or OVA; - for standard input')
@@ -70,19 +68,15 @@ export function addImport(vm: Command, open: OpenSession): void {
     .option('--allow-degraded', 'if hosts are down, create it with fewer replicas and voters')
     .option('--dry-run', 'check the disks and print the VM file, without creating anything')
     .addHelpText('after', syntax)
-    .addHelpText(
-      'after',
-      examples(
-        '# From libvirt',
-        'holdfast vm import web.xml --map-network default=br0',
-        '# From Proxmox, leaving the disks in its Ceph pool',
-        'holdfast vm import 100.conf --map-network vmbr0=br0 --map-disk rbd=ceph:fast',
-        '# From VMware or VirtualBox',
-        'holdfast vm import appliance.ova --map-network br0 --dry-run',
-      ),
+    .examples(
+      '# From libvirt',
+      'holdfast vm import web.xml --map-network default=br0',
+      '# From Proxmox, leaving the disks in its Ceph pool',
+      'holdfast vm import 100.conf --map-network vmbr0=br0 --map-disk rbd=ceph:fast',
+      '# From VMware or VirtualBox',
+      'holdfast vm import appliance.ova --map-network br0 --dry-run',
     )
-    .action(async (file, options, command) => {
-      const session = open(command);
+    .action(async (file, options) => {
       const { name, adopt, diskBus, storage, policy, cpuModel, allowDegraded, dryRun } = options;
       const mappings = {
         networks: mappingOf(options.mapNetwork),

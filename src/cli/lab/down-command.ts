@@ -2,11 +2,10 @@
 
 import type { Command } from '@commander-js/extra-typings';
 import { isCreatorRunning, type LabRecord, labs, remove } from '../../lab/labs.ts';
-import type { OpenSession } from '../shell/command.ts';
 import { UsageError } from '../shell/failure.ts';
-import { examples } from '../shell/help.ts';
+import type { Session } from '../shell/session.ts';
 
-export function addDown(lab: Command, open: OpenSession): void {
+export function addDown(lab: Command, session: Session): void {
   lab
     .command('down')
     .description('Stop and remove a lab')
@@ -14,9 +13,8 @@ export function addDown(lab: Command, open: OpenSession): void {
       '[lab]',
       'Lab ID from `lab status` (default: all labs except those still starting or running a scenario)',
     )
-    .addHelpText('after', examples('holdfast lab down', 'holdfast lab down Xk3f9a'))
-    .action(async (id, _options, command) => {
-      const session = open(command);
+    .examples('holdfast lab down', 'holdfast lab down Xk3f9a')
+    .action(async (id) => {
       const removed = chosen(id);
       for (const one of removed) await remove(one);
       session.print(

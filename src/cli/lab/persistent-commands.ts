@@ -7,15 +7,14 @@ import { inHost } from '../../lab/infra/namespaces.ts';
 import { isCreatorRunning, type LabRecord, labs, registerLab, remove } from '../../lab/labs.ts';
 import { bringUp, contextOf, socketOf } from '../../lab/persistent-lab.ts';
 import { holdfast } from '../../lab/program.ts';
-import type { OpenSession } from '../shell/command.ts';
 import { AlreadyReported, UsageError } from '../shell/failure.ts';
-import { examples } from '../shell/help.ts';
 import { startReaper } from '../shell/process/reaper.ts';
 import { interruption } from '../shell/process/signals.ts';
+import type { Session } from '../shell/session.ts';
 import { millisecondsUpTo } from '../values/quantity-arguments.ts';
 import { readLabScenario } from './lab-scenario.ts';
 
-export function addUp(command: Command, open: OpenSession): void {
+export function addUp(command: Command, session: Session): void {
   command
     .command('up')
     .description("Start a scenario's cluster and VMs and leave them running")
@@ -26,9 +25,8 @@ export function addUp(command: Command, open: OpenSession): void {
       millisecondsUpTo(3_600_000),
     )
     .option('--ui', 'Turn remote access on, and relay a loopback port to each host')
-    .addHelpText('after', examples('holdfast lab up scenarios/3-failover-a-host-dies.yaml'))
-    .action(async (file, options, called) => {
-      const session = open(called);
+    .examples('holdfast lab up scenarios/3-failover-a-host-dies.yaml')
+    .action(async (file, options) => {
       const { io } = session;
       const scenario = await readLabScenario(io, file);
       const hosts = scenario.cluster.hosts.map(({ name }) => name);
@@ -84,13 +82,12 @@ function explainUi(lab: LabRecord, urls: Readonly<Record<string, string>>): stri
   return `The hosts serve the web UI at:\n${lines.join('')}${login}`;
 }
 
-export function addStatus(command: Command, open: OpenSession): void {
+export function addStatus(command: Command, session: Session): void {
   command
     .command('status')
     .description('List the labs on this machine, with their hosts and VMs')
-    .addHelpText('after', examples('holdfast lab status'))
-    .action(async (_options, called) => {
-      const session = open(called);
+    .examples('holdfast lab status')
+    .action(async () => {
       const found = await Promise.all(
         labs().map(async (lab) => ({ ...lab, ...(await look(lab)) })),
       );
@@ -137,13 +134,10 @@ export function addExec(command: Command): void {
     .argument('<host>', 'Host name, such as h1')
     .argument('<command...>', "Command, after `--`; `holdfast` connects to this host's daemon")
     .option('--lab <lab>', 'Lab ID; needed if several labs are running')
-    .addHelpText(
-      'after',
-      examples(
-        'holdfast lab exec h1 -- holdfast vm list',
-        '# Disconnect h1 from the storage network',
-        'holdfast lab exec h1 -- ip link set storage0 down',
-      ),
+    .examples(
+      'holdfast lab exec h1 -- holdfast vm list',
+      '# Disconnect h1 from the storage network',
+      'holdfast lab exec h1 -- ip link set storage0 down',
     )
     .action((host, words, options) => {
       const lab = theOne(options.lab);

@@ -6,20 +6,19 @@ import { registerLab, remove } from '../../lab/labs.ts';
 import { holdfast } from '../../lab/program.ts';
 import { type LabRun, runLab } from '../../lab/run.ts';
 import type { Scenario } from '../../scenario/scenario.ts';
-import type { OpenSession } from '../shell/command.ts';
 import { AlreadyReported } from '../shell/failure.ts';
 import { recordText } from '../shell/formats.ts';
-import { examples } from '../shell/help.ts';
 import type { Io } from '../shell/io.ts';
 import { startReaper } from '../shell/process/reaper.ts';
 import { interruption } from '../shell/process/signals.ts';
+import type { Session } from '../shell/session.ts';
 import { resultLines } from '../sim/run-command.ts';
 import { noTrace, noTraceAlias, wantsTrace } from '../sim/trace-option.ts';
 import { millisecondsUpTo } from '../values/quantity-arguments.ts';
 import { readLabScenario } from './lab-scenario.ts';
 import { saveLogs } from './logs.ts';
 
-export function addRun(lab: Command, open: OpenSession): void {
+export function addRun(lab: Command, session: Session): void {
   lab
     .command('run')
     .description('Run a scenario on real daemons and guests on this machine')
@@ -38,12 +37,8 @@ export function addRun(lab: Command, open: OpenSession): void {
     )
     .addOption(new Option('--ends-well').hideHelp())
     .option('--logs <dir>', 'Copy host and guest logs to this directory before the lab is removed')
-    .addHelpText(
-      'after',
-      examples('holdfast lab run scenarios/3-failover-a-host-dies.yaml --logs lab-logs'),
-    )
-    .action(async (file, options, command) => {
-      const session = open(command);
+    .examples('holdfast lab run scenarios/3-failover-a-host-dies.yaml --logs lab-logs')
+    .action(async (file, options) => {
       const json = session.json || options.json === true;
       const { io } = session;
       const scenario = await readLabScenario(io, file);

@@ -4,6 +4,7 @@
 import type { MaintenanceReply } from '../../schema/cluster/maintenance.ts';
 import type { Session } from '../shell/session.ts';
 import { eraseToEnd, lineStart } from '../shell/terminal.ts';
+import { counted } from '../shell/texts.ts';
 
 export const pollMs = 250;
 
@@ -24,10 +25,6 @@ export function progressLine({ io, json }: Session): ProgressLine {
       if (io.errIsTerminal && shown !== '') io.err(lineStart + eraseToEnd);
     },
   };
-}
-
-export function counted(count: number, noun: string): string {
-  return `${count} ${noun}${count === 1 ? '' : 's'}`;
 }
 
 /** Such as `3 VMs left, web to h2 (40%)`. A log gets no percentages, which would fill it. */

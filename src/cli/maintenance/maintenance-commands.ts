@@ -4,34 +4,32 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { Command } from '@commander-js/extra-typings';
 import type { ApiClient } from '../../api/client/client.ts';
 import type { MaintenanceReply, StopVerdictReply } from '../../schema/cluster/maintenance.ts';
-import type { OpenSession } from '../shell/command.ts';
 import { AlreadyReported, UsageError } from '../shell/failure.ts';
-import { examples, note } from '../shell/help.ts';
 import type { Io } from '../shell/io.ts';
 import type { Session } from '../shell/session.ts';
 import { columns } from '../shell/tables.ts';
+import { counted } from '../shell/texts.ts';
 import { showView, watchOption } from '../shell/watch.ts';
 import { durationUpTo } from '../values/quantity-arguments.ts';
-import { counted, pollMs, progressLine, remainingText } from './drain-progress.ts';
+import { pollMs, progressLine, remainingText } from './drain-progress.ts';
 
 const maxWaitMs = 7 * 24 * 3_600_000;
 /** Both questions make the daemon go through all objects. */
 const slowPollMs = 1000;
 
-export function addMaintenance(host: Command, open: OpenSession): void {
+export function addMaintenance(host: Command, session: Session): void {
   const maintenance = host
     .command('maintenance')
     .description('Empty a host for maintenance, and bring its VMs back')
-    .addHelpText('after', examples('holdfast host maintenance on h1'));
-  addOn(maintenance, open);
+    .examples('holdfast host maintenance on h1');
+  addOn(maintenance, session);
 
   maintenance
     .command('off')
     .description('End the maintenance of a host; its VMs return in the background')
     .argument('<host>', 'name of the host')
-    .addHelpText('after', examples('holdfast host maintenance off h1'))
-    .action(async (name, _options, command) => {
-      const session = open(command);
+    .examples('holdfast host maintenance off h1')
+    .action(async (name) => {
       const status = await session.call('PUT /v1/hosts/:host/maintenance', {
         host: name,
         body: { on: false },
@@ -43,20 +41,19 @@ export function addMaintenance(host: Command, open: OpenSession): void {
     .command('status')
     .description('Show what has yet to leave a host, and which VMs will return')
     .argument('<host>', 'name of the host')
-    .addHelpText('after', examples('holdfast host maintenance status h1'))
+    .examples('holdfast host maintenance status h1')
     .addOption(watchOption())
-    .action(async (name, { watch }, command) => {
-      const session = open(command);
+    .action(async (name, { watch }) => {
       await showView(session, {
         watch,
         load: (client) => client.call('GET /v1/hosts/:host/maintenance', { host: name }),
         text: (status) => statusText(session.io, status),
       });
     });
-  addOkToStop(host, open);
+  addOkToStop(host, session);
 }
 
-function addOn(maintenance: Command, open: OpenSession): void {
+function addOn(maintenance: Command, session: Session): void {
   maintenance
     .command('on')
     .description('Migrate all VMs off a host, and keep VMs away from it')
@@ -65,24 +62,14 @@ function addOn(maintenance: Command, open: OpenSession): void {
     .option('--force', 'begin even if objects would be inaccessible without the host')
     .option('--no-wait', 'return at once, and empty the host in the background')
     .option('--timeout <duration>', 'stop waiting after this long', durationUpTo(maxWaitMs))
-    .addHelpText(
-      'after',
-      note(
-        'The command waits until the host is empty. If VMs cannot move or the time is up, it names what is left and exits with status 1. The host stays in maintenance even then, and after Ctrl-C and reboots.',
-      ),
+    .note(
+      'The command waits until the host is empty. If VMs cannot move or the time is up, it names what is left and exits with status 1. The host stays in maintenance even then, and after Ctrl-C and reboots.',
     )
-    .addHelpText(
-      'after',
-      examples(
-        'holdfast host maintenance on h1',
-        'holdfast host maintenance on h1 --evacuate-data',
-      ),
-    )
-    .action(async (name, { evacuateData, force = false, wait, timeout }, command) => {
+    .examples('holdfast host maintenance on h1', 'holdfast host maintenance on h1 --evacuate-data')
+    .action(async (name, { evacuateData, force = false, wait, timeout }) => {
       if (!wait && timeout !== undefined) {
         throw new UsageError('--timeout and --no-wait exclude each other.');
       }
-      const session = open(command);
       const client = await session.client();
       const request = { on: true, force, ...(evacuateData ? { evacuateData } : {}) };
       const begun = await client.call('PUT /v1/hosts/:host/maintenance', {
@@ -152,27 +139,20 @@ function statusText(io: Io, status: MaintenanceReply): string {
   return `${summary}\n${columns(io, ['VM', 'STATE', 'DETAIL'], rows)}${hint}`;
 }
 
-function addOkToStop(host: Command, open: OpenSession): void {
+function addOkToStop(host: Command, session: Session): void {
   host
     .command('ok-to-stop')
     .description('Check that all data stays accessible if these hosts stop')
     .argument('<hosts...>', 'hosts that would stop together')
     .option('--wait <duration>', 'wait up to this long for a yes', durationUpTo(maxWaitMs))
-    .addHelpText(
-      'after',
-      note(
-        'The exit status is 0 for yes and 1 for no. Hosts that are down, resyncing, shutting down or in maintenance count as absent. VMs that run on the hosts do not affect the answer.',
-      ),
+    .note(
+      'The exit status is 0 for yes and 1 for no. Hosts that are down, resyncing, shutting down or in maintenance count as absent. VMs that run on the hosts do not affect the answer.',
     )
-    .addHelpText(
-      'after',
-      examples(
-        'holdfast host ok-to-stop h1 && ssh h1 reboot',
-        'holdfast host ok-to-stop h2 --wait 10m',
-      ),
+    .examples(
+      'holdfast host ok-to-stop h1 && ssh h1 reboot',
+      'holdfast host ok-to-stop h2 --wait 10m',
     )
-    .action(async (hosts, { wait = 0 }, command) => {
-      const session = open(command);
+    .action(async (hosts, { wait = 0 }) => {
       const client = await session.client();
       const deadlineMs = performance.now() + wait;
       const line = progressLine(session);

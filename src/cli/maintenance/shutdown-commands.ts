@@ -8,32 +8,27 @@ import {
   type HostShutdownReply,
   shutdownTimeoutRange,
 } from '../../schema/cluster/maintenance.ts';
-import type { OpenSession } from '../shell/command.ts';
 import { confirm, isInteractive } from '../shell/confirm.ts';
 import { findContext } from '../shell/context.ts';
 import { AlreadyReported, Interrupted, UsageError } from '../shell/failure.ts';
-import { examples, note } from '../shell/help.ts';
 import type { Io } from '../shell/io.ts';
 import type { Session } from '../shell/session.ts';
 import { columns } from '../shell/tables.ts';
+import { counted } from '../shell/texts.ts';
 import { durationUpTo } from '../values/quantity-arguments.ts';
-import { counted, pollMs, progressLine, remainingText } from './drain-progress.ts';
+import { pollMs, progressLine, remainingText } from './drain-progress.ts';
 
-export function addHostShutdown(host: Command, open: OpenSession): void {
+export function addHostShutdown(host: Command, session: Session): void {
   host
     .command('shutdown')
     .description('Empty this host before it is powered off; systemd runs this at shutdown')
     .addOption(timeoutOption('how long the guests may take to migrate (default: 5m)'))
     .option('--cancel', 'let the host take VMs again without a reboot')
-    .addHelpText(
-      'after',
-      note(
-        'Guests that cannot migrate are shut down, and stay protected. The host takes no VMs until its daemon starts again. The command does not power it off.',
-      ),
+    .note(
+      'Guests that cannot migrate are shut down, and stay protected. The host takes no VMs until its daemon starts again. The command does not power it off.',
     )
-    .addHelpText('after', examples('holdfast host shutdown && poweroff'))
-    .action(async ({ timeout, cancel }, command) => {
-      const session = open(command);
+    .examples('holdfast host shutdown && poweroff')
+    .action(async ({ timeout, cancel }) => {
       const client = await session.hostClient('host shutdown');
       const { sockets } = await findContext(session.options, session.io.env);
       if (sockets.length > 1) {
@@ -55,25 +50,18 @@ export function addHostShutdown(host: Command, open: OpenSession): void {
     });
 }
 
-export function addClusterShutdown(cluster: Command, open: OpenSession): void {
+export function addClusterShutdown(cluster: Command, session: Session): void {
   cluster
     .command('shutdown')
     .description('Shut down all guests until the cluster is back, as before a power cut')
     .addOption(timeoutOption('time for all guests together; the rest are killed (default: 3m)'))
     .option('--cancel', 'start the guests again now')
     .option('-y, --yes', 'do not ask for confirmation at a terminal')
-    .addHelpText(
-      'after',
-      note(
-        'Guests stop in the reverse of their start order, and start again when the hosts have rebooted. The command does not power the hosts off. The exit status is 1 if a guest still runs.',
-      ),
+    .note(
+      'Guests stop in the reverse of their start order, and start again when the hosts have rebooted. The command does not power the hosts off. The exit status is 1 if a guest still runs.',
     )
-    .addHelpText(
-      'after',
-      examples('holdfast cluster shutdown --timeout 2m', 'holdfast cluster shutdown --cancel'),
-    )
-    .action(async ({ timeout, cancel, yes }, command) => {
-      const session = open(command);
+    .examples('holdfast cluster shutdown --timeout 2m', 'holdfast cluster shutdown --cancel')
+    .action(async ({ timeout, cancel, yes }) => {
       const { io } = session;
       const client = await session.client();
       if (cancel) {

@@ -9,9 +9,7 @@ import {
 } from '../../model/ha/migration.ts';
 import { readSize } from '../../model/quantities.ts';
 import type { MigrationReply, MigrationRequestBody } from '../../schema/vm/migration.ts';
-import type { OpenSession } from '../shell/command.ts';
 import { Interrupted } from '../shell/failure.ts';
-import { examples, note } from '../shell/help.ts';
 import { interruption } from '../shell/process/signals.ts';
 import type { Session } from '../shell/session.ts';
 import { defined } from '../shell/settings.ts';
@@ -19,7 +17,7 @@ import { showView, watchOption } from '../shell/watch.ts';
 import { migrationTable, timesText } from '../tables/migration.ts';
 import { followMigrations } from './follow-migrations.ts';
 
-export function addMigrate(vm: Command, open: OpenSession): void {
+export function addMigrate(vm: Command, session: Session): void {
   vm.command('migrate')
     .description('Move a running VM to another host without stopping it')
     .argument('<name>', 'name or id of the VM')
@@ -37,22 +35,15 @@ export function addMigrate(vm: Command, open: OpenSession): void {
         'wait',
       ]),
     )
-    .addHelpText(
-      'after',
-      note(
-        'The VMs of its `together` group move with it. Ctrl-C cancels the migration, and the guest keeps running where it is.',
-      ),
+    .note(
+      'The VMs of its `together` group move with it. Ctrl-C cancels the migration, and the guest keeps running where it is.',
     )
-    .addHelpText(
-      'after',
-      examples(
-        'holdfast vm migrate web',
-        'holdfast vm migrate web --to h2 --bandwidth 100MiB',
-        'holdfast vm migrate web --cancel',
-      ),
+    .examples(
+      'holdfast vm migrate web',
+      'holdfast vm migrate web --to h2 --bandwidth 100MiB',
+      'holdfast vm migrate web --cancel',
     )
-    .action(async (name, options, command) => {
-      const session = open(command);
+    .action(async (name, options) => {
       const client = await session.client();
       if (options.cancel === true) {
         await client.call('POST /v1/vms/:vm/migrate/cancel', { vm: name });
@@ -77,9 +68,8 @@ export function addMigrate(vm: Command, open: OpenSession): void {
   vm.command('migrations')
     .description('List the queued, running and recent migrations')
     .addOption(watchOption())
-    .addHelpText('after', examples('holdfast vm migrations', 'holdfast vm migrations --watch'))
-    .action(async ({ watch }, command) => {
-      const session = open(command);
+    .examples('holdfast vm migrations', 'holdfast vm migrations --watch')
+    .action(async ({ watch }) => {
       await showView(session, {
         watch,
         load: (client) => client.call('GET /v1/migrations'),

@@ -3,21 +3,19 @@
 import type { Command } from '@commander-js/extra-typings';
 import { roundSize } from '../../model/quantities.ts';
 import type { VmStatsReply } from '../../schema/monitoring/stats.ts';
-import type { OpenSession } from '../shell/command.ts';
-import { examples, note } from '../shell/help.ts';
+import type { Session } from '../shell/session.ts';
 import { guestMemoryText } from '../tables/machine.ts';
 
 const shownSamples = 12;
 const heads = ['TIME (UTC)', 'CPU', 'DISK READ', 'DISK WRITE', 'NET IN', 'NET OUT'];
 
-export function addVmStats(vm: Command, open: OpenSession): void {
+export function addVmStats(vm: Command, session: Session): void {
   vm.command('stats')
     .description('Show the recent CPU, disk and network load of a VM')
     .argument('<name>', 'name or id of the VM')
-    .addHelpText('after', note('The table has the last 2 minutes; JSON and YAML have the last 15.'))
-    .addHelpText('after', examples('holdfast vm stats web'))
-    .action(async (name, _options, command) => {
-      const session = open(command);
+    .note('The table has the last 2 minutes; JSON and YAML have the last 15.')
+    .examples('holdfast vm stats web')
+    .action(async (name) => {
       const stats = await session.call('GET /v1/vms/:vm/stats', { vm: name });
       session.print(stats, () => statsText(stats));
     });

@@ -14,10 +14,8 @@ import {
   machineSources,
 } from '../../daemon/support/host-sources.ts';
 import { searchHost } from '../setup/doctor-subject.ts';
-import type { OpenSession } from '../shell/command.ts';
 import { findContext } from '../shell/context.ts';
 import { UsageError } from '../shell/failure.ts';
-import { examples, note } from '../shell/help.ts';
 import type { Session } from '../shell/session.ts';
 
 /** Not the metadata of VMs, in which other services may keep anything. */
@@ -33,7 +31,7 @@ const questions: Record<string, (client: ApiClient) => Promise<unknown>> = {
   events: (client) => client.call('GET /v1/history', { query: { order: 'desc', limit: 1000 } }),
 };
 
-export function supportBundleCommand(open: OpenSession) {
+export function supportBundleCommand(session: Session) {
   return new Command('support-bundle')
     .description("Collect this host's logs and state into an archive, without secrets")
     .argument('[file]', 'the archive to create (default: holdfast-support-HOST-TIME.tar.gz)')
@@ -44,15 +42,11 @@ export function supportBundleCommand(open: OpenSession) {
       ),
     )
     .option('--log <file>', "the daemon's output, if it was redirected to a file")
-    .addHelpText(
-      'after',
-      note(
-        'This also works while the daemon is down. Keys, tokens, password hashes, cloud-init data, webhook URLs, guest consoles and disk contents are left out. Names and addresses of hosts and VMs are included.',
-      ),
+    .note(
+      'This also works while the daemon is down. Keys, tokens, password hashes, cloud-init data, webhook URLs, guest consoles and disk contents are left out. Names and addresses of hosts and VMs are included.',
     )
-    .addHelpText('after', examples('holdfast support-bundle', 'holdfast support-bundle h1.tar.gz'))
-    .action(async (file, options, command) => {
-      const session = open(command);
+    .examples('holdfast support-bundle', 'holdfast support-bundle h1.tar.gz')
+    .action(async (file, options) => {
       const { host, sources } = await findSources(session, options);
       const now = new Date();
       const stamp = now.toISOString().replace(/[-:]|\.\d+/g, '');

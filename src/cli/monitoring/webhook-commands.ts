@@ -4,17 +4,16 @@ import { readFile } from 'node:fs/promises';
 import { Command, Option } from '@commander-js/extra-typings';
 import type { WebhookRemovalReply, WebhookReply } from '../../schema/monitoring/webhooks.ts';
 import { plainName } from '../shell/arguments.ts';
-import type { OpenSession } from '../shell/command.ts';
 import { AlreadyReported, UsageError } from '../shell/failure.ts';
-import { examples, note } from '../shell/help.ts';
 import type { Io } from '../shell/io.ts';
+import type { Session } from '../shell/session.ts';
 import { columns } from '../shell/tables.ts';
 import { showView, watchOption } from '../shell/watch.ts';
 
-export function webhookCommands(open: OpenSession): Command {
+export function webhookCommands(session: Session): Command {
   const webhook = new Command('webhook')
     .description('Post chosen events to a URL')
-    .addHelpText('after', examples('holdfast webhook list'));
+    .examples('holdfast webhook list');
 
   webhook
     .command('create')
@@ -26,15 +25,9 @@ export function webhookCommands(open: OpenSession): Command {
       '--events <types>',
       "event types or groups, separated by commas: host.failed, 'failover.*', '*'",
     )
-    .addHelpText('after', note('Each host posts its own events. The URL is never shown again.'))
-    .addHelpText(
-      'after',
-      examples(
-        "holdfast webhook create chat --url-file chat.url --events 'host.failed,failover.*'",
-      ),
-    )
-    .action(async (name, options, command) => {
-      const session = open(command);
+    .note('Each host posts its own events. The URL is never shown again.')
+    .examples("holdfast webhook create chat --url-file chat.url --events 'host.failed,failover.*'")
+    .action(async (name, options) => {
       const url = options.url ?? (await readUrl(options.urlFile));
       const events = options.events.split(',').map((one) => one.trim());
       const created = await session.call('POST /v1/webhooks', { body: { name, url, events } });
@@ -45,10 +38,9 @@ export function webhookCommands(open: OpenSession): Command {
   webhook
     .command('list')
     .description('List the webhooks, with the deliveries of the answering host')
-    .addHelpText('after', examples('holdfast webhook list'))
+    .examples('holdfast webhook list')
     .addOption(watchOption())
-    .action(async ({ watch }, command) => {
-      const session = open(command);
+    .action(async ({ watch }) => {
       const text = (webhooks: readonly WebhookReply[]) => webhookTable(session.io, webhooks);
       await showView(session, { watch, load: (client) => client.call('GET /v1/webhooks'), text });
     });
@@ -57,9 +49,8 @@ export function webhookCommands(open: OpenSession): Command {
     .command('test')
     .description('Post a test message to a webhook')
     .argument('<name>', 'name of the webhook')
-    .addHelpText('after', examples('holdfast webhook test chat'))
-    .action(async (name, _options, command) => {
-      const session = open(command);
+    .examples('holdfast webhook test chat')
+    .action(async (name) => {
       const result = await session.during(
         'posting',
         (await session.client()).call('POST /v1/webhooks/:webhook/test', { webhook: name }),
@@ -76,9 +67,8 @@ export function webhookCommands(open: OpenSession): Command {
     .command('remove')
     .description('Remove a webhook')
     .argument('<name>', 'name of the webhook')
-    .addHelpText('after', examples('holdfast webhook remove chat'))
-    .action(async (name, _options, command) => {
-      const session = open(command);
+    .examples('holdfast webhook remove chat')
+    .action(async (name) => {
       const removal = await session.call('DELETE /v1/webhooks/:webhook', { webhook: name });
       const text = `Removed webhook ${name}.\n${pendingText(session.io, removal)}`;
       session.print({ removed: name, ...removal }, () => text);

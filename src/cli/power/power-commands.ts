@@ -4,23 +4,20 @@ import type { Command } from '@commander-js/extra-typings';
 import { ApiError } from '../../api/client/client.ts';
 import { printable } from '../../model/text/printable.ts';
 import type { VmReply } from '../../schema/vm/vm.ts';
-import type { OpenSession } from '../shell/command.ts';
 import { AlreadyReported, printVmFailure } from '../shell/failure.ts';
-import { examples, note } from '../shell/help.ts';
 import type { Session } from '../shell/session.ts';
 import { assertUnused } from '../vm/existing-disks.ts';
 
 /** A guest may take minutes to shut down, so stops overlap. */
 const concurrentStops = 32;
 
-export function addPowerCommands(vm: Command, open: OpenSession): void {
+export function addPowerCommands(vm: Command, session: Session): void {
   vm.command('start')
     .description('Start VMs and wait until they run')
     .argument('<name...>', 'names or ids of the VMs, which start in this order')
     .option('--on <host>', 'host to start them on (default: chosen automatically)')
-    .addHelpText('after', examples('holdfast vm start db web', 'holdfast vm start web --on h2'))
-    .action(async (names, { on }, command) => {
-      const session = open(command);
+    .examples('holdfast vm start db web', 'holdfast vm start web --on h2')
+    .action(async (names, { on }) => {
       const client = await session.client();
       await forEachVm(session, names, {
         doing: 'starting',
@@ -48,15 +45,11 @@ export function addPowerCommands(vm: Command, open: OpenSession): void {
       '--force',
       'kill the guest at once, like a power cut; discard the memory of a suspended VM',
     )
-    .addHelpText(
-      'after',
-      note(
-        'This presses the ACPI power button, and kills the guest if it still runs after 90 s (timings.powerOffGrace).',
-      ),
+    .note(
+      'This presses the ACPI power button, and kills the guest if it still runs after 90 s (timings.powerOffGrace).',
     )
-    .addHelpText('after', examples('holdfast vm stop web', 'holdfast vm stop web db --force'))
-    .action(async (names, { force }, command) => {
-      const session = open(command);
+    .examples('holdfast vm stop web', 'holdfast vm stop web db --force')
+    .action(async (names, { force }) => {
       const client = await session.client();
       await forEachVm(session, names, {
         doing: 'stopping',

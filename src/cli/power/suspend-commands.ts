@@ -2,24 +2,19 @@
 
 import type { Command } from '@commander-js/extra-typings';
 import { printable } from '../../model/text/printable.ts';
-import type { OpenSession } from '../shell/command.ts';
-import { examples, note } from '../shell/help.ts';
+import type { Session } from '../shell/session.ts';
 import { resultOf } from '../tasks/wait-for-task.ts';
 import { forEachVm } from './power-commands.ts';
 
-export function addSuspendCommands(vm: Command, open: OpenSession): void {
+export function addSuspendCommands(vm: Command, session: Session): void {
   vm.command('suspend')
     .description("Save VMs' memory in the cluster, and power them off")
     .argument('<name...>', 'names or ids of the VMs, which are suspended in this order')
-    .addHelpText(
-      'after',
-      note(
-        'A suspended VM uses no memory or CPU, and HA leaves it alone. `vm resume` or `vm start` lets it continue on any host; `vm stop --force` discards the saved memory. If the suspend fails, the guest keeps running.',
-      ),
+    .note(
+      'A suspended VM uses no memory or CPU, and HA leaves it alone. `vm resume` or `vm start` lets it continue on any host; `vm stop --force` discards the saved memory. If the suspend fails, the guest keeps running.',
     )
-    .addHelpText('after', examples('holdfast vm suspend web'))
-    .action(async (names, _options, command) => {
-      const session = open(command);
+    .examples('holdfast vm suspend web')
+    .action(async (names) => {
       const client = await session.client();
       await forEachVm(session, names, {
         doing: 'suspending',
@@ -39,9 +34,8 @@ export function addSuspendCommands(vm: Command, open: OpenSession): void {
     .description('Let suspended VMs continue from their saved memory')
     .argument('<name...>', 'names or ids of the VMs, which resume in this order')
     .option('--on <host>', 'host to resume them on (default: chosen automatically)')
-    .addHelpText('after', examples('holdfast vm resume web', 'holdfast vm resume web --on h2'))
-    .action(async (names, { on }, command) => {
-      const session = open(command);
+    .examples('holdfast vm resume web', 'holdfast vm resume web --on h2')
+    .action(async (names, { on }) => {
       const client = await session.client();
       await forEachVm(session, names, {
         doing: 'resuming',

@@ -2,28 +2,26 @@
 
 import { Command } from '@commander-js/extra-typings';
 import type { Finding } from '../../daemon/doctor/finding.ts';
-import type { OpenSession } from '../shell/command.ts';
 import { AlreadyReported } from '../shell/failure.ts';
-import { examples, note } from '../shell/help.ts';
 import type { Io } from '../shell/io.ts';
+import { createSession, type Session } from '../shell/session.ts';
+import { counted } from '../shell/texts.ts';
 import { findSubject } from './doctor-subject.ts';
 
-export function doctorCommand(open: OpenSession) {
+export function doctorCommand(given: Session) {
   return new Command('doctor')
     .description('Check that this machine is fit to be a host')
     .option('--dir <dir>', "the host's directory, existing or planned (default: /var/lib/holdfast)")
     .option('--config <file>', "the host's configuration file, instead of --dir")
     .option('--json', 'the same as --output json')
-    .addHelpText(
-      'after',
-      note(
-        'This checks the daemon, KVM, QEMU, firmware, swtpm, bridges, file systems, fsync latency, ports, and the round trips and MTU to the other hosts. It changes nothing, and also works before `cluster init` and while the daemon is down. The exit status is 1 if a check has failed, and 0 if there are only warnings.',
-      ),
+    .note(
+      'This checks the daemon, KVM, QEMU, firmware, swtpm, bridges, file systems, fsync latency, ports, and the round trips and MTU to the other hosts. It changes nothing, and also works before `cluster init` and while the daemon is down. The exit status is 1 if a check has failed, and 0 if there are only warnings.',
     )
-    .addHelpText('after', examples('holdfast doctor', 'holdfast doctor --json'))
-    .action(async (options, command) => {
-      const globals = { ...command.optsWithGlobals(), ...(options.json ? { output: 'json' } : {}) };
-      const session = open({ optsWithGlobals: () => globals });
+    .examples('holdfast doctor', 'holdfast doctor --json')
+    .action(async (options) => {
+      const session = options.json
+        ? createSession(given.io, () => ({ ...given.options, output: 'json' }))
+        : given;
       const search = findSubject(session, options);
       const { subject, findings: checks } = await session.during('checking the daemon', search);
       // Imported here, because loading QEMU's driver takes time.
@@ -53,6 +51,6 @@ function findingsText(io: Io, findings: readonly Finding[]): string {
   const total =
     failed + warnings === 0
       ? 'No problems found.'
-      : `${failed} failed, ${warnings} ${warnings === 1 ? 'warning' : 'warnings'}.`;
+      : `${failed} failed, ${counted(warnings, 'warning')}.`;
   return `${lines.join('\n')}\n\n${total}\n`;
 }

@@ -2,9 +2,8 @@
 
 import type { Command } from '@commander-js/extra-typings';
 import { plainName } from '../shell/arguments.ts';
-import type { OpenSession } from '../shell/command.ts';
-import { examples, note } from '../shell/help.ts';
 import { hostName } from '../shell/names.ts';
+import type { Session } from '../shell/session.ts';
 import { defaultHostName, firstHostAddresses, freeDefaultDir } from './defaults.ts';
 import {
   assertCanListen,
@@ -14,7 +13,7 @@ import {
   newHostOptions,
 } from './new-host.ts';
 
-export function addInit(cluster: Command, open: OpenSession): void {
+export function addInit(cluster: Command, session: Session): void {
   cluster
     .command('init')
     .description('Create a cluster with this machine as its first host')
@@ -25,21 +24,14 @@ export function addInit(cluster: Command, open: OpenSession): void {
     .addOption(newHostOptions.haAddress)
     .addOption(newHostOptions.site)
     .addOption(newHostOptions.dir)
-    .addHelpText(
-      'after',
-      note(
-        'This writes the configuration and certificates, and starts holdfast.service if systemd runs. The default address is that of the interface with the default route.',
-      ),
+    .note(
+      'This writes the configuration and certificates, and starts holdfast.service if systemd runs. The default address is that of the interface with the default route.',
     )
-    .addHelpText(
-      'after',
-      examples(
-        'holdfast cluster init',
-        'holdfast cluster init --storage-address 10.0.0.1 --ha-address 10.0.1.1',
-      ),
+    .examples(
+      'holdfast cluster init',
+      'holdfast cluster init --storage-address 10.0.0.1 --ha-address 10.0.1.1',
     )
-    .action(async (options, command) => {
-      const session = open(command);
+    .action(async (options) => {
       const { site } = options;
       const name = options.host ?? defaultHostName('--host');
       const dir = options.dir ?? (await freeDefaultDir());

@@ -4,34 +4,29 @@ import { type Command, Option } from '@commander-js/extra-typings';
 import { configFileIn, defaultHostDir, findHost } from '../../daemon/setup/default-host.ts';
 import { systemdRuns } from '../../daemon/setup/service.ts';
 import { HoldfastError, isError } from '../../model/errors.ts';
-import type { OpenSession } from '../shell/command.ts';
 import { UsageError } from '../shell/failure.ts';
-import { examples, note } from '../shell/help.ts';
 import { readInput } from '../shell/input.ts';
 import { hostName } from '../shell/names.ts';
+import type { Session } from '../shell/session.ts';
 import { defaultHostName, freeDefaultDir, joiningAddresses } from './defaults.ts';
 import { finishNewHost, guestSettings, machineNetwork, newHostOptions } from './new-host.ts';
 import { startedText, startHost } from './start-host.ts';
 
-export function addJoining(host: Command, open: OpenSession): void {
-  addToken(host, open);
-  addJoin(host, open);
-  addInstallService(host, open);
+export function addJoining(host: Command, session: Session): void {
+  addToken(host, session);
+  addJoin(host, session);
+  addInstallService(host, session);
 }
 
-function addToken(host: Command, open: OpenSession): void {
+function addToken(host: Command, session: Session): void {
   host
     .command('token')
     .description('Create a token with which one host can join within an hour')
-    .addHelpText(
-      'after',
-      note(
-        'At a terminal this prints the whole join command, and otherwise only the token. Only a host with the key of the cluster CA (ca.key) can do this; by default the first three hosts have it.',
-      ),
+    .note(
+      'At a terminal this prints the whole join command, and otherwise only the token. Only a host with the key of the cluster CA (ca.key) can do this; by default the first three hosts have it.',
     )
-    .addHelpText('after', examples('holdfast host token', 'holdfast host token > join.token'))
-    .action(async (_options, command) => {
-      const session = open(command);
+    .examples('holdfast host token', 'holdfast host token > join.token')
+    .action(async () => {
       const token = await (await session.client()).createToken();
       session.print({ token }, () =>
         session.io.outIsTerminal === true
@@ -41,7 +36,7 @@ function addToken(host: Command, open: OpenSession): void {
     });
 }
 
-function addJoin(host: Command, open: OpenSession): void {
+function addJoin(host: Command, session: Session): void {
   host
     .command('join')
     .description('Join this machine to an existing cluster')
@@ -61,21 +56,14 @@ function addJoin(host: Command, open: OpenSession): void {
         .default('full' as const),
     )
     .addOption(newHostOptions.dir)
-    .addHelpText(
-      'after',
-      note(
-        'The host takes the addresses from which it reaches the cluster, and starts holdfast.service if systemd runs. If the command is interrupted, run it again. A reinstalled machine can take its old name after `holdfast host remove`, while all other hosts are online.',
-      ),
+    .note(
+      'The host takes the addresses from which it reaches the cluster, and starts holdfast.service if systemd runs. If the command is interrupted, run it again. A reinstalled machine can take its old name after `holdfast host remove`, while all other hosts are online.',
     )
-    .addHelpText(
-      'after',
-      examples(
-        'holdfast host join --token-file join.token',
-        'holdfast host join --token-file join.token --name witness --kind witness',
-      ),
+    .examples(
+      'holdfast host join --token-file join.token',
+      'holdfast host join --token-file join.token --name witness --kind witness',
     )
-    .action(async (options, command) => {
-      const session = open(command);
+    .action(async (options) => {
       const { site, kind } = options;
       const token = await readToken(options.token, options.tokenFile);
       // Imported here, because the certificate library takes long to load.
@@ -123,19 +111,15 @@ function withJoinHint(error: unknown, isMachineName: boolean): unknown {
   return error;
 }
 
-function addInstallService(host: Command, open: OpenSession): void {
+function addInstallService(host: Command, session: Session): void {
   host
     .command('install-service')
     .description(`Run the host in ${defaultHostDir} as a systemd service`)
-    .addHelpText(
-      'after',
-      note(
-        'This installs holdfast.service unless systemd has it, enables and starts it, and waits for the daemon. `cluster init` and `host join` do the same unless --dir is given.',
-      ),
+    .note(
+      'This installs holdfast.service unless systemd has it, enables and starts it, and waits for the daemon. `cluster init` and `host join` do the same unless --dir is given.',
     )
-    .addHelpText('after', examples('holdfast host install-service'))
-    .action(async (_options, command) => {
-      const session = open(command);
+    .examples('holdfast host install-service')
+    .action(async () => {
       const config = configFileIn(defaultHostDir);
       if (process.geteuid?.() !== 0) {
         throw new UsageError('Only root can install the service.', 'Run the command with sudo.');

@@ -1,23 +1,29 @@
 // The parts of `--help` that all commands share: notes, examples, and the mark on required options.
 
-import { Help, type HelpConfiguration } from '@commander-js/extra-typings';
+import { Command, Help, type HelpConfiguration } from '@commander-js/extra-typings';
+
+// Commander's typed methods return its own class, so a chain of them would lose the methods of a subclass.
+declare module '@commander-js/extra-typings' {
+  interface Command<Args, Opts, GlobalOpts> {
+    /** Adds a paragraph that follows the options. */
+    note(text: string): this;
+    /** Each line is a shell command that runs `holdfast`, its indented continuation, or a `# comment` on the next one.
+     * A test parses every example against the command tree. */
+    examples(...lines: readonly string[]): this;
+  }
+}
 
 const plain = new Help();
 
-/**
- * Formats the examples of a command, for `.addHelpText('after', examples(...))`. Each line is a shell command that
- * runs `holdfast`, its indented continuation, or a `# comment` on the next one.
- * A test parses every example against the command tree.
- */
-export function examples(...lines: readonly string[]): string {
-  const count = lines.filter((line) => /^[^# ]/.test(line)).length;
-  return `\n${count === 1 ? 'Example' : 'Examples'}:\n${lines.map((line) => `  ${line}`).join('\n')}`;
-}
+Command.prototype.note = function (text) {
+  return this.addHelpText('after', `\n${plain.boxWrap(text, 80)}`);
+};
 
-/** Formats a paragraph that follows the options, for `.addHelpText('after', note(...))`. */
-export function note(text: string): string {
-  return `\n${plain.boxWrap(text, 80)}`;
-}
+Command.prototype.examples = function (...lines) {
+  const count = lines.filter((line) => /^[^# ]/.test(line)).length;
+  const title = count === 1 ? 'Example' : 'Examples';
+  return this.addHelpText('after', `\n${title}:\n${lines.map((line) => `  ${line}`).join('\n')}`);
+};
 
 const capital = (text: string): string => text.charAt(0).toUpperCase() + text.slice(1);
 

@@ -35,15 +35,21 @@ export interface Session {
   during<Value>(text: string, work: Promise<Value>): Promise<Value>;
 }
 
-export function createSession(io: Io, options: GlobalOptions): Session {
-  const { output: format = 'table' } = options;
-  const json = format !== 'table';
+/** Commands are given the session before the command line is parsed, so only their actions may read it. */
+export function createSession(io: Io, globalOptions: () => GlobalOptions): Session {
   const session: Session = {
     io,
-    format,
-    json,
-    options,
+    get options() {
+      return globalOptions();
+    },
+    get format() {
+      return session.options.output ?? 'table';
+    },
+    get json() {
+      return session.format !== 'table';
+    },
     async client() {
+      const { options } = session;
       if (options.socket !== undefined && options.context !== undefined) {
         throw new UsageError('--socket and --context exclude each other.');
       }
@@ -51,7 +57,7 @@ export function createSession(io: Io, options: GlobalOptions): Session {
       return createClient(sockets, todo === undefined ? {} : { noAnswerTodo: todo });
     },
     call: async (route, ...rest) => (await session.client()).call(route, ...rest),
-    isRemote: async () => (await findContext(options, io.env)).sockets.some(isRemote),
+    isRemote: async () => (await findContext(session.options, io.env)).sockets.some(isRemote),
     async hostClient(command) {
       if (!(await session.isRemote())) return session.client();
       throw new UsageError(
@@ -60,10 +66,10 @@ export function createSession(io: Io, options: GlobalOptions): Session {
       );
     },
     print(value, human) {
-      io.out(json ? resultText(format, value) : human(value));
+      io.out(session.json ? resultText(session.format, value) : human(value));
     },
     async during(text, work) {
-      if (json) return work;
+      if (session.json) return work;
       if (!io.errIsTerminal) {
         io.err(`${text} ...\n`);
         return work;

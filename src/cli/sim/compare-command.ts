@@ -5,14 +5,13 @@ import { crc32 } from 'node:zlib';
 import type { Command } from '@commander-js/extra-typings';
 import { inOwnTurn, settlePromises } from '../../platform/promises.ts';
 import { type ComparisonRow, compare, ways } from '../../simulator/run/compare.ts';
-import type { OpenSession } from '../shell/command.ts';
 import { recordText } from '../shell/formats.ts';
-import { examples } from '../shell/help.ts';
 import type { Io } from '../shell/io.ts';
+import type { Session } from '../shell/session.ts';
 import { columns } from '../shell/tables.ts';
 import { readScenarioFile } from './scenario-file.ts';
 
-export function addCompare(sim: Command, open: OpenSession): void {
+export function addCompare(sim: Command, session: Session): void {
   sim
     .command('compare')
     .description(
@@ -20,9 +19,8 @@ export function addCompare(sim: Command, open: OpenSession): void {
     )
     .argument('<file...>', 'Scenario files; their `strategies` key is ignored')
     .option('--json', 'Print the rows as one line of JSON')
-    .addHelpText('after', examples('holdfast sim compare scenarios/compare/both-sides-write.yaml'))
-    .action(async (files, options, command) => {
-      const session = open(command);
+    .examples('holdfast sim compare scenarios/compare/both-sides-write.yaml')
+    .action(async (files, options) => {
       const json = session.json || options.json === true;
       const scenarios = [];
       for (const file of files) scenarios.push(await readScenarioFile(session.io, file));

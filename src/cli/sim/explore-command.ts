@@ -10,10 +10,8 @@ import { stepText } from '../../scenario/step-text.ts';
 import { faultPointText } from '../../simulator/explore/fault-points.ts';
 import { planOf } from '../../simulator/explore/plan.ts';
 import { wholeNumber } from '../shell/arguments.ts';
-import type { OpenSession } from '../shell/command.ts';
 import { AlreadyReported, UsageError } from '../shell/failure.ts';
 import { recordText } from '../shell/formats.ts';
-import { examples } from '../shell/help.ts';
 import type { Session } from '../shell/session.ts';
 import { eraseToEnd, lineStart } from '../shell/terminal.ts';
 import { explorePool, type PoolResult, type Progress } from './explore-pool.ts';
@@ -24,7 +22,7 @@ const maxSeed = 2 ** 53 - 1;
 const shrinkRuns = 300;
 const progressEachMs = 10_000;
 
-export function addExplore(sim: Command, open: OpenSession): void {
+export function addExplore(sim: Command, session: Session): void {
   sim
     .command('explore')
     .description('Simulate clusters under random faults and search for invariant violations')
@@ -45,16 +43,12 @@ export function addExplore(sim: Command, open: OpenSession): void {
     )
     .option('--no-shrink', 'Do not minimise failures or save them as scenario files')
     .option('--json', 'Print the result as one line of JSON')
-    .addHelpText(
-      'after',
-      examples(
-        'holdfast sim explore --seeds 200',
-        '# Replay one seed with its trace',
-        'holdfast sim explore --seed 42',
-      ),
+    .examples(
+      'holdfast sim explore --seeds 200',
+      '# Replay one seed with its trace',
+      'holdfast sim explore --seed 42',
     )
-    .action(async (options, command) => {
-      const session = open(command);
+    .action(async (options) => {
       const json = session.json || options.json === true;
       if (options.seed !== undefined) {
         if (!(await replay(session, options.seed, json))) throw new AlreadyReported();

@@ -6,15 +6,14 @@ import { inOwnTurn, settlePromises } from '../../platform/promises.ts';
 import type { ScenarioResult } from '../../scenario/scenario.ts';
 import { runScenario, type ScenarioRun } from '../../simulator/run/run.ts';
 import { wholeNumber } from '../shell/arguments.ts';
-import type { OpenSession } from '../shell/command.ts';
 import { AlreadyReported } from '../shell/failure.ts';
 import { recordText } from '../shell/formats.ts';
-import { examples } from '../shell/help.ts';
 import type { Io } from '../shell/io.ts';
+import type { Session } from '../shell/session.ts';
 import { readScenarioFile } from './scenario-file.ts';
 import { noTrace, noTraceAlias, wantsTrace } from './trace-option.ts';
 
-export function addRun(sim: Command, open: OpenSession): void {
+export function addRun(sim: Command, session: Session): void {
   sim
     .command('run')
     .description('Run a scenario in the simulator')
@@ -27,15 +26,11 @@ export function addRun(sim: Command, open: OpenSession): void {
     .addOption(noTrace())
     .addOption(noTraceAlias())
     .option('--json', 'Print the result as one line of JSON')
-    .addHelpText(
-      'after',
-      examples(
-        'holdfast sim run scenarios/3-failover-a-host-dies.yaml',
-        'holdfast sim run scenarios/clock-drift.yaml --seed 7 --no-trace',
-      ),
+    .examples(
+      'holdfast sim run scenarios/3-failover-a-host-dies.yaml',
+      'holdfast sim run scenarios/clock-drift.yaml --seed 7 --no-trace',
     )
-    .action(async (file, options, command) => {
-      const session = open(command);
+    .action(async (file, options) => {
       const json = session.json || options.json === true;
       const { io } = session;
       const scenario = await readScenarioFile(io, file);

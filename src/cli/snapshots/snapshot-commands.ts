@@ -3,24 +3,23 @@
 import { Command } from '@commander-js/extra-typings';
 import { type ApiClient, ApiError } from '../../api/client/client.ts';
 import { maxSnapshots } from '../../model/snapshots/snapshot.ts';
-import type { OpenSession } from '../shell/command.ts';
 import { confirm, isInteractive } from '../shell/confirm.ts';
 import { Interrupted } from '../shell/failure.ts';
-import { examples, note } from '../shell/help.ts';
+import type { Session } from '../shell/session.ts';
 import { showView, watchOption } from '../shell/watch.ts';
 import { resultOf } from '../tasks/wait-for-task.ts';
 import { revertQuestion, snapshotTable } from './snapshot-text.ts';
 
-export function snapshotCommands(open: OpenSession): Command {
+export function snapshotCommands(session: Session): Command {
   const group = new Command('snapshot')
     .description('Take snapshots of VMs, and revert to them')
-    .addHelpText('after', examples('holdfast snapshot create db before-upgrade'));
-  addCreateAndList(group, open);
-  addRevertAndRemove(group, open);
+    .examples('holdfast snapshot create db before-upgrade');
+  addCreateAndList(group, session);
+  addRevertAndRemove(group, session);
   return group;
 }
 
-function addCreateAndList(group: Command, open: OpenSession): void {
+function addCreateAndList(group: Command, session: Session): void {
   group
     .command('create')
     .description('Take a snapshot of all disks of a VM, also while it runs')
@@ -28,22 +27,15 @@ function addCreateAndList(group: Command, open: OpenSession): void {
     .argument('[name]', 'name of the snapshot (default: snap1, snap2 and so on)')
     .option('--description <text>', 'a note that `snapshot list` shows')
     .option('--memory', "save the running guest's memory too, so that it continues after a revert")
-    .addHelpText(
-      'after',
-      note(
-        `A VM has at most ${maxSnapshots} snapshots. They are on the same storage as its disks, so they are no backup.`,
-      ),
+    .note(
+      `A VM has at most ${maxSnapshots} snapshots. They are on the same storage as its disks, so they are no backup.`,
     )
-    .addHelpText(
-      'after',
-      examples(
-        'holdfast snapshot create db',
-        'holdfast snapshot create db before-upgrade --description "PostgreSQL 15"',
-        'holdfast snapshot create db --memory',
-      ),
+    .examples(
+      'holdfast snapshot create db',
+      'holdfast snapshot create db before-upgrade --description "PostgreSQL 15"',
+      'holdfast snapshot create db --memory',
     )
-    .action(async (vm, name, options, command) => {
-      const session = open(command);
+    .action(async (vm, name, options) => {
       const client = await session.client();
       const begun = await client.call('POST /v1/vms/:vm/snapshots', {
         vm,
@@ -57,9 +49,8 @@ function addCreateAndList(group: Command, open: OpenSession): void {
     .description('List the snapshots of a VM, oldest first')
     .argument('<vm>', 'name or id of the VM')
     .addOption(watchOption())
-    .addHelpText('after', examples('holdfast snapshot list db'))
-    .action(async (vm, { watch }, command) => {
-      const session = open(command);
+    .examples('holdfast snapshot list db')
+    .action(async (vm, { watch }) => {
       await showView(session, {
         watch,
         load: (client) => client.call('GET /v1/vms/:vm/snapshots', { vm }),
@@ -68,7 +59,7 @@ function addCreateAndList(group: Command, open: OpenSession): void {
     });
 }
 
-function addRevertAndRemove(group: Command, open: OpenSession): void {
+function addRevertAndRemove(group: Command, session: Session): void {
   group
     .command('revert')
     .description('Revert a VM to a snapshot, and discard what it has written since')
@@ -76,15 +67,11 @@ function addRevertAndRemove(group: Command, open: OpenSession): void {
     .argument('[snapshot]', 'name of the snapshot (default: the newest)')
     .option('--remove-later', 'remove the snapshots that were taken after it')
     .option('-y, --yes', 'do not ask for confirmation at a terminal')
-    .addHelpText(
-      'after',
-      note(
-        'The VM also gets the hardware and the disks that it had then, so disks that were added since are removed. A running guest is killed, and the VM is started again. With a snapshot that has memory, the guest continues from there instead of booting. The snapshot stays.',
-      ),
+    .note(
+      'The VM also gets the hardware and the disks that it had then, so disks that were added since are removed. A running guest is killed, and the VM is started again. With a snapshot that has memory, the guest continues from there instead of booting. The snapshot stays.',
     )
-    .addHelpText('after', examples('holdfast snapshot revert db before-upgrade'))
-    .action(async (vm, wanted, { removeLater = false, yes }, command) => {
-      const session = open(command);
+    .examples('holdfast snapshot revert db before-upgrade')
+    .action(async (vm, wanted, { removeLater = false, yes }) => {
       const client = await session.client();
       const snapshot = wanted ?? (await newestOf(client, vm));
       if (yes !== true && isInteractive(session.io)) {
@@ -107,15 +94,11 @@ function addRevertAndRemove(group: Command, open: OpenSession): void {
     .argument('<vm>', 'name or id of the VM')
     .argument('[snapshot]', 'name of the snapshot (default: the only one)')
     .option('--no-wait', 'return while its layers are being merged')
-    .addHelpText(
-      'after',
-      note(
-        'Ctrl-C ends only the wait. The merge goes on, also after a restart or a failover. `holdfast task cancel` stops it, and this command resumes it.',
-      ),
+    .note(
+      'Ctrl-C ends only the wait. The merge goes on, also after a restart or a failover. `holdfast task cancel` stops it, and this command resumes it.',
     )
-    .addHelpText('after', examples('holdfast snapshot remove db before-upgrade'))
-    .action(async (vm, wanted, { wait }, command) => {
-      const session = open(command);
+    .examples('holdfast snapshot remove db before-upgrade')
+    .action(async (vm, wanted, { wait }) => {
       const client = await session.client();
       const snapshot = wanted ?? (await onlyOf(client, vm));
       const begun = await client.call('DELETE /v1/vms/:vm/snapshots/:snapshot', { vm, snapshot });

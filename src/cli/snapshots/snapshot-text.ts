@@ -6,7 +6,7 @@ import type { VmReply } from '../../schema/vm/vm.ts';
 import type { Io } from '../shell/io.ts';
 import { columns } from '../shell/tables.ts';
 import { inline } from '../shell/terminal.ts';
-import { timeText } from '../tasks/task-text.ts';
+import { timeText } from '../shell/texts.ts';
 
 export function snapshotTable(io: Io, vm: string, snapshots: readonly SnapshotReply[]): string {
   if (snapshots.length === 0) {

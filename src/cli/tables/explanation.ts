@@ -5,6 +5,7 @@ import type { HostExplanationReply, VmExplanationReply } from '../../schema/moni
 import type { Io } from '../shell/io.ts';
 import { pairs } from '../shell/tables.ts';
 import { inline } from '../shell/terminal.ts';
+import { timeText } from '../shell/texts.ts';
 
 type Explanation = VmExplanationReply | HostExplanationReply;
 type Finding = Explanation['findings'][number];
@@ -49,11 +50,10 @@ function explanationText(io: Io, answer: Explanation, overview: readonly Row[]):
 }
 
 function rowsOf({ since, details, next }: Finding, at: number): Row[] {
-  const time = (ms: number) => new Date(ms).toISOString().slice(0, 19).replace('T', ' ');
   return [
     ...(since === null
       ? []
-      : [['Since', `${time(since)} UTC (${roughDuration(at - since)} ago)`] as const]),
+      : [['Since', `${timeText(since)} UTC (${roughDuration(at - since)} ago)`] as const]),
     ...details.map((detail, index): Row => [index === 0 ? 'Details' : '', detail]),
     ...(next === null ? [] : [['Next', next] as const]),
   ];

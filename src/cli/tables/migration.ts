@@ -4,6 +4,7 @@ import { roundSize } from '../../model/quantities.ts';
 import type { MigrationReply } from '../../schema/vm/migration.ts';
 import type { Io } from '../shell/io.ts';
 import { columns } from '../shell/tables.ts';
+import { timeText } from '../shell/texts.ts';
 
 export function migrationTable(
   io: Io,
@@ -18,7 +19,7 @@ export function migrationTable(
       one.from,
       one.to,
       one.reason,
-      new Date(one.startedAt).toISOString().slice(0, 19).replace('T', ' '),
+      timeText(one.startedAt),
       one.phase === 'failed' || one.phase === 'lost' ? io.style('red', one.phase) : one.phase,
       one.error ?? (one.phase === 'completed' ? timesText(one) : transferText(one)),
     ]),

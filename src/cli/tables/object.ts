@@ -4,6 +4,7 @@ import { roundSize } from '../../model/quantities.ts';
 import type { ObjectReply } from '../../schema/storage/storage.ts';
 import type { Io } from '../shell/io.ts';
 import { columns, pairs } from '../shell/tables.ts';
+import { counted } from '../shell/texts.ts';
 import { failures } from './policy.ts';
 
 export function objectTable(io: Io, objects: readonly ObjectReply[], problems: boolean): string {
@@ -34,7 +35,7 @@ export function objectText(io: Io, object: ObjectReply): string {
     ...(object.kind === 'disk' ? [['Size', roundSize(object.sizeBytes)] as const] : []),
     [
       'Policy',
-      `tolerates ${failures(object.policy)}, ${policy.stripes} ${policy.stripes === 1 ? 'stripe' : 'stripes'}, ${policy.thick === true ? 'thick' : 'thin'}${policy.deviceClass === undefined ? '' : `, on ${policy.deviceClass} devices`}`,
+      `tolerates ${failures(object.policy)}, ${counted(policy.stripes, 'stripe')}, ${policy.thick === true ? 'thick' : 'thin'}${policy.deviceClass === undefined ? '' : `, on ${policy.deviceClass} devices`}`,
     ],
     ['Accessible', accessible.accessible ? 'yes' : io.style('red', `no: ${accessible.text}`)],
     ['In sync', object.inSync.join(' ') || '-'],

@@ -3,6 +3,7 @@
 import type { PolicyReply } from '../../schema/storage/storage.ts';
 import type { Io } from '../shell/io.ts';
 import { columns } from '../shell/tables.ts';
+import { counted } from '../shell/texts.ts';
 
 export function policyTable(io: Io, policies: readonly PolicyReply[]): string {
   return columns(
@@ -25,8 +26,8 @@ export function policyTable(io: Io, policies: readonly PolicyReply[]): string {
 export function policyText(policy: PolicyReply): string {
   const { name, stripes, thick, deviceClass, hostsNeeded, isBuiltIn, isDefault } = policy;
   return [
-    `${name}: tolerates ${failures(policy)} on ${hostsNeeded} ${hostsNeeded === 1 ? 'host' : 'hosts'}`,
-    `${stripes} ${stripes === 1 ? 'stripe' : 'stripes'}`,
+    `${name}: tolerates ${failures(policy)} on ${counted(hostsNeeded, 'host')}`,
+    counted(stripes, 'stripe'),
     thick ? 'thick-provisioned' : 'thin-provisioned',
     ...(deviceClass === null ? [] : [`on ${deviceClass} devices`]),
     ...(isBuiltIn ? ['built in'] : []),
@@ -35,5 +36,5 @@ export function policyText(policy: PolicyReply): string {
 }
 
 export function failures({ failuresToTolerate }: { readonly failuresToTolerate: number }): string {
-  return `${failuresToTolerate} ${failuresToTolerate === 1 ? 'failure' : 'failures'}`;
+  return counted(failuresToTolerate, 'failure');
 }

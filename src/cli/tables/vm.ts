@@ -5,6 +5,7 @@ import { type HostAffinity, separateLabels } from '../../model/vm/vm.ts';
 import type { VmDetailReply, VmReply } from '../../schema/vm/vm.ts';
 import type { Io } from '../shell/io.ts';
 import { columns, pairs } from '../shell/tables.ts';
+import { counted, timeText } from '../shell/texts.ts';
 import { snapshotRows } from '../snapshots/snapshot-text.ts';
 import { labelRows } from './machine.ts';
 import { phaseText } from './migration.ts';
@@ -186,7 +187,7 @@ function redundancyRows(vm: VmReply): [string, string][] {
   if (word !== null) return [['Redundancy', `${word}: ${vm.redundancy.text}`]];
   if (vm.redundancy?.state !== 'redundant') return [];
   const { tolerates } = vm.redundancy;
-  return [['Redundancy', `survives ${tolerates} host ${tolerates === 1 ? 'failure' : 'failures'}`]];
+  return [['Redundancy', `survives ${counted(tolerates, 'host failure')}`]];
 }
 
 function protectionText(io: Io, vm: VmReply): string {
@@ -217,7 +218,7 @@ export const restartReasons: Readonly<Record<Restart['finding'], string>> = {
 /** A line for the reason, and one for each piece of evidence. */
 function restartRows(restart: Restart): [string, string][] {
   const { at, master, term, finding, evidence } = restart;
-  const time = new Date(at).toISOString().slice(0, 19).replace('T', ' ');
+  const time = timeText(at);
   const found = `${time} by ${master} in term ${term}: ${restartReasons[finding] ?? finding}`;
   return [['Restarted', found], ...evidence.map((seen): [string, string] => ['', seen])];
 }

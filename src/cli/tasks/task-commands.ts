@@ -3,8 +3,7 @@
 import { Command, InvalidArgumentError } from '@commander-js/extra-typings';
 import { ApiError } from '../../api/client/client.ts';
 import { HoldfastError } from '../../model/errors.ts';
-import type { OpenSession } from '../shell/command.ts';
-import { examples, note } from '../shell/help.ts';
+import type { Session } from '../shell/session.ts';
 import { inline } from '../shell/terminal.ts';
 import { showView, watchOption } from '../shell/watch.ts';
 import { durationUpTo } from '../values/quantity-arguments.ts';
@@ -13,16 +12,16 @@ import { waitForTask } from './wait-for-task.ts';
 
 const maxTimeoutMs = 7 * 24 * 3600 * 1000;
 
-export function taskCommands(open: OpenSession): Command {
+export function taskCommands(session: Session): Command {
   const group = new Command('task')
     .description('List, follow and cancel long operations')
-    .addHelpText('after', examples('holdfast task list --active'));
-  addViews(group, open);
-  addWaitAndCancel(group, open);
+    .examples('holdfast task list --active');
+  addViews(group, session);
+  addWaitAndCancel(group, session);
   return group;
 }
 
-function addViews(group: Command, open: OpenSession): void {
+function addViews(group: Command, session: Session): void {
   group
     .command('list')
     .description('List the running and recent tasks of all hosts, newest first')
@@ -31,9 +30,8 @@ function addViews(group: Command, open: OpenSession): void {
     .option('--kind <kind>', 'only tasks of this kind, such as vm.migrate')
     .option('--limit <count>', 'the most tasks to list', limitArgument, '50')
     .addOption(watchOption())
-    .addHelpText('after', examples('holdfast task list', 'holdfast task list --active --watch'))
-    .action(async ({ watch, ...query }, command) => {
-      const session = open(command);
+    .examples('holdfast task list', 'holdfast task list --active --watch')
+    .action(async ({ watch, ...query }) => {
       await showView(session, {
         watch,
         load: (client) => client.call('GET /v1/tasks', { query }),
@@ -46,9 +44,8 @@ function addViews(group: Command, open: OpenSession): void {
     .description('Show a task')
     .argument('<task>', 'id of the task')
     .addOption(watchOption())
-    .addHelpText('after', examples('holdfast task show h1.mjk3x9a2'))
-    .action(async (id, { watch }, command) => {
-      const session = open(command);
+    .examples('holdfast task show h1.mjk3x9a2')
+    .action(async (id, { watch }) => {
       await showView(session, {
         watch,
         load: (client) => client.call('GET /v1/tasks/:id', { id }),
@@ -57,19 +54,15 @@ function addViews(group: Command, open: OpenSession): void {
     });
 }
 
-function addWaitAndCancel(group: Command, open: OpenSession): void {
+function addWaitAndCancel(group: Command, session: Session): void {
   group
     .command('wait')
     .description('Wait until a task has ended')
     .argument('<task>', 'id of the task')
     .option('--timeout <duration>', 'stop waiting after this time', durationUpTo(maxTimeoutMs))
-    .addHelpText(
-      'after',
-      note('The command fails unless the task succeeds. Ctrl-C ends only the wait, not the task.'),
-    )
-    .addHelpText('after', examples('holdfast task wait h1.mjk3x9a2 --timeout 10min'))
-    .action(async (id, { timeout }, command) => {
-      const session = open(command);
+    .note('The command fails unless the task succeeds. Ctrl-C ends only the wait, not the task.')
+    .examples('holdfast task wait h1.mjk3x9a2 --timeout 10min')
+    .action(async (id, { timeout }) => {
       const client = await session.client();
       const task = await waitForTask(
         session,
@@ -86,9 +79,8 @@ function addWaitAndCancel(group: Command, open: OpenSession): void {
     .description('Cancel a task, and wait until it has stopped')
     .argument('<task>', 'id of the task')
     .option('--no-wait', 'return when the task has been told to stop')
-    .addHelpText('after', examples('holdfast task cancel h1.mjk3x9a2'))
-    .action(async (id, { wait }, command) => {
-      const session = open(command);
+    .examples('holdfast task cancel h1.mjk3x9a2')
+    .action(async (id, { wait }) => {
       const client = await session.client();
       const told = await client.call('POST /v1/tasks/:id/cancel', { id });
       if (!wait) return session.print(told, () => `${inline(told.title)}: cancelling.\n`);

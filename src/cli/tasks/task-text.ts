@@ -5,9 +5,7 @@ import type { TaskPageReply, TaskReply } from '../../schema/tasks.ts';
 import type { Io } from '../shell/io.ts';
 import { columns, pairs } from '../shell/tables.ts';
 import { inline } from '../shell/terminal.ts';
-
-export const timeText = (ms: number): string =>
-  new Date(ms).toISOString().slice(0, 19).replace('T', ' ');
+import { timeText } from '../shell/texts.ts';
 
 function stateText(io: Io, { state }: TaskReply): string {
   return state === 'failed' ? io.style('red', state) : state;

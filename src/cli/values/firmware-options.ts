@@ -22,7 +22,7 @@ export const firmwareOptions = {
   ),
 };
 
-export interface FirmwareValues {
+interface FirmwareValues {
   readonly firmware?: FirmwareKind | undefined;
   readonly secureBoot?: true | undefined;
   readonly tpm?: true | undefined;

@@ -4,16 +4,15 @@ import { Command, InvalidArgumentError } from '@commander-js/extra-typings';
 import { inexactNumber } from '../../model/text/exact-json.ts';
 import type { MetadataOutcomeReply, MetadataValuesReply } from '../../schema/storage/storage.ts';
 import { wholeNumber } from '../shell/arguments.ts';
-import type { OpenSession } from '../shell/command.ts';
 import { AlreadyReported } from '../shell/failure.ts';
-import { examples, note } from '../shell/help.ts';
 import type { Io } from '../shell/io.ts';
+import type { Session } from '../shell/session.ts';
 import { columns } from '../shell/tables.ts';
 
-export function metadataCommands(open: OpenSession): Command {
+export function metadataCommands(session: Session): Command {
   const metadata = new Command('metadata')
     .description('Read and write key-value metadata that is stored with a VM')
-    .addHelpText('after', examples('holdfast vm metadata get backup last'));
+    .examples('holdfast vm metadata get backup last');
 
   metadata
     .command('get')
@@ -21,9 +20,8 @@ export function metadataCommands(open: OpenSession): Command {
     .argument('<service>', 'name of the program that owns the key')
     .argument('<key>', 'name of the key')
     .argument('[vms...]', 'names or ids of VMs (default: all that are accessible)')
-    .addHelpText('after', examples('holdfast vm metadata get backup last web db'))
-    .action(async (service, key, vms, _options, command) => {
-      const session = open(command);
+    .examples('holdfast vm metadata get backup last web db')
+    .action(async (service, key, vms) => {
       const found = await session.call('GET /v1/metadata', {
         query: { service, key, vms: vms.length === 0 ? undefined : vms },
       });
@@ -47,20 +45,13 @@ export function metadataCommands(open: OpenSession): Command {
       'set only if the VM has this revision, as shown by `get`',
       wholeNumber(0, Number.MAX_SAFE_INTEGER),
     )
-    .addHelpText(
-      'after',
-      note('Each VM succeeds or fails on its own. The exit status is 1 if any failed.'),
+    .note('Each VM succeeds or fails on its own. The exit status is 1 if any failed.')
+    .examples(
+      'holdfast vm metadata set backup last \'{"at":3}\' web db',
+      '# Compare-and-set',
+      'holdfast vm metadata set backup count 4 web --expected 3',
     )
-    .addHelpText(
-      'after',
-      examples(
-        'holdfast vm metadata set backup last \'{"at":3}\' web db',
-        '# Compare-and-set',
-        'holdfast vm metadata set backup count 4 web --expected 3',
-      ),
-    )
-    .action(async (service, key, value, vms, { expected, revision }, command) => {
-      const session = open(command);
+    .action(async (service, key, value, vms, { expected, revision }) => {
       const client = await session.client();
       const changes = vms.map((vm) => ({
         vm,

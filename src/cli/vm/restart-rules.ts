@@ -54,7 +54,7 @@ export const ruleOptions = {
 };
 
 /** The values of `ruleOptions` that a request spells differently, or that only `ruleFields` passes on. */
-export interface RuleValues {
+interface RuleValues {
   readonly antiAffinity?: readonly string[] | undefined;
   readonly separate?: readonly string[] | undefined;
   readonly separateRequired?: boolean | undefined;

@@ -3,23 +3,13 @@
 import { type Command, Option } from '@commander-js/extra-typings';
 import type { ApiClient } from '../../api/client/client.ts';
 import { limits } from '../../model/limits.ts';
-import type { IpConfig } from '../../model/vm/cloud-init.ts';
-import type { MachineRequest } from '../../model/vm/machine-settings.ts';
-import { type BootDevice, type RestartPriority, restartPriorities } from '../../model/vm/vm.ts';
-import type { CloudInitBody, NicRequestBody } from '../../schema/vm/devices.ts';
+import { type RestartPriority, restartPriorities } from '../../model/vm/vm.ts';
+import type { CloudInitBody } from '../../schema/vm/devices.ts';
 import type { VmReply } from '../../schema/vm/vm.ts';
-import {
-  createWithImages,
-  type DiskSource,
-  type ImportPlan,
-  planImport,
-  type VmSource,
-} from '../images/import.ts';
+import { createWithImages, type ImportPlan, planImport, type VmSource } from '../images/import.ts';
 import { hostNames, wholeNumber } from '../shell/arguments.ts';
 import { builtInGuest } from '../shell/built-in-guest.ts';
-import type { OpenSession } from '../shell/command.ts';
 import { UsageError } from '../shell/failure.ts';
-import { examples } from '../shell/help.ts';
 import { vmName } from '../shell/names.ts';
 import { interruption } from '../shell/process/signals.ts';
 import type { Session } from '../shell/session.ts';
@@ -32,18 +22,14 @@ import {
   nicArgument,
 } from '../values/device-arguments.ts';
 import { diskArguments } from '../values/disk-argument.ts';
-import {
-  type FirmwareValues,
-  firmwareFields,
-  firmwareOptions,
-} from '../values/firmware-options.ts';
+import { firmwareFields, firmwareOptions } from '../values/firmware-options.ts';
 import { machineOptions, tagsArgument } from '../values/machine-options.ts';
 import { accumulated } from '../values/option-rules.ts';
 import { memorySize, yesOrNo } from '../values/quantity-arguments.ts';
 import { readSshKeys, readUserData } from './cloud-init-files.ts';
 import { assertFormats } from './existing-disks.ts';
 import { warnIfOneHost } from './failover-warning.ts';
-import { type RuleValues, ruleFields, ruleOptions } from './restart-rules.ts';
+import { ruleFields, ruleOptions } from './restart-rules.ts';
 import { createEach, planEach } from './several-vms.ts';
 import { readVmFiles } from './vm-file.ts';
 
@@ -67,8 +53,10 @@ Network cards:
                                           QEMU user-mode networking
   Both take [,mac=MAC][,model=virtio|e1000e][,mtu=N].`;
 
-export function addCreate(vm: Command, open: OpenSession): void {
-  vm.command('create')
+/** The command, with the options for what the VM has and boots. */
+function createCommand(vm: Command) {
+  return vm
+    .command('create')
     .description('Create a VM, powered off')
     .argument(
       '[name]',
@@ -118,78 +106,89 @@ export function addCreate(vm: Command, open: OpenSession): void {
       '--boot-order <devices>',
       'boot order of disk, cdrom, cdrom2, net, or single devices such as disk1 and nic0 (default: disk,cdrom)',
       accumulated(bootOrderArgument),
-    )
-    .addOption(machineOptions.cpuModel)
-    .addOption(machineOptions.cpuFlags)
-    .option(
-      '--machine-type <type>',
-      'QEMU machine type, such as pc-q35-7.2 (default: the newest that every host has)',
-    )
-    .addOption(machineOptions.os)
-    .addOption(machineOptions.topology)
-    .addOption(machineOptions.uuid)
-    .option('--balloon', 'add a balloon device, through which the guest reports its use of memory')
-    .option('--watchdog', 'add a watchdog device; a guest that lets it expire counts as hung')
-    .option(
-      '--freeze <yes|no>',
-      'whether backups, snapshots and clones freeze its file systems (default: yes)',
-      yesOrNo,
-    )
-    .option('--tags <tags>', 'tags, such as prod,team=web', tagsArgument)
-    .addOption(machineOptions.description)
-    .option('--template', 'mark it as a template, which is only cloned and cannot be started')
-    .addOption(firmwareOptions.firmware)
-    .addOption(firmwareOptions.secureBoot)
-    .addOption(firmwareOptions.tpm)
-    .addOption(firmwareOptions.efivars)
-    .addOption(firmwareOptions.tpmState)
-    .option(
-      '--storage-hosts <hosts>',
-      'hosts that store its disks, replicas first and then witnesses, such as h1,h2,h3 (default: by site and free space)',
-      accumulated(hostNames),
-    )
-    .addOption(
-      new Option('--hosts <hosts>')
-        .argParser(accumulated(hostNames))
-        .hideHelp()
-        .conflicts('storageHosts'),
-    )
-    // No `choices` here: the host refuses a wrong value, and scripts rely on that exit status.
-    .option('--priority <priority>', `HA restart priority: ${restartPriorities.join(', ')}`)
-    .addOption(ruleOptions.after)
-    .addOption(ruleOptions.antiAffinity)
-    .addOption(ruleOptions.formerAntiAffinity)
-    .addOption(ruleOptions.separateRequired)
-    .addOption(ruleOptions.together)
-    .addOption(ruleOptions.affinity)
-    .addOption(ruleOptions.maxRestarts)
-    .option('--unprotected', 'disable HA: do not restart it after a failure')
-    .option(
-      '--allow-degraded',
-      'if hosts are down, create it with fewer replicas and voters; it is repaired when they return',
-    )
+    );
+}
+
+function withMachineAndPlacement(command: ReturnType<typeof createCommand>) {
+  return (
+    command
+      .addOption(machineOptions.cpuModel)
+      .addOption(machineOptions.cpuFlags)
+      .option(
+        '--machine-type <type>',
+        'QEMU machine type, such as pc-q35-7.2 (default: the newest that every host has)',
+      )
+      .addOption(machineOptions.os)
+      .addOption(machineOptions.topology)
+      .addOption(machineOptions.uuid)
+      .option(
+        '--balloon',
+        'add a balloon device, through which the guest reports its use of memory',
+      )
+      .option('--watchdog', 'add a watchdog device; a guest that lets it expire counts as hung')
+      .option(
+        '--freeze <yes|no>',
+        'whether backups, snapshots and clones freeze its file systems (default: yes)',
+        yesOrNo,
+      )
+      .option('--tags <tags>', 'tags, such as prod,team=web', tagsArgument)
+      .addOption(machineOptions.description)
+      .option('--template', 'mark it as a template, which is only cloned and cannot be started')
+      .addOption(firmwareOptions.firmware)
+      .addOption(firmwareOptions.secureBoot)
+      .addOption(firmwareOptions.tpm)
+      .addOption(firmwareOptions.efivars)
+      .addOption(firmwareOptions.tpmState)
+      .option(
+        '--storage-hosts <hosts>',
+        'hosts that store its disks, replicas first and then witnesses, such as h1,h2,h3 (default: by site and free space)',
+        accumulated(hostNames),
+      )
+      .addOption(
+        new Option('--hosts <hosts>')
+          .argParser(accumulated(hostNames))
+          .hideHelp()
+          .conflicts('storageHosts'),
+      )
+      // No `choices` here: the host refuses a wrong value, and scripts rely on that exit status.
+      .option('--priority <priority>', `HA restart priority: ${restartPriorities.join(', ')}`)
+      .addOption(ruleOptions.after)
+      .addOption(ruleOptions.antiAffinity)
+      .addOption(ruleOptions.formerAntiAffinity)
+      .addOption(ruleOptions.separateRequired)
+      .addOption(ruleOptions.together)
+      .addOption(ruleOptions.affinity)
+      .addOption(ruleOptions.maxRestarts)
+      .option('--unprotected', 'disable HA: do not restart it after a failure')
+      .option(
+        '--allow-degraded',
+        'if hosts are down, create it with fewer replicas and voters; it is repaired when they return',
+      )
+  );
+}
+
+type CreateOptions = ReturnType<ReturnType<typeof withMachineAndPlacement>['opts']>;
+
+export function addCreate(vm: Command, session: Session): void {
+  withMachineAndPlacement(createCommand(vm))
     .addHelpText('after', syntax)
-    .addHelpText(
-      'after',
-      examples(
-        '# From a cloud image',
-        'holdfast vm create web --memory 1GiB --cpus 2 --disk from=debian.qcow2,size=20GiB \\',
-        '    --nic bridge=br0 --ssh-key ~/.ssh/id_ed25519.pub --ip 192.0.2.50/24,gateway=192.0.2.1',
-        '# To install from an ISO image',
-        'holdfast vm create new --memory 2GiB --disk 20GiB --cdrom installer.iso --nic bridge=br0',
-        '# With UEFI, secure boot and a TPM',
-        'holdfast vm create safe --memory 4GiB --disk from=debian.qcow2 --secure-boot --tpm',
-        '# Windows, with the virtio drivers in a second drive',
-        'holdfast vm create win --os windows --memory 4GiB --cpus 2 --disk 64GiB,bus=scsi \\',
-        '    --cdrom windows.iso --cdrom2 virtio-win.iso --nic bridge=br0 --secure-boot --tpm',
-        '# On Ceph',
-        'holdfast vm create db --memory 4GiB --disk from=debian.qcow2,size=100GiB,storage=fast',
-        '# From a VM file',
-        'holdfast vm create -f web.yaml',
-      ),
+    .examples(
+      '# From a cloud image',
+      'holdfast vm create web --memory 1GiB --cpus 2 --disk from=debian.qcow2,size=20GiB \\',
+      '    --nic bridge=br0 --ssh-key ~/.ssh/id_ed25519.pub --ip 192.0.2.50/24,gateway=192.0.2.1',
+      '# To install from an ISO image',
+      'holdfast vm create new --memory 2GiB --disk 20GiB --cdrom installer.iso --nic bridge=br0',
+      '# With UEFI, secure boot and a TPM',
+      'holdfast vm create safe --memory 4GiB --disk from=debian.qcow2 --secure-boot --tpm',
+      '# Windows, with the virtio drivers in a second drive',
+      'holdfast vm create win --os windows --memory 4GiB --cpus 2 --disk 64GiB,bus=scsi \\',
+      '    --cdrom windows.iso --cdrom2 virtio-win.iso --nic bridge=br0 --secure-boot --tpm',
+      '# On Ceph',
+      'holdfast vm create db --memory 4GiB --disk from=debian.qcow2,size=100GiB,storage=fast',
+      '# From a VM file',
+      'holdfast vm create -f web.yaml',
     )
-    .action(async (name, { allowDegraded, ...options }, command) => {
-      const session = open(command);
+    .action(async (name, { allowDegraded, ...options }) => {
       const sources = await sourcesOf(session, name, options);
       const plans = await planEach(
         sources.map((source) => ({ ...source, ...defined({ allowDegraded }) })),
@@ -252,39 +251,6 @@ function defaultBoot({ disks, cdrom, cdrom2, bootOrder, secureBoot }: VmSource):
   if (disks.every(({ from, image }) => (from ?? image) === undefined)) return builtInGuest;
   const todo = 'Put the disk with the system first, or choose what boots with --cdrom or --boot.';
   throw new UsageError('A VM boots from its first disk, and that one is empty.', todo);
-}
-
-interface CreateOptions extends RuleValues, FirmwareValues {
-  readonly file?: readonly string[] | undefined;
-  readonly memory?: number | undefined;
-  readonly disk?: readonly DiskSource[] | undefined;
-  readonly cpus?: number | undefined;
-  readonly nic?: readonly NicRequestBody[] | undefined;
-  readonly cdrom?: string | undefined;
-  readonly cdrom2?: string | undefined;
-  readonly os?: MachineRequest['os'] | undefined;
-  readonly topology?: MachineRequest['topology'] | undefined;
-  readonly uuid?: string | undefined;
-  readonly balloon?: true | undefined;
-  readonly watchdog?: true | undefined;
-  readonly freeze?: boolean | undefined;
-  readonly tags?: readonly string[] | undefined;
-  readonly description?: string | undefined;
-  readonly template?: true | undefined;
-  readonly sshKey?: readonly string[] | undefined;
-  readonly ip?: readonly IpConfig[] | undefined;
-  readonly userData?: string | undefined;
-  readonly policy?: string | undefined;
-  readonly boot?: string | undefined;
-  readonly bootOrder?: readonly BootDevice[] | undefined;
-  readonly cpuModel?: string | undefined;
-  readonly cpuFlags?: string[] | undefined;
-  readonly machineType?: string | undefined;
-  readonly hosts?: readonly string[] | undefined;
-  readonly storageHosts?: readonly string[] | undefined;
-  readonly priority?: string | undefined;
-  readonly after?: readonly string[] | undefined;
-  readonly unprotected?: true | undefined;
 }
 
 async function sourcesOf(

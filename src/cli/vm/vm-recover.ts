@@ -4,15 +4,14 @@
 import { type Command, Option } from '@commander-js/extra-typings';
 import { HoldfastError } from '../../model/errors.ts';
 import { recoverFrom } from '../ceph/recover-from.ts';
-import type { OpenSession } from '../shell/command.ts';
 import { confirm, isInteractive } from '../shell/confirm.ts';
 import { Interrupted, UsageError } from '../shell/failure.ts';
-import { examples, note } from '../shell/help.ts';
 import { vmName } from '../shell/names.ts';
+import type { Session } from '../shell/session.ts';
 import { defined } from '../shell/settings.ts';
 import { recoveredText, survivorsText } from '../tables/survivors.ts';
 
-export function addRecover(vm: Command, open: OpenSession): void {
+export function addRecover(vm: Command, session: Session): void {
   vm.command('recover')
     .description('Create a VM from what survives of an inaccessible one, or rebuild VMs from Ceph')
     .argument('[name]', 'name or id of the VM (with --from, default: all)')
@@ -30,28 +29,18 @@ export function addRecover(vm: Command, open: OpenSession): void {
     )
     .option('--dry-run', 'with --from: only show what would be recovered')
     .option('--start', 'with --from: start the VMs that were protected')
-    .addHelpText(
-      'after',
-      note(
-        'Use this when more hosts are lost than the policy tolerates. The original VM and its replicas are only read. Make sure that the lost hosts are off: the original may still run there.',
-      ),
+    .note(
+      'Use this when more hosts are lost than the policy tolerates. The original VM and its replicas are only read. Make sure that the lost hosts are off: the original may still run there.',
     )
-    .addHelpText(
-      'after',
-      note(
-        'With --from, the images get a new owner: their former cluster can no longer start the VMs.',
-      ),
+    .note(
+      'With --from, the images get a new owner: their former cluster can no longer start the VMs.',
     )
-    .addHelpText(
-      'after',
-      examples(
-        'holdfast vm recover web',
-        'holdfast vm recover web --as web2 --accept-data-loss',
-        'holdfast vm recover --from fast --dry-run',
-      ),
+    .examples(
+      'holdfast vm recover web',
+      'holdfast vm recover web --as web2 --accept-data-loss',
+      'holdfast vm recover --from fast --dry-run',
     )
-    .action(async (name, { as, acceptDataLoss, policy, from, dryRun, start }, command) => {
-      const session = open(command);
+    .action(async (name, { as, acceptDataLoss, policy, from, dryRun, start }) => {
       const { io } = session;
       if (from !== undefined) {
         const vms = name === undefined ? undefined : [name];

@@ -6,9 +6,7 @@ import { firmwareKinds } from '../../model/vm/firmware.ts';
 import type { NicRequestBody } from '../../schema/vm/devices.ts';
 import type { VmChangeBody } from '../../schema/vm/vm-change.ts';
 import { wholeNumber } from '../shell/arguments.ts';
-import type { OpenSession } from '../shell/command.ts';
 import { UsageError } from '../shell/failure.ts';
-import { examples, note } from '../shell/help.ts';
 import { vmName } from '../shell/names.ts';
 import type { Session } from '../shell/session.ts';
 import { defined, oneOf } from '../shell/settings.ts';
@@ -47,8 +45,10 @@ function removableOption(text: string): keyof typeof removable {
   return oneOf(Object.keys(removable) as (keyof typeof removable)[])(text);
 }
 
-export function addSet(vm: Command, open: OpenSession): void {
-  vm.command('set')
+/** The command, with the options for the VM's name, hardware and tags. */
+function setCommand(vm: Command) {
+  return vm
+    .command('set')
     .description("Change a VM's name, size, hardware, tags or HA settings")
     .argument('<name>', 'name or id of the VM')
     .option('--name <name>', 'new name', vmName)
@@ -113,7 +113,11 @@ export function addSet(vm: Command, open: OpenSession): void {
     .option('--add-tags <tags>', 'add tags', tagsArgument)
     .option('--remove-tags <tags>', 'remove tags', tagsArgument)
     .addOption(machineOptions.description)
-    .option('--template <yes|no>', 'whether it is a template, which is only cloned', yesOrNo)
+    .option('--template <yes|no>', 'whether it is a template, which is only cloned', yesOrNo);
+}
+
+function withHaOptions(command: ReturnType<typeof setCommand>) {
+  return command
     .option('--protected <yes|no>', 'whether HA restarts it after a failure', yesOrNo)
     .addOption(ruleOptions.priority)
     .addOption(ruleOptions.after)
@@ -144,7 +148,11 @@ export function addSet(vm: Command, open: OpenSession): void {
       )
         .choices(['restart', 'ignore'])
         .argParser(whenHungValue),
-    )
+    );
+}
+
+export function addSet(vm: Command, session: Session): void {
+  withHaOptions(setCommand(vm))
     .option(
       '--unset <option>',
       `remove a setting: ${Object.keys(removable).join(', ')} (repeatable)`,
@@ -156,25 +164,19 @@ export function addSet(vm: Command, open: OpenSession): void {
       'whether the VM needs the disk to start; an optional disk is hot-plugged once it is accessible',
       yesOrNo,
     )
-    .addHelpText(
-      'after',
-      note(
-        'Memory, CPUs, replaced network cards, hardware and boot settings take effect at the next start or `vm reboot`; the rest at once. `holdfast disk set` changes the settings of a disk.',
-      ),
+    .note(
+      'Memory, CPUs, replaced network cards, hardware and boot settings take effect at the next start or `vm reboot`; the rest at once. `holdfast disk set` changes the settings of a disk.',
     )
-    .addHelpText(
-      'after',
-      examples(
-        'holdfast vm set web --memory 2GiB --cpus 4',
-        'holdfast vm set web --nic nic0,bridge=br1,vlan=20 --add-nic bridge=backup',
-        'holdfast vm set web --watchdog yes --add-tags prod',
-        'holdfast vm set web --priority high --after db --unset anti-affinity',
-        'holdfast vm set db1 --anti-affinity db --separate-required yes --affinity h1:2,h2,failback=yes',
-        'holdfast vm set web --secure-boot yes --reset-efivars --tpm yes',
-        'holdfast vm set db --disk disk1 --required no',
-      ),
+    .examples(
+      'holdfast vm set web --memory 2GiB --cpus 4',
+      'holdfast vm set web --nic nic0,bridge=br1,vlan=20 --add-nic bridge=backup',
+      'holdfast vm set web --watchdog yes --add-tags prod',
+      'holdfast vm set web --priority high --after db --unset anti-affinity',
+      'holdfast vm set db1 --anti-affinity db --separate-required yes --affinity h1:2,h2,failback=yes',
+      'holdfast vm set web --secure-boot yes --reset-efivars --tpm yes',
+      'holdfast vm set db --disk disk1 --required no',
     )
-    .action(async (name, options, command) => {
+    .action(async (name, options) => {
       const {
         disk,
         required,
@@ -201,7 +203,6 @@ export function addSet(vm: Command, open: OpenSession): void {
         ...Object.fromEntries(unset.map((one) => [removable[one], emptyValues[one] ?? null])),
       };
       const isEmpty = Object.keys(all).length === 0;
-      const session = open(command);
       if (disk === undefined && required === undefined && !isEmpty)
         return apply(session, name, all);
       if (disk === undefined && required === undefined)

@@ -14,11 +14,10 @@ import { addVmStats } from '../monitoring/stats-command.ts';
 import { addVmWhy } from '../monitoring/why.ts';
 import { addPowerCommands, pathsOf } from '../power/power-commands.ts';
 import { addSuspendCommands } from '../power/suspend-commands.ts';
-import type { OpenSession } from '../shell/command.ts';
 import { confirm, isInteractive } from '../shell/confirm.ts';
 import { Interrupted } from '../shell/failure.ts';
-import { examples, note } from '../shell/help.ts';
 import type { Io } from '../shell/io.ts';
+import type { Session } from '../shell/session.ts';
 import { showView, watchOption } from '../shell/watch.ts';
 import { guestMemoryText } from '../tables/machine.ts';
 import { vmTable, vmText } from '../tables/vm.ts';
@@ -28,18 +27,18 @@ import { addCreate } from './vm-create.ts';
 import { addRecover } from './vm-recover.ts';
 import { addSet } from './vm-set.ts';
 
-export function vmCommands(open: OpenSession): Command {
+export function vmCommands(session: Session): Command {
   const vm = new Command('vm')
     .description('Create, run and manage virtual machines')
-    .addHelpText('after', examples('holdfast vm list'));
-  addCreate(vm, open);
-  addImport(vm, open);
-  addClone(vm, open);
+    .examples('holdfast vm list');
+  addCreate(vm, session);
+  addImport(vm, session);
+  addClone(vm, session);
 
-  addPowerCommands(vm, open);
-  addSuspendCommands(vm, open);
-  addRestarts(vm, open);
-  addMigrate(vm, open);
+  addPowerCommands(vm, session);
+  addSuspendCommands(vm, session);
+  addRestarts(vm, session);
+  addMigrate(vm, session);
 
   vm.command('list')
     .description('List the VMs')
@@ -49,12 +48,8 @@ export function vmCommands(open: OpenSession): Command {
       tagsArgument,
     )
     .addOption(watchOption())
-    .addHelpText(
-      'after',
-      examples('holdfast vm list', 'holdfast vm list --tags prod', 'holdfast vm ls --watch'),
-    )
-    .action(async ({ watch, tags }, command) => {
-      const session = open(command);
+    .examples('holdfast vm list', 'holdfast vm list --tags prod', 'holdfast vm ls --watch')
+    .action(async ({ watch, tags }) => {
       await showView(session, {
         watch,
         load: (client) => client.vms(tags),
@@ -69,9 +64,8 @@ export function vmCommands(open: OpenSession): Command {
     .description("Show a VM's state, settings and disks")
     .argument('<name>', 'name or id of the VM')
     .addOption(watchOption())
-    .addHelpText('after', examples('holdfast vm show web'))
-    .action(async (name, { watch }, command) => {
-      const session = open(command);
+    .examples('holdfast vm show web')
+    .action(async (name, { watch }) => {
       let memoryUse: string | null = null;
       await showView(session, {
         watch,
@@ -84,25 +78,21 @@ export function vmCommands(open: OpenSession): Command {
       });
     });
 
-  addTimeline(vm, open);
-  addVmWhy(vm, open);
-  addVmStats(vm, open);
-  addSet(vm, open);
-  vm.addCommand(cdromCommands(open));
-  addConsoleCommands(vm, open);
-  vm.addCommand(metadataCommands(open));
+  addTimeline(vm, session);
+  addVmWhy(vm, session);
+  addVmStats(vm, session);
+  addSet(vm, session);
+  vm.addCommand(cdromCommands(session));
+  addConsoleCommands(vm, session);
+  vm.addCommand(metadataCommands(session));
 
   vm.command('remove')
     .description('Remove a powered-off VM and destroy its disks')
     .argument('<name>', 'name or id of the VM')
     .option('-y, --yes', 'do not ask for confirmation at a terminal')
-    .addHelpText(
-      'after',
-      note('Disks on shared storage (path=) and adopted RBD images are not deleted.'),
-    )
-    .addHelpText('after', examples('holdfast vm remove web'))
-    .action(async (name, { yes }, command) => {
-      const session = open(command);
+    .note('Disks on shared storage (path=) and adopted RBD images are not deleted.')
+    .examples('holdfast vm remove web')
+    .action(async (name, { yes }) => {
       const client = await session.client();
       const info = await client.vm(name);
       if (yes !== true && isInteractive(session.io)) await confirmRemoval(session.io, info);
@@ -115,7 +105,7 @@ export function vmCommands(open: OpenSession): Command {
       const rest = kept.length === 0 ? '' : ` Not deleted: ${kept.join(', ')}.`;
       session.print({ removed: name }, () => `Removed VM ${info.name}.${rest}\n`);
     });
-  addRecover(vm, open);
+  addRecover(vm, session);
   return vm;
 }
 
@@ -139,13 +129,12 @@ async function confirmRemoval(io: Io, { name, power, spec }: VmReply): Promise<v
   throw new Interrupted('The removal was not confirmed.', `VM ${name} is unchanged.`);
 }
 
-function addRestarts(vm: Command, open: OpenSession): void {
+function addRestarts(vm: Command, session: Session): void {
   vm.command('reboot')
     .description('Shut a VM down and start it again, applying pending changes')
     .argument('<name>', 'name or id of the VM')
-    .addHelpText('after', examples('holdfast vm reboot web'))
-    .action(async (name, _options, command) => {
-      const session = open(command);
+    .examples('holdfast vm reboot web')
+    .action(async (name) => {
       const client = await session.client();
       const info = await session.during(
         `rebooting ${name}`,
@@ -157,18 +146,17 @@ function addRestarts(vm: Command, open: OpenSession): void {
   vm.command('reset')
     .description('Hard-reset a VM; the guest loses unsaved data')
     .argument('<name>', 'name or id of the VM')
-    .addHelpText('after', examples('holdfast vm reset web'))
-    .action(async (name, _options, command) => {
-      const session = open(command);
+    .examples('holdfast vm reset web')
+    .action(async (name) => {
       const info = await session.call('POST /v1/vms/:vm/reset', { vm: name });
       session.print(info, () => `Reset VM ${info.name}.\n`);
     });
 }
 
-function cdromCommands(open: OpenSession): Command {
+function cdromCommands(session: Session): Command {
   const cdrom = new Command('cdrom')
     .description("Eject or insert a VM's CD-ROM")
-    .addHelpText('after', examples('holdfast vm cdrom eject web'));
+    .examples('holdfast vm cdrom eject web');
   const actions = [
     ['eject', 'Eject the ISO image, also for later starts', true],
     ['insert', "Insert the VM's ISO image again", false],
@@ -181,9 +169,8 @@ function cdromCommands(open: OpenSession): Command {
       .addOption(
         new Option('--drive <drive>', 'the drive; without it, the first').choices(cdromNames),
       )
-      .addHelpText('after', examples(`holdfast vm cdrom ${action} web`))
-      .action(async (name, { drive }, command) => {
-        const session = open(command);
+      .examples(`holdfast vm cdrom ${action} web`)
+      .action(async (name, { drive }) => {
         const info = await session.call('POST /v1/vms/:vm/cdrom', {
           vm: name,
           body: { ejected, drive },

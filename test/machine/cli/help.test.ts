@@ -41,7 +41,7 @@ describe.each(commandsOf(silentProgram()).map((one) => [fullName(one), one] as c
   (name, command) => {
     it('has examples of its own use that parse', () => {
       const examples = invocations(helpEpilogue(command).examples);
-      expect(examples, 'add `.addHelpText("after", examples(...))`').not.toEqual([]);
+      expect(examples, 'add `.examples(...)`').not.toEqual([]);
       for (const args of examples) expect(`${parse(args)} `).toMatch(new RegExp(`^${name} `));
     });
 

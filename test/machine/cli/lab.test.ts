@@ -1,16 +1,14 @@
 // `holdfast lab` as its user meets it where nothing is started: what it refuses, and how it says so.
 
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { runCaptured } from './run-cli.ts';
+import { beforeEach, describe, expect, it } from 'vitest';
+import { runCaptured, testFolder } from './run-cli.ts';
 
 let folder: string;
 beforeEach(() => {
-  folder = mkdtempSync(join(tmpdir(), 'hf-lab-'));
+  folder = testFolder();
 });
-afterEach(() => rmSync(folder, { recursive: true, force: true }));
 
 const lab = (...args: string[]) => runCaptured(['lab', ...args]);
 

@@ -1,14 +1,14 @@
 // The generated pages of docs/reference match the code, and their examples are valid.
 
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { expect, it, onTestFinished } from 'vitest';
+import { expect, it } from 'vitest';
 import { exampleConfiguration } from '../../../scripts/reference/configuration.ts';
 import { referencePages } from '../../../scripts/reference/pages.ts';
 import { exampleVmFile } from '../../../scripts/reference/vm-file.ts';
 import { readVmFiles } from '../../../src/cli/vm/vm-file.ts';
 import { parseConfig } from '../../../src/daemon/config.ts';
+import { testFolder } from './run-cli.ts';
 
 it.each(Object.entries(referencePages))('docs/reference/%s matches the code', (name, page) => {
   const stored = readFileSync(join(import.meta.dirname, '../../../docs/reference', name), 'utf8');
@@ -20,8 +20,7 @@ it('the example of a configuration is valid', () => {
 });
 
 it('the example of a VM file is valid', async () => {
-  const folder = mkdtempSync(join(tmpdir(), 'hf-reference-'));
-  onTestFinished(() => rmSync(folder, { recursive: true }));
+  const folder = testFolder();
   writeFileSync(join(folder, 'id_ed25519.pub'), `ssh-ed25519 ${'A'.repeat(68)}\n`);
   writeFileSync(join(folder, 'web.cloud-config'), '#cloud-config\n');
   writeFileSync(join(folder, 'web.yaml'), exampleVmFile);

@@ -1,17 +1,15 @@
 // `holdfast sim` as its user meets it: what is said, where, and with which exit status.
 
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { runCaptured } from './run-cli.ts';
+import { beforeEach, describe, expect, it } from 'vitest';
+import { runCaptured, testFolder } from './run-cli.ts';
 
 let folder: string;
 
 beforeEach(() => {
-  folder = mkdtempSync(join(tmpdir(), 'hf-sim-'));
+  folder = testFolder();
 });
-afterEach(() => rmSync(folder, { recursive: true, force: true }));
 
 function file(text: string): string {
   const path = join(folder, 'scenario.yaml');

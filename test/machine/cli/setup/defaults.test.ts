@@ -1,9 +1,8 @@
 // What `cluster init` and `host join` choose by themselves, and how commands find the host of their machine.
 
-import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { beforeEach, describe, expect, it } from 'vitest';
 import {
   defaultHostName,
   firstHostAddresses,
@@ -13,13 +12,13 @@ import { localContext } from '../../../../src/cli/setup/local-host.ts';
 import { hasItsPlace } from '../../../../src/cli/setup/start-host.ts';
 import { chooseAddress, stableAddress } from '../../../../src/daemon/setup/machine-network.ts';
 import { unitFor } from '../../../../src/daemon/setup/service.ts';
+import { testFolder } from '../run-cli.ts';
 import { link, machine, quietIo, run } from './fixture.ts';
 
 let folder: string;
 beforeEach(() => {
-  folder = mkdtempSync(join(tmpdir(), 'hf-setup-'));
+  folder = testFolder();
 });
-afterEach(() => rmSync(folder, { recursive: true, force: true }));
 
 describe('the address of a first host', () => {
   const [eno1, eno2] = [link('eno1', '192.0.2.1'), link('eno2', '198.51.100.1')];

@@ -1,11 +1,11 @@
 // The stop command of holdfast-shutdown.service, run by a shell with stand-ins for systemctl and holdfast.
 
 import { execFileSync } from 'node:child_process';
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { expect, it, onTestFinished } from 'vitest';
+import { expect, it } from 'vitest';
 import { unitFor } from '../../../../src/daemon/setup/service.ts';
+import { testFolder } from '../run-cli.ts';
 
 const packaged = new URL('../../../../packaging/debian/holdfast-shutdown.service', import.meta.url);
 
@@ -14,8 +14,7 @@ it.each([
   ['running', ''],
   ['degraded', ''],
 ])('empties the host only if the system is stopping: %s', (state, called) => {
-  const folder = mkdtempSync(join(tmpdir(), 'hf-unit-'));
-  onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
+  const folder = testFolder();
   const program = join(folder, 'my holdfast');
   writeFileSync(program, '#!/bin/sh\necho "$@"\n', { mode: 0o755 });
   writeFileSync(join(folder, 'systemctl'), `#!/bin/sh\necho ${state}; exit 1\n`, { mode: 0o755 });
