@@ -142,21 +142,7 @@ class HaModule implements Ha {
     });
     this.#waitList = new WaitListCache(this.#peer);
     this.#states = new HostStates(self, this.#log);
-    this.#election = new ElectionState({
-      self,
-      kind,
-      membership: this.#membership,
-      states: this.#states,
-      log: this.#log,
-      reachable: () => (storage.hasStore() ? storage.reachableHosts().length : 0),
-      isLeaving: () => runner.drain() === 'shutdown',
-      onElected: (why) => this.#elected(why),
-      onAbdicated: (why) => this.#abdicated(why),
-      onChange: () => {
-        this.#isBeatDue = true;
-        this.#scheduleTurn(); // the others may all be waiting for this host
-      },
-    });
+    this.#election = this.#createElection();
     this.#stalls = new StallDetector(this.#inForce);
     this.#detector = new FailureDetector({
       self,
@@ -179,18 +165,7 @@ class HaModule implements Ha {
       instance,
       notifyMaster: (master) => this.#peer.send(master, 'ha.news', null),
     });
-    this.#protection = new ProtectionAgent(
-      {
-        running: () => runner.running(),
-        vm: (vm) => storage.vm(vm),
-        master: () => this.#masterToReportTo(),
-        report: (master, report) => this.#reportProtect(master, report),
-        forget: (master, report) => this.#peer.send(master, 'ha.unprotect', report),
-        onProtected: (id, name) =>
-          this.#emit('vm.protected', `${name} is protected.`, { id, name }),
-      },
-      this.#view,
-    );
+    this.#protection = this.#createProtectionAgent();
     this.#disarm = new DisarmWatch({
       clock,
       settings: options.settings,
@@ -199,19 +174,7 @@ class HaModule implements Ha {
       emit: (type, text) => this.#emit(type, text),
     });
     options.settings.onChange(() => this.#scheduleTurn());
-    this.#evacuation = new Evacuation({
-      self,
-      storage,
-      runner,
-      membership: this.#membership,
-      targets: () => {
-        const master = this.master();
-        return master === null ? [] : this.#targets.list(clock.now(), master);
-      },
-      rules: (vms) => this.#targets.rules(vms, clock.now()),
-      isProtected: (vm) => this.protectionStatus(vm).status === 'protected',
-      emit: (type, text, vm) => this.#emit(type, text, vm),
-    });
+    this.#evacuation = this.#createEvacuation();
     this.moves = this.#createMoves(instance);
     this.#listenToHosts();
     this.#listenToRunner();
@@ -594,6 +557,58 @@ class HaModule implements Ha {
       electionSinceMs: this.#election.sinceMs,
       emit: (type, text, vm, details) => this.#emit(type, text, vm, details),
       scheduleTurn: () => this.#scheduleTurn(),
+    });
+  }
+
+  #createElection(): ElectionState {
+    const { self, kind, storage, runner } = this.#options;
+    return new ElectionState({
+      self,
+      kind,
+      membership: this.#membership,
+      states: this.#states,
+      log: this.#log,
+      reachable: () => (storage.hasStore() ? storage.reachableHosts().length : 0),
+      isLeaving: () => runner.drain() === 'shutdown',
+      onElected: (why) => this.#elected(why),
+      onAbdicated: (why) => this.#abdicated(why),
+      onChange: () => {
+        this.#isBeatDue = true;
+        this.#scheduleTurn(); // the others may all be waiting for this host
+      },
+    });
+  }
+
+  #createProtectionAgent(): ProtectionAgent {
+    const { storage, runner } = this.#options;
+    return new ProtectionAgent(
+      {
+        running: () => runner.running(),
+        vm: (vm) => storage.vm(vm),
+        master: () => this.#masterToReportTo(),
+        report: (master, report) => this.#reportProtect(master, report),
+        forget: (master, report) => this.#peer.send(master, 'ha.unprotect', report),
+        onProtected: (id, name) =>
+          this.#emit('vm.protected', `${name} is protected.`, { id, name }),
+      },
+      this.#view,
+    );
+  }
+
+  #createEvacuation(): Evacuation {
+    const { self, clock, storage, runner } = this.#options;
+    return new Evacuation({
+      self,
+      storage,
+      runner,
+      membership: this.#membership,
+      targets: () => {
+        const master = this.master();
+        return master === null ? [] : this.#targets.list(clock.now(), master);
+      },
+      rules: (vms) => this.#targets.rules(vms, clock.now()),
+      isProtected: (vm) => this.protectionStatus(vm).status === 'protected',
+      emit: (type, text, vm) => this.#emit(type, text, vm),
     });
   }
 

@@ -56,7 +56,7 @@ export async function createStore(options: StoreOptions): Promise<Store> {
     ...handoverApi(parts),
     ...inventoryApi(parts),
     ...parts.moves.api,
-    ...createSalvage({ ...parts, openDisk: parts.disks.openDisk }),
+    ...createSalvage({ ...parts, openDisk: (record) => parts.disks.openDisk(record) }),
     redundancy: (vm) => parts.vmViews.redundancy(requireVm(parts.directory, vm, parts.self)),
     quorums: (vm) => parts.vmViews.quorums(requireVm(parts.directory, vm, parts.self)),
     ...lifecycle(parts),
@@ -73,7 +73,7 @@ function catalogApi(parts: StoreParts): StorageCatalog {
       return record === null ? null : vmViews.vm(record);
     },
     vmsNamed: (name) => directory.named(name).map((record) => vmViews.vm(record)),
-    caughtUp: sync.caughtUp,
+    caughtUp: () => sync.caughtUp(),
     exportEntries(vm) {
       const { id, disks } = requireVm(directory, vm, self);
       return encodeEntries([id, ...disks].flatMap((object) => directory.get(object) ?? []));
@@ -102,7 +102,7 @@ function metadataApi({ metadata, watches }: StoreParts): StorageMetadata {
       metadata.set({ vm, service, key, value, condition }),
     setAllMetadata: metadata.setAll,
     getMetadata: metadata.get,
-    watchMetadata: watches.onMetadata,
+    watchMetadata: (service, listener) => watches.onMetadata(service, listener),
   };
 }
 
@@ -134,7 +134,7 @@ function accessApi(parts: StoreParts): StorageAccess {
   const { vmViews, watches, heartbeats, memberHosts, link } = parts;
   return {
     accessibility: (vms, scope) => vmViews.accessibility(vms, scope),
-    watchAccessibility: watches.onAccessible,
+    watchAccessibility: (listener, how) => watches.onAccessible(listener, how),
     linkHealth: () => link.health(),
     dropsLargeFrames: () => link.paths.isOwnLinkFaulty(),
     reachableHosts: () => memberHosts().filter((host) => heartbeats.isReachable(host)),

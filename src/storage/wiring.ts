@@ -23,27 +23,27 @@ import { measured } from './devices/measured-disk.ts';
 import { type DeviceOptions, openMainStore, openPool } from './devices/open.ts';
 import { OperationSpace } from './devices/operation-space.ts';
 import { deviceWith } from './devices/report.ts';
-import { createRollbackDetector } from './devices/rollback-detector.ts';
+import { RollbackDetector } from './devices/rollback-detector.ts';
 import { SlowDevices } from './devices/slow-devices.ts';
-import { type AccessibleVms, createAccessibleVms } from './directory/accessible-vms.ts';
+import { AccessibleVms } from './directory/accessible-vms.ts';
 import { createDirectory, type DirectoryEntry } from './directory/directory.ts';
 import { isSupported } from './directory/needs.ts';
-import { createRecords } from './directory/records.ts';
-import { createDirectorySync } from './directory/sync.ts';
-import { createTombstones } from './directory/tombstones.ts';
+import { Records } from './directory/records.ts';
+import { DirectorySync } from './directory/sync.ts';
+import { Tombstones } from './directory/tombstones.ts';
 import { FailingReplicas } from './disk/failing-replicas.ts';
 import { inThisThread } from './export/data-plane.ts';
 import { hostPresence } from './export/host-presence.ts';
-import { createServedDisks } from './export/served-disks.ts';
+import { ServedDisks } from './export/served-disks.ts';
 import { floorOf } from './journal/floor.ts';
 import type { Journal } from './journal/journal.ts';
 import { LinkMonitor } from './link/link-monitor.ts';
 import { confirmationClient, serveConfirmations } from './lock/confirm.ts';
-import { createHeartbeats, type Heartbeats } from './lock/heartbeat.ts';
+import { Heartbeats } from './lock/heartbeat.ts';
 import { LeaseHolder } from './lock/holder.ts';
 import { Locks } from './lock/locks.ts';
 import { LongestLease } from './lock/longest-lease.ts';
-import { createLeaseVoter } from './lock/voter.ts';
+import { LeaseVoter } from './lock/voter.ts';
 import { VmCreator } from './objects/create.ts';
 import { HostViews, type StoreMember, storeReachability } from './objects/host-views.ts';
 import { Janitor } from './objects/janitor.ts';
@@ -52,7 +52,7 @@ import { ObjectViews } from './objects/object-views.ts';
 import { VmRemover } from './objects/remove.ts';
 import { createResyncReports } from './objects/resync-progress.ts';
 import { VmViews } from './objects/vm-views.ts';
-import { watchVms } from './objects/watches.ts';
+import { Watches } from './objects/watches.ts';
 import { DeviceBackoff } from './placement/device-backoff.ts';
 import { availableBytesOn, devicesAt, lessAwaited, withReplicasBuilt } from './placement/offers.ts';
 import { createSites } from './placement/sites.ts';
@@ -122,7 +122,7 @@ async function openLocalState(options: StoreOptions) {
   const isMember = (host: HostId) => options.members().some((member) => member.host === host);
 
   const disk = measured(options.disk, clock);
-  const rollbacks = createRollbackDetector({
+  const rollbacks = new RollbackDetector({
     peer,
     clock,
     random,
@@ -150,7 +150,7 @@ async function openLocalState(options: StoreOptions) {
 
   const directory = createDirectory();
   const usage = trackUsage(directory);
-  const sync = createDirectorySync({ peer, clock, log, timings, directory, isMember });
+  const sync = new DirectorySync({ peer, clock, log, timings, directory, isMember });
   const longestLease = isDamaged ? null : new LongestLease(journal.superblock, clock, log);
   const { devices, mainDevice } = await openPool(options, opening, journal, usage);
   return {
@@ -186,7 +186,7 @@ function addConsensus(parts: Local) {
     options.settings === undefined
       ? () => timings
       : followTimingProfile(timings, options.settings, () => heartbeats.retime());
-  const voter = createLeaseVoter({
+  const voter = new LeaseVoter({
     clock,
     probe,
     incarnation,
@@ -213,7 +213,7 @@ function addConsensus(parts: Local) {
     diskOf: (object) => directory.disk(object),
     announce: () => heartbeats.beatNow(parts.memberHosts()),
   });
-  const heartbeats: Heartbeats = createHeartbeats({
+  const heartbeats: Heartbeats = new Heartbeats({
     peer,
     clock,
     timings,
@@ -259,7 +259,7 @@ function addConsensus(parts: Local) {
   });
   serveConfirmations(peer, registers, voter);
 
-  const records = createRecords({ registers, directory, self });
+  const records = new Records({ registers, directory, self });
   const locks = new Locks({
     peer,
     clock,
@@ -271,7 +271,7 @@ function addConsensus(parts: Local) {
     holder,
     voter,
     accepted: (object) => registers.accepted(object)?.record ?? null,
-    isReachable: heartbeats.isReachable,
+    isReachable: (host) => heartbeats.isReachable(host),
     commitLatency: () => commitLatency(journal),
   });
   const isReachable = storeReachability(heartbeats);
@@ -314,7 +314,7 @@ function addDisks(parts: WithConsensus) {
       ownLink: link.paths,
     });
   parts.onRollback.push(() => workers?.disconnect());
-  const disks = createServedDisks({
+  const disks = new ServedDisks({
     peer,
     clock,
     log,
@@ -339,11 +339,11 @@ function addDisks(parts: WithConsensus) {
 /** What is derived from the directory and the heartbeats. */
 function addViews(parts: WithDisks) {
   const { options, peer, clock, timings, directory, usage, heartbeats, isReachable, disks } = parts;
-  const accessibleVms = createAccessibleVms(directory, isReachable);
+  const accessibleVms = new AccessibleVms(directory, isReachable);
   const resyncReports = createResyncReports({
     peer,
     clock,
-    own: disks.resyncs,
+    own: () => disks.resyncs(),
     ownOf(object) {
       const record = directory.disk(object);
       const resync = record === null ? null : disks.openDisk(record)?.resync();
@@ -421,7 +421,7 @@ function addVmObjects(parts: WithViews) {
     sites,
     images: options.images,
     marksPins: () => floorOf(parts.journal).floor() >= 2,
-    caughtUp: sync.caughtUp,
+    caughtUp: () => sync.caughtUp(),
     placementHosts: () => hostViews.placementHosts(),
     members: options.members,
   });
@@ -442,7 +442,7 @@ function addVmObjects(parts: WithViews) {
   // Most hosts never need this second index, so it is built on first use.
   let namespaces: AccessibleVms | null = null;
   function accessibleNamespaces(): AccessibleVms {
-    namespaces ??= createAccessibleVms(directory, isReachable, 'namespace');
+    namespaces ??= new AccessibleVms(directory, isReachable, 'namespace');
     return namespaces;
   }
   const metadata = createMetadata({
@@ -451,7 +451,13 @@ function addVmObjects(parts: WithViews) {
     accessibleVms: (scope) => (scope === 'vm' ? accessibleVms : accessibleNamespaces()),
     accessibility: (vms, scope) => vmViews.accessibilityAmong(vms, scope),
   });
-  const watches = watchVms({ clock, directory, heartbeats, accessibleVms, accessibleNamespaces });
+  const watches = new Watches({
+    clock,
+    directory,
+    heartbeats,
+    accessibleVms,
+    accessibleNamespaces,
+  });
   return { ...parts, components, creator, remover, janitor, metadata, watches };
 }
 
@@ -537,7 +543,7 @@ function addRepair(parts: WithVmObjects) {
       components.objectDeleted(record.id);
     }
   });
-  const tombstones = createTombstones({
+  const tombstones = new Tombstones({
     peer,
     clock,
     log,
@@ -545,7 +551,7 @@ function addRepair(parts: WithVmObjects) {
     directory,
     registers,
     members: parts.memberHosts,
-    isReachable: heartbeats.isReachable,
+    isReachable: (host) => heartbeats.isReachable(host),
     objectsHere: () => components.objects(),
   });
   return { ...parts, policyChange, repair, moves, offlineRepair, tombstones };
@@ -592,7 +598,7 @@ function wireRepair(
       isReachable,
       isFull: (host) => heartbeats.lastFrom(host)?.store.isFull === true,
     }),
-    openDisks: disks.openDisks,
+    openDisks: () => disks.openDisks(),
     layoutChange: createLayoutChange({
       peer,
       clock,
@@ -601,7 +607,7 @@ function wireRepair(
       relocations,
       placementHosts,
       deviceBackoff,
-      openDisk: disks.openDisk,
+      openDisk: (record) => disks.openDisk(record),
       deviceOf({ host, store }) {
         const report = heartbeats.isReachable(host) ? heartbeats.lastFrom(host)?.store : undefined;
         return report === undefined ? null : deviceWith(report, store);

@@ -18,7 +18,7 @@ import { createPeer, type Peer } from '../../src/peer/peer.ts';
 import { noProbe } from '../../src/ports/probe.ts';
 import { MachineClock, Process } from '../../src/simulator/world/process.ts';
 import { LocalStreams } from '../../src/simulator/world/streams.ts';
-import { createProposer } from '../../src/storage/register/proposer.ts';
+import { Proposer } from '../../src/storage/register/proposer.ts';
 import { VoterTimeouts } from '../../src/storage/register/timeouts.ts';
 import { createStore, type Store } from '../../src/storage/store.ts';
 import { SeededRandom } from './seeded-random.ts';
@@ -175,7 +175,7 @@ export class LeaseHost {
       return;
     const { vm, random, voters, object } = this.#world;
     this.#runs += 1;
-    const proposer = createProposer({
+    const proposer = new Proposer({
       peer,
       clock,
       random,

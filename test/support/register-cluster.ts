@@ -24,7 +24,7 @@ import {
   openJournal,
 } from '../../src/storage/journal/journal.ts';
 import type { Admission } from '../../src/storage/register/admission.ts';
-import type { ChangeOptions, Outcome } from '../../src/storage/register/outcome.ts';
+import type { ChangeOptions, Decide, Outcome, Target } from '../../src/storage/register/outcome.ts';
 import { createRegisters, type Registers } from '../../src/storage/register/registers.ts';
 import type { Operation } from './linearizability.ts';
 import { SeededRandom } from './seeded-random.ts';
@@ -184,10 +184,15 @@ export class RegisterCluster {
     };
   }
 
+  propose(host: HostId, target: Target, decide: Decide, how: ChangeOptions = {}): Promise<Outcome> {
+    const registers = this.registers(host);
+    return new Promise((resolve) => registers.change(target, decide, how, resolve));
+  }
+
   /** Creates the register with an empty text. */
   async create(host = this.hosts[0] as HostId): Promise<void> {
     const outcome = await this.clock.wait(
-      this.registers(host).changed({ ...this.target, create: true }, (current) =>
+      this.propose(host, { ...this.target, create: true }, (current) =>
         current === null
           ? { write: this.record('') }
           : { refuse: new HoldfastError('conflict', 'it is there already') },
@@ -206,7 +211,7 @@ export class RegisterCluster {
       if (edited === null) return { refuse: new HoldfastError('conflict', 'not as it should be') };
       return { write: { ...edited, revision: revision(edited.revision + 1) } };
     };
-    return this.registers(host).changed(this.target, decide, options);
+    return this.propose(host, this.target, decide, options);
   }
 
   /** Takes the next step of a change of voters: ends the one under way, or begins to replace a voter by a host that is
@@ -278,9 +283,11 @@ export class RegisterCluster {
 
   read(host: HostId): void {
     const invokedAt = this.clock.now();
-    this.registers(host).read(this.target, (error, record) => {
-      this.#note(`read ${error?.code ?? 'done'}`);
-      if (error !== null) return;
+    const refuse = () => ({ refuse: new HoldfastError('conflict', 'only reading') });
+    this.registers(host).change(this.target, refuse, {}, (outcome) => {
+      if (outcome.status === 'failed') return this.#note(`read ${outcome.error.code}`);
+      this.#note('read done');
+      const { record } = outcome;
       const text = record?.kind === 'namespace' ? record.name : '?';
       this.history.push({
         name: `${host} reads ${text}`,

@@ -84,8 +84,7 @@ const minFreeBytes = 1024 * 1024;
  * not lost, and the leases of the host's guests last only seconds. */
 const openCloseTimeoutMs = 500;
 
-/** Resolves when all devices were tried, or some take too long. */
-export async function openDevices(options: {
+interface PoolOptions {
   readonly self: HostId;
   readonly cluster: string;
   readonly clock: Clock;
@@ -93,11 +92,14 @@ export async function openDevices(options: {
   readonly main: MainDevice;
   readonly ports: readonly DevicePort[];
   readonly thresholds: FullnessThresholds;
-  readonly rollbacks: RollbackDetector;
+  readonly rollbacks: Pick<RollbackDetector, 'check' | 'opened'>;
   /** What a store holds, by the records. */
   readonly usage: (store: StoreId | null) => StoreUsage;
   readonly emit: (type: EventType, text: string) => void;
-}): Promise<HostDevices> {
+}
+
+/** Resolves when all devices were tried, or some take too long. */
+export async function openDevices(options: PoolOptions): Promise<HostDevices> {
   const { self, clock, main, rollbacks, usage, emit } = options;
   const log = options.log.child('devices');
   const listeners: ((device: Device) => void)[] = [];
@@ -139,21 +141,6 @@ export async function openDevices(options: {
     for (const listener of listeners) listener(device);
   }
 
-  function ofMain(): StoreReport {
-    const latencyMs = main.disk.latencyMs();
-    const probeMs = main.probeMs();
-    const space = currentSpace(main.disk);
-    return {
-      id: main.id(),
-      problem: main.problem() ?? main.writeProblem(),
-      ...spaceOf(space, main.capacityBytes, usage(main.id())),
-      ...(space.freeBytes < minFreeBytes ? { isFull: true } : {}),
-      ...(main.class === defaultDeviceClass ? {} : { class: main.class }),
-      ...(latencyMs === null ? {} : { latencyMs: rounded(latencyMs) }),
-      ...(probeMs === null ? {} : { probeMs: rounded(probeMs) }),
-    };
-  }
-
   function checkFullness(report: DeviceReport): void {
     if (report.problem !== null && report.name !== undefined) return;
     const name = nameOf(report);
@@ -190,7 +177,7 @@ export async function openDevices(options: {
     report() {
       const others = pooled.map((device) => device.report());
       const report: StoreReport = {
-        ...ofMain(),
+        ...reportOfMain(options),
         ...(others.length === 0 ? {} : { devices: others }),
       };
       for (const one of [report, ...others]) checkFullness(one);
@@ -201,5 +188,20 @@ export async function openDevices(options: {
       await release(mainDevice);
       await others;
     },
+  };
+}
+
+function reportOfMain({ main, usage }: PoolOptions): StoreReport {
+  const latencyMs = main.disk.latencyMs();
+  const probeMs = main.probeMs();
+  const space = currentSpace(main.disk);
+  return {
+    id: main.id(),
+    problem: main.problem() ?? main.writeProblem(),
+    ...spaceOf(space, main.capacityBytes, usage(main.id())),
+    ...(space.freeBytes < minFreeBytes ? { isFull: true } : {}),
+    ...(main.class === defaultDeviceClass ? {} : { class: main.class }),
+    ...(latencyMs === null ? {} : { latencyMs: rounded(latencyMs) }),
+    ...(probeMs === null ? {} : { probeMs: rounded(probeMs) }),
   };
 }

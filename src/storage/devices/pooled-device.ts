@@ -33,7 +33,7 @@ export interface PooledDeviceOptions {
   readonly self: HostId;
   /** Whether another device of this host has this identity: then one is a copy of the other. */
   readonly isTaken: (id: StoreId, by: PooledDevice) => boolean;
-  readonly rollbacks: RollbackDetector;
+  readonly rollbacks: Pick<RollbackDetector, 'check' | 'opened'>;
   /** What a store holds, by the records. */
   readonly usage: (id: StoreId | null) => StoreUsage;
   /** Called when the device is not used from now on (what is open on it has to be closed), or is used again. */

@@ -16,7 +16,7 @@ import {
 } from '../../model/ids.ts';
 import type { Metadata, ObjectRecord } from '../../model/record.ts';
 import { objectAccessibility, vmAccessibility } from './accessibility.ts';
-import { createAccessibleVms } from './accessible-vms.ts';
+import { AccessibleVms } from './accessible-vms.ts';
 import { createDirectory } from './directory.ts';
 import { Values, valueIn } from './values.ts';
 
@@ -159,8 +159,8 @@ describe('the index of accessible VMs', () => {
           };
 
           for (const one of [...wholeVms, ...steps.slice(0, startAt)]) take(one);
-          const index = createAccessibleVms(directory, reachable);
-          const ofNamespaces = createAccessibleVms(directory, reachable, 'namespace');
+          const index = new AccessibleVms(directory, reachable);
+          const ofNamespaces = new AccessibleVms(directory, reachable, 'namespace');
           const values = new Values(directory, index);
           let called = 0;
           let met = 0;
@@ -243,7 +243,7 @@ describe('the index of accessible VMs', () => {
   it('tells again what was out of reach when somebody looked, though it was not when the news were taken', () => {
     let isReachable = true;
     const directory = createDirectory();
-    const index = createAccessibleVms(directory, () => isReachable);
+    const index = new AccessibleVms(directory, () => isReachable);
     const at = { host: hostId('h1'), store: storeId('s1'), joined: 1 };
     const record = recordOf(
       {
@@ -269,10 +269,7 @@ describe('the index of accessible VMs', () => {
 
   it('forgets keys that nobody asks for any more, and knows them again', () => {
     const directory = createDirectory();
-    const values = new Values(
-      directory,
-      createAccessibleVms(directory, () => true),
-    );
+    const values = new Values(directory, new AccessibleVms(directory, () => true));
     const all = (key: string) => values.all('ha', key).map(({ answer }) => answer.value);
     expect(all('k0')).toEqual([]);
     for (let number = 1; number < 40; number += 1) expect(all(`k${number}`)).toEqual([]);

@@ -31,23 +31,6 @@ export interface IndexedVm {
   readonly unmet: number;
 }
 
-export interface AccessibleVms {
-  /** Finds out which stores are reachable now. That depends on the clock: a silent host is noticed only by a refresh.
-   * So callers refresh before they ask about VMs, which costs one comparison for each store of the cluster. Then the
-   * answers are never older than those of accessibility.ts, and all VMs are judged by the same state of the hosts. */
-  refresh(): void;
-  /** Returns null if the directory has no such VM. As long as the VM exists, the same object is returned. */
-  get(vm: VmId): IndexedVm | null;
-  /** Returns the VMs that became accessible since the last call and still are, in the order of the directory. They
-   * include VMs that were accessible at the last call, but not in between: a caller may have seen them as
-   * inaccessible. */
-  takeNewlyAccessible(): VmId[];
-  /** Called when some VM may have become accessible, and not again until `takeNewlyAccessible`. */
-  onPending(listener: () => void): void;
-  /** Called when a need becomes met: some object may have become accessible. */
-  onMet(listener: () => void): void;
-}
-
 type OnStore = Pick<Component, 'host' | 'store'>;
 
 /** A store of a host that voters or replicas are on. */
@@ -75,60 +58,108 @@ interface Entry extends IndexedVm {
   isTouched: boolean;
 }
 
-export function createAccessibleVms(
-  directory: Directory,
-  reachable: StoreReachable,
-  scope: AccessScope = 'vm',
-): AccessibleVms {
-  const vms = new Map<VmId, Entry>();
-  const needs = new Map<string, Need>();
-  const places = new Map<HostId, Map<StoreId, Place>>();
-  const listeners: (() => void)[] = [];
-  const metListeners: (() => void)[] = [];
+export class AccessibleVms {
+  readonly #directory: Directory;
+  readonly #reachable: StoreReachable;
+  readonly #scope: AccessScope;
+  readonly #vms = new Map<VmId, Entry>();
+  readonly #needs = new Map<string, Need>();
+  readonly #places = new Map<HostId, Map<StoreId, Place>>();
+  readonly #listeners: (() => void)[] = [];
+  readonly #metListeners: (() => void)[] = [];
   /** VMs that became accessible or inaccessible since the last `takeNewlyAccessible`. */
-  let touched: Entry[] = [];
-  let nextOrder = 0;
-  let nextPlace = 0;
+  #touched: Entry[] = [];
+  #nextOrder = 0;
+  #nextPlace = 0;
 
-  function placeOf({ host, store }: OnStore): Place {
-    let ofHost = places.get(host);
-    if (ofHost === undefined) places.set(host, (ofHost = new Map()));
+  constructor(directory: Directory, reachable: StoreReachable, scope: AccessScope = 'vm') {
+    this.#directory = directory;
+    this.#reachable = reachable;
+    this.#scope = scope;
+    for (const { vm } of directory.namespaces()) this.#reindex(vm);
+    directory.onChange((record, previous) => {
+      if (previous === null || !needsTheSame(previous, record)) this.#reindex(record.vm);
+    });
+  }
+
+  /** Finds out which stores are reachable now. That depends on the clock: a silent host is noticed only by a refresh.
+   * So callers refresh before they ask about VMs, which costs one comparison for each store of the cluster. Then the
+   * answers are never older than those of accessibility.ts, and all VMs are judged by the same state of the hosts. */
+  refresh(): void {
+    this.#recheck([...this.#places.values()].flatMap((ofHost) => [...ofHost.values()]));
+  }
+
+  /** Returns null if the directory has no such VM. As long as the VM exists, the same object is returned. */
+  get(vm: VmId): IndexedVm | null {
+    return this.#vms.get(vm) ?? null;
+  }
+
+  /** Returns the VMs that became accessible since the last call and still are, in the order of the directory. They
+   * include VMs that were accessible at the last call, but not in between: a caller may have seen them as
+   * inaccessible. */
+  takeNewlyAccessible(): VmId[] {
+    const looked = this.#touched;
+    this.#touched = [];
+    const became: Entry[] = [];
+    for (const entry of looked) {
+      entry.isTouched = false;
+      if (entry.unmet > 0 || entry.isKnown) continue;
+      entry.isKnown = true;
+      became.push(entry);
+    }
+    return became.sort(byOrder).map(({ vm }) => vm);
+  }
+
+  /** Called when some VM may have become accessible, and not again until `takeNewlyAccessible`. */
+  onPending(listener: () => void): void {
+    this.#listeners.push(listener);
+    if (this.#touched.length > 0) listener();
+  }
+
+  /** Called when a need becomes met: some object may have become accessible. */
+  onMet(listener: () => void): void {
+    this.#metListeners.push(listener);
+  }
+
+  #placeOf({ host, store }: OnStore): Place {
+    let ofHost = this.#places.get(host);
+    if (ofHost === undefined) this.#places.set(host, (ofHost = new Map()));
     let place = ofHost.get(store);
     if (place === undefined) {
-      const isReachable = reachable(host, store);
-      place = { number: nextPlace++, host, store, isReachable, needs: new Set() };
+      const isReachable = this.#reachable(host, store);
+      place = { number: this.#nextPlace++, host, store, isReachable, needs: new Set() };
       ofHost.set(store, place);
     }
     return place;
   }
 
-  function needOf(on: readonly OnStore[], atLeast: number): Need {
-    const its = on.map(placeOf).sort(byNumber);
+  #needOf(on: readonly OnStore[], atLeast: number): Need {
+    const its = on.map((record) => this.#placeOf(record)).sort(byNumber);
     let key = `${atLeast}`;
     for (const { number } of its) key += `,${number}`;
-    let need = needs.get(key);
+    let need = this.#needs.get(key);
     if (need === undefined) {
       need = { key, places: its, atLeast, isMet: false, vms: new Set() };
       need.isMet = isMet(need);
-      needs.set(key, need);
+      this.#needs.set(key, need);
       for (const place of its) place.needs.add(need);
     }
     return need;
   }
 
-  function needsOf(record: NamespaceRecord): Need[] {
+  #needsOf(record: NamespaceRecord): Need[] {
     const found: Need[] = [];
     const add = (on: readonly OnStore[], atLeast: number) => {
-      const need = needOf(on, atLeast);
+      const need = this.#needOf(on, atLeast);
       if (!found.includes(need)) found.push(need);
     };
     const addVoters = (object: ObjectRecord) => {
       for (const group of groupsOf(object)) add(group, majority(group.length));
     };
     addVoters(record);
-    if (scope === 'namespace') return found;
+    if (this.#scope === 'namespace') return found;
     for (const object of requiredDisks(record)) {
-      const disk = directory.disk(object);
+      const disk = this.#directory.disk(object);
       if (disk === null) {
         add([], 1); // what is not known cannot be reached
         continue;
@@ -139,60 +170,60 @@ export function createAccessibleVms(
     return found;
   }
 
-  function leave(need: Need, entry: Entry): void {
+  #leave(need: Need, entry: Entry): void {
     need.vms.delete(entry);
     if (need.vms.size > 0) return;
-    needs.delete(need.key);
+    this.#needs.delete(need.key);
     for (const place of need.places) {
       place.needs.delete(need);
       if (place.needs.size > 0) continue;
-      const ofHost = places.get(place.host);
+      const ofHost = this.#places.get(place.host);
       ofHost?.delete(place.store);
-      if (ofHost?.size === 0) places.delete(place.host);
+      if (ofHost?.size === 0) this.#places.delete(place.host);
     }
   }
 
-  function setUnmet(entry: Entry, unmet: number): void {
+  #setUnmet(entry: Entry, unmet: number): void {
     const isOther = (unmet === 0) !== (entry.unmet === 0);
     entry.unmet = unmet;
     if (unmet > 0) entry.isKnown = false;
     if (!isOther || entry.isTouched) return;
     entry.isTouched = true;
-    touched.push(entry);
-    if (touched.length === 1) for (const listener of listeners) listener();
+    this.#touched.push(entry);
+    if (this.#touched.length === 1) for (const listener of this.#listeners) listener();
   }
 
-  function reindex(vm: VmId): void {
-    const record = directory.namespace(vm);
-    let entry = vms.get(vm);
+  #reindex(vm: VmId): void {
+    const record = this.#directory.namespace(vm);
+    let entry = this.#vms.get(vm);
     if (record === null) {
       if (entry === undefined) return;
-      vms.delete(vm);
-      for (const need of entry.needs) leave(need, entry);
+      this.#vms.delete(vm);
+      for (const need of entry.needs) this.#leave(need, entry);
       entry.unmet = 1;
       // A removed VM is not reported. It must not stay in the list, which may never be taken.
-      if (entry.isTouched) touched.splice(touched.indexOf(entry), 1);
+      if (entry.isTouched) this.#touched.splice(this.#touched.indexOf(entry), 1);
       return;
     }
     if (entry === undefined) {
-      const order = nextOrder++;
+      const order = this.#nextOrder++;
       entry = { vm, order, needs: [], unmet: 1, isKnown: false, isTouched: false };
-      vms.set(vm, entry);
+      this.#vms.set(vm, entry);
     }
     const before = entry.needs;
-    const now = needsOf(record);
+    const now = this.#needsOf(record);
     for (const need of now) need.vms.add(entry);
-    for (const need of before) if (!now.includes(need)) leave(need, entry);
+    for (const need of before) if (!now.includes(need)) this.#leave(need, entry);
     entry.needs = now;
-    setUnmet(entry, now.filter((need) => !need.isMet).length);
-    if (now.some((need) => need.isMet)) notifyMet();
-    for (const need of now) recheck(need.places);
+    this.#setUnmet(entry, now.filter((need) => !need.isMet).length);
+    if (now.some((need) => need.isMet)) this.#notifyMet();
+    for (const need of now) this.#recheck(need.places);
   }
 
-  function recheck(some: readonly Place[]): void {
+  #recheck(some: readonly Place[]): void {
     const moved: Place[] = [];
     for (const place of some) {
-      if (reachable(place.host, place.store) === place.isReachable) continue;
+      if (this.#reachable(place.host, place.store) === place.isReachable) continue;
       place.isReachable = !place.isReachable;
       moved.push(place);
     }
@@ -203,44 +234,15 @@ export function createAccessibleVms(
         need.isMet = !need.isMet;
         isSomeMet ||= need.isMet;
         const step = need.isMet ? -1 : 1;
-        for (const entry of need.vms) setUnmet(entry, entry.unmet + step);
+        for (const entry of need.vms) this.#setUnmet(entry, entry.unmet + step);
       }
     }
-    if (isSomeMet) notifyMet();
+    if (isSomeMet) this.#notifyMet();
   }
 
-  function notifyMet(): void {
-    for (const listener of metListeners) listener();
+  #notifyMet(): void {
+    for (const listener of this.#metListeners) listener();
   }
-
-  for (const { vm } of directory.namespaces()) reindex(vm);
-  directory.onChange((record, previous) => {
-    if (previous === null || !needsTheSame(previous, record)) reindex(record.vm);
-  });
-
-  return {
-    refresh() {
-      recheck([...places.values()].flatMap((ofHost) => [...ofHost.values()]));
-    },
-    get: (vm) => vms.get(vm) ?? null,
-    takeNewlyAccessible() {
-      const looked = touched;
-      touched = [];
-      const became: Entry[] = [];
-      for (const entry of looked) {
-        entry.isTouched = false;
-        if (entry.unmet > 0 || entry.isKnown) continue;
-        entry.isKnown = true;
-        became.push(entry);
-      }
-      return became.sort(byOrder).map(({ vm }) => vm);
-    },
-    onPending(listener) {
-      listeners.push(listener);
-      if (touched.length > 0) listener();
-    },
-    onMet: (listener) => void metListeners.push(listener),
-  };
 }
 
 const byNumber = (a: Place, b: Place) => a.number - b.number;

@@ -12,7 +12,7 @@ import { defaultPolicy } from '../../model/policy.ts';
 import type { NamespaceRecord, ObjectRecord } from '../../model/record.ts';
 import { createPeer } from '../../peer/peer.ts';
 import { createDirectory, type Directory, type DirectoryEntry } from './directory.ts';
-import { createDirectorySync } from './sync.ts';
+import { DirectorySync } from './sync.ts';
 
 function ballot(counter: number, host = 'host-1'): Ballot {
   return { counter, host: hostId(host), incarnation: incarnation(1) };
@@ -120,7 +120,7 @@ describe('two hosts with different directories', () => {
       const log = new SilentLog();
       const peer = createPeer({ self, network: 'storage', transport, clock, log });
       const directory = createDirectory();
-      const sync = createDirectorySync({
+      const sync = new DirectorySync({
         peer,
         clock,
         log,

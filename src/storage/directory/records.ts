@@ -20,45 +20,110 @@ import { assertSupported, assertSupportedWithDisks } from './needs.ts';
 
 export type Prefer = (record: ObjectRecord | null) => boolean;
 
-export interface Records {
+interface RecordsOptions {
+  readonly registers: Registers;
+  readonly directory: Directory;
+  readonly self: HostId;
+}
+
+export class Records {
+  readonly #options: RecordsOptions;
+  #begun = 0;
+
+  constructor(options: RecordsOptions) {
+    this.#options = options;
+  }
+
   /** How many register reads and changes have been started so far. */
-  begun(): number;
+  begun(): number {
+    return this.#begun;
+  }
+
   /** Writes the first record of a new object. */
-  create(record: ObjectRecord): Promise<void>;
+  async create(record: ObjectRecord): Promise<void> {
+    await this.#run(
+      { object: record.id, voting: votingOf(record), create: true, known: record },
+      (current) =>
+        current === null
+          ? { write: record }
+          : {
+              refuse: new HoldfastError(
+                'conflict',
+                `Object ${record.id} was created or deleted concurrently`,
+              ),
+            },
+    );
+  }
+
   /** `decide` returns the new record, or the current one to keep it, or throws the reason to refuse. It may be called
    * several times and must be pure. */
   changeNamespace(
     vm: VmId,
     decide: (current: NamespaceRecord) => NamespaceRecord,
     prefer?: Prefer,
-  ): Promise<NamespaceRecord>;
-  changeDisk(object: ObjectId, decide: (current: DiskRecord) => DiskRecord): Promise<DiskRecord>;
+  ): Promise<NamespaceRecord> {
+    const { directory, self } = this.#options;
+    const record = directory.namespace(vm);
+    if (record === null) {
+      return Promise.reject(new HoldfastError('unknown-vm', `VM ${vm} is not known on ${self}`));
+    }
+    return this.#change(record.id, isNamespace, decide, prefer);
+  }
+
+  changeDisk(object: ObjectId, decide: (current: DiskRecord) => DiskRecord): Promise<DiskRecord> {
+    return this.#change(object, isDisk, (current) => {
+      assertSupported(current);
+      return decide(current);
+    });
+  }
+
   /** Takes one step of a change of voters. `decide` throws the reason to refuse; null: there is nothing to do. */
-  changeVoting(object: ObjectId, decide: (current: ObjectRecord) => Voting | null): Promise<void>;
+  async changeVoting(
+    object: ObjectId,
+    decide: (current: ObjectRecord) => Voting | null,
+  ): Promise<void> {
+    await this.#change(object, isLive, (current) => {
+      assertSupported(current);
+      const wanted = decide(current);
+      if (wanted === null) return current;
+      const { nextVoters, ...voting } = wanted;
+      const next = { ...current, ...voting, votersChanged: true as const };
+      if (nextVoters !== undefined) return { ...next, nextVoters };
+      delete next.nextVoters;
+      return next;
+    });
+  }
+
   /** Deletes an object, even if its first record may never have been written. */
-  writeTombstone(object: ObjectId, vm: VmId, voting: Voting): Promise<void>;
+  async writeTombstone(object: ObjectId, vm: VmId, voting: Voting): Promise<void> {
+    this.#assertRemovable(object);
+    await this.#run({ object, voting, create: true }, (current) => {
+      if (current?.kind === 'tombstone') return { write: current };
+      return attempt(() => {
+        if (current !== null) assertSupported(current);
+        return tombstoneOf(object, vm, current, voting);
+      });
+    });
+  }
+
   /** Deletes an object without a vote, if most of its voters are gone. This also works if no record of the object is
    * known, because its components may turn up. */
-  abandon(object: ObjectId, vm: VmId, voting: Voting): void;
-}
+  abandon(object: ObjectId, vm: VmId, voting: Voting): void {
+    const { directory, registers } = this.#options;
+    this.#assertRemovable(object);
+    const known = directory.get(object);
+    const tombstone = tombstoneOf(object, vm, known?.record ?? null, voting);
+    registers.abandon({ ...tombstone, abandoned: true }, known?.ballot ?? null);
+  }
 
-export function createRecords(options: {
-  readonly registers: Registers;
-  readonly directory: Directory;
-  readonly self: HostId;
-}): Records {
-  const { registers, directory, self } = options;
-
-  let begun = 0;
-
-  function run(
+  #run(
     target: Target,
     decide: (current: ObjectRecord | null) => Decision,
     how: ChangeOptions = {},
   ): Promise<ObjectRecord> {
-    begun += 1;
+    this.#begun += 1;
     return new Promise((resolve, reject) =>
-      registers.change(target, decide, how, (outcome) => {
+      this.#options.registers.change(target, decide, how, (outcome) => {
         if (outcome.status === 'committed') resolve(outcome.record);
         else reject(outcome.error);
       }),
@@ -66,18 +131,19 @@ export function createRecords(options: {
   }
 
   /** Changes an existing record of one kind. `decide` refuses by throwing, as in the public functions. */
-  function change<Kind extends ObjectRecord>(
+  #change<Kind extends ObjectRecord>(
     object: ObjectId,
     isKind: (record: ObjectRecord) => record is Kind,
     decide: (current: Kind) => Kind,
     prefer?: Prefer,
   ): Promise<Kind> {
+    const { directory, self, registers } = this.#options;
     const known = directory.get(object)?.record;
     if (known === undefined) {
       const what = `Object ${object} is not known on ${self}`;
       return Promise.reject(new HoldfastError('unknown-vm', what));
     }
-    begun += 1;
+    this.#begun += 1;
     return new Promise((resolve, reject) =>
       registers.change(
         { object, voting: votingOf(known), known },
@@ -95,68 +161,11 @@ export function createRecords(options: {
     );
   }
 
-  function assertRemovable(object: ObjectId): void {
+  #assertRemovable(object: ObjectId): void {
+    const { directory } = this.#options;
     const known = directory.get(object);
     if (known !== null) assertSupportedWithDisks(directory, known.record);
   }
-
-  return {
-    begun: () => begun,
-    async create(record) {
-      await run(
-        { object: record.id, voting: votingOf(record), create: true, known: record },
-        (current) =>
-          current === null
-            ? { write: record }
-            : {
-                refuse: new HoldfastError(
-                  'conflict',
-                  `Object ${record.id} was created or deleted concurrently`,
-                ),
-              },
-      );
-    },
-    changeNamespace(vm, decide, prefer) {
-      const record = directory.namespace(vm);
-      if (record === null) {
-        return Promise.reject(new HoldfastError('unknown-vm', `VM ${vm} is not known on ${self}`));
-      }
-      return change(record.id, isNamespace, decide, prefer);
-    },
-    changeDisk: (object, decide) =>
-      change(object, isDisk, (current) => {
-        assertSupported(current);
-        return decide(current);
-      }),
-    async changeVoting(object, decide) {
-      await change(object, isLive, (current) => {
-        assertSupported(current);
-        const wanted = decide(current);
-        if (wanted === null) return current;
-        const { nextVoters, ...voting } = wanted;
-        const next = { ...current, ...voting, votersChanged: true as const };
-        if (nextVoters !== undefined) return { ...next, nextVoters };
-        delete next.nextVoters;
-        return next;
-      });
-    },
-    async writeTombstone(object, vm, voting) {
-      assertRemovable(object);
-      await run({ object, voting, create: true }, (current) => {
-        if (current?.kind === 'tombstone') return { write: current };
-        return attempt(() => {
-          if (current !== null) assertSupported(current);
-          return tombstoneOf(object, vm, current, voting);
-        });
-      });
-    },
-    abandon(object, vm, voting) {
-      assertRemovable(object);
-      const known = directory.get(object);
-      const tombstone = tombstoneOf(object, vm, known?.record ?? null, voting);
-      registers.abandon({ ...tombstone, abandoned: true }, known?.ballot ?? null);
-    },
-  };
 }
 
 /** Returns the same record if nothing changes, so that nothing is written. */

@@ -6,7 +6,7 @@ import { type Ballot, compareBallots } from '../../model/ballot.ts';
 import type { HostId, ObjectId } from '../../model/ids.ts';
 import type { Timings } from '../../model/limits.ts';
 import type { Peer } from '../../peer/peer.ts';
-import { typedPeer } from '../../peer/typed-peer.ts';
+import { type TypedPeer, typedPeer } from '../../peer/typed-peer.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { Log } from '../../ports/log.ts';
 import { bucketCount, type Directory, type DirectoryEntry } from './directory.ts';
@@ -28,20 +28,7 @@ interface Difference {
   readonly firstSeenAtMs: number;
 }
 
-export interface DirectorySync {
-  /** Sends a committed record to all connected hosts except `notified`, which learn of it as voters. */
-  announce(entry: DirectoryEntry, notified: readonly HostId[]): void;
-  /** Fetches these objects from the host, which is known to have something newer of them. */
-  want(host: HostId, objects: readonly ObjectId[]): void;
-  /** Resolves once this host knows what all these hosts know of the objects. Rejects if one does not answer. */
-  fetchFrom(hosts: readonly HostId[], objects: readonly ObjectId[]): Promise<void>;
-  /** A host's heartbeat carried this digest of its directory. */
-  onDigest(host: HostId, digest: string): void;
-  /** Resolves once this host knows what the hosts know that it has just connected to, as far as they answer. */
-  caughtUp(): Promise<void>;
-}
-
-export function createDirectorySync(options: {
+interface DirectorySyncOptions {
   readonly peer: Peer;
   readonly clock: Clock;
   readonly log: Log;
@@ -49,33 +36,94 @@ export function createDirectorySync(options: {
   readonly directory: Directory;
   /** Only members' records are accepted: a removed host may still send records of objects whose tombstones are gone. */
   readonly isMember: (host: HostId) => boolean;
-}): DirectorySync {
-  const { clock, directory, timings } = options;
-  const peer = typedPeer<DirectoryMessages>(options.peer);
-  const log = options.log.child('directory');
-  const suspicious = new Map<HostId, Difference>();
-  const comparing = new Set<HostId>();
+}
+
+export class DirectorySync {
+  readonly #options: DirectorySyncOptions;
+  readonly #peer: TypedPeer<DirectoryMessages>;
+  readonly #log: Log;
+  readonly #suspicious = new Map<HostId, Difference>();
+  readonly #comparing = new Set<HostId>();
   /** When a host last asked this one for a comparison. That host sends and fetches, so this one need not. */
-  const askedAtMs = new Map<HostId, number>();
+  readonly #askedAtMs = new Map<HostId, number>();
   /** Hosts with a new session, or with much to catch up with. These are compared with even while directories change. */
-  const fresh = new Set<HostId>();
-  let comparedInMotionAtMs = Number.NEGATIVE_INFINITY;
+  readonly #fresh = new Set<HostId>();
+  #comparedInMotionAtMs = Number.NEGATIVE_INFINITY;
 
-  peer.onSession((host, up) => {
-    if (up) fresh.add(host);
-    else fresh.delete(host);
-  });
-
-  function take(entries: readonly DirectoryEntry[]): void {
-    for (const entry of entries) directory.update(entry);
+  constructor(options: DirectorySyncOptions) {
+    this.#options = options;
+    this.#peer = typedPeer<DirectoryMessages>(options.peer);
+    this.#log = options.log.child('directory');
+    this.#peer.onSession((host, up) => {
+      if (up) this.#fresh.add(host);
+      else this.#fresh.delete(host);
+    });
+    this.#peer.on('directory.announce', (from, entries) => {
+      if (options.isMember(from)) this.#take(entries);
+    });
+    this.#peer.on('directory.compare', (from, _body, payload, reply) =>
+      reply.ok(this.#differences(from, payload)),
+    );
+    this.#peer.on('directory.fetch', (_from, wanted, _payload, reply) => {
+      const known = wanted.flatMap((object) => options.directory.get(object) ?? []);
+      reply.ok(fitting(known));
+    });
   }
 
-  peer.on('directory.announce', (from, entries) => {
-    if (options.isMember(from)) take(entries);
-  });
+  /** Sends a committed record to all connected hosts except `notified`, which learn of it as voters. */
+  announce(entry: DirectoryEntry, notified: readonly HostId[]): void {
+    const others = this.#peer
+      .connected()
+      .filter((host) => host !== this.#peer.self && !notified.includes(host));
+    if (others.length === 0) return;
+    this.#peer.sendAll(others, 'directory.announce', [entry]);
+  }
 
-  peer.on('directory.compare', (from, _body, payload, reply) => {
-    askedAtMs.set(from, clock.now());
+  /** Fetches these objects from the host, which is known to have something newer of them. */
+  want(host: HostId, objects: readonly ObjectId[]): void {
+    this.#fetch(host, objects.slice(0, maxEntriesPerMessage)).then(
+      (entries) => this.#take(entries),
+      (error: unknown) => this.#log.debug(`records not fetched: ${String(error)}`, { host }),
+    );
+  }
+
+  /** Resolves once this host knows what all these hosts know of the objects. Rejects if one does not answer. */
+  async fetchFrom(hosts: readonly HostId[], objects: readonly ObjectId[]): Promise<void> {
+    for (const entries of await Promise.all(hosts.map((host) => this.#fetch(host, objects)))) {
+      this.#take(entries);
+    }
+  }
+
+  /** A host's heartbeat carried this digest of its directory. */
+  onDigest(host: HostId, digest: string): void {
+    if (host === this.#peer.self || digest === this.#options.directory.digest()) {
+      this.#suspicious.delete(host);
+      this.#fresh.delete(host);
+      return;
+    }
+    if (this.#options.isMember(host) && this.#isWorthComparing(host, digest))
+      this.#compareWith(host);
+  }
+
+  /** Resolves once this host knows what the hosts know that it has just connected to, as far as they answer. */
+  async caughtUp(): Promise<void> {
+    const met = [...this.#fresh].filter(this.#options.isMember);
+    const next = async (): Promise<void> => {
+      const host = met.pop();
+      if (host === undefined) return;
+      await Promise.allSettled([this.#catchUp(host).then(() => this.#fresh.delete(host))]);
+      return next();
+    };
+    await Promise.all(Array.from({ length: maxComparisons }, next));
+  }
+
+  #take(entries: readonly DirectoryEntry[]): void {
+    for (const entry of entries) this.#options.directory.update(entry);
+  }
+
+  #differences(from: HostId, payload: Uint8Array): CompareAnswer {
+    const { clock, directory } = this.#options;
+    this.#askedAtMs.set(from, clock.now());
     const theirs = new DataView(payload.buffer, payload.byteOffset, payload.byteLength);
     const ours = directory.bucketDigests();
     const buckets: number[] = [];
@@ -86,18 +134,14 @@ export function createDirectorySync(options: {
       buckets.push(bucket);
       for (const { record, ballot } of directory.bucket(bucket)) ballots.push([record.id, ballot]);
     }
-    reply.ok({ buckets, ballots });
-  });
-
-  peer.on('directory.fetch', (_from, wanted, _payload, reply) => {
-    const known = wanted.flatMap((object) => directory.get(object) ?? []);
-    reply.ok(fitting(known));
-  });
+    return { buckets, ballots };
+  }
 
   /** Continues until both hosts have the same. A host that does not answer is asked again at its next heartbeats. */
-  async function catchUp(host: HostId): Promise<void> {
+  async #catchUp(host: HostId): Promise<void> {
+    const { directory } = this.#options;
     for (;;) {
-      const { buckets, ballots } = await compare(host);
+      const { buckets, ballots } = await this.#compare(host);
       if (buckets.length === 0) return;
       const theirs = new Map(ballots);
       const isNewer = (mine: Ballot | null, other: Ballot | null | undefined) =>
@@ -114,23 +158,24 @@ export function createDirectorySync(options: {
         .map(([object]) => object);
       // What does not fit still differs in the next round.
       const sent = fitting(newer);
-      if (sent.length > 0) peer.send(host, 'directory.announce', sent);
-      const learned = await fetch(host, wanted.slice(0, maxEntriesPerMessage));
-      take(learned);
+      if (sent.length > 0) this.#peer.send(host, 'directory.announce', sent);
+      const learned = await this.#fetch(host, wanted.slice(0, maxEntriesPerMessage));
+      this.#take(learned);
       if (sent.length === newer.length && learned.length === wanted.length) {
         if (ballots.length < maxObjectsPerComparison) return;
       }
     }
   }
 
-  function compare(host: HostId): Promise<CompareAnswer> {
+  #compare(host: HostId): Promise<CompareAnswer> {
+    const { directory, timings } = this.#options;
     const digests = new Uint8Array(bucketCount * 4);
     const view = new DataView(digests.buffer);
     for (const [bucket, digest] of directory.bucketDigests().entries()) {
       view.setUint32(bucket * 4, digest, true);
     }
     return new Promise((resolve, reject) => {
-      peer.request(
+      this.#peer.request(
         host,
         'directory.compare',
         null,
@@ -141,25 +186,28 @@ export function createDirectorySync(options: {
     });
   }
 
-  async function fetch(
-    host: HostId,
-    objects: readonly ObjectId[],
-  ): Promise<readonly DirectoryEntry[]> {
+  async #fetch(host: HostId, objects: readonly ObjectId[]): Promise<readonly DirectoryEntry[]> {
     if (objects.length === 0) return [];
-    return await peer.ask(host, 'directory.fetch', objects, timings.directorySyncMs);
+    return await this.#peer.ask(
+      host,
+      'directory.fetch',
+      objects,
+      this.#options.timings.directorySyncMs,
+    );
   }
 
-  function compareWith(host: HostId): void {
-    if (comparing.has(host) || comparing.size >= maxComparisons) return;
-    const sinceMs = clock.now() - (askedAtMs.get(host) ?? Number.NEGATIVE_INFINITY);
+  #compareWith(host: HostId): void {
+    const { clock, timings } = this.#options;
+    if (this.#comparing.has(host) || this.#comparing.size >= maxComparisons) return;
+    const sinceMs = clock.now() - (this.#askedAtMs.get(host) ?? Number.NEGATIVE_INFINITY);
     if (sinceMs < timings.heartbeatIntervalMs) return;
-    comparing.add(host);
-    catchUp(host)
+    this.#comparing.add(host);
+    this.#catchUp(host)
       .then(
-        () => fresh.delete(host),
-        (error: unknown) => log.debug(`directories not compared: ${String(error)}`, { host }),
+        () => this.#fresh.delete(host),
+        (error: unknown) => this.#log.debug(`directories not compared: ${String(error)}`, { host }),
       )
-      .finally(() => comparing.delete(host));
+      .finally(() => this.#comparing.delete(host));
   }
 
   /**
@@ -168,61 +216,25 @@ export function createDirectorySync(options: {
    * the directory. So in that case only one host is compared with in each interval. (With 64 hosts and 20,000 objects
    * comparing was nine tenths of all work while VMs were made.)
    */
-  function isWorthComparing(host: HostId, theirs: string): boolean {
+  #isWorthComparing(host: HostId, theirs: string): boolean {
+    const { clock, directory, timings } = this.#options;
     const nowMs = clock.now();
     const ours = directory.digest();
-    const before = suspicious.get(host);
+    const before = this.#suspicious.get(host);
     const isSame = before?.theirs === theirs && before.ours === ours;
     if (before === undefined || !isSame) {
       const { firstSeenAtMs } = before ?? { firstSeenAtMs: nowMs };
-      suspicious.set(host, { theirs, ours, seenAtMs: nowMs, firstSeenAtMs });
+      this.#suspicious.set(host, { theirs, ours, seenAtMs: nowMs, firstSeenAtMs });
     }
     if (before === undefined) return false;
     if (isSame && nowMs - before.seenAtMs >= timings.heartbeatIntervalMs / 2) return true;
-    if (fresh.has(host)) return nowMs - before.firstSeenAtMs >= timings.heartbeatIntervalMs / 2;
+    if (this.#fresh.has(host))
+      return nowMs - before.firstSeenAtMs >= timings.heartbeatIntervalMs / 2;
     if (nowMs - before.firstSeenAtMs < timings.directorySyncMs) return false;
-    if (nowMs - comparedInMotionAtMs < timings.directorySyncMs) return false;
-    comparedInMotionAtMs = nowMs;
+    if (nowMs - this.#comparedInMotionAtMs < timings.directorySyncMs) return false;
+    this.#comparedInMotionAtMs = nowMs;
     return true;
   }
-
-  return {
-    announce(entry, notified) {
-      const others = peer
-        .connected()
-        .filter((host) => host !== peer.self && !notified.includes(host));
-      if (others.length === 0) return;
-      peer.sendAll(others, 'directory.announce', [entry]);
-    },
-    want(host, objects) {
-      fetch(host, objects.slice(0, maxEntriesPerMessage)).then(take, (error: unknown) =>
-        log.debug(`records not fetched: ${String(error)}`, { host }),
-      );
-    },
-    async fetchFrom(hosts, objects) {
-      for (const entries of await Promise.all(hosts.map((host) => fetch(host, objects)))) {
-        take(entries);
-      }
-    },
-    onDigest(host, digest) {
-      if (host === peer.self || digest === directory.digest()) {
-        suspicious.delete(host);
-        fresh.delete(host);
-        return;
-      }
-      if (options.isMember(host) && isWorthComparing(host, digest)) compareWith(host);
-    },
-    async caughtUp() {
-      const met = [...fresh].filter(options.isMember);
-      const next = async (): Promise<void> => {
-        const host = met.pop();
-        if (host === undefined) return;
-        await Promise.allSettled([catchUp(host).then(() => fresh.delete(host))]);
-        return next();
-      };
-      await Promise.all(Array.from({ length: maxComparisons }, next));
-    },
-  };
 }
 
 /** As many of the first entries as fit into one message, but at least one. */

@@ -15,23 +15,18 @@ import {
   votersOf,
 } from '../../model/record.ts';
 import type { Peer } from '../../peer/peer.ts';
-import { typedPeer } from '../../peer/typed-peer.ts';
+import { type TypedPeer, typedPeer } from '../../peer/typed-peer.ts';
 import type { Clock, Timer } from '../../ports/clock.ts';
 import type { Log } from '../../ports/log.ts';
 import type { Registers } from '../register/registers.ts';
 import type { Directory } from './directory.ts';
-import { createForgotten } from './forgotten.ts';
+import { createForgotten, type Forgotten } from './forgotten.ts';
 import type { ConfirmRequest, DirectoryMessages, ObjectVersion } from './messages.ts';
 
 /** How many tombstones are asked about at a time. */
 const maxTombstones = 1000;
 
-export interface Tombstones {
-  start(): void;
-  stop(): void;
-}
-
-export function createTombstones(options: {
+interface TombstonesOptions {
   readonly peer: Peer;
   readonly clock: Clock;
   readonly log: Log;
@@ -42,48 +37,76 @@ export function createTombstones(options: {
   readonly isReachable: (host: HostId) => boolean;
   /** Objects that have components on this host. Rejects if that cannot be found out. */
   readonly objectsHere: () => Promise<ReadonlySet<ObjectId>>;
-}): Tombstones {
-  const { clock, timings, directory, registers } = options;
-  const peer = typedPeer<DirectoryMessages>(options.peer);
-  const log = options.log.child('tombstones');
+}
+
+export class Tombstones {
+  readonly #options: TombstonesOptions;
+  readonly #peer: TypedPeer<DirectoryMessages>;
+  readonly #log: Log;
   /** Since when this host has known each tombstone. Those that it asked about most recently come last. */
-  const knownSinceMs = new Map<ObjectId, number>();
-  let timer: Timer | null = null;
+  readonly #knownSinceMs = new Map<ObjectId, number>();
+  #timer: Timer | null = null;
+  readonly #forgotten: Forgotten;
 
-  function notice({ kind, id }: ObjectRecord): void {
-    if (kind === 'tombstone') knownSinceMs.set(id, clock.now());
+  constructor(options: TombstonesOptions) {
+    this.#options = options;
+    this.#peer = typedPeer<DirectoryMessages>(options.peer);
+    this.#log = options.log.child('tombstones');
+    for (const { record } of options.directory.entries()) this.#notice(record);
+    options.directory.onChange((record) => this.#notice(record));
+    this.#forgotten = createForgotten(options);
+    this.#peer.on('tombstones.confirm', (_from, request, _payload, reply) => {
+      this.#confirm(request).then(
+        (confirmed) => reply.ok(confirmed),
+        (error: unknown) => reply.fail(new HoldfastError('store-damaged', String(error))),
+      );
+    });
+    this.#peer.on('tombstones.forget', (_from, versions) => this.#forget(versions));
   }
-  for (const { record } of directory.entries()) notice(record);
-  directory.onChange(notice);
-  const forgotten = createForgotten(options);
 
-  const members = () => [...options.members()].sort();
+  start(): void {
+    this.#poll();
+  }
 
-  function isOld(object: ObjectId): boolean {
-    const sinceMs = knownSinceMs.get(object) ?? Number.POSITIVE_INFINITY;
+  stop(): void {
+    this.#timer?.cancel();
+  }
+
+  #notice({ kind, id }: ObjectRecord): void {
+    if (kind === 'tombstone') this.#knownSinceMs.set(id, this.#options.clock.now());
+  }
+
+  #members(): HostId[] {
+    return [...this.#options.members()].sort();
+  }
+
+  #isOld(object: ObjectId): boolean {
+    const { clock, timings } = this.#options;
+    const sinceMs = this.#knownSinceMs.get(object) ?? Number.POSITIVE_INFINITY;
     return clock.now() - sinceMs >= timings.tombstoneAgeMs;
   }
 
-  function known([object, ballot]: ObjectVersion): Tombstone | null {
-    const entry = directory.get(object);
+  #known([object, ballot]: ObjectVersion): Tombstone | null {
+    const entry = this.#options.directory.get(object);
     if (entry?.record.kind !== 'tombstone') return null;
     return compareBallots(entry.ballot, ballot) === 0 ? entry.record : null;
   }
 
   /** Whether no store that may come back has an older state of the object, as far as this host's stores go. */
-  function isAlone(tombstone: Tombstone): boolean {
+  #isAlone(tombstone: Tombstone): boolean {
     if (tombstone.votersChanged === true) return false;
     return votersOf(tombstone).every(
       ({ host, store, joined }) =>
-        joined === joinedAtCreation && (host !== peer.self || store === registers.store),
+        joined === joinedAtCreation &&
+        (host !== this.#peer.self || store === this.#options.registers.store),
     );
   }
 
   /** Returns a test for tombstones: may some host still need to know that the object, or its VM, was removed? */
-  function needed(): (tombstone: Tombstone) => boolean {
+  #needed(): (tombstone: Tombstone) => boolean {
     const disksOfVms = new Set<ObjectId>();
     const vmsOfDisks = new Set<VmId>();
-    for (const { record } of directory.entries()) {
+    for (const { record } of this.#options.directory.entries()) {
       if (record.kind === 'namespace') for (const disk of record.disks) disksOfVms.add(disk);
       // Disks, and objects of kinds that only newer builds know.
       else if (record.kind !== 'tombstone') vmsOfDisks.add(record.vm);
@@ -91,95 +114,90 @@ export function createTombstones(options: {
     return ({ id, vm, endsVm }) => disksOfVms.has(id) || (endsVm === true && vmsOfDisks.has(vm));
   }
 
-  async function confirm({ members: theirs, tombstones }: ConfirmRequest): Promise<ObjectId[]> {
+  async #confirm({ members: theirs, tombstones }: ConfirmRequest): Promise<ObjectId[]> {
+    const { registers } = this.#options;
     // A host that only one of the two regards as a member would not be asked.
-    if (members().join() !== theirs.join()) return [];
-    const isNeeded = needed();
+    if (this.#members().join() !== theirs.join()) return [];
+    const isNeeded = this.#needed();
     const found = tombstones.filter((version) => {
-      const tombstone = known(version);
+      const tombstone = this.#known(version);
       return (
         tombstone !== null &&
-        isOld(tombstone.id) &&
-        isAlone(tombstone) &&
+        this.#isOld(tombstone.id) &&
+        this.#isAlone(tombstone) &&
         !isNeeded(tombstone) &&
         registers.hasNothingBut(...version)
       );
     });
     if (found.length === 0) return [];
-    const here = await options.objectsHere();
+    const here = await this.#options.objectsHere();
     await new Promise<void>((resolve, reject) =>
       registers.settle((error) => (error === null ? resolve() : reject(error))),
     );
     return found.map(([object]) => object).filter((object) => !here.has(object));
   }
 
-  peer.on('tombstones.confirm', (_from, request, _payload, reply) => {
-    confirm(request).then(
-      (confirmed) => reply.ok(confirmed),
-      (error: unknown) => reply.fail(new HoldfastError('store-damaged', String(error))),
-    );
-  });
-
-  peer.on('tombstones.forget', (_from, versions) => {
+  #forget(versions: readonly ObjectVersion[]): void {
+    const { directory, registers } = this.#options;
     for (const version of versions) {
-      if (known(version) === null) continue;
+      if (this.#known(version) === null) continue;
       const [object] = version;
       directory.remove(object);
-      knownSinceMs.delete(object);
+      this.#knownSinceMs.delete(object);
       registers.forget(object, (error) => {
         if (error !== null)
-          log.debug(`${object} keeps its tombstone until the next start: ${error.message}`);
+          this.#log.debug(`${object} keeps its tombstone until the next start: ${error.message}`);
       });
     }
-  });
+  }
 
   /** The oldest tombstones that may go as far as this host can tell. */
-  function next(): ObjectVersion[] {
+  #next(): ObjectVersion[] {
     const found: ObjectVersion[] = [];
-    for (const object of knownSinceMs.keys()) {
+    for (const object of this.#knownSinceMs.keys()) {
       if (found.length === maxTombstones) break;
-      const entry = directory.get(object);
-      if (entry?.record.kind !== 'tombstone' || !isOld(object) || !isAlone(entry.record)) continue;
+      const entry = this.#options.directory.get(object);
+      if (
+        entry?.record.kind !== 'tombstone' ||
+        !this.#isOld(object) ||
+        !this.#isAlone(entry.record)
+      )
+        continue;
       found.push([object, entry.ballot]);
     }
     // Move these to the end, so that tombstones that some host still needs do not hold up the others.
     for (const [object] of found) {
-      const sinceMs = knownSinceMs.get(object) as number;
-      knownSinceMs.delete(object);
-      knownSinceMs.set(object, sinceMs);
+      const sinceMs = this.#knownSinceMs.get(object) as number;
+      this.#knownSinceMs.delete(object);
+      this.#knownSinceMs.set(object, sinceMs);
     }
     return found;
   }
 
-  async function collect(
-    all: readonly HostId[],
-    tombstones: readonly ObjectVersion[],
-  ): Promise<void> {
+  async #collect(all: readonly HostId[], tombstones: readonly ObjectVersion[]): Promise<void> {
     const request: ConfirmRequest = { members: all, tombstones };
     const answers = await Promise.all(
-      all.map((host) => peer.ask(host, 'tombstones.confirm', request, timings.directorySyncMs)),
+      all.map((host) =>
+        this.#peer.ask(host, 'tombstones.confirm', request, this.#options.timings.directorySyncMs),
+      ),
     );
     const confirmed = answers.map((answer) => new Set(answer));
     const gone = tombstones.filter(([object]) => confirmed.every((some) => some.has(object)));
     if (gone.length === 0) return;
-    log.debug(`collecting ${gone.length} tombstones`);
-    peer.sendAll(all, 'tombstones.forget', gone);
+    this.#log.debug(`collecting ${gone.length} tombstones`);
+    this.#peer.sendAll(all, 'tombstones.forget', gone);
   }
 
-  function poll(): void {
-    timer = clock.after(timings.tombstoneIntervalMs, poll);
-    forgotten.offer();
-    const all = members();
-    if (all[0] !== peer.self || !all.every(options.isReachable)) return;
-    const tombstones = next();
+  #poll(): void {
+    const { clock, timings } = this.#options;
+    this.#timer = clock.after(timings.tombstoneIntervalMs, () => this.#poll());
+    this.#forgotten.offer();
+    const all = this.#members();
+    if (all[0] !== this.#peer.self || !all.every(this.#options.isReachable)) return;
+    const tombstones = this.#next();
     if (tombstones.length === 0) return;
-    collect(all, tombstones).catch((error: unknown) =>
-      log.debug(`cannot collect tombstones now: ${String(error)}`),
+    this.#collect(all, tombstones).catch((error: unknown) =>
+      this.#log.debug(`cannot collect tombstones now: ${String(error)}`),
     );
   }
-
-  return {
-    start: poll,
-    stop: () => timer?.cancel(),
-  };
 }

@@ -220,7 +220,7 @@ class Disk implements OpenDisk {
 
   fillProgress(): FillProgress | null {
     const { target } = this.state;
-    return target === null ? null : { next: target.layout.blueprint, regionsLeft: target.left };
+    return target === null ? null : { next: target.layout.blueprint };
   }
 
   newSuffix(): string {

@@ -113,5 +113,4 @@ export interface DiskResync extends Progress {
 
 export interface FillProgress {
   readonly next: Blueprint;
-  readonly regionsLeft: number;
 }

@@ -33,8 +33,6 @@ export class TargetLayout {
   readonly layout: Layout;
   readonly io: DualWriteIo;
   readonly begunAtMs: number;
-  /** The number of regions that are still to be copied. */
-  left: number;
   isAborted = false;
   /** The switch to this layout may be committed already, so it cannot be aborted. */
   isJoining = false;
@@ -62,7 +60,6 @@ export class TargetLayout {
     this.begunAtMs = clock.now();
     this.throttle = throttle;
     this.onUseless = onUseless;
-    this.left = Math.ceil(sizeBytes / limits.regionBytes);
   }
 
   get replicas(): Replica[] {
@@ -108,7 +105,6 @@ export class TargetLayout {
       const region = passes.next(from);
       if (region === null) return passes.nextPass(() => step(0), done);
       passes.skip(holes, region, this.sizeBytes, (count) => {
-        this.left -= count;
         if (count > 0) step(region + count);
         else if (!this.isAborted) copy(region);
       });
@@ -121,9 +117,8 @@ export class TargetLayout {
           region,
           { offset, length },
           (part, landed) => this.io.copy(part, landed),
-          (isOver) => {
+          () => {
             copied();
-            if (isOver) this.left -= 1;
             step(region + 1);
           },
         ),

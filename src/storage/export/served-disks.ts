@@ -5,7 +5,7 @@ import { HoldfastError, isError } from '../../model/errors.ts';
 import type { Epoch, ObjectId, VmId } from '../../model/ids.ts';
 import type { DiskRecord, NamespaceRecord } from '../../model/record.ts';
 import { typedPeer } from '../../peer/typed-peer.ts';
-import type { OpenDisks, OpenDisksOptions } from '../api/disks.ts';
+import type { OpenDisks } from '../api/disks.ts';
 import type { ParkedDisks } from '../api/handover.ts';
 import type { ComponentMessages } from '../block/messages.ts';
 import type { OpenDisk } from '../disk/open-disk.ts';
@@ -20,56 +20,48 @@ import {
 import { objectIoOf } from './object-io.ts';
 import { VmExports } from './vm-exports.ts';
 
-export interface ServedDisks {
-  open(record: NamespaceRecord, wanted: OpenDisksOptions): Promise<OpenDisks>;
-  park(record: NamespaceRecord, names: readonly string[]): Promise<ParkedDisks>;
-  /** The resyncs that this host is running. */
-  resyncs(): ObjectResync[];
-  /** Opens the disks of a powered-off VM, and skips those that cannot be opened. */
-  openForRepair(record: NamespaceRecord, epoch: Epoch): Promise<DisksInRepair>;
-  openDisks(): readonly ObjectId[];
-  /** Null: the disk is not open on this host. */
-  openDisk(record: DiskRecord): OpenDisk | null;
-  /** Closes all exports, including those of a VM whose other disks are still being opened: these may never open. */
-  stop(): Promise<void>;
-}
-
 export interface DisksInRepair {
   readonly disks: readonly OpenDisk[];
   close(): Promise<void>;
 }
 
-export function createServedDisks(options: DiskOpenerOptions): ServedDisks {
-  const opener = new DiskOpener(options);
-  const exported = new Map<VmId, VmExports>();
+export class ServedDisks {
+  readonly #options: DiskOpenerOptions;
+  readonly #opener: DiskOpener;
+  readonly #exported = new Map<VmId, VmExports>();
   /** Disks that are open for repair, without a guest. */
-  const inRepair = new Map<VmId, readonly OpenDisk[]>();
+  readonly #inRepair = new Map<VmId, readonly OpenDisk[]>();
   /** The close functions of all VMs, including those whose disks are still being opened. */
-  const closers = new Set<() => Promise<void>>();
+  readonly #closers = new Set<() => Promise<void>>();
 
-  function disksOf(vm: VmId): readonly OpenDisk[] {
-    return exported.get(vm)?.exports.map(({ disk }) => disk) ?? inRepair.get(vm) ?? [];
+  constructor(options: DiskOpenerOptions) {
+    this.#options = options;
+    this.#opener = new DiskOpener(options);
+    typedPeer<ComponentMessages>(options.peer).on(
+      'component.bad',
+      (_from, { component, object, offset }, _payload, reply) => {
+        const disks = this.#allDisks().filter((disk) => disk.object === object);
+        for (const disk of disks) disk.verify(component, offset);
+        reply.ok(disks.length > 0);
+      },
+    );
   }
 
-  function allDisks(): OpenDisk[] {
-    return [...exported.keys(), ...inRepair.keys()].flatMap(disksOf);
-  }
-
-  async function open(record: NamespaceRecord, wanted: OpenRequest): Promise<OpenDisks> {
-    const vm = new VmExports(options, opener, record, wanted);
+  async open(record: NamespaceRecord, wanted: OpenRequest): Promise<OpenDisks> {
+    const vm = new VmExports(this.#options, this.#opener, record, wanted);
     const close = (unless?: Promise<unknown>) => {
-      closers.delete(close);
-      if (exported.get(record.vm) === vm) exported.delete(record.vm);
+      this.#closers.delete(close);
+      if (this.#exported.get(record.vm) === vm) this.#exported.delete(record.vm);
       return vm.close(unless);
     };
-    closers.add(close);
+    this.#closers.add(close);
     try {
       await vm.open();
     } catch (error) {
       await close();
       throw error;
     }
-    exported.set(record.vm, vm);
+    this.#exported.set(record.vm, vm);
     return {
       get disks() {
         return vm.exports.map(({ name, server }) => ({ name, socket: server.path }));
@@ -102,16 +94,18 @@ export function createServedDisks(options: DiskOpenerOptions): ServedDisks {
     };
   }
 
-  async function park(record: NamespaceRecord, names: readonly string[]): Promise<ParkedDisks> {
+  async park(record: NamespaceRecord, names: readonly string[]): Promise<ParkedDisks> {
     const parked = new Map<string, ParkedExport>();
-    const sizes = new Map(record.disks.map((id) => [id, options.directory.disk(id)?.sizeBytes]));
+    const sizes = new Map(
+      record.disks.map((id) => [id, this.#options.directory.disk(id)?.sizeBytes]),
+    );
     const close = async () => {
-      closers.delete(close);
+      this.#closers.delete(close);
       for (const { server } of parked.values()) await server.close();
     };
-    closers.add(close);
+    this.#closers.add(close);
     try {
-      for (const name of names) parked.set(name, await opener.park(record, name));
+      for (const name of names) parked.set(name, await this.#opener.park(record, name));
     } catch (error) {
       await close();
       throw error;
@@ -121,19 +115,19 @@ export function createServedDisks(options: DiskOpenerOptions): ServedDisks {
       async holdReads() {
         for (const [name, one] of parked) if (baseOfLayer(record, name)) await one.holdReads();
       },
-      open(wanted) {
-        closers.delete(close);
+      open: (wanted) => {
+        this.#closers.delete(close);
         // The source has flushed all that this guest wrote, so a replica that lost unflushed writes does not concern it.
-        return open(record, { ...wanted, guestRuns: false, parked });
+        return this.open(record, { ...wanted, guestRuns: false, parked });
       },
-      async openAll(wanted) {
-        const current = options.directory.namespace(record.vm);
+      openAll: async (wanted) => {
+        const current = this.#options.directory.namespace(record.vm);
         if (current === null || current.disks.join() !== record.disks.join()) {
           return close().then(() => null);
         }
-        closers.delete(close);
-        const opened = await open(current, { ...wanted, guestRuns: false, parked });
-        const asParked = exported
+        this.#closers.delete(close);
+        const opened = await this.open(current, { ...wanted, guestRuns: false, parked });
+        const asParked = this.#exported
           .get(record.vm)
           ?.exports.filter(({ disk }) => disk.sizeBytes === sizes.get(disk.object));
         return asParked?.length === current.disks.length ? opened : opened.close().then(() => null);
@@ -142,16 +136,17 @@ export function createServedDisks(options: DiskOpenerOptions): ServedDisks {
     };
   }
 
-  async function openForRepair(record: NamespaceRecord, epoch: Epoch): Promise<DisksInRepair> {
+  /** Opens the disks of a powered-off VM, and skips those that cannot be opened. */
+  async openForRepair(record: NamespaceRecord, epoch: Epoch): Promise<DisksInRepair> {
     const disks: OpenDisk[] = [];
     const close = async () => {
-      if (inRepair.get(record.vm) === disks) inRepair.delete(record.vm);
+      if (this.#inRepair.get(record.vm) === disks) this.#inRepair.delete(record.vm);
       for (const disk of disks.splice(0)) await disk.close();
     };
     const request = { epoch, guestRuns: false, onWritesLost: () => {} };
     try {
       for (const object of record.disks) {
-        const disk = await opener.open(record, object, request).catch((error: unknown) => {
+        const disk = await this.#opener.open(record, object, request).catch((error: unknown) => {
           // A lost disk must not keep the others from being repaired.
           if (isError(error, 'fenced')) throw error;
           return null;
@@ -162,30 +157,37 @@ export function createServedDisks(options: DiskOpenerOptions): ServedDisks {
       await close();
       throw error;
     }
-    inRepair.set(record.vm, disks);
+    this.#inRepair.set(record.vm, disks);
     return { disks, close };
   }
 
-  const peer = typedPeer<ComponentMessages>(options.peer);
-  peer.on('component.bad', (_from, { component, object, offset }, _payload, reply) => {
-    const disks = allDisks().filter((disk) => disk.object === object);
-    for (const disk of disks) disk.verify(component, offset);
-    reply.ok(disks.length > 0);
-  });
+  /** Null: the disk is not open on this host. */
+  openDisk({ vm, id }: DiskRecord): OpenDisk | null {
+    return this.#disksOf(vm).find((disk) => disk.object === id) ?? null;
+  }
 
-  return {
-    open,
-    park,
-    openForRepair,
-    openDisk: ({ vm, id }) => disksOf(vm).find((disk) => disk.object === id) ?? null,
-    openDisks: () => allDisks().map(({ object }) => object),
-    resyncs: () =>
-      allDisks().flatMap((disk) => {
-        const resync = disk.resync();
-        return resync === null ? [] : [{ object: disk.object, ...resync }];
-      }),
-    async stop() {
-      await Promise.all([...closers].map((close) => close()));
-    },
-  };
+  openDisks(): readonly ObjectId[] {
+    return this.#allDisks().map(({ object }) => object);
+  }
+
+  /** The resyncs that this host is running. */
+  resyncs(): ObjectResync[] {
+    return this.#allDisks().flatMap((disk) => {
+      const resync = disk.resync();
+      return resync === null ? [] : [{ object: disk.object, ...resync }];
+    });
+  }
+
+  /** Closes all exports, including those of a VM whose other disks are still being opened: these may never open. */
+  async stop(): Promise<void> {
+    await Promise.all([...this.#closers].map((close) => close()));
+  }
+
+  #disksOf(vm: VmId): readonly OpenDisk[] {
+    return this.#exported.get(vm)?.exports.map(({ disk }) => disk) ?? this.#inRepair.get(vm) ?? [];
+  }
+
+  #allDisks(): OpenDisk[] {
+    return [...this.#exported.keys(), ...this.#inRepair.keys()].flatMap((vm) => this.#disksOf(vm));
+  }
 }

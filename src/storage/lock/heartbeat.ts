@@ -6,12 +6,12 @@ import type { HostId, Incarnation } from '../../model/ids.ts';
 import type { Timings } from '../../model/limits.ts';
 import type { FailoverTimings } from '../../model/settings/timing-profile.ts';
 import type { Peer } from '../../peer/peer.ts';
-import { typedPeer } from '../../peer/typed-peer.ts';
+import { type TypedPeer, typedPeer } from '../../peer/typed-peer.ts';
 import type { Clock, Timer } from '../../ports/clock.ts';
 import { haveSameDevices, type StoreReport } from '../devices/report.ts';
 import type { LeaseHolder } from './holder.ts';
 import type { Ack } from './lease.ts';
-import type { Heartbeat, LockMessages } from './messages.ts';
+import type { Heartbeat, HeartbeatAckBody, LockMessages } from './messages.ts';
 import type { LeaseVoter } from './voter.ts';
 
 /** Another host's state as of its last heartbeat. */
@@ -45,26 +45,7 @@ interface SentBeat {
   readonly runMs: number;
 }
 
-export interface Heartbeats {
-  start(): void;
-  stop(): void;
-  /** The timings in force have changed. */
-  retime(): void;
-  /** Sends these hosts a heartbeat soon, in addition to the regular one. */
-  beatNow(hosts: readonly HostId[]): void;
-  /** Sends all hosts an extra heartbeat that asks for this lease instead of the configured one. */
-  beatForRestart(leaseMs: number, onAck: ExtraBeat['onAck']): void;
-  /** Sends these hosts an extra heartbeat at once. */
-  beatAcknowledged(hosts: readonly HostId[], onAck: ExtraBeat['onAck']): void;
-  /** Whether the host is connected and has sent a heartbeat within `suspectAfterMs`. */
-  isReachable(host: HostId): boolean;
-  reachableSince(host: HostId): number | null;
-  lastFrom(host: HostId): LastHeartbeat | null;
-  /** A host became reachable or unreachable, or its store changed its state. */
-  onChange(listener: () => void): void;
-}
-
-export function createHeartbeats(options: {
+interface HeartbeatsOptions {
   readonly peer: Peer;
   readonly clock: Clock;
   /** As configured. */
@@ -79,82 +60,155 @@ export function createHeartbeats(options: {
   /** If this lease is longer than all before, makes its length durable; it is not granted earlier. */
   readonly allowLease: (leaseMs: number) => void;
   readonly onDigest: (host: HostId, digest: string) => void;
-}): Heartbeats {
-  const { clock, timings, inForce, holder } = options;
-  const peer = typedPeer<LockMessages>(options.peer);
-  const hosts = new Map<HostId, KnownHost>();
-  const sentAt = new Map<number, SentBeat>();
-  /** The heartbeats in `sentAt` whose acknowledgements are awaited. */
-  const extraBeats = new Map<number, ExtraBeat>();
-  const listeners: (() => void)[] = [];
-  let sequence = 0;
-  let timer: Timer | null = null;
-  /** Hosts that get an extra heartbeat at the end of this turn; null if none is due. */
-  let soon: Set<HostId> | null = null;
-  /** The hosts that were reachable at the last check, and their stores. */
-  const reachableBefore = new Map<HostId, StoreReport>();
+}
 
-  function beat(): void {
-    timer?.cancel();
-    timer = clock.after(inForce().heartbeatIntervalMs, beat);
-    send(everyone());
+export class Heartbeats {
+  readonly #options: HeartbeatsOptions;
+  readonly #peer: TypedPeer<LockMessages>;
+  readonly #hosts = new Map<HostId, KnownHost>();
+  readonly #sentAt = new Map<number, SentBeat>();
+  /** The heartbeats in `sentAt` whose acknowledgements are awaited. */
+  readonly #extraBeats = new Map<number, ExtraBeat>();
+  readonly #listeners: (() => void)[] = [];
+  #sequence = 0;
+  #timer: Timer | null = null;
+  /** Hosts that get an extra heartbeat at the end of this turn; null if none is due. */
+  #soon: Set<HostId> | null = null;
+  /** The hosts that were reachable at the last check, and their stores. */
+  readonly #reachableBefore = new Map<HostId, StoreReport>();
+
+  constructor(options: HeartbeatsOptions) {
+    this.#options = options;
+    this.#peer = typedPeer<LockMessages>(options.peer);
+    this.#peer.on('storage.heartbeat', (from, heartbeat) => this.#received(from, heartbeat));
+    this.#peer.on('storage.heartbeatAck', (from, body) => this.#acknowledged(from, body));
+    this.#peer.onSession((host, up) => {
+      if (up) this.beatNow([host]);
+      else this.#noticeChanges();
+    });
   }
 
-  const everyone = () => new Set([peer.self, ...options.members()]);
+  start(): void {
+    this.#beat();
+  }
 
-  function send(receivers: ReadonlySet<HostId>, extra?: ExtraBeat): void {
+  stop(): void {
+    this.#timer?.cancel();
+    this.#timer = null;
+  }
+
+  /** The timings in force have changed. */
+  retime(): void {
+    if (this.#timer !== null) this.#beat();
+  }
+
+  /** Sends these hosts a heartbeat soon, in addition to the regular one. */
+  beatNow(hosts: readonly HostId[]): void {
+    if (this.#timer === null) return;
+    if (this.#soon === null) {
+      this.#soon = new Set();
+      this.#options.clock.defer(() => {
+        const receivers = this.#soon;
+        this.#soon = null;
+        if (this.#timer !== null && receivers !== null) this.#send(receivers);
+      });
+    }
+    for (const host of hosts) this.#soon.add(host);
+  }
+
+  /** Sends all hosts an extra heartbeat that asks for this lease instead of the configured one. */
+  beatForRestart(leaseMs: number, onAck: ExtraBeat['onAck']): void {
+    if (this.#timer !== null) this.#send(this.#everyone(), { leaseMs, onAck });
+  }
+
+  /** Sends these hosts an extra heartbeat at once. */
+  beatAcknowledged(hosts: readonly HostId[], onAck: ExtraBeat['onAck']): void {
+    if (this.#timer !== null) this.#send(new Set(hosts), { onAck });
+  }
+
+  /** Whether the host is connected and has sent a heartbeat within `suspectAfterMs`. */
+  isReachable(host: HostId): boolean {
+    if (host === this.#peer.self) return true;
+    const heard = this.#hosts.get(host);
+    return (
+      heard !== undefined &&
+      this.#peer.isConnected(host) &&
+      this.#options.clock.now() - heard.receivedAtMs < heard.suspectAfterMs
+    );
+  }
+
+  reachableSince(host: HostId): number | null {
+    return this.isReachable(host) ? (this.#hosts.get(host)?.sinceMs ?? null) : null;
+  }
+
+  lastFrom(host: HostId): LastHeartbeat | null {
+    return this.#hosts.get(host) ?? null;
+  }
+
+  /** A host became reachable or unreachable, or its store changed its state. */
+  onChange(listener: () => void): void {
+    this.#listeners.push(listener);
+  }
+
+  #beat(): void {
+    const { clock, inForce } = this.#options;
+    this.#timer?.cancel();
+    this.#timer = clock.after(inForce().heartbeatIntervalMs, () => this.#beat());
+    this.#send(this.#everyone());
+  }
+
+  #everyone(): Set<HostId> {
+    return new Set([this.#peer.self, ...this.#options.members()]);
+  }
+
+  #send(receivers: ReadonlySet<HostId>, extra?: ExtraBeat): void {
+    const { inForce, clock, timings, holder } = this.#options;
     const { leaseDurationMs, safetyMarginMs, suspectAfterMs } = inForce();
-    sequence += 1;
-    sentAt.set(sequence, { atMs: clock.now(), runMs: leaseDurationMs - safetyMarginMs });
-    if (extra !== undefined) extraBeats.set(sequence, extra);
-    for (const [old, { atMs }] of sentAt) {
+    this.#sequence += 1;
+    this.#sentAt.set(this.#sequence, {
+      atMs: clock.now(),
+      runMs: leaseDurationMs - safetyMarginMs,
+    });
+    if (extra !== undefined) this.#extraBeats.set(this.#sequence, extra);
+    for (const [old, { atMs }] of this.#sentAt) {
       if (clock.now() - atMs <= timings.leaseDurationMs) break;
-      sentAt.delete(old);
-      extraBeats.delete(old);
+      this.#sentAt.delete(old);
+      this.#extraBeats.delete(old);
     }
     const heartbeat: Heartbeat = {
-      incarnation: options.incarnation,
-      sequence,
+      incarnation: this.#options.incarnation,
+      sequence: this.#sequence,
       // The profile may have changed since a restart's lease was computed, and `runMs` relies on this much.
       leaseDurationMs: Math.max(extra?.leaseMs ?? 0, leaseDurationMs),
       ...(extra?.leaseMs === undefined ? {} : { isForRestart: true }),
       suspectAfterMs,
-      lapsed: holder.lapsedIn(sequence),
-      store: options.store(),
-      digest: options.digest(),
+      lapsed: holder.lapsedIn(this.#sequence),
+      store: this.#options.store(),
+      digest: this.#options.digest(),
     };
-    peer.sendAll(receivers, 'storage.heartbeat', heartbeat);
-    noticeChanges();
+    this.#peer.sendAll(receivers, 'storage.heartbeat', heartbeat);
+    this.#noticeChanges();
   }
 
-  function isReachable(host: HostId): boolean {
-    if (host === peer.self) return true;
-    const heard = hosts.get(host);
-    return (
-      heard !== undefined &&
-      peer.isConnected(host) &&
-      clock.now() - heard.receivedAtMs < heard.suspectAfterMs
-    );
-  }
-
-  function noticeChanges(): void {
+  #noticeChanges(): void {
     let hasChanged = false;
-    for (const [host, { store }] of hosts) {
-      const before = reachableBefore.get(host);
-      if (!isReachable(host)) {
-        if (reachableBefore.delete(host)) hasChanged = true;
+    for (const [host, { store }] of this.#hosts) {
+      const before = this.#reachableBefore.get(host);
+      if (!this.isReachable(host)) {
+        if (this.#reachableBefore.delete(host)) hasChanged = true;
       } else if (before === undefined || !haveSameDevices(before, store)) {
-        reachableBefore.set(host, store);
+        this.#reachableBefore.set(host, store);
         hasChanged = true;
       }
     }
     if (!hasChanged) return;
-    for (const listener of listeners) listener();
+    for (const listener of this.#listeners) listener();
   }
 
-  peer.on('storage.heartbeat', (from, heartbeat) => {
+  #received(from: HostId, heartbeat: Heartbeat): void {
+    const { clock, inForce, timings } = this.#options;
     const now = clock.now();
-    const known = hosts.get(from);
+    const known = this.#hosts.get(from);
     const unbroken = known !== undefined && now - known.receivedAtMs < known.suspectAfterMs;
     const { store, digest, leaseDurationMs: leaseMs } = heartbeat;
     // Timers read the store's report, and an error in a timer would end the daemon.
@@ -163,7 +217,14 @@ export function createHeartbeats(options: {
     }
     const suspectAfterMs = Math.max(inForce().suspectAfterMs, heartbeat.suspectAfterMs ?? 0);
     if (known === undefined) {
-      hosts.set(from, { receivedAtMs: now, sinceMs: now, store, digest, leaseMs, suspectAfterMs });
+      this.#hosts.set(from, {
+        receivedAtMs: now,
+        sinceMs: now,
+        store,
+        digest,
+        leaseMs,
+        suspectAfterMs,
+      });
     } else {
       known.suspectAfterMs = suspectAfterMs;
       known.receivedAtMs = now;
@@ -173,65 +234,34 @@ export function createHeartbeats(options: {
       known.leaseMs = leaseMs;
     }
     // The configured lease stays allowed, so that the way back from a shorter one waits for no device.
-    options.allowLease(Math.max(leaseMs, timings.leaseDurationMs));
-    const number = options.voter().onHeartbeat(from, heartbeat);
+    this.#options.allowLease(Math.max(leaseMs, timings.leaseDurationMs));
+    const number = this.#options.voter().onHeartbeat(from, heartbeat);
     if (number !== null) {
-      peer.send(from, 'storage.heartbeatAck', [heartbeat.incarnation, heartbeat.sequence, number]);
+      this.#peer.send(from, 'storage.heartbeatAck', [
+        heartbeat.incarnation,
+        heartbeat.sequence,
+        number,
+      ]);
     }
-    options.onDigest(from, heartbeat.digest);
+    this.#options.onDigest(from, heartbeat.digest);
     if (!unbroken) {
       // The host was unreachable, if only between two checks, and a caller may have seen that. So it counts as
       // a change.
-      reachableBefore.delete(from);
-      noticeChanges();
+      this.#reachableBefore.delete(from);
+      this.#noticeChanges();
     }
-  });
-
-  peer.on('storage.heartbeatAck', (from, body) => {
-    const [incarnation, sequence, number] = body;
-    const sent = sentAt.get(sequence);
-    if (incarnation !== options.incarnation || sent === undefined) return;
-    holder.acknowledged(from, { incarnation, sequence, number }, sent.atMs, sent.runMs);
-    extraBeats.get(sequence)?.onAck(from, { sequence, sentAtMs: sent.atMs, number });
-  });
-
-  peer.onSession((host, up) => {
-    if (up) beatNow([host]);
-    else noticeChanges();
-  });
-
-  function beatNow(hosts: readonly HostId[]): void {
-    if (timer === null) return;
-    if (soon === null) {
-      soon = new Set();
-      clock.defer(() => {
-        const receivers = soon;
-        soon = null;
-        if (timer !== null && receivers !== null) send(receivers);
-      });
-    }
-    for (const host of hosts) soon.add(host);
   }
 
-  return {
-    start: beat,
-    stop() {
-      timer?.cancel();
-      timer = null;
-    },
-    retime() {
-      if (timer !== null) beat();
-    },
-    beatNow,
-    beatForRestart(leaseMs, onAck) {
-      if (timer !== null) send(everyone(), { leaseMs, onAck });
-    },
-    beatAcknowledged(hosts, onAck) {
-      if (timer !== null) send(new Set(hosts), { onAck });
-    },
-    isReachable,
-    reachableSince: (host) => (isReachable(host) ? (hosts.get(host)?.sinceMs ?? null) : null),
-    lastFrom: (host) => hosts.get(host) ?? null,
-    onChange: (listener) => void listeners.push(listener),
-  };
+  #acknowledged(from: HostId, body: HeartbeatAckBody): void {
+    const [incarnation, sequence, number] = body;
+    const sent = this.#sentAt.get(sequence);
+    if (incarnation !== this.#options.incarnation || sent === undefined) return;
+    this.#options.holder.acknowledged(
+      from,
+      { incarnation, sequence, number },
+      sent.atMs,
+      sent.runMs,
+    );
+    this.#extraBeats.get(sequence)?.onAck(from, { sequence, sentAtMs: sent.atMs, number });
+  }
 }

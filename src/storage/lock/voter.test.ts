@@ -15,7 +15,7 @@ import {
 import { defaultPolicy } from '../../model/policy.ts';
 import type { NamespaceRecord, Tombstone } from '../../model/record.ts';
 import type { Point } from '../../ports/probe.ts';
-import { createLeaseVoter, type LeaseVoter } from './voter.ts';
+import { LeaseVoter } from './voter.ts';
 
 const [a, b, c] = ['a', 'b', 'c'].map(hostId) as [HostId, HostId, HostId];
 const vm = vmId('vm-1');
@@ -59,7 +59,7 @@ function beat(
 }
 
 function make(run = 1): LeaseVoter {
-  return createLeaseVoter({
+  return new LeaseVoter({
     clock,
     probe: { reached: (point) => void points.push(point) },
     incarnation: run,

@@ -35,24 +35,9 @@ interface Grant {
   lapsed: ReadonlySet<VmId>;
 }
 
-export interface LeaseVoter extends Admission {
-  /** Records a heartbeat and returns the number to acknowledge it with. Returns null if the heartbeat is older
-   * than one received before, or if it asks for a longer lease than `longestLeaseMs`: that must be durable first. */
-  onHeartbeat(from: HostId, heartbeat: Heartbeat): VoterNumber | null;
-  number(holder: HostId): VoterNumber;
-  /** Notes that this voter confirms the lock to its holder, which relies on it from now on. */
-  confirmed(record: NamespaceRecord): void;
-  /** Milliseconds for which the lock in `record` is still protected if `from` wants to take it; 0 for a free lock. */
-  remainingMs(record: NamespaceRecord, from?: HostId): number;
-  /** Whether a lease that this host asked for before a planned restart is still running. */
-  expectsRestart(holder: HostId | null): boolean;
-  /** Notes that a committed record replaces the accepted one without a vote of this host. */
-  learned(current: ObjectRecord | null, next: ObjectRecord): void;
-}
-
 const none: ReadonlySet<VmId> = new Set();
 
-export function createLeaseVoter(options: {
+interface LeaseVoterOptions {
   readonly clock: Clock;
   readonly probe: Probe;
   /** Distinguishes this start of the daemon from all others. */
@@ -63,24 +48,124 @@ export function createLeaseVoter(options: {
   readonly reachableSince: (host: HostId) => number | null;
   /** How long a holder that is back may need to regain its leases. */
   readonly regainMs: number;
-}): LeaseVoter {
-  const { clock } = options;
-  const startedAtMs = clock.now();
-  const grants = new Map<HostId, Grant>();
-  const endings = new Map<HostId, number>();
-  /** For holders that have lost locks here: their numbers as text, so that no heartbeat has to format one. */
-  const numbers = new Map<HostId, VoterNumber>();
-  const restartUntilMs = new Map<HostId, number>();
-  const reliedOn = new Map<ObjectId, Lock>();
+}
 
-  const firstNumber: VoterNumber = `${options.incarnation}.0`;
-  const number = (holder: HostId): VoterNumber => numbers.get(holder) ?? firstNumber;
+export class LeaseVoter implements Admission {
+  readonly #options: LeaseVoterOptions;
+  readonly #startedAtMs: number;
+  readonly #grants = new Map<HostId, Grant>();
+  readonly #endings = new Map<HostId, number>();
+  /** For holders that have lost locks here: their numbers as text, so that no heartbeat has to format one. */
+  readonly #numbers = new Map<HostId, VoterNumber>();
+  readonly #restartUntilMs = new Map<HostId, number>();
+  readonly #reliedOn = new Map<ObjectId, Lock>();
+  readonly #firstNumber: VoterNumber;
+
+  constructor(options: LeaseVoterOptions) {
+    this.#options = options;
+    this.#startedAtMs = options.clock.now();
+    this.#firstNumber = `${options.incarnation}.0`;
+  }
+
+  /** Records a heartbeat and returns the number to acknowledge it with. Returns null if the heartbeat is older
+   * than one received before, or if it asks for a longer lease than `longestLeaseMs`: that must be durable first. */
+  onHeartbeat(from: HostId, heartbeat: Heartbeat): VoterNumber | null {
+    if (heartbeat.leaseDurationMs > this.#options.longestLeaseMs()) return null;
+    const grant = this.#grants.get(from);
+    if (
+      grant?.store === heartbeat.store.id &&
+      (heartbeat.incarnation < grant.incarnation ||
+        (heartbeat.incarnation === grant.incarnation && heartbeat.sequence <= grant.sequence))
+    ) {
+      return null;
+    }
+    const untilMs = this.#options.clock.now() + heartbeat.leaseDurationMs;
+    if (heartbeat.isForRestart === true) {
+      this.#restartUntilMs.set(from, Math.max(untilMs, this.#restartUntilMs.get(from) ?? untilMs));
+    }
+    const lapsed = heartbeat.lapsed.length === 0 ? none : new Set(heartbeat.lapsed);
+    const { incarnation, sequence, store } = heartbeat;
+    if (grant === undefined) {
+      this.#grants.set(from, { store: store.id, incarnation, sequence, untilMs, lapsed });
+    } else {
+      grant.store = store.id;
+      grant.incarnation = incarnation;
+      grant.sequence = sequence;
+      grant.untilMs = Math.max(grant.untilMs, untilMs);
+      grant.lapsed = lapsed;
+    }
+    return this.number(from);
+  }
+
+  number(holder: HostId): VoterNumber {
+    return this.#numbers.get(holder) ?? this.#firstNumber;
+  }
+
+  /** Notes that this voter confirms the lock to its holder, which relies on it from now on. */
+  confirmed(record: NamespaceRecord): void {
+    this.#reliedOn.set(record.id, record.lock);
+  }
+
+  /** Milliseconds for which the lock in `record` is still protected if `from` wants to take it; 0 for a free lock. */
+  remainingMs(record: NamespaceRecord, from?: HostId): number {
+    const holder = record.lock.holder;
+    if (holder === null) return 0;
+    const now = this.#options.clock.now();
+    const grant = this.#grants.get(holder);
+    if (grant?.lapsed.has(record.vm)) {
+      // If this voter was cut off until a moment ago, the holder may have been cut off, too. Nobody has had the lock in
+      // that time, and the holder's guest goes on as soon as it may. Taking the lock now would end it for nothing.
+      const sinceMs = this.#majoritySince(record);
+      return sinceMs === Number.POSITIVE_INFINITY
+        ? 0
+        : Math.max(0, sinceMs + this.#options.regainMs - now);
+    }
+    const relied = this.#reliedOn.get(record.id);
+    const isReliedOn = relied?.holder === holder && relied.epoch === record.lock.epoch;
+    const promised = isReliedOn && grant !== undefined ? grant.untilMs : now;
+    const cautious =
+      Math.max(this.#startedAtMs, this.#inTouchSince(record, from)) +
+      this.#options.longestLeaseMs();
+    if (cautious === Number.POSITIVE_INFINITY) {
+      return Math.max(promised - now, this.#options.longestLeaseMs());
+    }
+    return Math.max(0, promised - now, cautious - now);
+  }
+
+  /** Whether a lease that this host asked for before a planned restart is still running. */
+  expectsRestart(holder: HostId | null): boolean {
+    return (
+      holder !== null &&
+      this.#options.clock.now() < (this.#restartUntilMs.get(holder) ?? Number.NEGATIVE_INFINITY)
+    );
+  }
+
+  admit(current: ObjectRecord | null, next: ObjectRecord, proposer: HostId): number {
+    const holder = endedHolder(current, next) ?? unseatedHolder(current, next, proposer);
+    if (holder === null) return 0;
+    const isByHolder = proposer === holder && isOwnStep(current as NamespaceRecord, next);
+    if (!isByHolder) {
+      const remaining = this.remainingMs(current as NamespaceRecord, proposer);
+      if (remaining > 0) return Math.ceil(remaining);
+    }
+    // From here on the holder's acknowledgements carry another number. So it cannot count this voter by a
+    // confirmation that this decision has made untrue.
+    this.#ended(next.id, holder);
+    if (!isByHolder) this.#options.probe.reached({ at: 'lease.ended', object: next.id, holder });
+    return 0;
+  }
+
+  /** Notes that a committed record replaces the accepted one without a vote of this host. */
+  learned(current: ObjectRecord | null, next: ObjectRecord): void {
+    const holder = endedHolder(current, next);
+    if (holder !== null) this.#ended(next.id, holder);
+  }
 
   /** Since when a majority of the voters has been in touch with this one, without a break. */
-  function majoritySince(record: NamespaceRecord): number {
+  #majoritySince(record: NamespaceRecord): number {
     const ofGroups = groupsOf(record).map((group) => {
       const since = group
-        .map((voter) => options.reachableSince(voter.host) ?? Number.POSITIVE_INFINITY)
+        .map((voter) => this.#options.reachableSince(voter.host) ?? Number.POSITIVE_INFINITY)
         .sort((a, b) => a - b);
       return since[majority(since.length) - 1] ?? Number.POSITIVE_INFINITY;
     });
@@ -90,93 +175,17 @@ export function createLeaseVoter(options: {
   /** Since when this voter has been in touch with a majority of the voters, or with `from`. Voters that do not reach
    * each other, or never for long, may never have been in touch with a majority for long enough. But `from` needs a
    * majority, too, to take a lock, so it is enough to be in touch with that host. */
-  function inTouchSince(record: NamespaceRecord, from: HostId | undefined): number {
-    const heardMs = from === undefined ? null : options.reachableSince(from);
-    return Math.min(majoritySince(record), heardMs ?? Number.POSITIVE_INFINITY);
+  #inTouchSince(record: NamespaceRecord, from: HostId | undefined): number {
+    const heardMs = from === undefined ? null : this.#options.reachableSince(from);
+    return Math.min(this.#majoritySince(record), heardMs ?? Number.POSITIVE_INFINITY);
   }
 
-  function remainingMs(record: NamespaceRecord, from?: HostId): number {
-    const holder = record.lock.holder;
-    if (holder === null) return 0;
-    const now = clock.now();
-    const grant = grants.get(holder);
-    if (grant?.lapsed.has(record.vm)) {
-      // If this voter was cut off until a moment ago, the holder may have been cut off, too. Nobody has had the lock in
-      // that time, and the holder's guest goes on as soon as it may. Taking the lock now would end it for nothing.
-      const sinceMs = majoritySince(record);
-      return sinceMs === Number.POSITIVE_INFINITY
-        ? 0
-        : Math.max(0, sinceMs + options.regainMs - now);
-    }
-    const relied = reliedOn.get(record.id);
-    const isReliedOn = relied?.holder === holder && relied.epoch === record.lock.epoch;
-    const promised = isReliedOn && grant !== undefined ? grant.untilMs : now;
-    const cautious = Math.max(startedAtMs, inTouchSince(record, from)) + options.longestLeaseMs();
-    if (cautious === Number.POSITIVE_INFINITY) {
-      return Math.max(promised - now, options.longestLeaseMs());
-    }
-    return Math.max(0, promised - now, cautious - now);
+  #ended(object: ObjectId, holder: HostId): void {
+    this.#reliedOn.delete(object);
+    const count = (this.#endings.get(holder) ?? 0) + 1;
+    this.#endings.set(holder, count);
+    this.#numbers.set(holder, `${this.#options.incarnation}.${count}`);
   }
-
-  function ended(object: ObjectId, holder: HostId): void {
-    reliedOn.delete(object);
-    const count = (endings.get(holder) ?? 0) + 1;
-    endings.set(holder, count);
-    numbers.set(holder, `${options.incarnation}.${count}`);
-  }
-
-  return {
-    onHeartbeat(from, heartbeat) {
-      if (heartbeat.leaseDurationMs > options.longestLeaseMs()) return null;
-      const grant = grants.get(from);
-      if (
-        grant?.store === heartbeat.store.id &&
-        (heartbeat.incarnation < grant.incarnation ||
-          (heartbeat.incarnation === grant.incarnation && heartbeat.sequence <= grant.sequence))
-      ) {
-        return null;
-      }
-      const untilMs = clock.now() + heartbeat.leaseDurationMs;
-      if (heartbeat.isForRestart === true) {
-        restartUntilMs.set(from, Math.max(untilMs, restartUntilMs.get(from) ?? untilMs));
-      }
-      const lapsed = heartbeat.lapsed.length === 0 ? none : new Set(heartbeat.lapsed);
-      const { incarnation, sequence, store } = heartbeat;
-      if (grant === undefined) {
-        grants.set(from, { store: store.id, incarnation, sequence, untilMs, lapsed });
-      } else {
-        grant.store = store.id;
-        grant.incarnation = incarnation;
-        grant.sequence = sequence;
-        grant.untilMs = Math.max(grant.untilMs, untilMs);
-        grant.lapsed = lapsed;
-      }
-      return number(from);
-    },
-    number,
-    confirmed: (record) => void reliedOn.set(record.id, record.lock),
-    remainingMs,
-    expectsRestart: (holder) =>
-      holder !== null && clock.now() < (restartUntilMs.get(holder) ?? Number.NEGATIVE_INFINITY),
-    admit(current, next, proposer) {
-      const holder = endedHolder(current, next) ?? unseatedHolder(current, next, proposer);
-      if (holder === null) return 0;
-      const isByHolder = proposer === holder && isOwnStep(current as NamespaceRecord, next);
-      if (!isByHolder) {
-        const remaining = remainingMs(current as NamespaceRecord, proposer);
-        if (remaining > 0) return Math.ceil(remaining);
-      }
-      // From here on the holder's acknowledgements carry another number. So it cannot count this voter by a
-      // confirmation that this decision has made untrue.
-      ended(next.id, holder);
-      if (!isByHolder) options.probe.reached({ at: 'lease.ended', object: next.id, holder });
-      return 0;
-    },
-    learned(current, next) {
-      const holder = endedHolder(current, next);
-      if (holder !== null) ended(next.id, holder);
-    },
-  };
 }
 
 /** The holder whose lock the step from `current` to `next` would take away. */

@@ -125,7 +125,7 @@ function readBlock(
     );
     // One may have become ready while others were asked, and that is not announced again. If a replica stays away it is
     // removed, and `again` is called then.
-    if (others.some(canBeAsked)) return again();
+    if (others.some((replica) => canBeAsked(replica, sources))) return again();
     if (others.length > 0) return mirror.wait(again);
     const [unsettled] = index < 0 ? [] : failures.splice(index, 1);
     if (unsettled !== undefined) {
@@ -143,10 +143,10 @@ function readBlock(
   }
 
   mirror.gate.pass(() => {
-    const ready = mirror.replicas.filter(canBeAsked);
+    const ready = mirror.replicas.filter((replica) => canBeAsked(replica, sources));
     if (!ready.some((replica) => replica.state === 'inSync')) return mirror.wait(again);
     ask(
-      ready.sort((a, b) => rank(a) - rank(b)),
+      ready.sort((a, b) => rank(a, sources) - rank(b, sources)),
       0,
     );
   });
@@ -158,20 +158,20 @@ function readBlock(
       state === 'inSync' || state === 'joining' || (state === 'failing' && !replica.isLeaving);
     return isInSyncSet && !failures.some((one) => one.replica === replica);
   }
+}
 
-  function canBeAsked(replica: Replica): boolean {
-    return replica.isReady && (replica.state === 'inSync' || isTarget(replica));
-  }
+function canBeAsked(replica: Replica, sources: ReadSources): boolean {
+  return replica.isReady && (replica.state === 'inSync' || isTarget(replica, sources));
+}
 
-  function isTarget(replica: Replica): boolean {
-    return replica.state === 'joining' && sources.also.includes(replica);
-  }
+function isTarget(replica: Replica, sources: ReadSources): boolean {
+  return replica.state === 'joining' && sources.also.includes(replica);
+}
 
-  /** The order in which replicas are asked: `first`, the local one in sync, others in sync, all others. */
-  function rank(replica: Replica): number {
-    if (replica === sources.first) return 0;
-    return replica.state !== 'inSync' ? 3 : replica.isLocal ? 1 : 2;
-  }
+/** The order in which replicas are asked: `first`, the local one in sync, others in sync, all others. */
+function rank(replica: Replica, sources: ReadSources): number {
+  if (replica === sources.first) return 0;
+  return replica.state !== 'inSync' ? 3 : replica.isLocal ? 1 : 2;
 }
 
 function repair(

@@ -2,7 +2,7 @@
 
 import { expect, it } from 'vitest';
 import { ballot, namespace, vm } from '../../../test/support/records.ts';
-import { createAccessibleVms } from '../directory/accessible-vms.ts';
+import { AccessibleVms } from '../directory/accessible-vms.ts';
 import { createDirectory } from '../directory/directory.ts';
 import { VmViews } from './vm-views.ts';
 
@@ -10,7 +10,7 @@ it('a caller that saw a VM as inaccessible is notified when it is accessible aga
   let isUp = true;
   const directory = createDirectory();
   const reachable = () => isUp;
-  const accessibleVms = createAccessibleVms(directory, reachable);
+  const accessibleVms = new AccessibleVms(directory, reachable);
   const views = new VmViews(directory, reachable, accessibleVms);
   directory.update({ record: namespace(1, { disks: [] }), ballot: ballot(1) });
   expect(accessibleVms.takeNewlyAccessible()).toEqual([vm]);

@@ -12,13 +12,7 @@ import type { Heartbeats } from '../lock/heartbeat.ts';
 
 type Listener = (vms: readonly VmId[]) => void;
 
-export interface Watches {
-  onAccessible(listener: Listener, notice?: WatchOptions): void;
-  onMetadata(service: string, listener: Listener): void;
-  stop(): void;
-}
-
-export function watchVms(options: {
+interface WatchesOptions {
   readonly clock: Clock;
   readonly directory: Directory;
   readonly heartbeats: Heartbeats;
@@ -26,66 +20,116 @@ export function watchVms(options: {
   readonly accessibleVms: AccessibleVms;
   /** The same for namespace objects alone; created when a listener first asks for it. */
   readonly accessibleNamespaces: () => AccessibleVms;
-}): Watches {
-  const { clock, directory } = options;
-  /** Indexes that have listeners, with these listeners. */
-  const indexes = new Map<AccessibleVms, Listener[]>();
-  const someListeners: Listener[] = [];
-  const metadataListeners: { service: string; listener: Listener }[] = [];
-  const timers = new Set<Timer>();
-  let changed = new Map<string, Set<VmId>>();
-  let hostsChanged = false;
-  let someMet = false;
-  let soon = false;
-  let stopped = false;
+}
 
-  function later(): void {
-    if (soon) return;
-    soon = true;
-    clock.defer(() => {
-      soon = false;
-      if (!stopped) tell();
+export class Watches {
+  readonly #options: WatchesOptions;
+  /** Indexes that have listeners, with these listeners. */
+  readonly #indexes = new Map<AccessibleVms, Listener[]>();
+  readonly #someListeners: Listener[] = [];
+  readonly #metadataListeners: { service: string; listener: Listener }[] = [];
+  readonly #timers = new Set<Timer>();
+  #changed = new Map<string, Set<VmId>>();
+  #hostsChanged = false;
+  #someMet = false;
+  #soon = false;
+  #stopped = false;
+
+  constructor(options: WatchesOptions) {
+    this.#options = options;
+    this.#listenersOf(options.accessibleVms);
+    options.accessibleVms.onMet(() => {
+      if (this.#someListeners.length === 0) return;
+      this.#someMet = true;
+      this.#later();
+    });
+    options.heartbeats.onChange(() => {
+      this.#hostsChanged = true;
+      this.#later();
+    });
+    options.directory.onChange((record, previous) => {
+      let isNews = false;
+      if (record.kind !== 'namespace') return;
+      const before = previous?.kind === 'namespace' ? previous.metadata : {};
+      for (const { service } of this.#metadataListeners) {
+        const now = ofService(record.metadata, service);
+        if (now === undefined || sameJson(ofService(before, service), now)) continue;
+        const vms = this.#changed.get(service) ?? new Set();
+        this.#changed.set(service, vms.add(record.vm));
+        isNews = true;
+      }
+      if (isNews) this.#later();
     });
   }
 
-  function tell(): void {
-    if (hostsChanged) for (const index of indexes.keys()) index.refresh();
-    hostsChanged = false;
-    for (const [index, listeners] of indexes) {
+  onAccessible(listener: Listener, { form = 'vm', everyMs }: WatchOptions = {}): void {
+    const told = everyMs === undefined ? listener : this.#gathering(listener, everyMs);
+    if (form === 'some') {
+      this.#someListeners.push(told);
+      return;
+    }
+    const index =
+      form === 'vm' ? this.#options.accessibleVms : this.#options.accessibleNamespaces();
+    if (!this.#indexes.has(index)) index.takeNewlyAccessible(); // what is accessible already is no news
+    this.#listenersOf(index).push(told);
+  }
+
+  onMetadata(service: string, listener: Listener): void {
+    this.#metadataListeners.push({ service, listener });
+  }
+
+  stop(): void {
+    this.#stopped = true;
+    for (const timer of this.#timers) timer.cancel();
+  }
+
+  #later(): void {
+    if (this.#soon) return;
+    this.#soon = true;
+    this.#options.clock.defer(() => {
+      this.#soon = false;
+      if (!this.#stopped) this.#tell();
+    });
+  }
+
+  #tell(): void {
+    if (this.#hostsChanged) for (const index of this.#indexes.keys()) index.refresh();
+    this.#hostsChanged = false;
+    for (const [index, listeners] of this.#indexes) {
       const became = index.takeNewlyAccessible();
       if (became.length > 0) for (const listener of listeners) listener(became);
     }
-    if (someMet) for (const listener of someListeners) listener([]);
-    someMet = false;
-    const services = changed;
-    changed = new Map();
-    for (const { service, listener } of metadataListeners) {
+    if (this.#someMet) for (const listener of this.#someListeners) listener([]);
+    this.#someMet = false;
+    const services = this.#changed;
+    this.#changed = new Map();
+    for (const { service, listener } of this.#metadataListeners) {
       const vms = services.get(service);
       if (vms !== undefined) listener([...vms]);
     }
   }
 
-  function listenersOf(index: AccessibleVms): Listener[] {
-    let listeners = indexes.get(index);
+  #listenersOf(index: AccessibleVms): Listener[] {
+    let listeners = this.#indexes.get(index);
     if (listeners === undefined) {
-      indexes.set(index, (listeners = []));
-      index.onPending(later);
+      this.#indexes.set(index, (listeners = []));
+      index.onPending(() => this.#later());
     }
     return listeners;
   }
 
   /** Returns a listener that gathers VMs and passes them on to `listener` once per interval. */
-  function gathering(listener: Listener, everyMs: number): Listener {
+  #gathering(listener: Listener, everyMs: number): Listener {
     let gathered: Set<VmId> | null = null;
     const again = (): void => {
-      const timer = clock.after(everyMs, () => {
-        timers.delete(timer);
+      const timer = this.#options.clock.after(everyMs, () => {
+        this.#timers.delete(timer);
         again();
         const vms = gathered;
         gathered = null;
         if (vms !== null) listener([...vms]);
       });
-      timers.add(timer);
+      this.#timers.add(timer);
     };
     again();
     return (vms) => {
@@ -93,48 +137,6 @@ export function watchVms(options: {
       for (const vm of vms) gathered.add(vm);
     };
   }
-
-  listenersOf(options.accessibleVms);
-  options.accessibleVms.onMet(() => {
-    if (someListeners.length === 0) return;
-    someMet = true;
-    later();
-  });
-  options.heartbeats.onChange(() => {
-    hostsChanged = true;
-    later();
-  });
-  directory.onChange((record, previous) => {
-    let isNews = false;
-    if (record.kind !== 'namespace') return;
-    const before = previous?.kind === 'namespace' ? previous.metadata : {};
-    for (const { service } of metadataListeners) {
-      const now = ofService(record.metadata, service);
-      if (now === undefined || sameJson(ofService(before, service), now)) continue;
-      const vms = changed.get(service) ?? new Set();
-      changed.set(service, vms.add(record.vm));
-      isNews = true;
-    }
-    if (isNews) later();
-  });
-
-  return {
-    onAccessible(listener, { form = 'vm', everyMs } = {}) {
-      const told = everyMs === undefined ? listener : gathering(listener, everyMs);
-      if (form === 'some') {
-        someListeners.push(told);
-        return;
-      }
-      const index = form === 'vm' ? options.accessibleVms : options.accessibleNamespaces();
-      if (!indexes.has(index)) index.takeNewlyAccessible(); // what is accessible already is no news
-      listenersOf(index).push(told);
-    },
-    onMetadata: (service, listener) => void metadataListeners.push({ service, listener }),
-    stop() {
-      stopped = true;
-      for (const timer of timers) timer.cancel();
-    },
-  };
 }
 
 function ofService(metadata: Metadata, service: string): Metadata[string] | undefined {

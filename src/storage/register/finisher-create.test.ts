@@ -108,7 +108,7 @@ it.each([[[h4]], [[h4, h5]]])(
       return { write: tombstone };
     };
     const buried = await hosts.clock.wait(
-      hosts.registers(h1).changed({ object, voting: { voters: hosts.voters } }, bury),
+      hosts.propose(h1, { object, voting: { voters: hosts.voters } }, bury),
     );
     if (buried.status !== 'committed') throw new Error('not buried');
     await hosts.clock.run(100_000);

@@ -34,54 +34,97 @@ interface Open {
   running: boolean;
 }
 
-export interface Finisher {
-  /** A register became open (empty, or accepted but not known to be committed), or ceased to be. */
-  noticed(object: ObjectId, open: boolean): void;
-  /** The host may have died in the middle of changes, so the registers that it wrote last are due soon. */
-  lost(host: HostId): void;
-  readonly openCount: number;
-  start(): void;
-  stop(): void;
-}
-
-export function createFinisher(options: {
+interface FinisherOptions {
   readonly clock: Clock;
   readonly random: Random;
   readonly log: Log;
   readonly timeouts: VoterTimeouts;
-  readonly proposer: Proposer;
+  readonly proposer: Pick<Proposer, 'change'>;
   readonly state: (object: ObjectId) => AcceptorState | null;
-}): Finisher {
-  const { clock, log, timeouts, proposer, state } = options;
-  const random = options.random.stream('register-finisher');
-  const open = new Map<ObjectId, Open>();
-  let running = 0;
-  let timer: Timer | null = null;
-  let active = false;
+}
 
-  function schedule(): void {
-    if (timer !== null || !active || open.size === 0) return;
-    timer = clock.after(sweepMs, () => {
-      timer = null;
-      sweep();
-      schedule();
-    });
+export class Finisher {
+  readonly #options: FinisherOptions;
+  readonly #random: Random;
+  readonly #open = new Map<ObjectId, Open>();
+  #running = 0;
+  #timer: Timer | null = null;
+  #active = false;
+
+  constructor(options: FinisherOptions) {
+    this.#options = options;
+    this.#random = options.random.stream('register-finisher');
   }
 
-  function sweep(): void {
+  /** A register became open (empty, or accepted but not known to be committed), or ceased to be. */
+  noticed(object: ObjectId, isOpen: boolean): void {
+    const { state, clock } = this.#options;
+    if (!isOpen) return void this.#open.delete(object);
+    const afterMs =
+      state(object)?.accepted === null
+        ? emptyBoundMs
+        : this.#waitMs(object) * (1 + this.#random.next());
+    const dueAtMs = clock.now() + afterMs;
+    const entry = this.#open.get(object);
+    if (entry === undefined) this.#open.set(object, { dueAtMs, failures: 0, running: false });
+    // A register that others are changing is not stuck, so its wait starts again. One that is being finished keeps
+    // its schedule.
+    else if (entry.failures === 0 && !entry.running) entry.dueAtMs = dueAtMs;
+    this.#schedule();
+  }
+
+  /** The host may have died in the middle of changes, so the registers that it wrote last are due soon. */
+  lost(host: HostId): void {
+    const { clock, state } = this.#options;
     const nowMs = clock.now();
-    for (const [object, entry] of open) {
-      if (running >= maxRunning) return;
-      if (!entry.running && entry.dueAtMs <= nowMs) finish(object, entry);
+    for (const [object, entry] of this.#open) {
+      if (entry.failures > 0 || state(object)?.accepted?.ballot.host !== host) continue;
+      entry.dueAtMs = Math.min(
+        entry.dueAtMs,
+        nowMs + (this.#random.next() * this.#waitMs(object)) / 5,
+      );
     }
   }
 
-  function finish(object: ObjectId, entry: Open): void {
+  get openCount(): number {
+    return this.#open.size;
+  }
+
+  start(): void {
+    this.#active = true;
+    this.#schedule();
+  }
+
+  stop(): void {
+    this.#active = false;
+    this.#timer?.cancel();
+    this.#open.clear();
+  }
+
+  #schedule(): void {
+    if (this.#timer !== null || !this.#active || this.#open.size === 0) return;
+    this.#timer = this.#options.clock.after(sweepMs, () => {
+      this.#timer = null;
+      this.#sweep();
+      this.#schedule();
+    });
+  }
+
+  #sweep(): void {
+    const nowMs = this.#options.clock.now();
+    for (const [object, entry] of this.#open) {
+      if (this.#running >= maxRunning) return;
+      if (!entry.running && entry.dueAtMs <= nowMs) this.#finish(object, entry);
+    }
+  }
+
+  #finish(object: ObjectId, entry: Open): void {
+    const { state, log, proposer } = this.#options;
     const found = state(object);
-    if (found === null || found.committed) return void open.delete(object);
+    if (found === null || found.committed) return void this.#open.delete(object);
     const voting = votingIn(found);
     entry.running = true;
-    running += 1;
+    this.#running += 1;
     log.debug('finishing a register', { object, empty: found.accepted === null });
     proposer.change(
       // A voter that missed the creation may be needed, because the creator may be gone permanently: so it makes an
@@ -97,63 +140,31 @@ export function createFinisher(options: {
       // ballot ends that.
       { renew: entry.failures > 0 },
       (outcome) => {
-        running -= 1;
+        this.#running -= 1;
         entry.running = false;
-        finished(object, entry, outcome);
+        this.#finished(object, entry, outcome);
       },
     );
   }
 
   /** After a success this voter learns the record, and `noticed` removes the entry. Otherwise the next attempt follows,
    * each time later. */
-  function finished(object: ObjectId, entry: Open, outcome: Outcome): void {
-    if (open.get(object) !== entry) return;
+  #finished(object: ObjectId, entry: Open, outcome: Outcome): void {
+    const { clock, log } = this.#options;
+    if (this.#open.get(object) !== entry) return;
     entry.failures += 1;
     const bound = backoffMs(retry, entry.failures - 1);
     const waitMs = outcome.status === 'failed' ? (outcome.remainingMs ?? 0) : 0;
-    entry.dueAtMs = clock.now() + Math.max(waitMs, bound) * (1 + random.next() / 4);
+    entry.dueAtMs = clock.now() + Math.max(waitMs, bound) * (1 + this.#random.next() / 4);
     if (outcome.status !== 'failed') return;
     log.debug('a register could not be finished', { object, reason: outcome.error.message });
   }
 
-  function waitMs(object: ObjectId): number {
+  #waitMs(object: ObjectId): number {
+    const { state, timeouts } = this.#options;
     const found = state(object);
     return timeouts.finishAfterMs(found === null ? [] : votersOf(votingIn(found)));
   }
-
-  return {
-    noticed(object, isOpen) {
-      if (!isOpen) return void open.delete(object);
-      const afterMs =
-        state(object)?.accepted === null ? emptyBoundMs : waitMs(object) * (1 + random.next());
-      const dueAtMs = clock.now() + afterMs;
-      const entry = open.get(object);
-      if (entry === undefined) open.set(object, { dueAtMs, failures: 0, running: false });
-      // A register that others are changing is not stuck, so its wait starts again. One that is being finished keeps
-      // its schedule.
-      else if (entry.failures === 0 && !entry.running) entry.dueAtMs = dueAtMs;
-      schedule();
-    },
-    lost(host) {
-      const nowMs = clock.now();
-      for (const [object, entry] of open) {
-        if (entry.failures > 0 || state(object)?.accepted?.ballot.host !== host) continue;
-        entry.dueAtMs = Math.min(entry.dueAtMs, nowMs + (random.next() * waitMs(object)) / 5);
-      }
-    },
-    get openCount() {
-      return open.size;
-    },
-    start() {
-      active = true;
-      schedule();
-    },
-    stop() {
-      active = false;
-      timer?.cancel();
-      open.clear();
-    },
-  };
 }
 
 const hasJoined = ({ joined }: Voter) => joined > joinedAtCreation;

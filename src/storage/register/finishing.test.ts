@@ -22,7 +22,7 @@ import type { Lock, NamespaceRecord } from '../../model/record.ts';
 import { DiskError } from '../../ports/disk.ts';
 import { type AcceptedState, lockOf } from './acceptor.ts';
 import type { Admission } from './admission.ts';
-import { createFinisher } from './finisher.ts';
+import { Finisher } from './finisher.ts';
 import type { Outcome } from './outcome.ts';
 import { sameLock } from './quorum.ts';
 import { VoterTimeouts } from './timeouts.ts';
@@ -83,16 +83,12 @@ describe('finishing', () => {
     const asked: { object: ObjectId; atMs: number; done: (outcome: Outcome) => void }[] = [];
     let running = 0;
     let most = 0;
-    const finisher = createFinisher({
+    const finisher = new Finisher({
       clock,
       random: new SeededRandom(1),
       log: new SilentLog(),
       timeouts: new VoterTimeouts(timings, () => 0),
       proposer: {
-        saw: () => {},
-        newBallot: () => expect.fail('it proposes by changes'),
-        pending: 0,
-        stop: () => {},
         change({ object: which }, _decide, _options, done) {
           running += 1;
           most = Math.max(most, running);
@@ -194,7 +190,7 @@ describe('a creation', () => {
     const voter = { host: h4, store: registers.store as StoreId, joined: 5 };
     const nextVoters = [voter, ...record.voters.slice(1)];
     await hosts.clock.wait(
-      registers.changed({ object, voting: { voters: record.voters, nextVoters } }, () => ({
+      hosts.propose(h4, { object, voting: { voters: record.voters, nextVoters } }, () => ({
         refuse: new HoldfastError('conflict', 'only asking'),
       })),
     );

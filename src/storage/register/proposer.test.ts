@@ -30,7 +30,7 @@ import type {
   Change as RecordChange,
 } from './messages.ts';
 import type { ChangeOptions, Decide, Outcome } from './outcome.ts';
-import { createProposer } from './proposer.ts';
+import { Proposer } from './proposer.ts';
 import { VoterTimeouts } from './timeouts.ts';
 
 const object = objectId('object-1');
@@ -98,7 +98,7 @@ class Bench {
   readonly down = new Set<string>();
   /** How long a batch takes in the journals of these voters, as they report it. */
   readonly slow = new Map<string, number>();
-  readonly proposer = createProposer({
+  readonly proposer = new Proposer({
     peer: {
       self,
       isConnected: (host: HostId) => !this.down.has(host),

@@ -21,20 +21,17 @@ import type { Probe } from '../../ports/probe.ts';
 import type { Random } from '../../ports/random.ts';
 import type { Journal } from '../journal/journal.ts';
 import { type AcceptedState, type Acceptor, createAcceptor, isAbandoned } from './acceptor.ts';
-import type { AcceptorState } from './acceptor-state.ts';
 import type { Admission } from './admission.ts';
-import { createFinisher, type Finisher } from './finisher.ts';
+import { Finisher } from './finisher.ts';
 import type { ReadonlyForgottenIds } from './forgotten-ids.ts';
 import type { ChangeOptions, Decide, Outcome, Target } from './outcome.ts';
-import { createProposer } from './proposer.ts';
+import { Proposer } from './proposer.ts';
 import { type LearnerEvents, serveAcceptor } from './server.ts';
 import { type CommitMs, VoterTimeouts } from './timeouts.ts';
 
 export interface Registers {
   /** Identity of this host's store; null if the store could not be opened. */
   readonly store: StoreId | null;
-  /** Why this host votes on nothing; null if it votes. */
-  readonly failure: HoldfastError | null;
   /** `count`: registers with a state on this host. `openCount`: those of them that are not known to be committed. */
   readonly count: number;
   readonly openCount: number;
@@ -45,13 +42,6 @@ export interface Registers {
     options: ChangeOptions,
     done: (outcome: Outcome) => void,
   ): void;
-  /** `change` as a promise. */
-  changed(target: Target, decide: Decide, options?: ChangeOptions): Promise<Outcome>;
-  /** A linearizable read: the record as it was at some time during the call, or null if nothing was ever committed. */
-  read(
-    target: Target,
-    done: (error: HoldfastError | null, record: ObjectRecord | null, ballot: Ballot | null) => void,
-  ): void;
   /** Ends an object on which nothing can be chosen any more, because most of its voters do not come back: they were
    * removed, have lost their stores, or are gone for long. `last` is the highest ballot known of it. */
   abandon(tombstone: Tombstone, last: Ballot | null): void;
@@ -59,7 +49,6 @@ export interface Registers {
   accepted(object: ObjectId): AcceptedState | null;
   /** See `Acceptor`. */
   saveAgain(object: ObjectId): void;
-  all(): IterableIterator<[ObjectId, AcceptorState]>;
   /** The accepted records that this voter knows to be committed; they fill the directory at start. Objects that this
    * store was only ever asked to vote on are left out: a tombstone is kept only for the stores of voters, so such a
    * record may have outlived its tombstone. */
@@ -104,16 +93,7 @@ export function createRegisters(options: RegistersOptions): Registers {
   const incarnation =
     journal instanceof HoldfastError ? journal : journal.superblock.state.incarnation;
   const timeouts = new VoterTimeouts(timings, options.commitMs);
-  const proposer = createProposer({
-    peer,
-    clock,
-    random,
-    probe,
-    timings,
-    timeouts,
-    incarnation,
-    onCommitted,
-  });
+  const proposer = new Proposer({ ...options, timeouts, incarnation });
 
   // Registers that the journal replays may be open before the finisher exists: they are kept for it here.
   const early: ObjectId[] = [];
@@ -129,7 +109,7 @@ export function createRegisters(options: RegistersOptions): Registers {
       else if (open) early.push(object);
     },
   });
-  finisher = createFinisher({
+  finisher = new Finisher({
     clock,
     random,
     log,
@@ -152,9 +132,6 @@ export function createRegisters(options: RegistersOptions): Registers {
     get store() {
       return acceptor.store;
     },
-    get failure() {
-      return acceptor.failure;
-    },
     get count() {
       return acceptor.count;
     },
@@ -162,20 +139,6 @@ export function createRegisters(options: RegistersOptions): Registers {
       return finisher.openCount;
     },
     change: (target, decide, how, done) => proposer.change(target, decide, how, done),
-    changed: (target, decide, how = {}) =>
-      new Promise((resolve) => proposer.change(target, decide, how, resolve)),
-    read(target, done) {
-      const keep = new HoldfastError('conflict', 'only reading');
-      proposer.change(
-        target,
-        () => ({ refuse: keep }),
-        {},
-        (outcome) => {
-          if (outcome.status === 'failed') done(outcome.error, null, null);
-          else done(null, outcome.record, outcome.ballot);
-        },
-      );
-    },
     abandon(tombstone, last) {
       proposer.saw(last);
       proposer.saw(acceptor.state(tombstone.id)?.promised ?? null);
@@ -185,7 +148,6 @@ export function createRegisters(options: RegistersOptions): Registers {
     },
     accepted: (object) => acceptor.accepted(object),
     saveAgain: (object) => acceptor.saveAgain(object),
-    all: () => acceptor.all(),
     committed: () =>
       [...acceptor.all()].flatMap(([object, { voter, committed }]) => {
         const accepted = committed ? acceptor.accepted(object) : null;

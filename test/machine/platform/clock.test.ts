@@ -3,7 +3,7 @@ import { performance } from 'node:perf_hooks';
 import { describe, expect, it } from 'vitest';
 import { epoch, hostId } from '../../../src/model/ids.ts';
 import { createClock } from '../../../src/platform/clock.ts';
-import { createLeaseVoter } from '../../../src/storage/lock/voter.ts';
+import { LeaseVoter } from '../../../src/storage/lock/voter.ts';
 
 describe('the clock of the real machine', () => {
   it('agrees with the uptime and is never ahead of it', () => {
@@ -121,7 +121,7 @@ describe('a machine that sleeps', () => {
     const voters = ['a', 'b', 'c'].map((host) => ({ host: hostId(host) }));
     const lock = { holder: a, epoch: epoch(2) };
     const record = { kind: 'namespace', id: 'o', vm: 'v', voters, lock } as never;
-    const voter = createLeaseVoter({
+    const voter = new LeaseVoter({
       clock,
       probe: { reached() {} },
       incarnation: 1,

@@ -108,7 +108,7 @@ async function host(
     },
     ports: names.map((name, index) => port(name, ids[index] ?? null, change)),
     thresholds: defaultThresholds,
-    rollbacks: { check: async () => {}, opened: async () => () => {}, stop() {} },
+    rollbacks: { check: async () => {}, opened: async () => () => {} },
     usage: () => ({ placedBytes: 0, awaitedBytes: 0, components: 0, votes: 0 }),
     emit: (type, text) => told.push(`${type} ${text}`),
   });

@@ -8,13 +8,13 @@ import { hostId, type ObjectId } from '../../../src/model/ids.ts';
 import { timings } from '../../../src/model/limits.ts';
 import { createPeer } from '../../../src/peer/peer.ts';
 import type { Transport } from '../../../src/ports/transport.ts';
-import { createAccessibleVms } from '../../../src/storage/directory/accessible-vms.ts';
+import { AccessibleVms } from '../../../src/storage/directory/accessible-vms.ts';
 import {
   createDirectory,
   type Directory,
   type DirectoryEntry,
 } from '../../../src/storage/directory/directory.ts';
-import { createDirectorySync } from '../../../src/storage/directory/sync.ts';
+import { DirectorySync } from '../../../src/storage/directory/sync.ts';
 import { Values } from '../../../src/storage/directory/values.ts';
 import { trackUsage } from '../../../src/storage/placement/usage.ts';
 import { LeaseWorld } from '../../support/lease-world.ts';
@@ -88,7 +88,7 @@ describe('a directory of 10,000 VMs with two disks each', () => {
     const before = usedBytes();
     const directory = createDirectory();
     const usage = trackUsage(directory);
-    const accessibleVms = createAccessibleVms(directory, () => true);
+    const accessibleVms = new AccessibleVms(directory, () => true);
     for (const entry of records()) directory.update(entry);
     const bytes = usedBytes() - before;
     expect(directory.namespaces().length).toBe(vmCount);
@@ -100,10 +100,7 @@ describe('a directory of 10,000 VMs with two disks each', () => {
 
   it('leaves nothing of VMs that are removed, where nobody asks for them', () => {
     const directory = createDirectory();
-    const values = new Values(
-      directory,
-      createAccessibleVms(directory, () => true),
-    );
+    const values = new Values(directory, new AccessibleVms(directory, () => true));
     expect(values.all('ha', 'protection')).toEqual([]);
     const before = usedBytes();
     for (const { record, ballot } of records()) {
@@ -134,7 +131,7 @@ describe('a directory of 10,000 VMs with two disks each', () => {
       const transport = counted(network.attach(self));
       const peer = createPeer({ self, network: 'storage', transport, clock, log });
       const directory = createDirectory();
-      const sync = createDirectorySync({
+      const sync = new DirectorySync({
         peer,
         clock,
         log,

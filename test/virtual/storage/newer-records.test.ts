@@ -5,7 +5,7 @@ import { incarnation, objectId } from '../../../src/model/ids.ts';
 import { timings } from '../../../src/model/limits.ts';
 import { votingOf } from '../../../src/model/record.ts';
 import { noProbe } from '../../../src/ports/probe.ts';
-import { createProposer } from '../../../src/storage/register/proposer.ts';
+import { Proposer } from '../../../src/storage/register/proposer.ts';
 import { VoterTimeouts } from '../../../src/storage/register/timeouts.ts';
 import { LeaseWorld } from '../../support/lease-world.ts';
 
@@ -29,7 +29,7 @@ const componentFiles = () =>
 async function writeAsNewerBuild(known, change, { create = false, isAnnounced = true } = {}) {
   const { peer, clock } = world.hosts[0];
   proposals += 1;
-  const proposer = createProposer({
+  const proposer = new Proposer({
     peer,
     clock,
     random: world.random,
