@@ -6,6 +6,7 @@ import type { VmId } from '../model/ids.ts';
 import type { LeaseEvents } from '../storage/api/storage.ts';
 import type { RunnerContext } from './context.ts';
 import type { LocalVm, LocalVms } from './local-vms.ts';
+import { assertMayRun } from './start/assertions.ts';
 import { killAndCloseDisks, type Teardown } from './teardown.ts';
 
 /** How long a guest with the isolation response `kill` stays paused first. In this time the master learns that it was
@@ -117,6 +118,12 @@ export class Fencing implements LeaseEvents {
     this.#confirmIfPaused(entry);
     if (deadlineMs === null || entry.guest === null || entry.disks === null) return;
     if (entry.guest.state !== 'paused' || entry.isYielded) return;
+    try {
+      assertMayRun(this.#context, entry, deadlineMs);
+    } catch {
+      this.#context.emit('vm.exited', `VM ${entry.name} was killed: an assertion failed`, entry);
+      return this.#teardown.crashed(entry);
+    }
     await entry.guest.resume(deadlineMs);
     entry.heartbeat.resumed();
     if (entry.life.is('paused') && entry.life.become('running', 'its lease is valid again')) {

@@ -124,6 +124,7 @@ function locksApi(parts: StoreParts): StorageLocks {
     unlock: (vm, epoch, protection) => locks.unlock(vm, epoch, protection),
     hasStore: () => !(journal instanceof HoldfastError),
     withhold: (vm, forMs) => holder.withhold(vm, forMs),
+    heldEpoch: (vm) => holder.heldEpoch(vm),
     leaseDeadline: (vm) => holder.deadline(vm),
     onLease: (events) => holder.onLease(events),
     onYield: (release) => locks.onYield(release),

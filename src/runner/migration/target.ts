@@ -20,6 +20,7 @@ import type { GuestDisks } from '../guest-disks.ts';
 import type { GuestEvents } from '../guest-events.ts';
 import type { LocalVm, LocalVms } from '../local-vms.ts';
 import type { Admission } from '../start/admission.ts';
+import { assertMayRun } from '../start/assertions.ts';
 import { StartCancellation } from '../start/cancellation.ts';
 import { launchOf } from '../start/launch.ts';
 import type { Standbys } from '../start/standbys.ts';
@@ -241,6 +242,7 @@ export class MigrationTarget {
     const deadlineMs = storage.leaseDeadline(vm);
     entry.start?.assertMay('launch');
     if (deadlineMs === null) throw new HoldfastError('inaccessible', 'its lease lapsed');
+    assertMayRun(this.#context, entry, deadlineMs);
     const activated = incoming.activate(epoch, deadlineMs);
     if (this.#clients.length > 0) void this.#parts.writers.migrated(entry, this.#clients);
     this.#parked = null;

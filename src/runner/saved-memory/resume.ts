@@ -11,6 +11,7 @@ import type { RunnerContext } from '../context.ts';
 import type { DiskSets, HeldVm } from '../disk-changes/disk-set.ts';
 import { gatherScratchDisks } from '../disk-changes/scratch.ts';
 import { changeHardware, type LocalVm, type LocalVms } from '../local-vms.ts';
+import { assertMayRun } from '../start/assertions.ts';
 import { consumeCheckpoint } from './record.ts';
 import { watched } from './watched.ts';
 
@@ -79,6 +80,7 @@ export class Resume {
       const text = `VM ${entry.name}: its lease lapsed during the resume, and its saved memory is lost`;
       throw new HoldfastError('inaccessible', text);
     }
+    assertMayRun(this.#context, entry, deadlineMs);
     entry.isYielded = false;
     await incoming.activate(epoch, deadlineMs);
   }

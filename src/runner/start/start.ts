@@ -25,6 +25,7 @@ import { Resume } from '../saved-memory/resume.ts';
 import type { Snapshots } from '../snapshots/snapshots.ts';
 import { closeDisks, type Teardown } from '../teardown.ts';
 import type { Admission } from './admission.ts';
+import { assertMayRun, assertNoEntry } from './assertions.ts';
 import { StartCancellation } from './cancellation.ts';
 import { launchOf, missingDisks } from './launch.ts';
 import type { Standby, Standbys } from './standbys.ts';
@@ -167,6 +168,7 @@ export class Starter {
     });
     cancellation.assertMay('admit');
     const view = admission.admit(vm);
+    assertNoEntry(this.#context, vms, vm);
     const entry = vms.newEntry(vm, view.name, 0 as Epoch, 'starting');
     entry.start = cancellation;
     vms.add(entry);
@@ -230,7 +232,7 @@ export class Starter {
   }
 
   /** Throws unless the guest may run now. Do not await anything between this call and passing the deadline on. */
-  #deadlineToLaunch({ view, cancellation }: Start, epoch: Epoch): number {
+  #deadlineToLaunch({ entry, view, cancellation }: Start, epoch: Epoch): number {
     const { storage, probe } = this.#context;
     const { vm, name } = view;
     const deadlineMs = storage.leaseDeadline(vm);
@@ -239,6 +241,7 @@ export class Starter {
     }
     probe.reached({ at: 'guest.starting', vm, epoch });
     cancellation.assertMay('launch');
+    assertMayRun(this.#context, entry, deadlineMs);
     return deadlineMs;
   }
 

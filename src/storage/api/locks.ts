@@ -75,6 +75,8 @@ export interface StorageLocks {
    * and does not renew it: once the guest is paused, any host that can use the VM's objects may take the lock. Call it
    * repeatedly until then. With `forMs`, the host requests the lease again after that time. */
   withhold(vm: VmId, forMs?: number): void;
+  /** The epoch of the lock that this host holds, with or without a valid lease; null if it holds none. */
+  heldEpoch(vm: VmId): Epoch | null;
   /** The time until which the VM's guest may run; null without a valid lease. */
   leaseDeadline(vm: VmId): number | null;
   onLease(events: LeaseEvents): void;

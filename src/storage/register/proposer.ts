@@ -101,7 +101,7 @@ export class Proposer {
   /**
    * Changes a record; see `Decide` and `Outcome`. Calls back exactly once, within `changeTimeoutMs`, and never before
    * it returns. A host that holds the object's lock must not lose it to a record that only a minority accepted: the
-   * default of `options.prefer` ensures that.
+   * default of `how.prefer` ensures that.
    */
   change(
     target: Target,

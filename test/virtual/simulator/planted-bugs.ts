@@ -50,8 +50,10 @@ export const plantedBugs: readonly PlantedBug[] = [
     name: 'paused guest resumed without a majority',
     why: 'a lapsed lease is taken for one that has just begun',
     file: 'runner/fencing.ts',
-    find: 'const deadlineMs = this.#deadlineOf(entry);',
-    replace: 'const deadlineMs = this.#deadlineOf(entry) ?? this.#context.clock.now() + 4000;',
+    // It goes around the runner's assertion, which would catch the mistake before the simulator's checkers do.
+    find: 'if (deadlineMs === null || entry.guest === null || entry.disks === null) return;',
+    replace: `if (entry.guest?.state !== 'paused' || entry.disks === null || entry.isYielded) return;
+      if (deadlineMs === null) return entry.guest.resume(this.#context.clock.now() + 4000);`,
     foundBy: fencing,
   },
   {
