@@ -13,9 +13,9 @@ import type {
   StorageInventory,
   StorageLocks,
   StorageMetadata,
-  StorageMoves,
+  StorageRelocation,
 } from '../storage/api/storage.ts';
-import type { Moves } from './migration/api.ts';
+import type { HaMigrations } from './migration/api.ts';
 import type { Target } from './placement/placement.ts';
 
 export type { RunningVm };
@@ -26,7 +26,7 @@ export type HaStorage = StorageAccess &
   StorageInventory &
   StorageLocks &
   StorageMetadata &
-  Pick<StorageMoves, 'moveReplicasTo'>;
+  Pick<StorageRelocation, 'relocateReplicasTo'>;
 
 /** vSphere's names. `unknown`: the host has not been seen since this agent started. */
 export type HostState =
@@ -81,7 +81,7 @@ export interface FailoverProgress {
 
 export interface Ha {
   readonly state: HostState;
-  readonly moves: Moves;
+  readonly migrations: HaMigrations;
   master(): HostId | null;
   term(): Term;
   /** Every host that this agent knows, itself included. */

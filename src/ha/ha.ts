@@ -41,8 +41,8 @@ import { viewOf } from './membership/host-view.ts';
 import { Membership } from './membership/membership.ts';
 import { StallDetector } from './membership/stall-detector.ts';
 import type { HaMessages, Heartbeat, ProtectReport, VmList } from './messages.ts';
-import type { MoveMessages } from './migration/messages.ts';
-import { MoveModule } from './migration/moves.ts';
+import type { MigrationMessages } from './migration/messages.ts';
+import { MigrationModule } from './migration/module.ts';
 import { lessStarts, Targets } from './placement/targets.ts';
 import { Evacuation } from './quarantine/evacuation.ts';
 import { QuarantineEvents } from './quarantine/quarantine-events.ts';
@@ -77,7 +77,7 @@ export function createHa(options: HaOptions): Ha & { start(): void; stop(): void
 const brokenTurnPauseMs = 100;
 
 class HaModule implements Ha {
-  readonly moves: MoveModule;
+  readonly migrations: MigrationModule;
   readonly #options: HaOptions;
   readonly #self: HostId;
   readonly #peer: TypedPeer<HaMessages>;
@@ -175,7 +175,7 @@ class HaModule implements Ha {
     });
     options.settings.onChange(() => this.#scheduleTurn());
     this.#evacuation = this.#createEvacuation();
-    this.moves = this.#createMoves(instance);
+    this.migrations = this.#createMigrations(instance);
     this.#listenToHosts();
     this.#listenToRunner();
     this.#listenToStorage();
@@ -280,7 +280,7 @@ class HaModule implements Ha {
     this.#timer?.cancel();
     this.#master?.close();
     this.#master = null;
-    this.moves.abdicated();
+    this.migrations.abdicated();
     this.#election.stop();
   }
 
@@ -345,7 +345,7 @@ class HaModule implements Ha {
       lost: (vm) => {
         if (storage.vm(vm) !== null) return;
         this.#membership.vms.forgetVm(vm);
-        this.moves.forgetVm(vm);
+        this.migrations.forgetVm(vm);
       },
     });
     storage.watchAccessibility((vms) => {
@@ -469,7 +469,7 @@ class HaModule implements Ha {
     if (master !== null) {
       this.#waitList.publish(this.#membership.hosts(), () => master.waiting(), nowMs);
     }
-    this.moves.advance(master?.failoverState(nowMs) ?? null, nowMs);
+    this.migrations.advance(master?.failoverState(nowMs) ?? null, nowMs);
     this.#reportReadyGuests(nowMs);
   }
 
@@ -523,7 +523,7 @@ class HaModule implements Ha {
 
   #elected(why: string): void {
     this.#master = this.#createMaster();
-    this.moves.elected();
+    this.migrations.elected();
     this.#options.probe.reached({ at: 'ha.elected', term: this.term() });
     this.#emit('master.elected', `${this.#self} is master of term ${this.term()}: ${why}.`);
   }
@@ -531,7 +531,7 @@ class HaModule implements Ha {
   #abdicated(why: string): void {
     this.#master?.close();
     this.#master = null;
-    this.moves.abdicated();
+    this.migrations.abdicated();
     this.#options.probe.reached({ at: 'ha.abdicated' });
     this.#emit('master.abdicated', `${this.#self} is no longer master: ${why}.`);
   }
@@ -612,9 +612,9 @@ class HaModule implements Ha {
     });
   }
 
-  #createMoves(instance: string): MoveModule {
+  #createMigrations(instance: string): MigrationModule {
     const { self, kind, clock, random, storage, runner, settings, level } = this.#options;
-    return new MoveModule({
+    return new MigrationModule({
       self,
       kind,
       instance,
@@ -623,7 +623,7 @@ class HaModule implements Ha {
       runner,
       settings,
       level,
-      peer: typedPeer<MoveMessages>(this.#options.peer),
+      peer: typedPeer<MigrationMessages>(this.#options.peer),
       random: random.stream('moves'),
       log: this.#log,
       membership: this.#membership,
@@ -641,7 +641,7 @@ class HaModule implements Ha {
 
   /** The restarts and migrations that a user's start must leave room for. */
   #reserved(): OrderedStart[] {
-    return [...(this.#master?.ordered() ?? []), ...this.moves.reservations()];
+    return [...(this.#master?.ordered() ?? []), ...this.migrations.reservations()];
   }
 
   #beat(to: Iterable<HostId>, nowMs: number): void {

@@ -74,7 +74,7 @@ export function createStatus(context: VmContext) {
         degraded: vms.filter((vm) => vm.redundancy.state === 'degraded').length,
       },
       waiting: ha.waiting(),
-      migrations: ha.moves.active(),
+      migrations: ha.migrations.active(),
       ...(storages.length === 0 ? {} : { storages }),
     };
     return {
@@ -86,7 +86,7 @@ export function createStatus(context: VmContext) {
           isShutDown: context.settings.get('shutdown') !== null,
           status,
           vms,
-          violations: ha.moves.violations(),
+          violations: ha.migrations.violations(),
           schedules: scheduleInfos(context),
           caKeyHolders: context.caKeyHolders(),
         }),

@@ -14,7 +14,7 @@ import type { GuestDriver } from '../ports/guests.ts';
 import type { Log } from '../ports/log.ts';
 import type { Probe } from '../ports/probe.ts';
 import type { LocalNbd } from '../storage/api/local-nbd.ts';
-import type { StorageMoves } from '../storage/api/relocation.ts';
+import type { StorageRelocation } from '../storage/api/relocation.ts';
 import type {
   StorageCatalog,
   StorageDisks,
@@ -28,7 +28,7 @@ import type { Storages } from './ceph/storages.ts';
 export type RunnerStorage = StorageLocks &
   StorageHandover &
   Pick<StorageCatalog, 'vm' | 'changeSpec' | 'exportEntries' | 'importEntries'> &
-  Pick<StorageMoves, 'gatherScratchDisks'> &
+  Pick<StorageRelocation, 'gatherScratchDisks'> &
   Pick<StorageInventory, 'objects'> &
   Pick<StorageMetadata, 'getMetadata' | 'setMetadata' | 'watchMetadata'> &
   Pick<StorageDisks, 'openDisks' | 'spareDisks' | 'diskSizes' | 'space'>;

@@ -55,7 +55,7 @@ export async function createStore(options: StoreOptions): Promise<Store> {
     ...disksApi(parts),
     ...handoverApi(parts),
     ...inventoryApi(parts),
-    ...parts.moves.api,
+    ...parts.relocation.api,
     ...createSalvage({ ...parts, openDisk: (record) => parts.disks.openDisk(record) }),
     redundancy: (vm) => parts.vmViews.redundancy(requireVm(parts.directory, vm, parts.self)),
     quorums: (vm) => parts.vmViews.quorums(requireVm(parts.directory, vm, parts.self)),
@@ -191,13 +191,13 @@ function lifecycle(parts: StoreParts): Lifecycle {
       parts.janitor.start();
       parts.repair.start();
       parts.offlineRepair.start();
-      parts.moves.balancer.start();
+      parts.relocation.balancer.start();
       parts.resyncReports.start();
     },
     async stop() {
       await parts.disks.stop();
       parts.repair.stop();
-      parts.moves.balancer.stop();
+      parts.relocation.balancer.stop();
       parts.resyncReports.stop();
       await parts.offlineRepair.stop();
       parts.janitor.stop();

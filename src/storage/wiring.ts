@@ -62,9 +62,9 @@ import { createAbsence } from './repair/absence.ts';
 import { createLayoutChange } from './repair/layout-change.ts';
 import { createOfflineRepair } from './repair/offline-repair.ts';
 import { createPolicyChange } from './repair/policy-change.ts';
-import type { MoveMessages } from './repair/relocation/messages.ts';
-import { createMoves } from './repair/relocation/moves.ts';
+import type { RelocationMessages } from './repair/relocation/messages.ts';
 import { Relocations } from './repair/relocation/relocations.ts';
+import { createRelocation } from './repair/relocation/requests.ts';
 import { createRepair, type Repair } from './repair/repair.ts';
 import { createVoterChange } from './repair/voter-change.ts';
 import { createWorkers } from './workers/control/workers.ts';
@@ -506,11 +506,11 @@ function addRepair(parts: WithVmObjects) {
   });
   const view = clusterView(parts, (object): boolean => repair.isStepRunning(object));
   const repair: Repair = wireRepair(parts, view, policyChange);
-  const moves = createMoves({
+  const relocation = createRelocation({
     ...view,
     clock,
     timings,
-    peer: typedPeer<MoveMessages>(peer),
+    peer: typedPeer<RelocationMessages>(peer),
     log: log.child('balance'),
     members: parts.memberHosts,
     settings: options.settings,
@@ -554,7 +554,7 @@ function addRepair(parts: WithVmObjects) {
     isReachable: (host) => heartbeats.isReachable(host),
     objectsHere: () => components.objects(),
   });
-  return { ...parts, policyChange, repair, moves, offlineRepair, tombstones };
+  return { ...parts, policyChange, repair, relocation, offlineRepair, tombstones };
 }
 
 /** What repair and the planned moves believe about the cluster. */

@@ -85,14 +85,14 @@ export function* overloadsOf(input: BalanceInput): Work<string[]> {
 }
 
 /** The VM and the members of its group that run. */
-export function movingWith(model: FailureModel, vm: SnapshotVm): SnapshotVm[] {
+export function migratingWith(model: FailureModel, vm: SnapshotVm): SnapshotVm[] {
   if (vm.together === undefined) return [vm];
   return [...model.related([vm])].filter((it) => it.together === vm.together && it.host !== null);
 }
 
 /** Returns a function that says whether the VM and its group fit a host, and no rule, hard or soft, suffers there. */
 export function suitability(model: FailureModel, vm: SnapshotVm): (to: HostId) => boolean {
-  const members = movingWith(model, vm);
+  const members = migratingWith(model, vm);
   const source = model.target(vm.host);
   const rules = model.rulesAround([vm]);
   const antiAffinityCounts = rules.antiAffinityCounts(vm.vm);
@@ -195,7 +195,7 @@ class Balancer {
     for (const vm of this.#model.runningOn(from.host)) {
       if (reason === 'locality' && !isRemote(vm, from.host)) continue;
       yield;
-      const members = movingWith(this.#model, vm);
+      const members = migratingWith(this.#model, vm);
       const load = this.#movableLoad(members, from.host, reason);
       if (load === null) continue;
       let suits: ((to: HostId) => boolean) | undefined;

@@ -15,7 +15,7 @@ export interface RuleViolation {
 }
 
 /** Works on any host. Changes go to the master. */
-export interface Moves {
+export interface HaMigrations {
   /** Queues a migration of the VM and of the rest of its `together` group. Resolves when the master has accepted them,
    * with the VM's own migration first. Each is tried once. Unless the reason is `user`, a request for a VM that is
    * being migrated resolves with that migration, and one for a VM whose last migration failed is refused for a while,

@@ -1,14 +1,14 @@
 // Back-off after failed migrations that no user has asked for. The count starts again when the cause changes: another
-// guest, definition, reason or maintenance period. HA's own reasons count as one, because it tries them in turn, and each
-// would reset the count of the other.
+// guest, definition, reason or maintenance period. HA's own reasons count as one, because it tries them in turn, and
+// each would reset the count of the other.
 
 import type { MigrationReason } from '../../model/ha/migration.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
-import type { MoveContext } from './context.ts';
-import { moveLimits, retryPauseMs } from './limits.ts';
-import type { MoveHistory, MoveTable } from './move-table.ts';
+import type { MigrationContext } from './context.ts';
+import { migrationLimits, retryPauseMs } from './limits.ts';
+import type { MigrationHistory, MigrationTable } from './table.ts';
 
-export function causeOf(context: MoveContext, vm: VmId, reason: MigrationReason): string {
+export function causeOf(context: MigrationContext, vm: VmId, reason: MigrationReason): string {
   const report = context.membership.vms.report(vm);
   const since = context.settings.get('maintenance', report?.host ?? '')?.since;
   const kind = reason === 'failback' || reason === 'balance' ? 'rule' : reason;
@@ -16,11 +16,11 @@ export function causeOf(context: MoveContext, vm: VmId, reason: MigrationReason)
 }
 
 function failuresOf(
-  context: MoveContext,
-  table: MoveTable,
+  context: MigrationContext,
+  table: MigrationTable,
   vm: VmId,
   reason: MigrationReason,
-): MoveHistory | null {
+): MigrationHistory | null {
   const history = table.history(vm);
   if (reason === 'user' || history === undefined || history.failedHosts.length === 0) return null;
   return history.last.cause === causeOf(context, vm, reason) ? history : null;
@@ -37,7 +37,7 @@ export function backOffRefusal(...args: Parameters<typeof failuresOf>): string |
   const { failedHosts, endedAtMs, last } = history;
   const error = last.migration.error ?? last.migration.phase;
   const isEvacuation = ['maintenance', 'shutdown'].includes(last.migration.reason);
-  if (!isEvacuation && failedHosts.length >= moveLimits.attempts) {
+  if (!isEvacuation && failedHosts.length >= migrationLimits.attempts) {
     return `${failedHosts.length} migrations have failed, and no more are tried (the last: ${error})`;
   }
   const retryAtMs = endedAtMs + retryPauseMs(failedHosts.length);

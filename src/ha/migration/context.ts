@@ -1,4 +1,4 @@
-// What the parts of the move queue get from the rest of HA.
+// What the parts of the migration queue get from the rest of HA.
 
 import type { EventType } from '../../model/events.ts';
 import type { HostKind } from '../../model/host.ts';
@@ -13,14 +13,14 @@ import type { HaStorage, Waiting } from '../api.ts';
 import type { Membership } from '../membership/membership.ts';
 import type { Target } from '../placement/placement.ts';
 import type { Targets } from '../placement/targets.ts';
-import type { MoveMessages } from './messages.ts';
+import type { MigrationMessages } from './messages.ts';
 
-export interface MoveContext {
+export interface MigrationContext {
   readonly self: HostId;
   readonly kind: HostKind;
   /** Identifies this run of the daemon, as in its heartbeats. */
   readonly instance: string;
-  readonly peer: TypedPeer<MoveMessages>;
+  readonly peer: TypedPeer<MigrationMessages>;
   readonly clock: Clock;
   readonly random: Random;
   readonly log: Log;
@@ -50,7 +50,7 @@ export interface FailoverState {
 }
 
 /** The daemon that runs on a host of this partition; null if the host has failed, or has sent no VM list yet. */
-export function instanceOf(context: MoveContext, host: HostId): string | null {
+export function instanceOf(context: MigrationContext, host: HostId): string | null {
   if (host === context.self) return context.instance;
   const member = context.membership.member(host);
   return member?.condition === 'failed' ? null : (member?.list?.instance ?? null);

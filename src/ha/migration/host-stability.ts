@@ -1,20 +1,20 @@
 // Since when each host has been healthy without interruption, as far as this master has seen.
 
 import type { HostId } from '../../model/ids.ts';
-import { instanceOf, type MoveContext } from './context.ts';
-import { moveLimits } from './limits.ts';
+import { instanceOf, type MigrationContext } from './context.ts';
+import { migrationLimits } from './limits.ts';
 
 export class HostStability {
-  readonly #context: MoveContext;
+  readonly #context: MigrationContext;
   #healthy = new Map<HostId, { readonly instance: string | null; readonly sinceMs: number }>();
   #observedAtMs = Number.NEGATIVE_INFINITY;
 
-  constructor(context: MoveContext) {
+  constructor(context: MigrationContext) {
     this.#context = context;
   }
 
   observe(nowMs: number): void {
-    if (nowMs - this.#observedAtMs < moveLimits.reportMs / 2) return;
+    if (nowMs - this.#observedAtMs < migrationLimits.reportMs / 2) return;
     this.#observedAtMs = nowMs;
     const before = this.#healthy;
     this.#healthy = new Map();
@@ -27,7 +27,7 @@ export class HostStability {
   }
 
   isStable(host: HostId, nowMs: number): boolean {
-    return nowMs - (this.#healthy.get(host)?.sinceMs ?? nowMs) >= moveLimits.stableMs;
+    return nowMs - (this.#healthy.get(host)?.sinceMs ?? nowMs) >= migrationLimits.stableMs;
   }
 
   #isHealthy(host: HostId): boolean {

@@ -2,7 +2,7 @@
 
 import { backoffMs } from '../../model/primitives/backoff.ts';
 
-export const moveLimits = {
+export const migrationLimits = {
   /** Concurrent migrations from one host, and to one host. They share the storage network with the guests' disks. */
   perSource: 2,
   perTarget: 2,
@@ -12,7 +12,7 @@ export const moveLimits = {
   reachTimeoutMs: 1200,
   /** A source answers when the guest runs again, and the host that was asked waits a little longer for the master. */
   abortTimeoutMs: 15_000,
-  /** How long a new master listens to the sources before it begins moves that it has inherited. */
+  /** How long a new master listens to the sources before it begins migrations that it has inherited. */
   takeOverMs: 2000,
   /** How long a request waits for an election. */
   masterWaitMs: 10_000,
@@ -44,11 +44,11 @@ export const moveLimits = {
   stableMs: 60_000,
   /** How long a VM stays on a host before it is migrated for a soft rule or a failback. */
   dwellMs: 60_000,
-  /** How many VMs one check of the rules tries to move. */
-  ruleMovesAtOnce: 8,
+  /** How many VMs one check of the rules tries to migrate. */
+  forRulesAtOnce: 8,
   violationsKept: 50,
 } as const;
 
 export function retryPauseMs(failures: number): number {
-  return backoffMs(moveLimits.retry, failures - 1);
+  return backoffMs(migrationLimits.retry, failures - 1);
 }

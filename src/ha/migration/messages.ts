@@ -5,37 +5,37 @@ import type { VmId } from '../../model/ids.ts';
 import type { Message } from '../../peer/typed-peer.ts';
 import type { HaMessages } from '../messages.ts';
 import type { RuleViolation } from './api.ts';
-import type { Move } from './move.ts';
+import type { MigrationOrder } from './order.ts';
 
-export interface MoveMessages extends Pick<HaMessages, 'ha.canReach'> {
+export interface MigrationMessages extends Pick<HaMessages, 'ha.canReach'> {
   // From any host to the master.
-  'moves.request': Message<MoveRequest, readonly Move[]>;
-  /** The response has the ids of the moves that are ending. */
+  'moves.request': Message<OrderRequest, readonly MigrationOrder[]>;
+  /** The response has the ids of the migrations that are ending. */
   'moves.cancel': Message<{ readonly vm: VmId }, readonly string[]>;
-  /** Without an id, the response has all moves. */
-  'moves.list': Message<{ readonly id?: string }, readonly Move[]>;
+  /** Without an id, the response has all migrations. */
+  'moves.list': Message<{ readonly id?: string }, readonly MigrationOrder[]>;
   /** From a source: its running migrations, and the ended ones that this master has not confirmed. */
   'moves.report': Message<readonly Migration[]>;
 
   // From the master to an agent.
   /** One way. */
-  'moves.update': Message<MovesUpdate>;
+  'moves.update': Message<MigrationsUpdate>;
   /** The response only confirms that the source has received the order. Reports follow. */
-  'moves.begin': Message<Move>;
+  'moves.begin': Message<MigrationOrder>;
   'moves.abort': Message<{ readonly vm: VmId }>;
 
-  /** From the source to the target, after the migration: move replicas of the VM's disks to the receiver. */
+  /** From the source to the target, after the migration: relocate replicas of the VM's disks to the receiver. */
   'moves.pullReplicas': Message<{ readonly vm: VmId }>;
 }
 
-export interface MoveRequest {
+export interface OrderRequest {
   readonly vm: VmId;
   readonly reason: MigrationReason;
   readonly request: MigrationRequest;
 }
 
-export interface MovesUpdate {
+export interface MigrationsUpdate {
   /** Those that have changed, or from time to time all that are active or have just ended. */
-  readonly moves: readonly Move[];
+  readonly moves: readonly MigrationOrder[];
   readonly violations: readonly RuleViolation[];
 }

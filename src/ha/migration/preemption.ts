@@ -1,43 +1,46 @@
-// Failovers win over migrations: a running move is cancelled if its target holds memory for it that a VM lacks for its
-// restart. Each waiting VM is considered once, when it begins to wait. If it does not use the memory then, something
-// else is in its way, and later moves are left alone.
+// Failovers win over migrations: a running migration is cancelled if its target holds memory for it that a VM lacks for
+// its restart. Each waiting VM is considered once, when it begins to wait. If it does not use the memory then,
+// something else is in its way, and later migrations are left alone.
 
 import { footprintBytes } from '../../model/ha/footprint.ts';
 import { restartFacts } from '../../model/ha/protection.ts';
 import type { VmId } from '../../model/ids.ts';
 import type { Waiting } from '../api.ts';
 import { fits, placeable } from '../placement/placement.ts';
-import type { MoveContext } from './context.ts';
-import type { Move } from './move.ts';
-import type { MoveQueue } from './move-queue.ts';
+import type { MigrationContext } from './context.ts';
+import type { MigrationOrder } from './order.ts';
+import type { MigrationQueue } from './queue.ts';
 
 export class Preemption {
-  readonly #context: MoveContext;
-  readonly #queue: MoveQueue;
+  readonly #context: MigrationContext;
+  readonly #queue: MigrationQueue;
   #considered = new Set<VmId>();
 
-  constructor(context: MoveContext, queue: MoveQueue) {
+  constructor(context: MigrationContext, queue: MigrationQueue) {
     this.#context = context;
     this.#queue = queue;
   }
 
   /** `waiting`: the VMs that wait for capacity. */
-  advance(waiting: readonly Pick<Waiting, 'vm' | 'name'>[], running: readonly Move[]): void {
+  advance(
+    waiting: readonly Pick<Waiting, 'vm' | 'name'>[],
+    running: readonly MigrationOrder[],
+  ): void {
     const before = this.#considered;
     this.#considered = new Set(waiting.map(({ vm }) => vm));
-    let moves = running.filter(({ migration }) => migration.phase !== 'switching');
+    let orders = running.filter(({ migration }) => migration.phase !== 'switching');
     for (const { vm, name } of waiting) {
-      if (moves.length === 0) return;
+      if (orders.length === 0) return;
       if (before.has(vm)) continue;
-      const victims = this.#inTheWayOf(vm, moves);
-      for (const move of victims)
-        this.#queue.preempt(move, `the restart of VM ${name} needs its memory`);
-      moves = moves.filter((move) => !victims.includes(move));
+      const victims = this.#inTheWayOf(vm, orders);
+      for (const order of victims)
+        this.#queue.preempt(order, `the restart of VM ${name} needs its memory`);
+      orders = orders.filter((order) => !victims.includes(order));
     }
   }
 
-  /** The fewest moves to one host without which the VM fits there. */
-  #inTheWayOf(vm: VmId, moves: readonly Move[]): Move[] {
+  /** The fewest migrations to one host without which the VM fits there. */
+  #inTheWayOf(vm: VmId, orders: readonly MigrationOrder[]): MigrationOrder[] {
     const { storage, membership, targets } = this.#context;
     const view = storage.vm(vm);
     if (view === null) return [];
@@ -45,11 +48,11 @@ export class Preemption {
     const rules = this.#queue.planner().rules(vm);
     for (const target of targets()) {
       if (fits(need, target) || rules.startRefusal(vm, target.host) !== null) continue;
-      const incoming = moves.filter(({ migration }) => migration.to === target.host);
+      const incoming = orders.filter(({ migration }) => migration.to === target.host);
       incoming.sort((a, b) => b.memoryBytes - a.memoryBytes);
       let { freeMemoryBytes } = target;
-      for (const [index, move] of incoming.entries()) {
-        freeMemoryBytes += footprintBytes(move, target.offer);
+      for (const [index, order] of incoming.entries()) {
+        freeMemoryBytes += footprintBytes(order, target.offer);
         if (fits(need, { ...target, freeMemoryBytes })) return incoming.slice(0, index + 1);
       }
     }

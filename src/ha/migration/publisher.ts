@@ -1,35 +1,35 @@
-// Copies the master's moves to its agents, so that any host can show them and any can succeed the master. It is silent
-// while there is nothing to copy.
+// Copies the master's migrations to its agents, so that any host can show them and any can succeed the master. It is
+// silent while there is nothing to copy.
 
 import type { RuleViolation } from './api.ts';
-import type { MoveContext } from './context.ts';
-import { moveLimits } from './limits.ts';
-import type { Move } from './move.ts';
-import type { MoveTable } from './move-table.ts';
+import type { MigrationContext } from './context.ts';
+import { migrationLimits } from './limits.ts';
+import type { MigrationOrder } from './order.ts';
+import type { MigrationTable } from './table.ts';
 
 export class Publisher {
-  readonly #context: MoveContext;
-  readonly #table: MoveTable;
-  readonly #changed = new Map<string, Move>();
+  readonly #context: MigrationContext;
+  readonly #table: MigrationTable;
+  readonly #changed = new Map<string, MigrationOrder>();
   #refreshedAtMs = Number.NEGATIVE_INFINITY;
   #violations = '[]';
 
-  constructor(context: MoveContext, table: MoveTable) {
+  constructor(context: MigrationContext, table: MigrationTable) {
     this.#context = context;
     this.#table = table;
   }
 
-  changed(move: Move): void {
-    this.#changed.set(move.migration.id, move);
+  changed(order: MigrationOrder): void {
+    this.#changed.set(order.migration.id, order);
   }
 
   advance(violations: readonly RuleViolation[], nowMs: number): void {
     const { peer, membership } = this.#context;
-    const isRefresh = nowMs >= this.#refreshedAtMs + moveLimits.refreshMs;
+    const isRefresh = nowMs >= this.#refreshedAtMs + migrationLimits.refreshMs;
     if (isRefresh) {
       this.#refreshedAtMs = nowMs;
-      const recent = this.#table.endedSince(nowMs - 2 * moveLimits.refreshMs);
-      for (const move of [...recent, ...this.#table.active()]) this.changed(move);
+      const recent = this.#table.endedSince(nowMs - 2 * migrationLimits.refreshMs);
+      for (const order of [...recent, ...this.#table.active()]) this.changed(order);
     }
     const text = JSON.stringify(violations);
     const areViolationsDue = text !== this.#violations || (isRefresh && violations.length > 0);

@@ -5,12 +5,12 @@ import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
 import { hasEnded, type Migration } from '../../model/ha/migration.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
 import { noPayload } from '../../peer/frame.ts';
-import type { MoveContext } from './context.ts';
-import { moveLimits } from './limits.ts';
-import type { Move } from './move.ts';
+import type { MigrationContext } from './context.ts';
+import { migrationLimits } from './limits.ts';
+import type { MigrationOrder } from './order.ts';
 
 export class SourceAgent {
-  readonly #context: MoveContext;
+  readonly #context: MigrationContext;
   /** Migrations that the runner does not list: it has not begun them yet, or has refused them. */
   readonly #unlisted = new Map<string, Migration>();
   /** Ended migrations that a master has confirmed. */
@@ -18,18 +18,18 @@ export class SourceAgent {
   #isReportDue = false;
   #reportedAtMs = Number.NEGATIVE_INFINITY;
 
-  constructor(context: MoveContext) {
+  constructor(context: MigrationContext) {
     this.#context = context;
     const { peer, runner } = context;
     runner.migrations.onChange(() => this.#changed());
-    peer.on('moves.begin', (from, move, _payload, reply) => {
-      const refusal = this.#notMaster(from) ?? this.#outdated(move);
+    peer.on('moves.begin', (from, order, _payload, reply) => {
+      const refusal = this.#notMaster(from) ?? this.#outdated(order);
       if (refusal !== null) return reply.fail(refusal);
       reply.ok(null);
-      void this.#migrate(move);
+      void this.#migrate(order);
     });
     peer.serve('moves.pullReplicas', async ({ vm }) => {
-      await context.storage.moveReplicasTo(vm, context.self);
+      await context.storage.relocateReplicasTo(vm, context.self);
     });
     peer.serve('moves.abort', ({ vm }, { from }) => {
       const refusal = this.#notMaster(from);
@@ -41,7 +41,7 @@ export class SourceAgent {
     const { peer, runner } = this.#context;
     const master = this.#context.master();
     if (master === null) return;
-    if (!this.#isReportDue && nowMs < this.#reportedAtMs + moveLimits.reportMs) return;
+    if (!this.#isReportDue && nowMs < this.#reportedAtMs + migrationLimits.reportMs) return;
     this.#isReportDue = false;
     const listed = runner.migrations.list();
     for (const { id } of listed) this.#unlisted.delete(id);
@@ -55,7 +55,7 @@ export class SourceAgent {
       'moves.report',
       report,
       noPayload,
-      moveLimits.requestTimeoutMs,
+      migrationLimits.requestTimeoutMs,
       (error) => {
         if (error !== null) return;
         for (const { id } of report.filter(hasEnded)) {
@@ -85,12 +85,12 @@ export class SourceAgent {
   }
 
   /** The runner remembers ids only while it runs, so an order for an earlier daemon might be a repetition. */
-  #outdated({ instance }: Move): HoldfastError | null {
+  #outdated({ instance }: MigrationOrder): HoldfastError | null {
     if (instance === this.#context.instance) return null;
     return new HoldfastError('conflict', `the daemon on ${this.#context.self} was restarted`);
   }
 
-  async #migrate({ migration, moveReplicas }: Move): Promise<void> {
+  async #migrate({ migration, moveReplicas }: MigrationOrder): Promise<void> {
     const { runner, clock } = this.#context;
     const { id, vm, to, reason, bandwidthBytesPerSecond, autoConverge } = migration;
     this.#unlisted.set(id, migration);
@@ -114,7 +114,7 @@ export class SourceAgent {
 
   #pullReplicas(to: HostId, vm: VmId, name: string): void {
     const { peer, emit } = this.#context;
-    peer.ask(to, 'moves.pullReplicas', { vm }, moveLimits.requestTimeoutMs).catch((error) => {
+    peer.ask(to, 'moves.pullReplicas', { vm }, migrationLimits.requestTimeoutMs).catch((error) => {
       const text = `The replicas of VM ${name} do not follow it to ${to}: ${asHoldfastError(error).message}`;
       emit('storage.moveRefused', text, { id: vm, name });
     });

@@ -112,7 +112,7 @@ export class RuleCheck {
   }
 
   /** The VM and the other members of its group that run: those that move when it moves. */
-  movingWith(vm: VmId): VmId[] {
+  migratingWith(vm: VmId): VmId[] {
     return [vm, ...this.#partners(vm).map((it) => it.vm)];
   }
 

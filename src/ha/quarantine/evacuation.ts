@@ -110,7 +110,7 @@ export class Evacuation {
       if (!mayOffer(row)) continue;
       const reason = why(row);
       if (reason === null) continue;
-      const vms = rules.movingWith(row.vm).filter((vm) => rows.has(vm));
+      const vms = rules.migratingWith(row.vm).filter((vm) => rows.has(vm));
       const group = vms.map((vm) => rows.get(vm));
       if (!group.every(mayOffer) || !this.#reserve(vms, refuges, rules)) continue;
       slots -= group.length;

@@ -3,7 +3,7 @@
 
 import {
   type BalanceInput,
-  movingWith,
+  migratingWith,
   overloadsOf,
   planBalance,
   suitability,
@@ -72,7 +72,7 @@ export class Balancing {
 
   async #move(vm: VmId, name: string, to: HostId, isWanted: () => boolean): Promise<void> {
     const { ha, clock } = this.#context;
-    const isBusy = (): boolean => ha.moves.active().some(({ reason }) => reason === 'balance');
+    const isBusy = (): boolean => ha.migrations.active().some(({ reason }) => reason === 'balance');
     if (this.#isMoving || isBusy()) {
       throw new HoldfastError('conflict', 'Another migration for balancing is under way');
     }
@@ -86,8 +86,8 @@ export class Balancing {
         });
       }
       if (!isWanted()) return;
-      const accepted = await ha.moves.request(vm, 'balance', { to });
-      const ended = await Promise.all(accepted.map(({ id }) => ha.moves.wait(id)));
+      const accepted = await ha.migrations.request(vm, 'balance', { to });
+      const ended = await Promise.all(accepted.map(({ id }) => ha.migrations.wait(id)));
       const failed = ended.find(({ phase }) => phase !== 'completed');
       if (failed === undefined) return;
       const text = `VM ${failed.name} was not migrated to ${to}: ${failed.error ?? failed.phase}`;
@@ -98,13 +98,13 @@ export class Balancing {
   }
 
   *#obstacle(id: VmId, to: HostId): Work<string | null> {
-    const refusal = this.#context.ha.moves.refusal(id, to);
+    const refusal = this.#context.ha.migrations.refusal(id, to);
     if (refusal !== null) return refusal;
     const model = yield* FailureModel.of(yield* takeSnapshot(snapshotSource(this.#context)));
     const vm = model.snapshot.vms.find((it) => it.vm === id);
     if (vm === undefined || !suitability(model, vm)(to))
       return 'that host suits its rules less well';
-    const hosts = new Map(movingWith(model, vm).map((it) => [it.vm, to]));
+    const hosts = new Map(migratingWith(model, vm).map((it) => [it.vm, to]));
     const after = yield* FailureModel.of(relocated(model.snapshot, hosts));
     const problem = yield* reserveProblem(after, this.#reserve());
     return problem === null ? null : `that would break the failover reserve: ${problem}`;
@@ -119,7 +119,7 @@ export class Balancing {
       hostFailures: this.#reserve(),
       maxMoves: maxMovesPerPlan,
       mayMove: () => true,
-      isRefused: (vm, to) => ha.moves.refusal(vm, to) !== null,
+      isRefused: (vm, to) => ha.migrations.refusal(vm, to) !== null,
     };
     const recent = reports.flatMap(([, vms]) =>
       vms.filter((it) => (it.arrivedAgoMs ?? restMs) < restMs),
@@ -162,7 +162,7 @@ export class Balancing {
       if (nowMs - atMs >= restMs) this.#triedAtMs.delete(vm);
     const isQuiet = (): boolean =>
       this.#isOnDuty() &&
-      ha.moves.active().length === 0 &&
+      ha.migrations.active().length === 0 &&
       !ha.waiting().some(({ reason }) => reason === 'lock' || reason === 'dependency');
     if (!lasts(hosts) || !isQuiet()) return;
     const mayMove: BalanceInput['mayMove'] = (vm, from, reason) =>

@@ -94,7 +94,7 @@ export class Drainer {
         if (this.#reason !== reason || row === undefined || !this.#isDue(row)) continue;
         // A VM that is on its way back from an earlier maintenance is spared a second migration.
         const home = this.#origins.read([vm]).get(vm)?.host ?? self;
-        const goesHome = home !== self && ha.moves.refusal(vm, home) === null;
+        const goesHome = home !== self && ha.migrations.refusal(vm, home) === null;
         await this.#attempts.request(vm, reason, goesHome ? home : undefined);
       }
     } catch (error) {
@@ -109,7 +109,7 @@ export class Drainer {
       if (this.#cancelling.has(vm)) continue;
       this.#cancelling.add(vm);
       const done = () => void this.#cancelling.delete(vm);
-      this.#context.ha.moves.cancel(vm).then(done, done); // past its commit point it completes
+      this.#context.ha.migrations.cancel(vm).then(done, done); // past its commit point it completes
     }
     return busy.length > 0 || this.#isRequesting;
   }

@@ -62,7 +62,7 @@ export class MoveAttempts {
     const attempt = this.#attempt(vm);
     attempt.isBusy = true;
     try {
-      const migrations = await ha.moves.request(vm, reason, to === undefined ? {} : { to });
+      const migrations = await ha.migrations.request(vm, reason, to === undefined ? {} : { to });
       attempt.isBusy = false;
       for (const migration of migrations) void this.#follow(migration);
     } catch (error) {
@@ -80,7 +80,7 @@ export class MoveAttempts {
     attempt.isBusy = true;
     attempt.refusedSinceMs = null;
     // Without an outcome, as after a change of master, the VM's location tells whether to ask again.
-    const ended = await ha.moves.wait(id).catch(() => null);
+    const ended = await ha.migrations.wait(id).catch(() => null);
     attempt.isBusy = false;
     attempt.retryAtMs = clock.now() + retryMs;
     if (ended === null || ended.phase === 'completed') return;

@@ -1,10 +1,10 @@
 // `vm migrate` on the host that the user has asked: resolves the VM's name, and passes the request to HA's master.
 
-import type { Moves } from '../../ha/migration/api.ts';
+import type { HaMigrations } from '../../ha/migration/api.ts';
 import type { Migration, MigrationRequest } from '../../model/ha/migration.ts';
 import type { ManagerContext } from '../context/manager.ts';
 
-export interface Migrations extends Pick<Moves, 'list' | 'get' | 'wait'> {
+export interface Migrations extends Pick<HaMigrations, 'list' | 'get' | 'wait'> {
   /** Resolves when the migration is queued, with those of the VM's `together` group after it. */
   start(nameOrId: string, request: MigrationRequest): Promise<Migration[]>;
   /** Cancels the migrations of the VM and its group. */
@@ -13,18 +13,18 @@ export interface Migrations extends Pick<Moves, 'list' | 'get' | 'wait'> {
 
 export function createMigrations(context: ManagerContext): Migrations {
   const { views, upgrade, forwarding } = context;
-  const { moves } = context.ha;
+  const { migrations } = context.ha;
   return {
     start: forwarding.routed('startMigration', async (nameOrId, request) => {
       upgrade.require('Live migration');
-      return moves.request(views.find(nameOrId).vm, 'user', request);
+      return migrations.request(views.find(nameOrId).vm, 'user', request);
     }),
     cancel: forwarding.routed('cancelMigration', async (nameOrId) => {
       upgrade.require('Live migration');
-      await moves.cancel(views.find(nameOrId).vm);
+      await migrations.cancel(views.find(nameOrId).vm);
     }),
-    list: () => moves.list(),
-    get: (id) => moves.get(id),
-    wait: (id) => moves.wait(id),
+    list: () => migrations.list(),
+    get: (id) => migrations.get(id),
+    wait: (id) => migrations.wait(id),
   };
 }

@@ -62,7 +62,10 @@ export class Tasks {
         return [];
       });
     const others = this.#hosts().filter((host) => host !== self);
-    const [migrations, ...lists] = await Promise.all([ha.moves.list(), ...others.map(askHost)]);
+    const [migrations, ...lists] = await Promise.all([
+      ha.migrations.list(),
+      ...others.map(askHost),
+    ]);
     return {
       tasks: [...this.#listOwn(), ...lists.flat(), ...migrations.map(migrationTask)],
       missing: missing.sort((a, b) => (a.host < b.host ? -1 : 1)),
@@ -71,7 +74,7 @@ export class Tasks {
 
   async get(id: string): Promise<Task> {
     if (hostOfTask(id) !== null) return this.#find(id);
-    return this.#context.ha.moves.get(id).then(migrationTask, (error: unknown) => {
+    return this.#context.ha.migrations.get(id).then(migrationTask, (error: unknown) => {
       throw isError(error, 'unknown-object') ? unknownTask(id) : error;
     });
   }
@@ -81,7 +84,7 @@ export class Tasks {
     const task = await this.get(id);
     if (hostOfTask(id) !== null) return this.#askAbout(task, 'tasks.cancel');
     if (task.cancelRole === null || task.vm === null) throw notCancellable(task);
-    await this.#context.ha.moves.cancel(task.vm);
+    await this.#context.ha.migrations.cancel(task.vm);
     return this.get(id);
   }
 

@@ -27,7 +27,7 @@ it('asks HA once for the list of all VMs, and not for each of them', () => {
   const ha = {
     hosts: () => answered([{ host, state: 'master', running: [] }]),
     waiting: () => answered([{ vm: vms[7]?.vm, text: 'no host has room for it' }]),
-    moves: { active: () => [] },
+    migrations: { active: () => [] },
     protectionStatus: () => ({ status: 'protected' }),
   };
   const storage = { vms: () => vms, redundancy: () => ({ state: 'redundant' }) };

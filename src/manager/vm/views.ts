@@ -53,7 +53,7 @@ export function createVmViews(context: HostContext, diskServices: DiskServices):
     return {
       hosts: new Map(ha.hosts().map((host) => [host.host, host])),
       waiting: new Map(ha.waiting().map(({ vm, text }) => [vm, text])),
-      migrations: new Map(ha.moves.active().map((migration) => [migration.vm, migration])),
+      migrations: new Map(ha.migrations.active().map((migration) => [migration.vm, migration])),
     };
   }
 

@@ -96,7 +96,7 @@ export async function vmFacts(
       rivals.flatMap((it) => storage.vm(it.vm) ?? []).map((it) => [it.vm, it.spec] as const),
     ),
     ruleObstacle: needsHost ? ha.dryRun(view.vm, () => ha.ruleObstacle(view.vm)) : null,
-    violation: ha.moves.violations().find((it) => it.vm === view.vm) ?? null,
+    violation: ha.migrations.violations().find((it) => it.vm === view.vm) ?? null,
     disarmed: isDisarmed(settings, at) ? settings.get('disarmed') : null,
     shutdown: settings.get('shutdown'),
   };

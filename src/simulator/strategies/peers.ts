@@ -24,7 +24,7 @@ import { haService } from '../../model/ha/protection.ts';
 import { type HostId, term, type VmId } from '../../model/ids.ts';
 import { type TypedPeer, typedPeer } from '../../peer/typed-peer.ts';
 import type { Timer } from '../../ports/clock.ts';
-import { noMoves } from './no-moves.ts';
+import { noMigrations } from './no-migrations.ts';
 import { PeerFailover } from './peer-failover.ts';
 import type { HaOptions, RunningHa } from './shared.ts';
 
@@ -35,7 +35,7 @@ export function createPeersHa(options: HaOptions): RunningHa {
 const noTerm = term(0);
 
 class PeersHa implements Ha {
-  readonly moves = noMoves;
+  readonly migrations = noMigrations;
   readonly #options: HaOptions;
   readonly #peer: TypedPeer<HaMessages>;
   readonly #membership: Membership;

@@ -58,7 +58,7 @@ export function changed(ha: RunningHa, changes: Partial<Omit<RunningHa, 'state'>
     get state() {
       return ha.state;
     },
-    moves: ha.moves,
+    migrations: ha.migrations,
     master: () => ha.master(),
     term: () => ha.term(),
     hosts: () => ha.hosts(),

@@ -1,10 +1,10 @@
-// Planned moves of replicas: off a host, to a VM's host, and from fuller devices to emptier ones. A move adds a replica
-// and removes the old one when the new one is in sync, so it never lowers redundancy.
+// Planned relocations of replicas: off a host, to a VM's host, and from fuller devices to emptier ones. A relocation
+// adds a replica and removes the old one when the new one is in sync, so it never lowers redundancy.
 
 import type { HostId, VmId } from '../../model/ids.ts';
 
-/** One replica's move to another host, or to another device of its host. */
-export type DiskMove = {
+/** One replica's relocation to another host, or to another device of its host. */
+export type ReplicaRelocation = {
   /** `web/disk0`. */
   readonly disk: string;
   readonly sizeBytes: number;
@@ -15,31 +15,32 @@ export type DiskMove = {
 };
 
 export type DiskBalance = {
-  /** The plan, or while it is carried out, the moves that are left. The first of them is then under way. */
-  readonly moves: readonly DiskMove[];
+  /** The plan, or while it is carried out, the relocations that are left. The first of them is then under way. */
+  readonly moves: readonly ReplicaRelocation[];
   readonly isRunning: boolean;
-  /** Why no replica is moved now. */
+  /** Why no replica is relocated now. */
   readonly blocker: string | null;
   /** Why the last run ended early. */
   readonly error: string | null;
 };
 
-export interface StorageMoves {
-  /** Begins to move one replica of each of the VM's disks to the host, unless it has one. Call it on the host that runs
-   * the VM. Rejects with the reason if a disk cannot move; the others move all the same. */
-  moveReplicasTo(vm: VmId, host: HostId): Promise<void>;
-  /** Begins to move the VM's scratch disks to this host, which must run the VM. Returns whether they are all here. */
+export interface StorageRelocation {
+  /** Begins to relocate one replica of each of the VM's disks to the host, unless it has one. Call it on the host that
+   * runs the VM. Rejects with the reason if a disk cannot relocate; the others relocate all the same. */
+  relocateReplicasTo(vm: VmId, host: HostId): Promise<void>;
+  /** Begins to relocate the VM's scratch disks to this host, which must run the VM. Returns whether they are all
+   * here. */
   gatherScratchDisks(vm: VmId): boolean;
   /** What the host still has, by the directory. */
   dataOn(host: HostId): { readonly replicas: number; readonly votes: number };
   /** Why the evacuation of the host's data cannot finish; null if nothing is in its way, or none was asked for. */
   evacuationProblem(host: HostId): string | null;
-  /** Plans moves that even out the devices. With `apply`, also begins to carry them out, one at a time. */
+  /** Plans relocations that even out the devices. With `apply`, also begins to carry them out, one at a time. */
   balanceDisks(request: BalanceRequest): Promise<DiskBalance>;
 }
 
 export interface BalanceRequest {
   readonly apply: boolean;
-  /** Drops the moves that have not begun. From feature level 3. */
+  /** Drops the relocations that have not begun. From feature level 3. */
   readonly cancel?: true;
 }

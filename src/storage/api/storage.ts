@@ -9,7 +9,7 @@ import type { StorageInventory } from './inventory.ts';
 import type { StorageLocks } from './locks.ts';
 import type { StorageMetadata } from './metadata.ts';
 import type { StorageRedundancy } from './redundancy.ts';
-import type { StorageMoves } from './relocation.ts';
+import type { StorageRelocation } from './relocation.ts';
 import type { StorageSalvage } from './salvage.ts';
 
 export type * from './access.ts';
@@ -32,5 +32,5 @@ export interface Storage
     StorageHandover,
     StorageSalvage,
     StorageInventory,
-    StorageMoves,
+    StorageRelocation,
     StorageRedundancy {}

@@ -31,7 +31,7 @@ export function obstacleOf(context: ScheduleContext, view: VmView): string | nul
   const { vm, accessible, lifecycle } = view;
   if (lifecycle !== 'ready') return 'the VM is being created or removed';
   if (!accessible.accessible) return accessible.text;
-  if (ha.moves.active().some((it) => it.vm === vm)) return 'the VM is migrating';
+  if (ha.migrations.active().some((it) => it.vm === vm)) return 'the VM is migrating';
   const task = tasks.activeOn(vm);
   if (task !== null) return `task ${task.id} is running: ${task.title}`;
   const at = views.running(view);

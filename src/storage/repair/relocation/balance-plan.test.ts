@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 import { sitesOf } from '../../../../test/support/sites.ts';
 import type { DiskRecord } from '../../../model/record.ts';
 import type { PlacementHost } from '../../placement/placement.ts';
-import { type MovableDisk, planBalance } from './balance-plan.ts';
+import { planBalance, type RelocatableDisk } from './balance-plan.ts';
 
 const GiB = 2 ** 30;
 
@@ -40,8 +40,8 @@ function plan(
     };
   });
   const sites = { ...sitesOf(), of: more.siteOf ?? (() => '') };
-  return planBalance(hosts as unknown as PlacementHost[], disks as MovableDisk[], sites).map(
-    ({ move }) => `${move.fromDevices.join()} > ${move.toDevices.join()}`,
+  return planBalance(hosts as unknown as PlacementHost[], disks as RelocatableDisk[], sites).map(
+    ({ relocation }) => `${relocation.fromDevices.join()} > ${relocation.toDevices.join()}`,
   );
 }
 

@@ -1,49 +1,49 @@
-// Plans moves of replicas from fuller devices to emptier ones. The measure is the provisioned share of a device, as in
-// placement: unlike the used space, it does not change as guests write.
+// Plans relocations of replicas from fuller devices to emptier ones. The measure is the provisioned share of a device,
+// as in placement: unlike the used space, it does not change as guests write.
 //
-// A move must leave every device that gains below nine tenths of what the fullest device that loses has now. So each move
-// lowers the sorted list of all shares, and no series of moves leads back to an earlier state.
+// A relocation must leave every device that gains below nine tenths of what the fullest device that loses has now. So
+// each relocation lowers the sorted list of all shares, and no series of relocations leads back to an earlier state.
 
 import type { HostId, StoreId } from '../../../model/ids.ts';
 import type { DiskRecord } from '../../../model/record.ts';
-import type { DiskMove } from '../../api/relocation.ts';
+import type { ReplicaRelocation } from '../../api/relocation.ts';
 import { devicesAt, type PlacementDevice } from '../../placement/offers.ts';
 import { hasSpace, type PlacementHost } from '../../placement/placement.ts';
 import type { Sites } from '../../placement/sites.ts';
-import type { MoveOrder } from './messages.ts';
+import type { RelocationOrder } from './messages.ts';
 import { keepsSites, type ReplicaAt, replicaShape, replicasOf } from './rules.ts';
 
 const requiredRatio = 0.9;
-const maxMoves = 50;
+const maxRelocations = 50;
 
-/** A settled disk that may move. */
-export interface MovableDisk {
+/** A settled disk that may relocate. */
+export interface RelocatableDisk {
   readonly record: DiskRecord;
   readonly name: string;
   /** The host that runs its VM. Its replica there serves local reads, and stays on that host. */
   readonly runsOn: HostId | null;
 }
 
-export interface PlannedMove {
-  readonly order: MoveOrder;
-  readonly move: DiskMove;
+export interface PlannedRelocation {
+  readonly order: RelocationOrder;
+  readonly relocation: ReplicaRelocation;
 }
 
-/** A device as it will be after the moves that are planned so far. */
+/** A device as it will be after the relocations that are planned so far. */
 interface Device {
   readonly host: PlacementHost;
   state: PlacementDevice;
-  readonly replicas: { readonly disk: MovableDisk; readonly replica: ReplicaAt }[];
+  readonly replicas: { readonly disk: RelocatableDisk; readonly replica: ReplicaAt }[];
 }
 
 export function planBalance(
   hosts: readonly PlacementHost[],
-  disks: readonly MovableDisk[],
+  disks: readonly RelocatableDisk[],
   sites: Sites,
-): PlannedMove[] {
+): PlannedRelocation[] {
   const planner = new BalancePlanner(hosts, disks, sites);
-  const moves: PlannedMove[] = [];
-  while (moves.length < maxMoves) {
+  const moves: PlannedRelocation[] = [];
+  while (moves.length < maxRelocations) {
     const next = planner.next();
     if (next === null) break;
     moves.push(next);
@@ -58,10 +58,10 @@ function shareOf({ state }: Device, addedBytes = 0): number {
 class BalancePlanner {
   readonly #sites: Sites;
   readonly #devices = new Map<StoreId, Device>();
-  /** A disk moves at most once in a plan. */
-  readonly #moved = new Set<MovableDisk>();
+  /** A disk relocates at most once in a plan. */
+  readonly #moved = new Set<RelocatableDisk>();
 
-  constructor(hosts: readonly PlacementHost[], disks: readonly MovableDisk[], sites: Sites) {
+  constructor(hosts: readonly PlacementHost[], disks: readonly RelocatableDisk[], sites: Sites) {
     this.#sites = sites;
     for (const host of hosts.filter(({ kind }) => kind === 'full')) {
       for (const state of devicesAt(host))
@@ -79,7 +79,7 @@ class BalancePlanner {
   }
 
   /** The largest replica that can go from the fullest device to the emptiest, or else between the next ones. */
-  next(): PlannedMove | null {
+  next(): PlannedRelocation | null {
     const emptiestFirst = [...this.#devices.values()].sort((a, b) => shareOf(a) - shareOf(b));
     for (const source of emptiestFirst.toReversed()) {
       const limit = shareOf(source) * requiredRatio;
@@ -107,7 +107,7 @@ class BalancePlanner {
     return null;
   }
 
-  #mayMove(disk: MovableDisk, { host }: ReplicaAt, to: HostId): boolean {
+  #mayMove(disk: RelocatableDisk, { host }: ReplicaAt, to: HostId): boolean {
     const { record, runsOn } = disk;
     if (this.#moved.has(disk)) return false;
     if (to === host) return true;
@@ -140,13 +140,13 @@ class BalancePlanner {
       return bytes === 0 || (shareOf(device, bytes) <= limit && hasRoom(device, bytes));
     });
     if (!isGain || places[0]?.host.host !== replica.host) return isGain;
-    // A move within a host copies the other replicas too, beside themselves.
+    // A relocation within a host copies the other replicas too, beside themselves.
     return replicasOf(record)
       .flatMap(({ host, stripes }) => (host === replica.host ? [] : stripes))
       .every(({ store, sizeBytes }) => hasRoom(this.#devices.get(store), sizeBytes));
   }
 
-  #take(disk: MovableDisk, replica: ReplicaAt, places: readonly Device[]): PlannedMove {
+  #take(disk: RelocatableDisk, replica: ReplicaAt, places: readonly Device[]): PlannedRelocation {
     const { host: to } = (places[0] as Device).host;
     const names = { from: new Set<string>(), to: new Set<string>() };
     for (const [stripe, { store, sizeBytes }] of replica.stripes.entries()) {
@@ -166,7 +166,7 @@ class BalancePlanner {
         to: { host: to, stores: places.map(({ state }) => state.store) },
         why: 'balance',
       },
-      move: {
+      relocation: {
         disk: disk.name,
         sizeBytes: disk.record.sizeBytes,
         from: replica.host,

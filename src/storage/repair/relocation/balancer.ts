@@ -1,6 +1,6 @@
-// Carries out the plan of `balance-plan.ts`, one move at a time: once on request, or continually if `balancing.disks`
-// is set. Only the member with the lowest name does so. That takes no election, because nothing is rebalanced unless all
-// members are reachable.
+// Carries out the plan of `balance-plan.ts`, one relocation at a time: once on request, or continually if
+// `balancing.disks` is set. Only the member with the lowest name does so. That takes no election, because nothing is
+// rebalanced unless all members are reachable.
 
 import { asHoldfastError, HoldfastError } from '../../../model/errors.ts';
 import type { HostId, ObjectId } from '../../../model/ids.ts';
@@ -11,30 +11,31 @@ import type { BalanceRequest, DiskBalance } from '../../api/relocation.ts';
 import { isSupported } from '../../directory/needs.ts';
 import { devicesAt } from '../../placement/offers.ts';
 import { hasPolicyLayout } from '../layout-step.ts';
-import { type MovableDisk, type PlannedMove, planBalance } from './balance-plan.ts';
-import type { MovesContext } from './context.ts';
-import type { MoveOrder } from './messages.ts';
+import { type PlannedRelocation, planBalance, type RelocatableDisk } from './balance-plan.ts';
+import type { RelocationContext } from './context.ts';
+import type { RelocationOrder } from './messages.ts';
 import { isSettled } from './rules.ts';
 
-/** As parts of `repairDelay`: the pause between two automatic moves, and how long the same devices must have been in
- * use before the first. By default a minute, and six minutes. */
+/** As parts of `repairDelay`: the pause between two automatic relocations, and how long the same devices must have been
+ * in use before the first. By default a minute, and six minutes. */
 const pauseShare = 1 / 60;
 const settleShare = 1 / 10;
-/** How often the end of a move is polled for in this host's directory, after the responsible host has reported it. */
+/** How often the end of a relocation is polled for in this host's directory, after the responsible host has reported
+ * it. */
 const lagPolls = 3;
 
 export class Balancer {
-  readonly #context: MovesContext;
-  /** The moves that are left; empty while nothing is carried out. */
-  #queue: readonly PlannedMove[] = [];
+  readonly #context: RelocationContext;
+  /** The relocations that are left; empty while nothing is carried out. */
+  #queue: readonly PlannedRelocation[] = [];
   #error: string | null = null;
-  /** The automatic mode leaves a disk alone for `repairDelay` after its move has failed. */
+  /** The automatic mode leaves a disk alone for `repairDelay` after its relocation has failed. */
   readonly #failedAtMs = new Map<ObjectId, number>();
   #steady = { devices: '', sinceMs: 0 };
   #timer: Timer | null = null;
   #isStopped = false;
 
-  constructor(context: MovesContext) {
+  constructor(context: RelocationContext) {
     const { peer, relocations } = context;
     this.#context = context;
     peer.on('storage.balance', (_from, request, _payload, reply) =>
@@ -80,7 +81,7 @@ export class Balancer {
     const blocker = wasRunning ? null : this.#blocker();
     const plan = wasRunning ? this.#queue : blocker === null ? this.#plan() : [];
     if (apply && !wasRunning) void this.#run(plan);
-    const moves = plan.map(({ move }) => move);
+    const moves = plan.map(({ relocation }) => relocation);
     return { moves, isRunning: this.#queue.length > 0, blocker, error: this.#error };
   }
 
@@ -101,7 +102,7 @@ export class Balancer {
     });
   }
 
-  #automaticPlan(): PlannedMove[] {
+  #automaticPlan(): PlannedRelocation[] {
     const { settings, clock, timings, peer, placementHosts } = this.#context;
     const nowMs = clock.now();
     const devices = placementHosts()
@@ -139,9 +140,9 @@ export class Balancer {
     return null;
   }
 
-  #plan(skipped: ReadonlyMap<ObjectId, unknown> = new Map()): PlannedMove[] {
+  #plan(skipped: ReadonlyMap<ObjectId, unknown> = new Map()): PlannedRelocation[] {
     const { directory, placementHosts, sites } = this.#context;
-    const disks: MovableDisk[] = [];
+    const disks: RelocatableDisk[] = [];
     for (const { record } of directory.entries()) {
       if (record.kind !== 'disk' || record.pinned === true || skipped.has(record.id)) continue;
       const vm = directory.namespace(record.vm);
@@ -157,18 +158,18 @@ export class Balancer {
     return `${this.#context.directory.namespace(vm)?.name ?? vm}/${name}`;
   }
 
-  /** Never rejects. It ends at the first move that fails, because the later ones were planned on its success. */
-  async #run(plan: readonly PlannedMove[]): Promise<void> {
+  /** Never rejects. It ends at the first relocation that fails, because the later ones were planned on its success. */
+  async #run(plan: readonly PlannedRelocation[]): Promise<void> {
     if (plan.length === 0) return;
     this.#error = null;
     for (this.#queue = plan; this.#queue[0] !== undefined; this.#queue = this.#queue.slice(1)) {
-      const { order, move } = this.#queue[0];
+      const { order, relocation } = this.#queue[0];
       try {
         const blocker = this.#blocker();
         if (blocker !== null) throw new HoldfastError('conflict', blocker);
-        await this.#move(order);
+        await this.#relocation(order);
       } catch (error) {
-        this.#error = `${move.disk} was not moved to ${move.to}: ${asHoldfastError(error).message}`;
+        this.#error = `${relocation.disk} was not moved to ${relocation.to}: ${asHoldfastError(error).message}`;
         this.#failedAtMs.set(order.disk, this.#context.clock.now());
         if (!this.#isStopped) this.#context.log.warn(this.#error);
         break;
@@ -177,7 +178,7 @@ export class Balancer {
     this.#queue = [];
   }
 
-  async #move(order: MoveOrder): Promise<void> {
+  async #relocation(order: RelocationOrder): Promise<void> {
     const { peer, clock, timings, directory } = this.#context;
     const { disk, from } = order;
     const host = this.#responsibleFor(disk);

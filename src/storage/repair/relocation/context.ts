@@ -1,4 +1,4 @@
-// What the parts that request moves of replicas share.
+// What the parts that request relocations of replicas share.
 
 import type { HostId } from '../../../model/ids.ts';
 import type { Timings } from '../../../model/limits.ts';
@@ -7,10 +7,10 @@ import type { TypedPeer } from '../../../peer/typed-peer.ts';
 import type { Clock } from '../../../ports/clock.ts';
 import type { Log } from '../../../ports/log.ts';
 import type { ClusterView } from '../targets.ts';
-import type { MoveMessages } from './messages.ts';
+import type { RelocationMessages } from './messages.ts';
 
-export interface MovesContext extends ClusterView {
-  readonly peer: TypedPeer<MoveMessages>;
+export interface RelocationContext extends ClusterView {
+  readonly peer: TypedPeer<RelocationMessages>;
   readonly clock: Clock;
   readonly timings: Timings;
   readonly log: Log;

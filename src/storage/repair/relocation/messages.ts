@@ -4,8 +4,8 @@ import type { ComponentId, HostId, ObjectId, StoreId } from '../../../model/ids.
 import type { Message } from '../../../peer/typed-peer.ts';
 import type { BalanceRequest, DiskBalance } from '../../api/relocation.ts';
 
-/** One replica is to move. */
-export type MoveOrder = {
+/** One replica is to relocate. */
+export type RelocationOrder = {
   readonly disk: ObjectId;
   /** The replica's components. */
   readonly from: readonly ComponentId[];
@@ -14,11 +14,11 @@ export type MoveOrder = {
   readonly why: 'balance' | 'locality';
 };
 
-export interface MoveMessages {
+export interface RelocationMessages {
   /** To the host that coordinates the rebalancing. */
   'storage.balance': Message<BalanceRequest, DiskBalance>;
   /** To the host that is responsible for the disk's repair. The response says only that it will try. */
-  'storage.moveReplica': Message<MoveOrder>;
+  'storage.moveReplica': Message<RelocationOrder>;
   /** Whether the receiver is still at it. */
   'storage.isMoving': Message<{ readonly disk: ObjectId }, boolean>;
 }

@@ -1,5 +1,5 @@
-// The replicas and votes that are to leave their places: all those on hosts whose data is evacuated, and single replicas
-// by order. Repair carries the moves out, as it does for replicas on slow devices.
+// The replicas and votes that are to leave their places: all those on hosts whose data is evacuated, and single
+// replicas by order. Repair carries the relocations out, as it does for replicas on slow devices.
 //
 // An evacuation follows from the cluster settings, so any host resumes it. An order is kept only in the memory of the
 // responsible host. If it is lost, repair finds one replica too many and removes the least useful one.
@@ -21,10 +21,10 @@ import { hasSpace, type PlacementHost } from '../../placement/placement.ts';
 import type { Sites } from '../../placement/sites.ts';
 import type { Evacuation } from '../evacuation.ts';
 import { hasPolicyLayout } from '../layout-step.ts';
-import type { MoveOrder } from './messages.ts';
+import type { RelocationOrder } from './messages.ts';
 import { isSettled, placeEvacuated, type ReplicaAt, replicaShape, replicasOf } from './rules.ts';
 
-/** An order is dropped if its move has not begun within this time. */
+/** An order is dropped if its relocation has not begun within this time. */
 const beginWithinMs = 60_000;
 
 interface RelocationOptions {
@@ -39,7 +39,7 @@ interface RelocationOptions {
 }
 
 interface Ordered {
-  readonly order: MoveOrder;
+  readonly order: RelocationOrder;
   readonly untilMs: number;
   hasBegun: boolean;
 }
@@ -57,7 +57,7 @@ export class Relocations {
     options.directory.onChange((record) => this.#onRecord(record));
   }
 
-  /** Calls back for records that may have something to move, although they have not changed. */
+  /** Calls back for records that may have something to relocate, although they have not changed. */
   onWanted(listener: (record: ObjectRecord) => void): void {
     this.#listeners.push(listener);
   }
@@ -83,8 +83,8 @@ export class Relocations {
     return this.#orderFor(disk) !== null;
   }
 
-  /** Throws `conflict` or `no-capacity` if the move is not possible now. */
-  order(order: MoveOrder): void {
+  /** Throws `conflict` or `no-capacity` if the relocation is not possible now. */
+  order(order: RelocationOrder): void {
     const { directory, clock } = this.#options;
     const record = directory.disk(order.disk);
     if (record === null || !isSettled(record) || this.hasLeavingReplica(record)) {
@@ -95,7 +95,7 @@ export class Relocations {
     for (const listener of this.#listeners) listener(record);
   }
 
-  /** The move that can begin now; null if there is none. */
+  /** The relocation that can begin now; null if there is none. */
   plan(record: DiskRecord): Evacuation | null {
     try {
       return this.planOrExplain(record);
@@ -124,7 +124,7 @@ export class Relocations {
     return { by: 'mirror', from: leaving.host, to, why: 'maintenance' };
   }
 
-  #planOrdered(record: DiskRecord, { from, to, why }: MoveOrder): Evacuation {
+  #planOrdered(record: DiskRecord, { from, to, why }: RelocationOrder): Evacuation {
     const replicas = replicasOf(record);
     const leaving = replicas.find(({ stripes }) => stripes.every(({ id }) => from.includes(id)));
     const target = this.#options.placementHosts().find(({ host }) => host === to.host);
@@ -136,7 +136,7 @@ export class Relocations {
     }
     const placeOf = (one: ReplicaAt) =>
       one === leaving ? to : { host: one.host, stores: one.stripes.map(({ store }) => store) };
-    // Two replicas must never share a host, so a move within a host builds a whole layout beside the present one.
+    // Two replicas must never share a host, so a relocation within a host builds a whole layout beside the present one.
     const built = (leaving.host === to.host ? replicas : [leaving]).map((one) => {
       const { host, stores } = placeOf(one);
       this.#assertSpace(record, host, stores, one.sizeBytes);
@@ -148,7 +148,12 @@ export class Relocations {
       : { by: 'mirror', from: leaving.host, to: only, why };
   }
 
-  #assertSpace(record: DiskRecord, name: HostId, stores: MoveOrder['to']['stores'], bytes: number) {
+  #assertSpace(
+    record: DiskRecord,
+    name: HostId,
+    stores: RelocationOrder['to']['stores'],
+    bytes: number,
+  ) {
     const host = this.#options.placementHosts().find((one) => one.host === name);
     const usable = host === undefined ? [] : devicesAt(host);
     const devices = usable.filter(({ store }) => stores.includes(store));
@@ -157,7 +162,7 @@ export class Relocations {
     throw new HoldfastError('no-capacity', `${name} has no space for another replica`);
   }
 
-  #orderFor(disk: ObjectId): MoveOrder | null {
+  #orderFor(disk: ObjectId): RelocationOrder | null {
     const { clock, isStepRunning } = this.#options;
     const ordered = this.#orders.get(disk);
     if (ordered === undefined) return null;

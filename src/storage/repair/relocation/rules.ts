@@ -1,4 +1,5 @@
-// What every planned move of a replica must observe, and where a replica or vote goes that leaves an evacuated host.
+// What every planned relocation of a replica must observe, and where a replica or vote goes that leaves an evacuated
+// host.
 
 import { HoldfastError } from '../../../model/errors.ts';
 import type { HostId } from '../../../model/ids.ts';

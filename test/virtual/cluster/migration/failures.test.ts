@@ -1,10 +1,10 @@
 // Whoever waits for a migration gets its outcome, whichever host fails meanwhile.
 
 import { expect, it } from 'vitest';
-import { MiB, MovesCluster, slowly } from './moves-cluster.ts';
+import { MiB, MigrationCluster, slowly } from './migration-cluster.ts';
 
 it('a new master continues the running and the queued migrations', async () => {
-  const cluster = await MovesCluster.with({ a: { on: 2 }, b: { on: 2 }, c: { on: 2 } });
+  const cluster = await MigrationCluster.with({ a: { on: 2 }, b: { on: 2 }, c: { on: 2 } });
   const begun = [];
   for (const name of ['a', 'b', 'c']) begun.push(...(await cluster.migrate(name, 3, slowly, 3)));
   await cluster.run(1000);
@@ -17,7 +17,7 @@ it('a new master continues the running and the queued migrations', async () => {
 });
 
 it('a master that has just started learns of a migration from its source', async () => {
-  const cluster = await MovesCluster.with({ a: { on: 2 } });
+  const cluster = await MigrationCluster.with({ a: { on: 2 } });
   const [migration] = await cluster.migrate('a', 3, slowly);
   await cluster.run(500);
   cluster.at(1).killDaemon();
@@ -30,7 +30,7 @@ it.each([
   ['an agent', 2],
   ['the master', 1],
 ])('reports the guest as lost if its source, %s, dies', async (_, source) => {
-  const cluster = await MovesCluster.with({ a: { on: source } });
+  const cluster = await MigrationCluster.with({ a: { on: source } });
   const [migration] = await cluster.migrate('a', 3, slowly, 3);
   await cluster.run(1000);
   cluster.at(source).crash();
@@ -39,7 +39,7 @@ it.each([
 });
 
 it("repeats no migration after a restart of the source's daemon", async () => {
-  const cluster = await MovesCluster.with({ a: { on: 2 }, b: { on: 2 }, c: { on: 2 } });
+  const cluster = await MigrationCluster.with({ a: { on: 2 }, b: { on: 2 }, c: { on: 2 } });
   const begun = [];
   for (const name of ['a', 'b', 'c']) begun.push(...(await cluster.migrate(name, 3, slowly)));
   await cluster.run(1000);
@@ -63,7 +63,7 @@ it.each([
   [16, { phase: 'completed' }],
   [6, { phase: 'failed', error: expect.stringContaining('the migration may still complete') }],
 ])('answers a caller that the HA network cuts off (%i MiB/s)', async (rate, outcome) => {
-  const cluster = await MovesCluster.with({ a: { on: 1 } });
+  const cluster = await MigrationCluster.with({ a: { on: 1 } });
   const [migration] = await cluster.migrate('a', 2, { bandwidthBytesPerSecond: rate * MiB }, 3);
   await cluster.run(1000);
   cluster.world.isolate('ha', 'host-3');

@@ -2,10 +2,10 @@
 
 import { expect, it } from 'vitest';
 import { hostId } from '../../../../src/model/ids.ts';
-import { GiB, MovesCluster, slowly } from './moves-cluster.ts';
+import { GiB, MigrationCluster, slowly } from './migration-cluster.ts';
 
 it('refuses a migration beforehand, with the reason', async () => {
-  const cluster = await MovesCluster.with(
+  const cluster = await MigrationCluster.with(
     {
       big: { on: 1, memoryBytes: 5 * GiB },
       other: { on: 2, memoryBytes: 4 * GiB, separate: 'x', separateRequired: true },
@@ -45,12 +45,12 @@ it('refuses a migration beforehand, with the reason', async () => {
 });
 
 it('refuses migrations below feature level 2', async () => {
-  const cluster = await MovesCluster.with({ a: { on: 1 } }, { hosts: 3, isFirstRelease: true });
+  const cluster = await MigrationCluster.with({ a: { on: 1 } }, { hosts: 3, isFirstRelease: true });
   await expect(cluster.migrate('a', 2)).rejects.toMatchObject({ code: 'upgrade-required' });
 });
 
 it('runs two migrations of a host at once, shows them on every host, and cancels them', async () => {
-  const cluster = await MovesCluster.with({
+  const cluster = await MigrationCluster.with({
     a: { on: 2 },
     b: { on: 2 },
     c: { on: 2 },
@@ -80,7 +80,7 @@ it('runs two migrations of a host at once, shows them on every host, and cancels
 
 it('counts queued migrations against their targets', async () => {
   const big = { on: 1, memoryBytes: 5 * GiB };
-  const cluster = await MovesCluster.with({
+  const cluster = await MigrationCluster.with({
     a: { on: 1 },
     b: { on: 1 },
     c: big,
@@ -94,7 +94,7 @@ it('counts queued migrations against their targets', async () => {
 
 it('moves a group as one, and pulls no member back to the slower ones', async () => {
   const member = { on: 2, together: 'g' };
-  const cluster = await MovesCluster.with({ a: member, b: member, c: member });
+  const cluster = await MigrationCluster.with({ a: member, b: member, c: member });
   const begun = await cluster.migrate('b', 3, slowly);
   expect(begun.map(({ name }) => name).sort()).toEqual(['a', 'b', 'c']);
   expect(begun[0].name).toBe('b');
@@ -105,7 +105,7 @@ it('moves a group as one, and pulls no member back to the slower ones', async ()
 });
 
 it('cancels a migration whose memory a failover needs', async () => {
-  const cluster = await MovesCluster.with({
+  const cluster = await MigrationCluster.with({
     moving: { on: 1, memoryBytes: 5 * GiB },
     victim: { on: 2, memoryBytes: 5 * GiB },
   });
@@ -122,7 +122,7 @@ it('cancels a migration whose memory a failover needs', async () => {
 
 it('moves a replica to the target afterwards, if asked', async () => {
   const hosts = ['host-1', 'host-2', 'host-3'].map(hostId);
-  const cluster = await MovesCluster.with({ a: { on: 1, hosts } });
+  const cluster = await MigrationCluster.with({ a: { on: 1, hosts } });
   const replicas = () =>
     cluster
       .at(1)

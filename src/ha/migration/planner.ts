@@ -1,5 +1,5 @@
-// Decides where a VM may migrate, and why not. A planner is a snapshot: the hosts' reports, with each queued and running
-// move counted on both of its hosts. Among the possible targets it chooses as placement does for a start.
+// Decides where a VM may migrate, and why not. A planner is a snapshot: the hosts' reports, with each queued and
+// running migration counted on both of its hosts. Among the possible targets it chooses as placement does for a start.
 
 import { type ErrorCode, HoldfastError } from '../../model/errors.ts';
 import { footprintBytes } from '../../model/ha/footprint.ts';
@@ -12,27 +12,27 @@ import type { RunningVm } from '../api.ts';
 import { compareHosts, type Target } from '../placement/placement.ts';
 import type { RuleCheck } from '../placement/rule-check.ts';
 import { lessStarts } from '../placement/targets.ts';
-import type { MoveContext } from './context.ts';
-import { type Move, reservationOf } from './move.ts';
+import type { MigrationContext } from './context.ts';
+import { type MigrationOrder, reservationOf } from './order.ts';
 
 /** A running VM that is to migrate. */
-export interface Mover {
+export interface Migrant {
   readonly view: VmView;
   readonly from: HostId;
   readonly row: RunningVm;
 }
 
-export interface MovePlan {
+export interface MigrationPlan {
   readonly to: HostId;
   /** The members of the VM's group that are not on the target yet. */
-  readonly movers: readonly Mover[];
+  readonly migrants: readonly Migrant[];
 }
 
 export interface PlanOptions {
   readonly to?: HostId | undefined;
   /** Without `to`: the hosts to choose from; absent: all. */
   readonly among?: readonly HostId[] | undefined;
-  /** The move is optional, so it does not go to a quarantined host. */
+  /** The migration is optional, so it does not go to a quarantined host. */
   readonly avoidsQuarantine?: boolean;
   /** Targets of failed attempts, the latest last. */
   readonly failedHosts?: readonly HostId[];
@@ -48,16 +48,16 @@ interface Refusal {
 /** How many hosts' reasons an error names. */
 const reasonsShown = 4;
 
-export class MovePlanner {
-  readonly #context: MoveContext;
-  readonly #moves: ReadonlyMap<VmId, Move>;
+export class MigrationPlanner {
+  readonly #context: MigrationContext;
+  readonly #orders: ReadonlyMap<VmId, MigrationOrder>;
   readonly #targets: ReadonlyMap<HostId, Target>;
   readonly #rules = new Map<VmId, RuleCheck>();
 
-  constructor(context: MoveContext, moves: readonly Move[]) {
+  constructor(context: MigrationContext, orders: readonly MigrationOrder[]) {
     this.#context = context;
-    this.#moves = new Map(moves.map((move) => [move.migration.vm, move]));
-    const reservations = moves.map(reservationOf);
+    this.#orders = new Map(orders.map((order) => [order.migration.vm, order]));
+    const reservations = orders.map(reservationOf);
     this.#targets = new Map(context.targets().map((it) => [it.host, lessStarts(it, reservations)]));
   }
 
@@ -71,7 +71,7 @@ export class MovePlanner {
       spec === undefined ? [] : [{ ...spec, vm }],
       clock.now(),
       (it) => {
-        const migration = this.#moves.get(it)?.migration;
+        const migration = this.#orders.get(it)?.migration;
         return migration === undefined ? null : [migration.from, migration.to];
       },
     );
@@ -79,29 +79,29 @@ export class MovePlanner {
     return rules;
   }
 
-  /** Plans the move of the VM and its group. Throws the reason if there is no plan. */
-  plan(vm: VmId, options: PlanOptions = {}): MovePlan {
-    const own = this.mover(vm);
+  /** Plans the migration of the VM and its group. Throws the reason if there is no plan. */
+  plan(vm: VmId, options: PlanOptions = {}): MigrationPlan {
+    const own = this.migrant(vm);
     const { to, among = this.#candidates(own) } = options;
     const cannot = `Cannot migrate VM ${own.view.name}`;
     if (to === own.from) {
       throw new HoldfastError('conflict', `VM ${own.view.name} is already running on ${to}`);
     }
     const group = this.rules(vm)
-      .movingWith(vm)
+      .migratingWith(vm)
       .map((it) => (it === vm ? own : this.#partner(own, it)));
     const hosts = to === undefined ? among.filter((it) => it !== own.from) : [to];
     const refusals: Refusal[] = [];
     const able: Target[] = [];
     for (const host of hosts) {
-      const movers = group.filter(({ from }) => from !== host);
-      const refusal = this.refusal(vm, movers, host, options);
+      const migrants = group.filter(({ from }) => from !== host);
+      const refusal = this.refusal(vm, migrants, host, options);
       if (refusal === null) able.push(this.#targets.get(host) as Target);
       else refusals.push(refusal);
     }
     const best = this.#best(own, able, options.failedHosts ?? []);
     if (best !== undefined) {
-      return { to: best.host, movers: group.filter(({ from }) => from !== best.host) };
+      return { to: best.host, migrants: group.filter(({ from }) => from !== best.host) };
     }
     const [first] = refusals;
     if (to !== undefined && first !== undefined) {
@@ -115,7 +115,7 @@ export class MovePlanner {
   }
 
   /** Throws if the VM cannot be migrated now, whatever the target. */
-  mover(vm: VmId): Mover {
+  migrant(vm: VmId): Migrant {
     const { storage, membership } = this.#context;
     const view = storage.vm(vm);
     if (view === null) throw new HoldfastError('unknown-vm', `There is no VM ${vm}`);
@@ -129,7 +129,7 @@ export class MovePlanner {
       throw new HoldfastError('not-running', `VM ${name} is not running on a reachable host`);
     }
     const { host, row } = report;
-    const to = this.#moves.get(vm)?.migration.to ?? row.migratingTo;
+    const to = this.#orders.get(vm)?.migration.to ?? row.migratingTo;
     if (to !== undefined) {
       const todo = `Wait for it, or cancel it: \`holdfast vm migrate ${name} --cancel\`.`;
       throw new HoldfastError('conflict', `VM ${name} is already migrating to ${to}`, { todo });
@@ -146,7 +146,7 @@ export class MovePlanner {
   /** Why these members of the VM's group cannot migrate to the host; null if they can. */
   refusal(
     vm: VmId,
-    movers: readonly Mover[],
+    migrants: readonly Migrant[],
     host: HostId,
     { unreaching, avoidsQuarantine }: PlanOptions = {},
   ): Refusal | null {
@@ -160,26 +160,30 @@ export class MovePlanner {
     }
     const rule = this.rules(vm).moveRefusal(vm, host);
     if (rule !== null) return { code: 'conflict', text: rule };
-    for (const mover of movers) {
-      const refusal = this.#incompatibility(mover, target);
+    for (const migrant of migrants) {
+      const refusal = this.#incompatibility(migrant, target);
       if (refusal === null) continue;
-      const whose = mover.view.vm === vm ? '' : ` (for ${mover.view.name}, which moves with it)`;
+      const whose =
+        migrant.view.vm === vm ? '' : ` (for ${migrant.view.name}, which moves with it)`;
       return { ...refusal, text: refusal.text + whose };
     }
     if (unreaching?.has(host) === true) {
       return { code: 'inaccessible', text: `${host} does not reach its objects` };
     }
-    const neededBytes = movers.reduce((sum, { row }) => sum + footprintBytes(row, target.offer), 0);
+    const neededBytes = migrants.reduce(
+      (sum, { row }) => sum + footprintBytes(row, target.offer),
+      0,
+    );
     if (neededBytes <= target.freeMemoryBytes) return null;
     const free = roundSize(Math.max(0, target.freeMemoryBytes));
-    const who = movers.length === 1 ? 'it needs' : `its group of ${movers.length} VMs needs`;
+    const who = migrants.length === 1 ? 'it needs' : `its group of ${migrants.length} VMs needs`;
     const text = `${host} has ${free} of free memory, and ${who} ${formatSize(neededBytes)}`;
     return { code: 'no-capacity', text };
   }
 
-  #partner(own: Mover, vm: VmId): Mover {
+  #partner(own: Migrant, vm: VmId): Migrant {
     try {
-      return this.mover(vm);
+      return this.migrant(vm);
     } catch (error) {
       if (!(error instanceof HoldfastError)) throw error;
       const text = `Cannot migrate VM ${own.view.name} without its group: ${error.message}`;
@@ -187,7 +191,7 @@ export class MovePlanner {
     }
   }
 
-  #best(own: Mover, able: Target[], failedHosts: readonly HostId[]): Target | undefined {
+  #best(own: Migrant, able: Target[], failedHosts: readonly HostId[]): Target | undefined {
     const { vm, dataHosts } = own.view;
     const preferences = {
       prefer: null,
@@ -200,7 +204,7 @@ export class MovePlanner {
   }
 
   /** An error names a required affinity only if it allows no other host. */
-  #candidates({ view: { vm }, from }: Mover): HostId[] {
+  #candidates({ view: { vm }, from }: Migrant): HostId[] {
     const { self, membership } = this.#context;
     const hosts = [self, ...membership.hosts()].filter((host) => !this.#isWitness(host)).sort();
     const { required = false, hosts: named = [] } = this.rules(vm).unitOf(vm)?.affinity ?? {};
@@ -222,8 +226,8 @@ export class MovePlanner {
       : { code: 'unreachable', text: `${host} is down or unreachable` };
   }
 
-  /** The guest moves with the hardware that it was started with, whatever its definition says since. */
-  #incompatibility({ view, from, row }: Mover, target: Target): Refusal | null {
+  /** The guest migrates with the hardware that it was started with, whatever its definition says since. */
+  #incompatibility({ view, from, row }: Migrant, target: Target): Refusal | null {
     const { host, offer, cpus } = target;
     const unmet = unmetRequirement(requirementsOf(view.activeSpec, view.needs), offer);
     if (unmet !== null) return { code: 'conflict', text: `${host} has no ${unmet}` };

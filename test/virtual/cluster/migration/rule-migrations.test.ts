@@ -1,10 +1,10 @@
 // The migrations that the master begins by itself: for broken rules, and for failback.
 
 import { expect, it } from 'vitest';
-import { GiB, MovesCluster } from './moves-cluster.ts';
+import { GiB, MigrationCluster } from './migration-cluster.ts';
 
 it('separates rivals and gathers a group with the fewest migrations', async () => {
-  const cluster = await MovesCluster.with({
+  const cluster = await MigrationCluster.with({
     a: { on: 1, memoryBytes: GiB },
     b: { on: 1 },
     c: { on: 2, memoryBytes: GiB },
@@ -23,7 +23,7 @@ it('separates rivals and gathers a group with the fewest migrations', async () =
 });
 
 it('warns while a rule cannot hold, and moves nothing by itself while HA is disarmed', async () => {
-  const cluster = await MovesCluster.with({
+  const cluster = await MigrationCluster.with({
     a: { on: 1, memoryBytes: 5 * GiB },
     b: { on: 2, memoryBytes: 5 * GiB },
   });
@@ -46,7 +46,7 @@ it('warns while a rule cannot hold, and moves nothing by itself while HA is disa
 it('fails a VM back once its host has been stable for a minute', async () => {
   const ranks = { 'host-3': 2, 'host-2': 1 };
   const affinity = { hosts: ['host-2', 'host-3'], ranks };
-  const cluster = await MovesCluster.with({
+  const cluster = await MigrationCluster.with({
     back: { on: 2, affinity: { ...affinity, failback: true } },
     stays: { on: 2, affinity },
   });
@@ -60,7 +60,7 @@ it('fails a VM back once its host has been stable for a minute', async () => {
 });
 
 it('gives up after four failed migrations, until the rule is set again', async () => {
-  const cluster = await MovesCluster.with({ a: { on: 1 } });
+  const cluster = await MigrationCluster.with({ a: { on: 1 } });
   const { manager } = cluster.at(1);
   const { startsFailUntilMs } = cluster.at(2).virtual;
   startsFailUntilMs.set('a', Number.POSITIVE_INFINITY);
@@ -75,7 +75,7 @@ it('gives up after four failed migrations, until the rule is set again', async (
 });
 
 it('gathers a group when the partitions of its members merge', async () => {
-  const cluster = await MovesCluster.with({ a: { on: 2, memoryBytes: GiB }, b: { on: 3 } });
+  const cluster = await MigrationCluster.with({ a: { on: 2, memoryBytes: GiB }, b: { on: 3 } });
   cluster.world.isolate('ha', 'host-3');
   await cluster.run(3000);
   const { manager } = cluster.at(1);
@@ -89,7 +89,7 @@ it('gathers a group when the partitions of its members merge', async () => {
 
 it('spreads a soft anti-affinity group as far as the hosts allow, and then rests', async () => {
   const member = { on: 1, separate: 'x' };
-  const cluster = await MovesCluster.with({ a: member, b: member, c: member, d: member });
+  const cluster = await MigrationCluster.with({ a: member, b: member, c: member, d: member });
   await cluster.run(135_000);
   expect(await cluster.history()).toHaveLength(2);
   expect(
@@ -103,7 +103,7 @@ it('spreads a soft anti-affinity group as far as the hosts allow, and then rests
 
 it('counts the failures of a failback and of a soft rule together', async () => {
   const affinity = { hosts: ['host-2'], failback: true };
-  const cluster = await MovesCluster.with({
+  const cluster = await MigrationCluster.with({
     a: { on: 1, separate: 'x', affinity },
     b: { on: 1, separate: 'x', affinity: { hosts: ['host-1'] } },
   });

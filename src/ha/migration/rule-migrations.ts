@@ -1,7 +1,8 @@
-// Automatic moves: the master migrates running VMs until their placement rules hold.
+// Automatic migrations: the master migrates running VMs until their placement rules hold.
 //
-// No VM goes back and forth. A move never breaks a hard rule. A failback raises its VM's affinity, and a move for a soft
-// anti-affinity lowers the number of rivals that share a host without lowering an affinity, so any sequence of them ends.
+// No VM goes back and forth. A migration never breaks a hard rule. A failback raises its VM's affinity, and a migration
+// for a soft anti-affinity lowers the number of rivals that share a host without lowering an affinity, so any sequence
+// of them ends.
 
 import { asHoldfastError } from '../../model/errors.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
@@ -10,11 +11,11 @@ import { affinityScore } from '../../model/vm/vm.ts';
 import type { BrokenRule, RuleCheck, RuledVm, Unit } from '../placement/rule-check.ts';
 import type { VmRules } from '../placement/rule-index.ts';
 import type { RuleViolation } from './api.ts';
-import type { MoveContext } from './context.ts';
+import type { MigrationContext } from './context.ts';
 import { HostStability } from './host-stability.ts';
-import { moveLimits } from './limits.ts';
-import type { MoveQueue, QueueRequest } from './move-queue.ts';
-import type { MoveTable } from './move-table.ts';
+import { migrationLimits } from './limits.ts';
+import type { MigrationQueue, QueueRequest } from './queue.ts';
+import type { MigrationTable } from './table.ts';
 
 /** A unit that breaks a rule, and one of its running members. */
 interface Offender {
@@ -25,20 +26,20 @@ interface Offender {
 }
 
 interface Suspect {
-  /** The number of the last attempt to move it. */
+  /** The number of the last attempt to migrate it. */
   attempt: number;
-  /** Why that attempt queued no move. */
+  /** Why that attempt queued no migration. */
   obstacle: string | null;
 }
 
 const newSuspect = (): Suspect => ({ attempt: 0, obstacle: null });
 
-export class RuleMoves {
-  readonly #context: MoveContext;
-  readonly #table: MoveTable;
-  readonly #queue: MoveQueue;
+export class RuleMigrations {
+  readonly #context: MigrationContext;
+  readonly #table: MigrationTable;
+  readonly #queue: MigrationQueue;
   readonly #stability: HostStability;
-  /** VMs that broke a rule at the last check. A VM is moved at the second, when stale lists have caught up. */
+  /** VMs that broke a rule at the last check. A VM is migrated at the second, when stale lists have caught up. */
   #suspects = new Map<VmId, Suspect>();
   #attempts = 0;
   #moving = new Set<VmId>();
@@ -46,7 +47,7 @@ export class RuleMoves {
   #isChecking = false;
   violations: readonly RuleViolation[] = [];
 
-  constructor(context: MoveContext, table: MoveTable, queue: MoveQueue) {
+  constructor(context: MigrationContext, table: MigrationTable, queue: MigrationQueue) {
     this.#context = context;
     this.#table = table;
     this.#queue = queue;
@@ -62,8 +63,11 @@ export class RuleMoves {
     const beganAtMs = clock.now();
     const check = this.#check();
     // The part up to the first request blocks this host, and takes long with thousands of rules.
-    const sharedMs = (clock.now() - beganAtMs) / moveLimits.ruleCheckTimeShare;
-    const pauseMs = Math.min(moveLimits.ruleCheckMaxMs, Math.max(moveLimits.ruleCheckMs, sharedMs));
+    const sharedMs = (clock.now() - beganAtMs) / migrationLimits.ruleCheckTimeShare;
+    const pauseMs = Math.min(
+      migrationLimits.ruleCheckMaxMs,
+      Math.max(migrationLimits.ruleCheckMs, sharedMs),
+    );
     check
       .catch((error: unknown) => this.#context.log.error(`the rule check failed: ${String(error)}`))
       .finally(() => {
@@ -75,7 +79,7 @@ export class RuleMoves {
   async #check(): Promise<void> {
     const { placement, clock } = this.#context;
     const ruled = placement.ruledVms(clock.now());
-    let check = this.#rulesAfterMoves(ruled);
+    let check = this.#rulesAfterMigrations(ruled);
     const offenders = this.#offenders(ruled, check);
     const before = this.#suspects;
     const suspects = offenders.map(
@@ -86,16 +90,16 @@ export class RuleMoves {
     const due = suspects
       .filter(([vm]) => before.has(vm))
       .sort(([, a], [, b]) => a.attempt - b.attempt);
-    const budget = this.#attempts + moveLimits.ruleMovesAtOnce;
+    const budget = this.#attempts + migrationLimits.forRulesAtOnce;
     for (const [vm, suspect] of due) {
       if (this.#attempts >= budget) break;
-      const offender = this.#offender(vm, check); // the move of a rival may have settled it
+      const offender = this.#offender(vm, check); // the migration of a rival may have settled it
       const requests = offender === null ? [] : this.#requests(offender, check);
       if (requests.length === 0) continue;
       this.#attempts += 1;
       suspect.attempt = this.#attempts;
-      suspect.obstacle = await this.#move(requests);
-      if (suspect.obstacle === null) check = this.#rulesAfterMoves(ruled);
+      suspect.obstacle = await this.#order(requests);
+      if (suspect.obstacle === null) check = this.#rulesAfterMigrations(ruled);
     }
     const violations = suspects.flatMap(([vm, { obstacle }]) => {
       const offender = obstacle === null ? null : this.#offender(vm, check);
@@ -103,11 +107,11 @@ export class RuleMoves {
       if (offender === null || obstacle === null || rule === undefined) return [];
       return [{ vm, name: offender.ruled.name, host: offender.host, rule, obstacle }];
     });
-    this.violations = violations.slice(0, moveLimits.violationsKept);
+    this.violations = violations.slice(0, migrationLimits.violationsKept);
   }
 
   /** The rules, with every migrating VM on its target. */
-  #rulesAfterMoves(ruled: readonly VmRules[]): RuleCheck {
+  #rulesAfterMigrations(ruled: readonly VmRules[]): RuleCheck {
     const { placement, clock } = this.#context;
     const targets = new Map(this.#table.active().map(({ migration: { vm, to } }) => [vm, [to]]));
     this.#moving = new Set(targets.keys());
@@ -135,9 +139,9 @@ export class RuleMoves {
       ];
       return { offender, rank };
     });
-    const order = (a: number[], b: number[]): number =>
+    const compare = (a: number[], b: number[]): number =>
       a.map((value, index) => value - (b[index] as number)).find((it) => Math.abs(it) > 0) ?? 0;
-    return ranked.sort((a, b) => order(a.rank, b.rank)).map(({ offender }) => offender);
+    return ranked.sort((a, b) => compare(a.rank, b.rank)).map(({ offender }) => offender);
   }
 
   /** Null also while a member of the unit is migrating: the others are not pulled back to it, or it to them. */
@@ -147,30 +151,30 @@ export class RuleMoves {
     const host = ruled?.hosts[0];
     if (unit === undefined || ruled === undefined || host === undefined) return null;
     const broken = check.broken(id);
-    const isMovedFor = ({ rule, isHard }: BrokenRule): boolean =>
+    const isMigratedFor = ({ rule, isHard }: BrokenRule): boolean =>
       isHard || rule === 'separate' || unit.affinity?.failback === true;
-    if (!broken.some(isMovedFor)) return null;
+    if (!broken.some(isMigratedFor)) return null;
     const isMigrating = unit.members.some(({ vm }) => this.#moving.has(vm));
     const row = this.#context.membership.vms.report(ruled.vm)?.row;
     const isSettled = row?.state === 'running' && row.migratingTo === undefined;
     return isSettled && !isMigrating ? { ruled, unit, host, broken } : null;
   }
 
-  /** Why nothing is moved automatically; null if VMs may be. */
+  /** Why nothing is migrated automatically; null if VMs may be. */
   #standstill(): string | null {
     const { settings, clock } = this.#context;
     if (isDisarmed(settings, clock.wallTime())) return 'HA is disarmed';
     return settings.get('shutdown') === null ? null : 'the cluster is shutting down';
   }
 
-  /** The moves that would make the rule hold, the best first. */
+  /** The migrations that would make the rule hold, the best first. */
   #requests(offender: Offender, check: RuleCheck): QueueRequest[] {
     const isHard = offender.broken.some((it) => it.isHard);
     return isHard ? this.#forHardRule(offender) : this.#forSoftRule(offender, check);
   }
 
-  /** Queues the first of these moves that is possible. Returns why none is. */
-  async #move(requests: readonly QueueRequest[]): Promise<string | null> {
+  /** Queues the first of these migrations that is possible. Returns why none is. */
+  async #order(requests: readonly QueueRequest[]): Promise<string | null> {
     let obstacle = this.#standstill();
     if (obstacle !== null) return obstacle;
     for (const request of requests) {
@@ -203,7 +207,7 @@ export class RuleMoves {
   #forSoftRule({ ruled: { vm }, unit, host }: Offender, check: RuleCheck): QueueRequest[] {
     const { clock, self, membership } = this.#context;
     const nowMs = clock.now();
-    if (nowMs - this.#arrivedAtMs(unit) < moveLimits.dwellMs) return [];
+    if (nowMs - this.#arrivedAtMs(unit) < migrationLimits.dwellMs) return [];
     const stable = [self, ...membership.hosts()].filter((it) =>
       this.#stability.isStable(it, nowMs),
     );

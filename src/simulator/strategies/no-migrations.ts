@@ -1,6 +1,6 @@
 // Live migrations need a master. A strategy without one refuses them.
 
-import type { Moves } from '../../ha/migration/api.ts';
+import type { HaMigrations } from '../../ha/migration/api.ts';
 import { HoldfastError } from '../../model/errors.ts';
 
 const text = 'This HA strategy has no master, and does not migrate VMs';
@@ -9,7 +9,7 @@ function refuse(): Promise<never> {
   return Promise.reject(new HoldfastError('no-master', text));
 }
 
-export const noMoves: Moves = {
+export const noMigrations: HaMigrations = {
   request: refuse,
   refusal: () => text,
   cancel: refuse,

@@ -1,10 +1,11 @@
-// Implements `StorageMoves`: orders the moves that bring a VM's replicas to its host, and reports on evacuations.
+// Implements `StorageRelocation`: orders the relocations that bring a VM's replicas to its host, and reports on
+// evacuations.
 
 import { asHoldfastError, HoldfastError } from '../../../model/errors.ts';
 import type { HostId, VmId } from '../../../model/ids.ts';
 import { allComponents, type DiskRecord, votersOf } from '../../../model/record.ts';
 import { isScratch, specOf } from '../../../model/vm/vm.ts';
-import type { StorageMoves } from '../../api/relocation.ts';
+import type { StorageRelocation } from '../../api/relocation.ts';
 import { objectAccessibility } from '../../directory/accessibility.ts';
 import { requireVm } from '../../directory/directory.ts';
 import { isSupported } from '../../directory/needs.ts';
@@ -12,13 +13,16 @@ import { placeAnother } from '../../placement/placement.ts';
 import { objectName } from '../steps.ts';
 import type { RepairableRecord } from '../targets.ts';
 import { Balancer } from './balancer.ts';
-import type { MovesContext } from './context.ts';
+import type { RelocationContext } from './context.ts';
 import { keepsSites, replicaShape, replicasOf } from './rules.ts';
 
-export function createMoves(context: MovesContext): { api: StorageMoves; balancer: Balancer } {
+export function createRelocation(context: RelocationContext): {
+  api: StorageRelocation;
+  balancer: Balancer;
+} {
   const balancer = new Balancer(context);
-  const api: StorageMoves = {
-    moveReplicasTo: async (vm, host) => moveReplicasTo(context, vm, host),
+  const api: StorageRelocation = {
+    relocateReplicasTo: async (vm, host) => relocateReplicasTo(context, vm, host),
     gatherScratchDisks: (vm) => gatherScratchDisks(context, vm),
     dataOn: (host) => dataOn(context, host),
     evacuationProblem: (host) => evacuationProblem(context, host),
@@ -27,7 +31,7 @@ export function createMoves(context: MovesContext): { api: StorageMoves; balance
   return { api, balancer };
 }
 
-function moveReplicasTo(context: MovesContext, id: VmId, host: HostId): void {
+function relocateReplicasTo(context: RelocationContext, id: VmId, host: HostId): void {
   const { directory, peer } = context;
   const vm = requireVm(directory, id, peer.self);
   if (vm.lock.holder !== peer.self) {
@@ -36,7 +40,7 @@ function moveReplicasTo(context: MovesContext, id: VmId, host: HostId): void {
   const problems: string[] = [];
   for (const record of vm.disks.flatMap((disk) => directory.disk(disk) ?? [])) {
     try {
-      moveReplicaTo(context, record, host);
+      relocateReplicaTo(context, record, host);
     } catch (error) {
       problems.push(`${objectName(record, vm)}: ${asHoldfastError(error).message}`);
     }
@@ -44,7 +48,7 @@ function moveReplicasTo(context: MovesContext, id: VmId, host: HostId): void {
   if (problems.length > 0) throw new HoldfastError('conflict', problems.join('; '));
 }
 
-function gatherScratchDisks(context: MovesContext, id: VmId): boolean {
+function gatherScratchDisks(context: RelocationContext, id: VmId): boolean {
   const { directory, peer } = context;
   const vm = requireVm(directory, id, peer.self);
   const scratch = (specOf(vm).disks ?? []).filter(isScratch).map(({ name }) => name);
@@ -54,7 +58,7 @@ function gatherScratchDisks(context: MovesContext, id: VmId): boolean {
     .filter((record) => replicasOf(record).some(({ host }) => host !== peer.self));
   for (const record of away) {
     try {
-      moveReplicaTo(context, record, peer.self);
+      relocateReplicaTo(context, record, peer.self);
     } catch (error) {
       if (!(error instanceof HoldfastError)) throw error; // it is moving, or there is no space now
     }
@@ -63,7 +67,7 @@ function gatherScratchDisks(context: MovesContext, id: VmId): boolean {
 }
 
 /** The replica on the host with the largest provisioned share leaves. */
-function moveReplicaTo(context: MovesContext, record: DiskRecord, to: HostId): void {
+function relocateReplicaTo(context: RelocationContext, record: DiskRecord, to: HostId): void {
   const { sites, relocations } = context;
   const replicas = replicasOf(record);
   if (replicas.some(({ host }) => host === to)) return;
@@ -84,7 +88,7 @@ function moveReplicaTo(context: MovesContext, record: DiskRecord, to: HostId): v
   relocations.order({ disk: record.id, from, to: { host: to, stores }, why: 'locality' });
 }
 
-function* recordsOn({ directory }: MovesContext, name: HostId) {
+function* recordsOn({ directory }: RelocationContext, name: HostId) {
   for (const { record } of directory.entries()) {
     if (record.kind === 'tombstone') continue;
     const hasVote = votersOf(record).some(({ host }) => host === name);
@@ -94,7 +98,7 @@ function* recordsOn({ directory }: MovesContext, name: HostId) {
   }
 }
 
-function dataOn(context: MovesContext, host: HostId): ReturnType<StorageMoves['dataOn']> {
+function dataOn(context: RelocationContext, host: HostId): ReturnType<StorageRelocation['dataOn']> {
   const count = { replicas: 0, votes: 0 };
   for (const { hasReplica, hasVote } of recordsOn(context, host)) {
     count.replicas += Number(hasReplica);
@@ -103,7 +107,7 @@ function dataOn(context: MovesContext, host: HostId): ReturnType<StorageMoves['d
   return count;
 }
 
-function evacuationProblem(context: MovesContext, host: HostId): string | null {
+function evacuationProblem(context: RelocationContext, host: HostId): string | null {
   if (!context.relocations.isEvacuated(host)) return null;
   for (const { record } of recordsOn(context, host)) {
     const vm = context.directory.namespace(record.vm);
@@ -114,7 +118,7 @@ function evacuationProblem(context: MovesContext, host: HostId): string | null {
 }
 
 function obstacleOf(
-  context: MovesContext,
+  context: RelocationContext,
   record: RepairableRecord,
   holder: HostId | null,
 ): string | null {

@@ -1,6 +1,6 @@
-// The master's queue of moves. It accepts requests, orders the sources within the limits on concurrent migrations, and
-// follows each move to its end. It lives from one election to the next abdication, and continues with the moves that
-// its host's table has from the last master.
+// The master's queue of migrations. It accepts requests, orders the sources within the limits on concurrent migrations,
+// and follows each migration to its end. It lives from one election to the next abdication, and continues with the
+// migrations that its host's table has from the last master.
 
 import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
 import { hasEnded, type Migration, type MigrationReason } from '../../model/ha/migration.ts';
@@ -9,33 +9,41 @@ import { isDisarmed } from '../../model/settings/settings.ts';
 import { noPayload } from '../../peer/frame.ts';
 import { unknownOutcomes } from '../messages.ts';
 import { backOffRefusal, causeOf, failedHostsOf } from './back-off.ts';
-import { instanceOf, type MoveContext } from './context.ts';
-import { moveLimits } from './limits.ts';
-import type { MoveRequest } from './messages.ts';
-import { isQueued, isRunning, type Move, withMigration } from './move.ts';
-import { type MovePlan, MovePlanner } from './move-planner.ts';
-import type { MoveTable } from './move-table.ts';
+import { instanceOf, type MigrationContext } from './context.ts';
+import { migrationLimits } from './limits.ts';
+import type { OrderRequest } from './messages.ts';
+import { isQueued, isRunning, type MigrationOrder, withMigration } from './order.ts';
 import { inferOutcome } from './outcome.ts';
+import { type MigrationPlan, MigrationPlanner } from './planner.ts';
+import type { MigrationTable } from './table.ts';
 
 const optionalReasons: readonly MigrationReason[] = ['rule', 'failback', 'balance'];
 
-export interface QueueRequest extends MoveRequest {
+export interface QueueRequest extends OrderRequest {
   /** Without a target: the hosts to choose from; absent: all. */
   readonly among?: readonly HostId[];
 }
 
-export class MoveQueue {
-  readonly #context: MoveContext;
-  readonly #table: MoveTable;
-  readonly #onChange: (move: Move) => void;
+export class MigrationQueue {
+  readonly #context: MigrationContext;
+  readonly #table: MigrationTable;
+  readonly #onChange: (order: MigrationOrder) => void;
   readonly #electedAtMs: number;
-  /** Outcomes that the hosts' VM lists do not show yet. Whoever sees a move end may ask for the next one at once. */
-  readonly #outcomes = new Map<string, { readonly move: Move; readonly untilMs: number }>();
-  /** Why running moves are being cancelled. */
+  /** Outcomes that the hosts' VM lists do not show yet. Whoever sees a migration end may ask for the next one at
+   * once. */
+  readonly #outcomes = new Map<
+    string,
+    { readonly order: MigrationOrder; readonly untilMs: number }
+  >();
+  /** Why running migrations are being cancelled. */
   readonly #preempted = new Map<string, string>();
   #isClosed = false;
 
-  constructor(context: MoveContext, table: MoveTable, onChange: (move: Move) => void) {
+  constructor(
+    context: MigrationContext,
+    table: MigrationTable,
+    onChange: (order: MigrationOrder) => void,
+  ) {
     this.#context = context;
     this.#table = table;
     this.#onChange = onChange;
@@ -46,12 +54,12 @@ export class MoveQueue {
     this.#isClosed = true;
   }
 
-  planner(): MovePlanner {
-    return new MovePlanner(this.#context, this.#table.active());
+  planner(): MigrationPlanner {
+    return new MigrationPlanner(this.#context, this.#table.active());
   }
 
   /** Asks the target whether it reaches the objects. If it does not, the next best one is asked. */
-  async request(request: QueueRequest): Promise<Move[]> {
+  async request(request: QueueRequest): Promise<MigrationOrder[]> {
     const { vm, reason, among } = request;
     const unreaching = new Set<HostId>();
     const reaching = new Set<HostId>();
@@ -67,7 +75,7 @@ export class MoveQueue {
         failedHosts,
         avoidsQuarantine: optionalReasons.includes(reason),
       });
-      for (const { view } of plan.movers) {
+      for (const { view } of plan.migrants) {
         const refusal = backOffRefusal(this.#context, this.#table, view.vm, reason);
         if (refusal === null) continue;
         throw new HoldfastError('conflict', `Cannot migrate VM ${view.name}: ${refusal}`);
@@ -83,55 +91,55 @@ export class MoveQueue {
       const name = this.#context.storage.vm(vm)?.name ?? vm;
       throw new HoldfastError('conflict', `VM ${name} is not migrating`);
     }
-    for (const move of batch.filter(isQueued)) this.#end(move, 'cancelled', 'it was requested');
+    for (const order of batch.filter(isQueued)) this.#end(order, 'cancelled', 'it was requested');
     const aborts = await Promise.allSettled(batch.filter(isRunning).map((it) => this.#abort(it)));
     const failure = aborts.find((it) => it.status === 'rejected');
     if (failure !== undefined) throw failure.reason;
     return batch.map(({ migration }) => migration.id);
   }
 
-  /** Cancels a running move in favour of a failover. */
-  preempt(move: Move, why: string): void {
-    const { id, name } = move.migration;
+  /** Cancels a running migration in favour of a failover. */
+  preempt(order: MigrationOrder, why: string): void {
+    const { id, name } = order.migration;
     this.#context.log.info(`${name}: cancelling its migration, because ${why}`);
     this.#preempted.set(id, why);
-    this.#abort(move).catch(() => this.#preempted.delete(id));
+    this.#abort(order).catch(() => this.#preempted.delete(id));
   }
 
-  async #abort({ migration: { from, vm } }: Move): Promise<void> {
-    await this.#context.peer.ask(from, 'moves.abort', { vm }, moveLimits.abortTimeoutMs);
+  async #abort({ migration: { from, vm } }: MigrationOrder): Promise<void> {
+    await this.#context.peer.ask(from, 'moves.abort', { vm }, migrationLimits.abortTimeoutMs);
   }
 
   /** Takes in a source's report. Migrations that are new to this master were ordered by an earlier one. */
   reported(source: HostId, migrations: readonly Migration[], nowMs: number): void {
     for (const migration of migrations) {
       const known = this.#table.get(migration.id);
-      const move = { ...(known ?? this.#adopt(source, migration)), migration, isInferred: false };
-      if (!hasEnded(migration) || known === undefined) this.#put(move);
+      const order = { ...(known ?? this.#adopt(source, migration)), migration, isInferred: false };
+      if (!hasEnded(migration) || known === undefined) this.#put(order);
       else if (!this.#outcomes.has(migration.id)) {
-        this.#outcomes.set(migration.id, { move, untilMs: nowMs + moveLimits.listsMs });
+        this.#outcomes.set(migration.id, { order, untilMs: nowMs + migrationLimits.listsMs });
       }
     }
   }
 
-  /** `mayBegin`: false while queued moves must wait for a failover. */
+  /** `mayBegin`: false while queued migrations must wait for a failover. */
   advance(nowMs: number, mayBegin: boolean): void {
-    for (const [id, { move, untilMs }] of this.#outcomes) {
-      if (nowMs < untilMs && !this.#isShownByLists(move)) continue;
+    for (const [id, { order, untilMs }] of this.#outcomes) {
+      if (nowMs < untilMs && !this.#isShownByLists(order)) continue;
       this.#outcomes.delete(id);
-      const why = move.migration.phase === 'cancelled' ? this.#preempted.get(id) : undefined;
+      const why = order.migration.phase === 'cancelled' ? this.#preempted.get(id) : undefined;
       this.#preempted.delete(id);
-      this.#put(why === undefined ? move : withMigration(move, { phase: 'failed', error: why }));
-      if (move.migration.phase !== 'completed') this.#dropRestOfBatch(move);
+      this.#put(why === undefined ? order : withMigration(order, { phase: 'failed', error: why }));
+      if (order.migration.phase !== 'completed') this.#dropRestOfBatch(order);
     }
     const active = this.#table.active();
-    for (const move of active) {
-      if (!this.#outcomes.has(move.migration.id) && this.#isAbandoned(move, nowMs)) {
-        this.#put(inferOutcome(this.#context, move));
+    for (const order of active) {
+      if (!this.#outcomes.has(order.migration.id) && this.#isAbandoned(order, nowMs)) {
+        this.#put(inferOutcome(this.#context, order));
       }
     }
-    // The last master may have begun a move that is still queued in this host's copy. Its source reports it first.
-    const isInformed = nowMs >= this.#electedAtMs + moveLimits.takeOverMs;
+    // The last master may have begun a migration that is still queued in this host's copy. Its source reports it first.
+    const isInformed = nowMs >= this.#electedAtMs + migrationLimits.takeOverMs;
     if (mayBegin && active.some(isQueued)) this.#beginQueued(isInformed);
   }
 
@@ -143,22 +151,22 @@ export class MoveQueue {
     const count = (end: 'from' | 'to', host: HostId): number =>
       running.filter(({ migration }) => migration[end] === host).length;
     for (const { migration } of this.#table.active().filter(isQueued)) {
-      const move = this.#table.get(migration.id);
-      if (move === undefined || !isQueued(move)) continue; // its group has just failed
-      if (this.#isHaltedByDisarming(move)) {
-        this.#end(move, 'cancelled', 'HA was disarmed');
+      const order = this.#table.get(migration.id);
+      if (order === undefined || !isQueued(order)) continue; // its group has just failed
+      if (this.#isHaltedByDisarming(order)) {
+        this.#end(order, 'cancelled', 'HA was disarmed');
         continue;
       }
       if (!isInformed && this.#table.updatedAtMs(migration.id) < this.#electedAtMs) continue;
-      if (count('from', migration.from) >= moveLimits.perSource) continue;
-      if (count('to', migration.to) >= moveLimits.perTarget) continue;
-      const checked = this.#checkAgain(move);
+      if (count('from', migration.from) >= migrationLimits.perSource) continue;
+      if (count('to', migration.to) >= migrationLimits.perTarget) continue;
+      const checked = this.#checkAgain(order);
       if (checked?.migration.to === migration.to) running.push(this.#begin(checked));
     }
   }
 
-  /** A group that has begun to move finishes. */
-  #isHaltedByDisarming({ migration: { reason }, batch }: Move): boolean {
+  /** A group that has begun to migrate finishes. */
+  #isHaltedByDisarming({ migration: { reason }, batch }: MigrationOrder): boolean {
     const { settings, clock } = this.#context;
     if ((reason !== 'rule' && reason !== 'failback') || !isDisarmed(settings, clock.wallTime()))
       return false;
@@ -167,68 +175,68 @@ export class MoveQueue {
       .some((it) => it.batch === batch && it.migration.phase !== 'cancelled' && !isQueued(it));
   }
 
-  /** Much may have changed while the move was queued. Returns it, possibly with another target, or ends it. */
-  #checkAgain(move: Move): Move | null {
-    const { vm, id, to, from } = move.migration;
+  /** Much may have changed while the migration was queued. Returns it, possibly with another target, or ends it. */
+  #checkAgain(order: MigrationOrder): MigrationOrder | null {
+    const { vm, id, to, from } = order.migration;
     const others = this.#table.active().filter(({ migration }) => migration.id !== id);
-    const planner = new MovePlanner(this.#context, others);
+    const planner = new MigrationPlanner(this.#context, others);
     try {
-      const mover = planner.mover(vm);
-      if (mover.from !== from || mover.row.epoch !== move.epoch) {
+      const migrant = planner.migrant(vm);
+      if (migrant.from !== from || migrant.row.epoch !== order.epoch) {
         throw new HoldfastError('conflict', 'the VM was restarted');
       }
-      const refusal = planner.refusal(vm, [mover], to);
-      if (refusal === null) return move;
-      if (move.isPinned || planner.rules(vm).movingWith(vm).length > 1) {
+      const refusal = planner.refusal(vm, [migrant], to);
+      if (refusal === null) return order;
+      if (order.isPinned || planner.rules(vm).migratingWith(vm).length > 1) {
         throw new HoldfastError(refusal.code, refusal.text);
       }
-      return this.#put(withMigration(move, { to: planner.plan(vm).to }));
+      return this.#put(withMigration(order, { to: planner.plan(vm).to }));
     } catch (error) {
-      this.#end(move, 'failed', asHoldfastError(error).message);
-      this.#dropRestOfBatch(move);
+      this.#end(order, 'failed', asHoldfastError(error).message);
+      this.#dropRestOfBatch(order);
       return null;
     }
   }
 
   /** The order is sent once. If it or its answer is lost, the source's reports or their absence decide. */
-  #begin(queued: Move): Move {
-    const move = this.#put(withMigration(queued, { phase: 'preparing' }));
-    const { id, from } = move.migration;
-    const { requestTimeoutMs } = moveLimits;
-    this.#context.peer.request(from, 'moves.begin', move, noPayload, requestTimeoutMs, (error) => {
+  #begin(queued: MigrationOrder): MigrationOrder {
+    const order = this.#put(withMigration(queued, { phase: 'preparing' }));
+    const { id, from } = order.migration;
+    const { requestTimeoutMs } = migrationLimits;
+    this.#context.peer.request(from, 'moves.begin', order, noPayload, requestTimeoutMs, (error) => {
       if (error === null || this.#isClosed || unknownOutcomes.includes(error.code)) return;
-      if (this.#table.get(id) !== move) return;
-      this.#end(move, 'failed', error.message);
-      this.#dropRestOfBatch(move);
+      if (this.#table.get(id) !== order) return;
+      this.#end(order, 'failed', error.message);
+      this.#dropRestOfBatch(order);
     });
-    return move;
+    return order;
   }
 
-  #isAbandoned(move: Move, nowMs: number): boolean {
-    const { id, from, vm } = move.migration;
-    const isSourceGone = instanceOf(this.#context, from) !== move.instance;
-    if (isQueued(move)) return isSourceGone;
+  #isAbandoned(order: MigrationOrder, nowMs: number): boolean {
+    const { id, from, vm } = order.migration;
+    const isSourceGone = instanceOf(this.#context, from) !== order.instance;
+    if (isQueued(order)) return isSourceGone;
     const silentMs = nowMs - Math.max(this.#table.updatedAtMs(id), this.#electedAtMs);
-    if (silentMs >= moveLimits.silenceMs) return true;
+    if (silentMs >= migrationLimits.silenceMs) return true;
     // The guest may yet turn up on the target, or with the source's next daemon.
     return isSourceGone && this.#context.membership.vms.report(vm)?.row.state === 'running';
   }
 
-  #isShownByLists({ migration: { vm, to, phase } }: Move): boolean {
+  #isShownByLists({ migration: { vm, to, phase } }: MigrationOrder): boolean {
     const report = this.#context.membership.vms.report(vm);
     if (phase === 'completed') return report?.host === to && report.row.state === 'running';
     const target = this.#context.targets().find(({ host }) => host === to);
     return report?.row.migratingTo === undefined && !target?.running.some((it) => it.vm === vm);
   }
 
-  async #reaches({ to, movers }: MovePlan): Promise<boolean> {
-    const vms = movers.map(({ view }) => view.vm);
+  async #reaches({ to, migrants }: MigrationPlan): Promise<boolean> {
+    const vms = migrants.map(({ view }) => view.vm);
     try {
       const answer = await this.#context.peer.ask(
         to,
         'ha.canReach',
         { vms },
-        moveLimits.reachTimeoutMs,
+        migrationLimits.reachTimeoutMs,
       );
       return answer.vms.length === vms.length;
     } catch {
@@ -236,11 +244,14 @@ export class MoveQueue {
     }
   }
 
-  #enqueue({ to, movers }: MovePlan, { reason, request, among }: QueueRequest): Move[] {
+  #enqueue(
+    { to, migrants }: MigrationPlan,
+    { reason, request, among }: QueueRequest,
+  ): MigrationOrder[] {
     const { random, clock } = this.#context;
     const { bandwidthBytesPerSecond, autoConverge } = request;
     const batch = random.id();
-    return movers.map(({ view: { vm, name }, from, row }, index) =>
+    return migrants.map(({ view: { vm, name }, from, row }, index) =>
       this.#put({
         migration: {
           id: index === 0 ? batch : random.id(),
@@ -270,7 +281,7 @@ export class MoveQueue {
     );
   }
 
-  #adopt(source: HostId, migration: Migration): Move {
+  #adopt(source: HostId, migration: Migration): MigrationOrder {
     const { vm, id, reason } = migration;
     const report = this.#context.membership.vms.report(vm);
     // A migration that has ended says nothing about the present guest.
@@ -289,8 +300,8 @@ export class MoveQueue {
     };
   }
 
-  /** The active moves of the request that moves the VM or its group, its own first. */
-  #batchOf(vm: VmId): Move[] {
+  /** The active migrations of the request that migrates the VM or its group, its own first. */
+  #batchOf(vm: VmId): MigrationOrder[] {
     const active = this.#table.active();
     const own = active.filter(({ migration }) => migration.vm === vm);
     const batch = own[0]?.batch ?? this.#table.history(vm)?.last.batch;
@@ -298,23 +309,23 @@ export class MoveQueue {
   }
 
   /** The fewer members of a group have left when one of them cannot, the fewer must come back. */
-  #dropRestOfBatch({ batch, migration }: Move): void {
-    for (const move of this.#table.active()) {
-      if (move.batch !== batch || !isQueued(move)) continue;
-      this.#end(move, 'failed', `${migration.name}, which is in its group, was not migrated`);
+  #dropRestOfBatch({ batch, migration }: MigrationOrder): void {
+    for (const order of this.#table.active()) {
+      if (order.batch !== batch || !isQueued(order)) continue;
+      this.#end(order, 'failed', `${migration.name}, which is in its group, was not migrated`);
     }
   }
 
-  /** Ends a move that its source has not begun. */
-  #end(move: Move, phase: 'failed' | 'cancelled', error: string): void {
+  /** Ends a migration that its source has not begun. */
+  #end(order: MigrationOrder, phase: 'failed' | 'cancelled', error: string): void {
     const { clock, emit } = this.#context;
-    const { vm, name, to } = move.migration;
-    this.#put(withMigration(move, { phase, error, endedAt: clock.wallTime() }));
+    const { vm, name, to } = order.migration;
+    this.#put(withMigration(order, { phase, error, endedAt: clock.wallTime() }));
     emit('vm.migrationFailed', `VM ${name} was not migrated to ${to}: ${error}.`, { id: vm, name });
   }
 
-  #put(move: Move): Move {
-    if (this.#table.put(move, this.#context.clock.now())) this.#onChange(move);
-    return move;
+  #put(order: MigrationOrder): MigrationOrder {
+    if (this.#table.put(order, this.#context.clock.now())) this.#onChange(order);
+    return order;
   }
 }

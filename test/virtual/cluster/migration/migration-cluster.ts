@@ -12,12 +12,12 @@ export const slowly = { bandwidthBytesPerSecond: 16 * MiB };
 
 type Definition = Partial<VmRequest> & { readonly on: number };
 
-export class MovesCluster extends Cluster {
+export class MigrationCluster extends Cluster {
   static async with(
     vms: Record<string, Definition>,
     options: ConstructorParameters<typeof Cluster>[0] = { hosts: 3 },
-  ): Promise<MovesCluster> {
-    const cluster = new MovesCluster(options);
+  ): Promise<MigrationCluster> {
+    const cluster = new MigrationCluster(options);
     cluster.workload.intervalMs = 5000;
     await cluster.start();
     const { manager } = cluster.at(1);

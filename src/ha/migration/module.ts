@@ -1,5 +1,5 @@
-// The move queue's part on each host: passes requests to the master, keeps a copy of its moves, and runs the queue while
-// this host is master.
+// The migration queue's part on each host: passes requests to the master, keeps a copy of its migrations, and runs the
+// queue while this host is master.
 
 import { asHoldfastError, HoldfastError, isError } from '../../model/errors.ts';
 import {
@@ -14,42 +14,42 @@ import type { TypedReply } from '../../peer/typed-peer.ts';
 import { pause } from '../../ports/clock.ts';
 import type { OrderedStart } from '../failover/io.ts';
 import { unknownOutcomes } from '../messages.ts';
-import type { Moves, RuleViolation } from './api.ts';
-import type { FailoverState, MoveContext } from './context.ts';
-import { moveLimits } from './limits.ts';
-import type { MoveMessages, MovesUpdate } from './messages.ts';
-import { isRunning, type Move, reservationOf } from './move.ts';
-import { MovePlanner } from './move-planner.ts';
-import { MoveQueue } from './move-queue.ts';
-import { MoveTable } from './move-table.ts';
+import type { HaMigrations, RuleViolation } from './api.ts';
+import type { FailoverState, MigrationContext } from './context.ts';
+import { migrationLimits } from './limits.ts';
+import type { MigrationMessages, MigrationsUpdate } from './messages.ts';
+import { isRunning, type MigrationOrder, reservationOf } from './order.ts';
 import { inferOutcome } from './outcome.ts';
+import { MigrationPlanner } from './planner.ts';
 import { Preemption } from './preemption.ts';
 import { Publisher } from './publisher.ts';
-import { RuleMoves } from './rule-moves.ts';
+import { MigrationQueue } from './queue.ts';
+import { RuleMigrations } from './rule-migrations.ts';
 import { SourceAgent } from './source-agent.ts';
+import { MigrationTable } from './table.ts';
 
 const migrationLevel = featureLevels['Live migration'];
 
 interface Mastership {
-  readonly queue: MoveQueue;
+  readonly queue: MigrationQueue;
   readonly publisher: Publisher;
-  readonly ruleMoves: RuleMoves;
+  readonly ruleMigrations: RuleMigrations;
   readonly preemption: Preemption;
   /** Since when the failovers have been busy; null if they are not. */
   busySinceMs: number | null;
   isReady: boolean;
 }
 
-export class MoveModule implements Moves {
-  readonly #context: MoveContext;
-  readonly #table = new MoveTable((migration) => this.#ended(migration));
+export class MigrationModule implements HaMigrations {
+  readonly #context: MigrationContext;
+  readonly #table = new MigrationTable((migration) => this.#ended(migration));
   readonly #source: SourceAgent;
   readonly #waiters = new Map<string, ((migration: Migration) => void)[]>();
   #mastership: Mastership | null = null;
   #lastMaster: HostId | null = null;
   #violations: { readonly list: readonly RuleViolation[]; readonly atMs: number } | null = null;
 
-  constructor(context: MoveContext) {
+  constructor(context: MigrationContext) {
     this.#context = context;
     this.#source = new SourceAgent(context);
     const { peer, clock } = context;
@@ -79,15 +79,15 @@ export class MoveModule implements Moves {
     request: MigrationRequest = {},
   ): Promise<Migration[]> {
     if (this.#context.level() < migrationLevel) throw this.#levelTooLow();
-    const moves = await this.#askMaster('moves.request', { vm, reason, request });
-    this.#copy(moves.filter(({ migration }) => this.#table.get(migration.id) === undefined));
-    return moves.map(({ migration }) => migration);
+    const orders = await this.#askMaster('moves.request', { vm, reason, request });
+    this.#copy(orders.filter(({ migration }) => this.#table.get(migration.id) === undefined));
+    return orders.map(({ migration }) => migration);
   }
 
   refusal(vm: VmId, to?: HostId): string | null {
     if (this.#context.level() < migrationLevel) return this.#levelTooLow().message;
     try {
-      new MovePlanner(this.#context, this.#table.active()).plan(vm, { to });
+      new MigrationPlanner(this.#context, this.#table.active()).plan(vm, { to });
       return null;
     } catch (error) {
       return asHoldfastError(error).message;
@@ -96,8 +96,8 @@ export class MoveModule implements Moves {
 
   async cancel(vm: VmId): Promise<void> {
     if (this.#context.level() < migrationLevel) throw this.#levelTooLow();
-    const moves = await this.#askMaster('moves.cancel', { vm });
-    await Promise.all(moves.map((id) => this.wait(id)));
+    const orders = await this.#askMaster('moves.cancel', { vm });
+    await Promise.all(orders.map((id) => this.wait(id)));
   }
 
   async list(): Promise<Migration[]> {
@@ -112,8 +112,8 @@ export class MoveModule implements Moves {
 
   async get(id: string): Promise<Migration> {
     if (this.#table.get(id) === undefined) await this.#fetch({ id });
-    const move = this.#table.get(id);
-    if (move !== undefined) return move.migration;
+    const order = this.#table.get(id);
+    if (order !== undefined) return order.migration;
     const todo = 'Run `holdfast vm migrations` to see the recent ones.';
     throw new HoldfastError('unknown-object', `There is no migration ${id}`, { todo });
   }
@@ -128,12 +128,12 @@ export class MoveModule implements Moves {
   }
 
   violations(): readonly RuleViolation[] {
-    if (this.#mastership !== null) return this.#mastership.ruleMoves.violations;
+    if (this.#mastership !== null) return this.#mastership.ruleMigrations.violations;
     const { list = [], atMs = 0 } = this.#violations ?? {};
-    return this.#context.clock.now() - atMs < 3 * moveLimits.refreshMs ? list : [];
+    return this.#context.clock.now() - atMs < 3 * migrationLimits.refreshMs ? list : [];
   }
 
-  /** The memory and CPUs that active moves need on their targets. */
+  /** The memory and CPUs that active migrations need on their targets. */
   reservations(): OrderedStart[] {
     return this.#table.active().map(reservationOf);
   }
@@ -144,16 +144,16 @@ export class MoveModule implements Moves {
 
   elected(): void {
     const publisher = new Publisher(this.#context, this.#table);
-    const queue = new MoveQueue(this.#context, this.#table, (move) => {
-      publisher.changed(move);
+    const queue = new MigrationQueue(this.#context, this.#table, (order) => {
+      publisher.changed(order);
       this.#context.scheduleTurn();
     });
-    const ruleMoves = new RuleMoves(this.#context, this.#table, queue);
+    const ruleMigrations = new RuleMigrations(this.#context, this.#table, queue);
     const preemption = new Preemption(this.#context, queue);
     this.#mastership = {
       queue,
       publisher,
-      ruleMoves,
+      ruleMigrations,
       preemption,
       busySinceMs: null,
       isReady: false,
@@ -177,34 +177,35 @@ export class MoveModule implements Moves {
     if (!failovers.isReady || this.#context.level() < migrationLevel) return;
     mastership.busySinceMs = failovers.isBusy ? (mastership.busySinceMs ?? nowMs) : null;
     const isHeld =
-      nowMs - (mastership.busySinceMs ?? Number.NEGATIVE_INFINITY) < moveLimits.failoverHoldMs;
+      nowMs - (mastership.busySinceMs ?? Number.NEGATIVE_INFINITY) < migrationLimits.failoverHoldMs;
     mastership.preemption.advance(
       failovers.lackingCapacity,
       this.#table.active().filter(isRunning),
     );
     mastership.queue.advance(nowMs, !isHeld);
-    mastership.ruleMoves.advance(nowMs, !isHeld);
+    mastership.ruleMigrations.advance(nowMs, !isHeld);
     mastership.publisher.advance(this.violations(), nowMs);
   }
 
-  /** Ends the moves that only an earlier master knew. */
+  /** Ends the migrations that only an earlier master knew. */
   #settleOrphans(nowMs: number): void {
-    for (const move of this.#table.active()) {
-      if (nowMs - this.#table.updatedAtMs(move.migration.id) < moveLimits.orphanedMs) continue;
+    for (const order of this.#table.active()) {
+      if (nowMs - this.#table.updatedAtMs(order.migration.id) < migrationLimits.orphanedMs)
+        continue;
       const silence = `${this.#context.self} lost contact with the master that had ordered it`;
-      this.#table.put(inferOutcome(this.#context, move, silence), nowMs);
+      this.#table.put(inferOutcome(this.#context, order, silence), nowMs);
     }
   }
 
-  #updated(from: HostId, { moves, violations }: MovesUpdate): void {
+  #updated(from: HostId, { moves: orders, violations }: MigrationsUpdate): void {
     if (from !== this.#context.master()) return;
     this.#violations = { list: violations, atMs: this.#context.clock.now() };
-    this.#copy(moves);
+    this.#copy(orders);
   }
 
-  #copy(moves: readonly Move[]): void {
+  #copy(orders: readonly MigrationOrder[]): void {
     if (this.#mastership !== null) return;
-    for (const move of moves) this.#table.put(move, this.#context.clock.now());
+    for (const order of orders) this.#table.put(order, this.#context.clock.now());
   }
 
   /** Brings the copy up to date, if the master answers. */
@@ -213,7 +214,7 @@ export class MoveModule implements Moves {
     const master = this.#context.master();
     if (master === null || level() < migrationLevel) return;
     this.#copy(
-      await peer.ask(master, 'moves.list', which, moveLimits.reachTimeoutMs).catch(() => []),
+      await peer.ask(master, 'moves.list', which, migrationLimits.reachTimeoutMs).catch(() => []),
     );
   }
 
@@ -225,14 +226,15 @@ export class MoveModule implements Moves {
   /** A request is repeated only if it was certainly not carried out. */
   async #askMaster<Name extends 'moves.request' | 'moves.cancel'>(
     type: Name,
-    body: MoveMessages[Name]['request'],
-  ): Promise<MoveMessages[Name]['response']> {
+    body: MigrationMessages[Name]['request'],
+  ): Promise<MigrationMessages[Name]['response']> {
     const { peer, clock, self } = this.#context;
     const askedAtMs = clock.now();
-    const deadlineMs = askedAtMs + moveLimits.masterWaitMs;
+    const deadlineMs = askedAtMs + migrationLimits.masterWaitMs;
     const timeoutMs =
-      moveLimits.requestTimeoutMs + (type === 'moves.cancel' ? moveLimits.abortTimeoutMs : 0);
-    for (; clock.now() < deadlineMs; await pause(clock, moveLimits.reportMs / 2)) {
+      migrationLimits.requestTimeoutMs +
+      (type === 'moves.cancel' ? migrationLimits.abortTimeoutMs : 0);
+    for (; clock.now() < deadlineMs; await pause(clock, migrationLimits.reportMs / 2)) {
       if (this.#context.hasStalledSince(askedAtMs)) {
         throw new HoldfastError('unreachable', `${self} was stalled; try again`);
       }
@@ -254,7 +256,7 @@ export class MoveModule implements Moves {
 
   #asMaster<Response>(
     reply: TypedReply<Response>,
-    act: (queue: MoveQueue) => Promise<Response>,
+    act: (queue: MigrationQueue) => Promise<Response>,
   ): void {
     const { self, master, scheduleTurn } = this.#context;
     const mastership = this.#mastership;

@@ -1,0 +1,45 @@
+// An order: a migration, with what the master needs to carry it out. The master copies orders to its agents, so that
+// its successor can continue.
+
+import { hasEnded, type Migration } from '../../model/ha/migration.ts';
+import type { Epoch } from '../../model/ids.ts';
+import type { OrderedStart } from '../failover/io.ts';
+
+export interface MigrationOrder {
+  readonly migration: Migration;
+  /** The same for the migrations of one request, which are those of a `together` group. */
+  readonly batch: string;
+  /** The source's daemon and the guest when the migration was queued. No later daemon or guest is migrated for it. */
+  readonly instance: string;
+  readonly epoch: Epoch;
+  readonly cpus: number;
+  readonly memoryBytes: number;
+  /** The request named the target. */
+  readonly isPinned: boolean;
+  readonly moveReplicas: boolean;
+  /** Failed migrations with the same cause are attempts at the same thing. */
+  readonly cause: string;
+  /** The master has inferred the outcome. A report of the source replaces it. */
+  readonly isInferred?: boolean;
+}
+
+export function isQueued({ migration }: MigrationOrder): boolean {
+  return migration.phase === 'queued';
+}
+
+export function isRunning(order: MigrationOrder): boolean {
+  return !isQueued(order) && !hasEnded(order.migration);
+}
+
+/** What the migration needs on its target. */
+export function reservationOf({
+  migration: { vm, to },
+  cpus,
+  memoryBytes,
+}: MigrationOrder): OrderedStart {
+  return { vm, host: to, cpus, memoryBytes };
+}
+
+export function withMigration(order: MigrationOrder, change: Partial<Migration>): MigrationOrder {
+  return { ...order, migration: { ...order.migration, ...change } };
+}
