@@ -11,14 +11,7 @@ export default {
       comment: 'The web UI knows a host only through its API. Only the simulator runs the core.',
       severity: 'error',
       from: { ...page, pathNot: [page.pathNot, '^web/src/pages/simulator/'] },
-      // These define the API's event types, roles and partitions, and what a VM takes of a host's memory.
-      to: {
-        path: '^src/',
-        pathNot: [
-          '^src/api/schema/',
-          '^src/model/(events|snapshots/snapshot|operations/(access|footprint|history|partitions))\\.ts$',
-        ],
-      },
+      to: { path: '^src/', pathNot: '^src/(model|schema|api/routes)/' },
     },
     {
       name: 'web-takes-only-types',
@@ -26,8 +19,8 @@ export default {
       severity: 'error',
       from: page,
       to: {
-        path: '^src/api/schema/',
-        pathNot: '^src/api/schema/browser/protocol\\.ts$',
+        path: '^src/(schema|api/routes)/',
+        pathNot: '^src/(schema/protocol|api/routes/call)\\.ts$',
         dependencyTypesNot: ['type-only'],
       },
     },

@@ -1,13 +1,4 @@
-// Sizes, durations and times as people read them.
-
-const byteUnits = ['B', 'KiB', 'MiB', 'GiB', 'TiB', 'PiB'];
-
-/** 1536 is `1.5 KiB`. */
-export function formatBytes(bytes: number): string {
-  const power = Math.min(byteUnits.length - 1, Math.floor(Math.log2(Math.max(1, bytes)) / 10));
-  const value = bytes / 1024 ** power;
-  return `${Number(value.toFixed(value < 100 && power > 0 ? 1 : 0))} ${byteUnits[power]}`;
-}
+// Durations and times as people read them.
 
 /** `350 ms`, `4.2 s`, `3 min 5 s`, `2 h 10 min`, `3 d 4 h`. */
 export function formatDuration(ms: number): string {

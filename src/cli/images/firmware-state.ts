@@ -3,7 +3,8 @@
 import { mkdtemp, open, rm, stat } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
-import { efivarsBytes, tpmStateBytes } from '../../model/vm/firmware.ts';
+import { tpmStateBytes } from '../../model/vm/firmware.ts';
+import { efivarsSize, tpmStateKind } from '../../model/vm/firmware-signature.ts';
 import { UsageError } from '../shell/failure.ts';
 import { type Image, inspectDiskImage } from './inspect.ts';
 import { qemuImg } from './qemu-img.ts';
@@ -13,11 +14,8 @@ const headBytes = 512;
 /** `sizeBytes` is what the object needs: a volume may be larger than the variables in it. */
 export async function inspectEfivars(file: string): Promise<Image> {
   const { image, head } = await inspect(file);
-  // The header of a firmware volume, as in the UEFI PI specification.
-  const sizeBytes = head.toString('latin1', 40, 44) === '_FVH' ? head.readUInt32LE(32) : 0;
-  if (Object.values<number>(efivarsBytes).includes(sizeBytes) && image.sizeBytes >= sizeBytes) {
-    return { ...image, sizeBytes, isCut: true };
-  }
+  const sizeBytes = efivarsSize(head, image.sizeBytes);
+  if (sizeBytes !== null) return { ...image, sizeBytes, isCut: true };
   throw new UsageError(
     `${image.path} does not hold the UEFI variables of OVMF.`,
     "Name libvirt's nvram file or Proxmox's efidisk0.",
@@ -28,19 +26,12 @@ export async function inspectEfivars(file: string): Promise<Image> {
 export async function inspectTpmState(file: string): Promise<Image> {
   const isDirectory = (await stat(file).catch(() => null))?.isDirectory() === true;
   const { image, head } = await inspect(isDirectory ? join(file, 'tpm2-00.permall') : file);
-  const magic = head.toString('latin1', 0, 8);
-  if (
-    magic === 'HFTPM001' ||
-    (head.every((byte) => byte === 0) && image.sizeBytes === tpmStateBytes)
-  )
-    return image;
-  // The first entry of the single-file format gives the offset of the permanent state.
-  const blob = magic === 'nilmptws' ? head.subarray(head.readUInt32LE(12)) : head;
-  const isBlob = blob.length >= 10 && blob[0] === 2 && blob.readUInt16BE(2) === 10;
-  if (isBlob && blob.readUInt16BE(4) !== 0) {
+  const kind = tpmStateKind(head, await fileBytes(image));
+  if (kind === 'own') return image;
+  if (kind === 'encrypted') {
     throw new UsageError(`${image.path} is encrypted.`, 'Only unencrypted state can be imported.');
   }
-  if (isBlob && blob.readUInt32BE(6) <= (await fileBytes(image))) {
+  if (kind === 'swtpm') {
     return { ...image, sizeBytes: Math.min(image.sizeBytes, tpmStateBytes), isCut: true };
   }
   throw new UsageError(

@@ -4,7 +4,7 @@
 import { open, stat } from 'node:fs/promises';
 import { dirname, resolve } from 'node:path';
 import { roundSize } from '../../model/quantities.ts';
-import { archiveProblem } from '../../model/vm/image-signature.ts';
+import { archiveProblem, hasMagic, isIso, volumeOffset } from '../../model/vm/image-signature.ts';
 import { UsageError } from '../shell/failure.ts';
 import { namedFiles } from './named-files.ts';
 import { compressedEnd } from './qcow2-end.ts';
@@ -44,8 +44,6 @@ interface Extent {
 
 const sectorBytes = 512;
 const isoBlockBytes = 2048;
-/** The first volume descriptor of an ISO 9660 or UDF image. */
-const volumeOffset = 16 * isoBlockBytes;
 const headBytes = volumeOffset + isoBlockBytes;
 const copyAgain = 'Download or copy it again.';
 
@@ -139,7 +137,7 @@ export async function inspectIso(file: string): Promise<Image> {
     throw new UsageError(`${path} is not an ISO image.`, todo);
   }
   const sizeBytes = (await readInfo(path, 'raw'))['virtual-size'];
-  const isPrimary = has(head, volumeOffset, '\x01CD001');
+  const isPrimary = hasMagic(head, volumeOffset, '\x01CD001');
   const volumeBytes = isPrimary ? head.readUInt32LE(volumeOffset + 80) * isoBlockBytes : 0;
   if (volumeBytes > sizeBytes) throw truncated(path, sizeBytes, volumeBytes);
   return { path, format: 'raw', sizeBytes };
@@ -163,14 +161,6 @@ async function readHead(path: string): Promise<Buffer> {
     throw new UsageError(`The image ${path} cannot be read: ${why ?? message}.`, todo);
   }
   return head;
-}
-
-function has(head: Buffer, offset: number, magic: string): boolean {
-  return head.toString('latin1', offset, offset + magic.length) === magic;
-}
-
-function isIso(head: Buffer): boolean {
-  return has(head, volumeOffset + 1, 'CD001') || has(head, volumeOffset + 1, 'BEA01');
 }
 
 function assertNoArchive(path: string, head: Buffer): void {
@@ -207,7 +197,7 @@ async function assertRecognised({ path, format, sizeBytes }: Image, head: Buffer
     throw new UsageError(`${path} is an ISO image, not a disk image.`, todo);
   }
   const isWholeSectors = (await stat(path)).size % sectorBytes === 0;
-  const hasBootSector = has(head, 510, '\x55\xaa');
+  const hasBootSector = hasMagic(head, 510, '\x55\xaa');
   if (hasBootSector && partitionsEnd(head) > sizeBytes) {
     throw truncated(path, sizeBytes, partitionsEnd(head));
   }
@@ -220,7 +210,7 @@ async function assertRecognised({ path, format, sizeBytes }: Image, head: Buffer
 
 /** The size that the disk's GPT or MBR implies; 0 if it has neither. */
 function partitionsEnd(head: Buffer): number {
-  if (has(head, sectorBytes, 'EFI PART')) {
+  if (hasMagic(head, sectorBytes, 'EFI PART')) {
     return (Number(head.readBigUInt64LE(sectorBytes + 32)) + 1) * sectorBytes;
   }
   const entries = [446, 462, 478, 494].map((at) => head.subarray(at, at + 16));

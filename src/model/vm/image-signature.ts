@@ -1,5 +1,5 @@
-// Recognises image files that a guest cannot use in place. This only refuses a disk when its VM is created. It never
-// chooses a format and never runs at a start, because the guest of a raw disk can write any header.
+// Recognises image files by their start. For a disk at a path this only refuses it when its VM is created. It never
+// chooses that disk's format and never runs at a start, because the guest of a raw disk can write any header.
 
 import { type DiskFormat, formatOf } from './path-disk.ts';
 
@@ -34,6 +34,18 @@ const archives: readonly (readonly [...Signature, tool: string])[] = [
   [257, 'ustar', 'tar or OVA', 'tar xf'],
 ];
 
+/** The first volume descriptor of an ISO 9660 or UDF image. */
+export const volumeOffset = 16 * 2048;
+
+export function isIso(head: Uint8Array): boolean {
+  return hasMagic(head, volumeOffset + 1, 'CD001') || hasMagic(head, volumeOffset + 1, 'BEA01');
+}
+
+/** The name of the format. A raw disk has no signature. */
+export function imageOf(head: Uint8Array): string | undefined {
+  return images.find(([offset, magic]) => hasMagic(head, offset, magic))?.[2];
+}
+
 export interface FormatProblem {
   readonly text: string;
   readonly todo: string;
@@ -41,7 +53,7 @@ export interface FormatProblem {
 
 /** Returns null if the file is no archive. */
 export function archiveProblem(path: string, head: Uint8Array): FormatProblem | null {
-  const [, , name, tool] = archives.find(([offset, magic]) => has(head, offset, magic)) ?? [];
+  const [, , name, tool] = archives.find(([offset, magic]) => hasMagic(head, offset, magic)) ?? [];
   if (name === undefined) return null;
   const todo = `Unpack it first (\`${tool} FILE\`), and name the image that is in it.`;
   return { text: `${path} is an archive (${name}), not an image`, todo };
@@ -59,7 +71,7 @@ export function formatProblem(
     const named = format === undefined ? imageOfName(path) : undefined;
     return named === undefined ? null : foreign(`${path} is named like a ${named} image`);
   }
-  const [, , found] = images.find(([offset, magic]) => has(head, offset, magic)) ?? [];
+  const found = imageOf(head);
   if (found === undefined) return archiveProblem(path, head);
   if (found !== 'qcow2') return foreign(`${path} is a ${found} image`);
   if ((format ?? formatOf(path)) === 'qcow2') return null;
@@ -82,6 +94,6 @@ function foreign(text: string): FormatProblem {
   };
 }
 
-function has(head: Uint8Array, offset: number, magic: string): boolean {
+export function hasMagic(head: Uint8Array, offset: number, magic: string): boolean {
   return String.fromCharCode(...head.subarray(offset, offset + magic.length)) === magic;
 }

@@ -26,7 +26,9 @@ export interface Context extends State {
   /** A random one of the VM's snapshots, and of its disks in the built-in store. */
   readonly snapshot: string;
   readonly disk: string;
-  readonly follow: <Result>(task: Promise<{ readonly id: string }>) => Promise<Result>;
+  readonly follow: <Result>(
+    task: Promise<{ id: string; result?: Result | null }>,
+  ) => Promise<Result>;
 }
 
 /** Whether an operation that has succeeded has had its effect, given the VM at the end of the step. */

@@ -1,8 +1,15 @@
 // Requests to the API of the host that served the page. Every failure is an `ApiError`.
 
 import { signal } from '@preact/signals';
+import {
+  type ApiRequest,
+  type CallArguments,
+  type ReplyOf,
+  requestOf,
+} from '../../../src/api/routes/call.ts';
+import type { RouteKey } from '../../../src/api/routes/table.ts';
 import type { ErrorReply } from '../../../src/schema/common.ts';
-import { csrfHeader } from '../../../src/schema/protocol.ts';
+import { binaryType, csrfHeader } from '../../../src/schema/protocol.ts';
 
 export class ApiError extends Error {
   /** The HTTP status; 0 if the host did not answer. */
@@ -31,25 +38,22 @@ export const doubtedSessions = signal(0);
 export const ownChanges = signal(0);
 
 export interface RequestOptions {
-  /** Sent as JSON, unless it is bytes. */
-  readonly body?: unknown;
   readonly headers?: Readonly<Record<string, string>>;
   readonly signal?: AbortSignal;
 }
 
-/** A path whose values are escaped: path`/v1/vms/${name}/why`. */
+/** The path of a page, with its values escaped: path`/vms/${name}`. */
 export function path(parts: TemplateStringsArray, ...values: readonly (string | number)[]): string {
   return String.raw({ raw: parts }, ...values.map((value) => encodeURIComponent(value)));
 }
 
-/** Resolves with a successful response, whose body is unread. */
+/** Resolves with a successful response, whose body is unread. A request's body is sent as JSON, unless it is bytes. */
 export async function send(
-  method: string,
-  url: string,
-  { body, headers, signal }: RequestOptions = {},
+  { method, path: url, body }: ApiRequest,
+  { headers, signal }: RequestOptions = {},
 ): Promise<Response> {
   const isBytes = body instanceof Uint8Array;
-  const type = isBytes ? 'application/octet-stream' : 'application/json';
+  const type = isBytes ? binaryType : 'application/json';
   const response = await fetch(url, {
     method,
     headers: {
@@ -83,26 +87,31 @@ function failure(status: number, body: string): ApiError {
   return new ApiError(status, { code: 'internal', message, todo: '' });
 }
 
-async function request<Reply>(method: string, url: string, options?: RequestOptions) {
+const readOnlyPosts: readonly RouteKey[] = ['POST /v1/cluster/what-if', 'POST /v1/conversions'];
+
+/** `call('POST /v1/vms/:vm/start', { vm: 'web', body: { on: 'h2' } })` */
+export async function call<Key extends RouteKey>(
+  route: Key,
+  ...rest: CallArguments<Key, RequestOptions>
+): Promise<ReplyOf<Key>> {
+  const request = requestOf(route, ...rest);
   try {
-    const response = await send(method, url, options);
-    return (await response.json().catch(() => {
-      throw noAnswer(method);
-    })) as Reply;
+    return await replyTo(request, rest[1]);
   } finally {
-    if (method !== 'GET' && !/\/(what-if|conversions)$/.test(url)) ownChanges.value++;
+    if (request.method !== 'GET' && !readOnlyPosts.includes(route)) ownChanges.value++;
   }
 }
 
-const withBody =
-  (method: string) =>
-  <Reply = unknown>(url: string, body?: unknown, options?: RequestOptions) =>
-    request<Reply>(method, url, { ...options, body });
+export async function replyTo<Reply>(
+  request: ApiRequest,
+  options?: RequestOptions,
+): Promise<Reply> {
+  const response = await send(request, options);
+  return (await response.json().catch(() => {
+    throw noAnswer(request.method);
+  })) as Reply;
+}
 
-export const api = {
-  get: <Reply>(url: string, options?: RequestOptions) => request<Reply>('GET', url, options),
-  delete: <Reply = unknown>(url: string) => request<Reply>('DELETE', url),
-  post: withBody('POST'),
-  put: withBody('PUT'),
-  patch: withBody('PATCH'),
-};
+export function openWebSocket(request: ApiRequest): WebSocket {
+  return new WebSocket(`wss://${location.host}${request.path}`);
+}

@@ -1,5 +1,6 @@
 // Reads server-sent events. `EventSource` hides keep-alives, without which a host that has vanished looks like a quiet one.
 
+import type { ApiRequest } from '../../../src/api/routes/call.ts';
 import { send } from './client.ts';
 
 /** The host sends a keep-alive every 5 s. */
@@ -12,14 +13,14 @@ export interface StreamListener {
 
 /** Ends when the stream ends, fails, falls silent or is aborted. */
 export async function readEventStream(
-  url: string,
+  request: ApiRequest,
   listener: StreamListener,
   signal: AbortSignal,
 ): Promise<void> {
   const silent = new AbortController();
   let timer = setTimeout(() => silent.abort(), silenceMs);
   try {
-    const { body } = await send('GET', url, { signal: AbortSignal.any([signal, silent.signal]) });
+    const { body } = await send(request, { signal: AbortSignal.any([signal, silent.signal]) });
     if (body === null) return;
     listener.opened();
     const reader = body.pipeThrough(new TextDecoderStream()).getReader();

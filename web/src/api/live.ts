@@ -1,9 +1,10 @@
 // The live state of the cluster. Events say that something has changed; the state itself is then read from the API.
 
 import { signal } from '@preact/signals';
+import { requestOf } from '../../../src/api/routes/call.ts';
 import type { ClusterReply } from '../../../src/schema/cluster/cluster.ts';
 import type { HistoryEventReply, HistoryGapReply } from '../../../src/schema/monitoring/history.ts';
-import { api, doubtedSessions, ownChanges } from './client.ts';
+import { call, doubtedSessions, ownChanges } from './client.ts';
 import { readEventStream } from './event-stream.ts';
 import { startRefresher } from './refresher.ts';
 
@@ -47,7 +48,7 @@ async function follow(signal: AbortSignal): Promise<void> {
     },
   };
   while (!signal.aborted) {
-    await readEventStream('/v1/history/stream', listener, signal);
+    await readEventStream(requestOf('GET /v1/history/stream'), listener, signal);
     if (signal.aborted) return;
     lostAt.value ??= Date.now();
     await new Promise((resolve) => setTimeout(resolve, reconnectMs));
@@ -57,9 +58,7 @@ async function follow(signal: AbortSignal): Promise<void> {
 /** Keeps the signals of this module up to date. Returns the function that ends this. */
 export function startLive(): () => void {
   const status = startRefresher(async (signal) => {
-    cluster.value = await api
-      .get<ClusterReply>('/v1/cluster', { signal })
-      .catch(() => cluster.value);
+    cluster.value = await call('GET /v1/cluster', {}, { signal }).catch(() => cluster.value);
   }, clusterPollMs);
   let stream = new AbortController();
   // A browser opens at most six connections to a host, so hidden tabs give up their stream.

@@ -1,8 +1,10 @@
 // A reply of the API that a component shows, kept up to date while the component is mounted.
 
 import { useEffect, useRef, useState } from 'preact/hooks';
+import { type InputOf, type ReplyOf, requestOf } from '../../../src/api/routes/call.ts';
+import type { RouteKey } from '../../../src/api/routes/table.ts';
 import type { HistoryEventReply } from '../../../src/schema/monitoring/history.ts';
-import { type ApiError, api, asApiError } from './client.ts';
+import { type ApiError, asApiError, replyTo } from './client.ts';
 import { onEvent } from './live.ts';
 import { type Refresher, startRefresher } from './refresher.ts';
 
@@ -20,13 +22,19 @@ export interface ResourceOptions {
   readonly everyMs?: number;
   /** The events after which to load again. The default is all. */
   readonly when?: (event: HistoryEventReply) => boolean;
+  /** False: nothing is loaded. */
+  readonly isEnabled?: boolean;
 }
 
-/** `GET url`, again after events and changes. A null `url` loads nothing. */
-export function useResource<Reply>(
-  url: string | null,
-  { everyMs = defaultPollMs, when }: ResourceOptions = {},
-): Resource<Reply> {
+/** Calls a route, and again after events and changes. */
+export function useResource<Key extends Extract<RouteKey, `GET ${string}`>>(
+  route: Key,
+  input: InputOf<Key> & ResourceOptions,
+): Resource<ReplyOf<Key>> {
+  type Reply = ReplyOf<Key>;
+  const { everyMs = defaultPollMs, when, isEnabled = true } = input;
+  const request = requestOf(route, input);
+  const url = isEnabled ? request.path : null;
   const [state, setState] = useState<{ url?: string; data?: Reply; error?: ApiError }>({});
   const refresher = useRef<Refresher | null>(null);
   const filter = useRef(when);
@@ -36,7 +44,7 @@ export function useResource<Reply>(
     if (url === null) return undefined;
     const own = startRefresher(async (signal) => {
       try {
-        const data = await api.get<Reply>(url, { signal });
+        const data = await replyTo<Reply>(request, { signal });
         if (!signal.aborted) setState({ url, data });
       } catch (thrown) {
         if (signal.aborted) return;

@@ -6,11 +6,10 @@ import type {
   BrowserSessionReply,
 } from '../../../src/schema/access/browser-session.ts';
 import { loginFragment } from '../../../src/schema/protocol.ts';
-import { type ApiError, api, asApiError, csrfToken, doubtedSessions } from './client.ts';
+import { type ApiError, asApiError, call, csrfToken, doubtedSessions } from './client.ts';
 
 export type Role = BrowserSessionReply['role'];
 
-const url = '/v1/browser-session';
 const ranks: Readonly<Record<Role, number>> = { viewer: 0, operator: 1, admin: 2 };
 
 /** Undefined until it is known; null if nobody is logged in. */
@@ -32,21 +31,21 @@ function set(reply: BrowserSessionReply | null): void {
 export async function logIn(request: BrowserLoginRequest): Promise<void> {
   loginProblem.value = null;
   try {
-    set(await api.post<BrowserSessionReply>(url, request));
+    set(await call('POST /v1/browser-session', { body: request }));
   } catch (thrown) {
     loginProblem.value = asApiError(thrown);
   }
 }
 
 export async function logOut(): Promise<void> {
-  await api.delete(url);
+  await call('DELETE /v1/browser-session');
   set(null);
   loginProblem.value = null;
 }
 
 async function load(): Promise<void> {
   try {
-    set(await api.get<BrowserSessionReply>(url));
+    set(await call('GET /v1/browser-session'));
   } catch (thrown) {
     const error = asApiError(thrown);
     const wasLoggedIn = Boolean(session.value);

@@ -1,19 +1,19 @@
 // Follows a task that this page has begun, and reports its end.
 
 import type { TaskReply } from '../../../src/schema/tasks.ts';
-import { ApiError, api, ownChanges, path } from './client.ts';
+import { ApiError, call, ownChanges } from './client.ts';
 
 const pollMs = 700;
 /** The host of the task, or that of the page, may be restarting. */
 const maxFailedPolls = 30;
 
 /** Resolves with the task's result, and rejects with its error. */
-export async function resultOf<Result>(begun: TaskReply): Promise<Result> {
-  let task = begun;
+export async function resultOf<Result>(begun: TaskReply<Result>): Promise<Result> {
+  let task: TaskReply = begun;
   for (let failures = 0; task.state === 'queued' || task.state === 'running'; ) {
     await new Promise((resolve) => setTimeout(resolve, pollMs));
     try {
-      task = await api.get<TaskReply>(path`/v1/tasks/${begun.id}`);
+      task = await call('GET /v1/tasks/:id', { id: begun.id });
       failures = 0;
     } catch {
       if (++failures < maxFailedPolls) continue;

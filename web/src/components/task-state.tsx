@@ -1,7 +1,7 @@
 // A task's state or progress, and the button that cancels it.
 
 import type { TaskReply } from '../../../src/schema/tasks.ts';
-import { api, path } from '../api/client.ts';
+import { call } from '../api/client.ts';
 import { Badge, type Tone } from './badge.tsx';
 import { Button } from './button.tsx';
 import { confirm } from './dialog.tsx';
@@ -20,7 +20,7 @@ function askToCancel(task: TaskReply): void {
     title: 'Cancel this task?',
     body: `${task.title}. It may run on while it cleans up.`,
     action: 'Cancel the task',
-    run: () => api.post(path`/v1/tasks/${task.id}/cancel`, {}),
+    run: () => call('POST /v1/tasks/:id/cancel', { id: task.id }),
   });
 }
 

@@ -3,8 +3,9 @@
 import Rfb from '@novnc/novnc';
 import { MonitorOff } from 'lucide-preact';
 import { useEffect, useRef, useState } from 'preact/hooks';
+import { requestOf } from '../../../src/api/routes/call.ts';
 import type { VmReply } from '../../../src/schema/vm/vm.ts';
-import { path } from '../api/client.ts';
+import { openWebSocket } from '../api/client.ts';
 import { Button } from '../components/button.tsx';
 import { Card } from '../components/card.tsx';
 import { confirm } from '../components/dialog.tsx';
@@ -20,7 +21,7 @@ function Display({ vm }: { vm: string }) {
   const [attempt, setAttempt] = useState(0);
 
   useEffect(() => {
-    const socket = new WebSocket(`wss://${location.host}${path`/v1/vms/${vm}/vnc/websocket`}`);
+    const socket = openWebSocket(requestOf('GET /v1/vms/:vm/vnc/websocket', { vm }));
     const own = new Rfb(element.current as HTMLElement, socket);
     const ended = new AbortController();
     let timer: ReturnType<typeof setTimeout> | undefined;

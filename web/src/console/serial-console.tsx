@@ -4,8 +4,9 @@ import '@xterm/xterm/css/xterm.css';
 import { FitAddon } from '@xterm/addon-fit';
 import { Terminal } from '@xterm/xterm';
 import { useEffect, useRef, useState } from 'preact/hooks';
+import { requestOf } from '../../../src/api/routes/call.ts';
 import { maxWebSocketMessageBytes, type SerialStatus } from '../../../src/schema/protocol.ts';
-import { path } from '../api/client.ts';
+import { openWebSocket } from '../api/client.ts';
 import { Card } from '../components/card.tsx';
 
 const reconnectMs = 3000;
@@ -31,8 +32,8 @@ function attach(box: HTMLElement, vm: string, onStatus: (text: string) => void):
   let socket: WebSocket;
   let timer: ReturnType<typeof setTimeout> | undefined;
   function connect(): void {
-    socket = new WebSocket(
-      `wss://${location.host}${path`/v1/vms/${vm}/console/websocket?lines=500`}`,
+    socket = openWebSocket(
+      requestOf('GET /v1/vms/:vm/console/websocket', { vm, query: { lines: 500 } }),
     );
     socket.binaryType = 'arraybuffer';
     socket.onopen = () => terminal.reset();

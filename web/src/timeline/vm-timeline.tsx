@@ -15,7 +15,8 @@ const pageEntries = 20;
 
 /** `vm` is a name or an id. */
 function useTimeline(vm: string): Resource<VmTimelineReply> {
-  return useResource(path`/v1/vms/${vm}/timeline`, {
+  return useResource('GET /v1/vms/:vm/timeline', {
+    vm,
     when: (event) => event.vm === vm || event.vmName === vm || event.type.startsWith('host.'),
   });
 }

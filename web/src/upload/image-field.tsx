@@ -1,10 +1,10 @@
 // A field for a file that is examined in the browser as soon as it is chosen.
 
 import { useRef } from 'preact/hooks';
+import { roundSize } from '../../../src/model/quantities.ts';
 import { asApiError } from '../api/client.ts';
 import { Field } from '../components/fields.tsx';
 import { Notice, Sentence } from '../components/states.tsx';
-import { formatBytes } from '../format.ts';
 import type { Image } from './image.ts';
 
 /** An error if the file cannot be used; null without a file. */
@@ -32,7 +32,7 @@ export function ImageField({ label, hint, open, value, onChange }: Props) {
   }
   return (
     <>
-      <Field label={label} hint={image ? `${image.format}, ${formatBytes(image.sizeBytes)}` : hint}>
+      <Field label={label} hint={image ? `${image.format}, ${roundSize(image.sizeBytes)}` : hint}>
         {(control) => (
           <input
             {...control}

@@ -1,6 +1,8 @@
 // Reads a raw, qcow2 or ISO image in the browser. The host gets only plain disk content, so it needs no space for the
 // file and never parses one. The qcow2 format is described in QEMU's docs/interop/qcow2.rst.
 
+import { hasMagic, imageOf, isIso, volumeOffset } from '../../../src/model/vm/image-signature.ts';
+
 const partBytes = 1024 * 1024;
 
 export interface Part {
@@ -30,20 +32,16 @@ async function readAll(file: Blob, offset: number, length: number) {
 
 /** Rejects, with a sentence for the user, if the file cannot be imported. */
 export async function openImage(file: File): Promise<Image> {
-  const head = await read(file, 0, 32_774);
-  const has = (offset: number, magic: string) =>
-    String.fromCharCode(...head.subarray(offset, offset + magic.length)) === magic;
-  if (has(0, 'QFI\xfb')) return openQcow2(file);
-  const isIso = has(32_769, 'CD001') || has(32_769, 'BEA01');
-  const isForeign =
-    ['KDMV', 'vhdxfile', 'conectix', 'QED\0'].some((magic) => has(0, magic)) ||
-    has(64, '\x7f\x10\xda\xbe');
+  const head = await read(file, 0, volumeOffset + 6);
+  const found = imageOf(head);
+  if (found === 'qcow2') return openQcow2(file);
+  if (isIso(head)) return { ...rawImage(file), format: 'iso' };
   // A raw disk has no signature, so it must at least look like a disk, or be named like one.
-  const isDisk = has(510, '\x55\xaa') || /\.(raw|img)$/i.test(file.name);
-  if (!isIso && (isForeign || !isDisk || file.size === 0 || file.size % 512 !== 0)) {
+  const isDisk = hasMagic(head, 510, '\x55\xaa') || /\.(raw|img)$/i.test(file.name);
+  if (found !== undefined || !isDisk || file.size === 0 || file.size % 512 !== 0) {
     throw new Error(`${file.name} is not a raw, qcow2 or ISO image. ${convertFirst}`);
   }
-  return { ...rawImage(file), format: isIso ? 'iso' : 'raw' };
+  return rawImage(file);
 }
 
 export async function openIso(file: File): Promise<Image> {

@@ -1,8 +1,9 @@
 // Creates a VM with images on its disks. The host removes the VM if the import's connection closes early.
 
+import { requestOf } from '../../../src/api/routes/call.ts';
 import type { ImportBegun, ImportEnded } from '../../../src/schema/vm/vm-change.ts';
 import type { VmRequestBody } from '../../../src/schema/vm/vm-request.ts';
-import { ApiError, api, path, send } from '../api/client.ts';
+import { ApiError, call, send } from '../api/client.ts';
 import type { Image, Part } from './image.ts';
 
 const partsInFlight = 2;
@@ -45,7 +46,7 @@ export async function importVm(
   const warn = (event: Event) => event.preventDefault();
   addEventListener('beforeunload', warn);
   try {
-    const lines = jsonLines(await send('POST', '/v1/imports', { body, signal }));
+    const lines = jsonLines(await send(requestOf('POST /v1/imports', { body }), { signal }));
     const { id } = (await lines.next()).value as ImportBegun;
     const outcome = lines.next().then(({ value }) => {
       const last = value as ImportEnded | undefined;
@@ -60,13 +61,17 @@ export async function importVm(
         const { disk, offset, bytes, fraction } = part.value;
         onProgress({ disk, fraction });
         if (bytes.every((byte) => byte === 0)) continue;
-        const url = path`/v1/imports/${id}/disks/${disk}?offset=${offset}`;
-        await (await send('PUT', url, { body: bytes, signal })).text();
+        const write = requestOf('PUT /v1/imports/:vm/disks/:disk', {
+          vm: id,
+          disk,
+          query: { offset },
+        });
+        await (await send({ ...write, body: bytes }, { signal })).text();
       }
     };
     await Promise.race([outcome, Promise.all(Array.from({ length: partsInFlight }, upload))]);
     onProgress({ disk: [...images.keys()].at(-1) ?? '', fraction: 1 });
-    await api.post(path`/v1/imports/${id}/finish`);
+    await call('POST /v1/imports/:vm/finish', { vm: id });
     await outcome;
   } finally {
     removeEventListener('beforeunload', warn);

@@ -1,16 +1,15 @@
 // The dialogs that make, restore and prune backups, and choose a repository. Each closes once its task has begun.
 
 import { useState } from 'preact/hooks';
+import { roundSize } from '../../../../src/model/quantities.ts';
 import type { BackupReply } from '../../../../src/schema/backup/backups.ts';
-import type { PruneTaskResult, RestoreTaskResult } from '../../../../src/schema/backup/results.ts';
-import type { TaskReply } from '../../../../src/schema/tasks.ts';
 import type { VmReply } from '../../../../src/schema/vm/vm.ts';
-import { api, path } from '../../api/client.ts';
+import { call } from '../../api/client.ts';
 import { resultOf } from '../../api/task.ts';
 import { confirm, Dialog } from '../../components/dialog.tsx';
 import { binder, optionsFrom, SelectField, TextField } from '../../components/fields.tsx';
 import { toast, toastError } from '../../components/toast.tsx';
-import { formatBytes, formatTime, plural } from '../../format.ts';
+import { formatTime, plural } from '../../format.ts';
 import { reportTask } from '../vms/change-report.ts';
 import { defaultPlacement, PlacementFields } from '../vms/storage-fields.tsx';
 import { KeepFields, RepositoryFields } from './backup-fields.tsx';
@@ -39,11 +38,11 @@ export function OpenDialog({ at, onClose }: Props) {
 export function BackUpDialog({ vm, at, onClose }: Props & { vm: VmReply }) {
   const [form, setForm] = useState(at);
   async function backUp(): Promise<void> {
-    const task = await api.post<TaskReply>(path`/v1/vms/${vm.id}/backups`, repositoryKeys(form));
+    const task = await call('POST /v1/vms/:vm/backups', { vm: vm.id, body: repositoryKeys(form) });
     chooseRepository(form);
-    reportTask<{ storedBytes: number }>(
+    reportTask(
       task,
-      ({ storedBytes }) => `Backed up ${vm.name}, with ${formatBytes(storedBytes)} of new data`,
+      ({ storedBytes }) => `Backed up ${vm.name}, with ${roundSize(storedBytes)} of new data`,
     );
   }
   return (
@@ -68,8 +67,8 @@ export function RestoreDialog({
   async function restore(): Promise<void> {
     const given = Object.entries({ ...form, ...placement }).filter(([, value]) => value !== '');
     const body = { ...repositoryKeys(at), ...Object.fromEntries(given) };
-    const task = await api.post<TaskReply>(path`/v1/backups/${backup.id}/restore`, body);
-    resultOf<RestoreTaskResult>(task).then((vm) => {
+    const task = await call('POST /v1/backups/:backup/restore', { backup: backup.id, body });
+    resultOf(task).then((vm) => {
       const hint = ['It is powered off', ...vm.notes].join('. ');
       toast(`Restored the backup as VM ${vm.name}`, 'good', `${hint}.`);
     }, toastError);
@@ -102,11 +101,11 @@ export function RestoreDialog({
 }
 
 async function remove(at: RepositoryForm, backups: readonly string[]): Promise<void> {
-  const task = await api.post<TaskReply>('/v1/backups/prune', { ...repositoryKeys(at), backups });
-  reportTask<PruneTaskResult>(
+  const task = await call('POST /v1/backups/prune', { body: { ...repositoryKeys(at), backups } });
+  reportTask(
     task,
     ({ removed, freedBytes }) =>
-      `Removed ${plural(removed, 'backup')}, and freed ${formatBytes(freedBytes)}`,
+      `Removed ${plural(removed, 'backup')}, and freed ${roundSize(freedBytes)}`,
   );
 }
 
@@ -125,8 +124,8 @@ export function PruneDialog({ vm, at, onClose }: Props & { vm: VmReply | undefin
   const rules = keepKeys(keep);
   async function plan(): Promise<void> {
     const body = { ...repositoryKeys(at), ...rules, ...(vm && { vm: vm.id }), dryRun: true };
-    const task = await api.post<TaskReply>('/v1/backups/prune', body);
-    const { backups, removed, kept } = await resultOf<PruneTaskResult>(task);
+    const task = await call('POST /v1/backups/prune', { body });
+    const { backups, removed, kept } = await resultOf(task);
     if (removed === 0) return toast('These counts keep all backups', 'info');
     const left = plural(kept + removed - backups.length, 'backup');
     confirm({

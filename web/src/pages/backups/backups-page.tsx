@@ -3,10 +3,7 @@
 import './backups.css';
 import { Archive } from 'lucide-preact';
 import { useState } from 'preact/hooks';
-import type { BackupScheduleReply } from '../../../../src/schema/backup/schedules.ts';
-import type { TaskPageReply } from '../../../../src/schema/tasks.ts';
 import type { VmReply } from '../../../../src/schema/vm/vm.ts';
-import { path } from '../../api/client.ts';
 import { useResource } from '../../api/resource.ts';
 import { Button } from '../../components/button.tsx';
 import { Card } from '../../components/card.tsx';
@@ -20,7 +17,7 @@ import { Schedules } from './schedules.tsx';
 
 /** A VM's tab also has the tasks that belong to no VM, and restores, whose VM is a new one. */
 function BackupTasks({ vm }: { vm?: VmReply }) {
-  const page = useResource<TaskPageReply>('/v1/tasks?active=true', { everyMs: 1500 });
+  const page = useResource('GET /v1/tasks', { query: { active: true }, everyMs: 1500 });
   return (page.data?.tasks ?? [])
     .filter(({ kind }) => kind.startsWith('backup.'))
     .filter((task) => !vm || task.kind !== 'backup.create' || task.vm === vm.id)
@@ -31,13 +28,14 @@ function BackupTasks({ vm }: { vm?: VmReply }) {
     ));
 }
 
-const useSchedules = (url: string) => useResource<BackupScheduleReply[]>(url, { everyMs: 3000 });
+const useSchedules = (vm?: string) =>
+  useResource('GET /v1/backup-schedules', { query: { vm }, everyMs: 3000 });
 
 export function BackupsPage() {
   return (
     <Page title="Backups">
       <BackupTasks />
-      <Loaded resource={useSchedules('/v1/backup-schedules')}>
+      <Loaded resource={useSchedules()}>
         {(schedules) => (
           <>
             <Schedules schedules={schedules} />
@@ -59,7 +57,7 @@ export function BackupsTab({ vm }: { vm: VmReply }) {
   return (
     <>
       <BackupTasks vm={vm} />
-      <Loaded resource={useSchedules(path`/v1/backup-schedules?vm=${vm.id}`)}>
+      <Loaded resource={useSchedules(vm.id)}>
         {(schedules) => {
           const at = shownRepository(schedules);
           return (

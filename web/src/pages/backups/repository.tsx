@@ -11,11 +11,10 @@ import {
 } from 'lucide-preact';
 import type { ComponentChildren } from 'preact';
 import { useState } from 'preact/hooks';
+import { roundSize } from '../../../../src/model/quantities.ts';
 import type { BackupListReply, BackupReply } from '../../../../src/schema/backup/backups.ts';
-import type { VerifyTaskResult } from '../../../../src/schema/backup/results.ts';
-import type { TaskReply } from '../../../../src/schema/tasks.ts';
 import type { VmReply } from '../../../../src/schema/vm/vm.ts';
-import { api } from '../../api/client.ts';
+import { call } from '../../api/client.ts';
 import { useResource } from '../../api/resource.ts';
 import { refusal } from '../../api/session.ts';
 import { resultOf } from '../../api/task.ts';
@@ -25,7 +24,7 @@ import { Card } from '../../components/card.tsx';
 import { EmptyState, Loaded, Notice } from '../../components/states.tsx';
 import { type Column, Table } from '../../components/table.tsx';
 import { toast, toastError } from '../../components/toast.tsx';
-import { formatBytes, formatTime, plural } from '../../format.ts';
+import { formatTime, plural } from '../../format.ts';
 import { askToRemoveBackup, OpenDialog, PruneDialog, RestoreDialog } from './backup-dialogs.tsx';
 import { type RepositoryForm, repositoryKeys } from './backup-values.ts';
 
@@ -34,8 +33,8 @@ const firstRows = 100;
 const consistencies = { filesystem: 'File system', crash: 'Crash', offline: 'Offline' };
 
 async function verify(at: RepositoryForm, which: { vm?: string; backups?: string[] }) {
-  const task = await api.post<TaskReply>('/v1/backups/verify', { ...repositoryKeys(at), ...which });
-  resultOf<VerifyTaskResult>(task).then(({ backups, damagedCount, problems }) => {
+  const task = await call('POST /v1/backups/verify', { body: { ...repositoryKeys(at), ...which } });
+  resultOf(task).then(({ backups, damagedCount, problems }) => {
     if (damagedCount === 0) return toast(`Verified ${plural(backups, 'backup')}: no damage`);
     const first = problems.slice(0, 3).map(({ text }) => `${text}.`);
     toast(`Found damage in ${plural(damagedCount, 'backup')}`, 'danger', first.join(' '));
@@ -64,9 +63,9 @@ const factColumns: readonly Column<BackupReply>[] = [
   {
     header: 'Size',
     secondary: true,
-    cell: ({ disks }) => formatBytes(disks.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0)),
+    cell: ({ disks }) => roundSize(disks.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0)),
   },
-  { header: 'New data', secondary: true, cell: ({ storedBytes }) => formatBytes(storedBytes) },
+  { header: 'New data', secondary: true, cell: ({ storedBytes }) => roundSize(storedBytes) },
 ];
 
 function Backups(props: { at: RepositoryForm; list: BackupListReply; showsVm: boolean }) {
@@ -130,9 +129,11 @@ export function Repository(props: { at: RepositoryForm; vm?: VmReply; more?: Com
   const refused = refusal('admin');
   const isOpen = refused === null && at.repository !== '';
   const which = vm ? { vm: vm.id } : {};
-  const query = new URLSearchParams({ ...repositoryKeys(at), ...which });
+  const query = { ...repositoryKeys(at), ...which };
   // Each load reads all manifests from the share.
-  const resource = useResource<BackupListReply>(isOpen ? `/v1/backups?${query}` : null, {
+  const resource = useResource('GET /v1/backups', {
+    query,
+    isEnabled: isOpen,
     everyMs: Infinity,
     when: ({ type }) => type.startsWith('backup.'),
   });

@@ -4,7 +4,7 @@ import { CalendarClock, Pencil, Play, Plus, Trash2 } from 'lucide-preact';
 import { useState } from 'preact/hooks';
 import type { BackupScheduleReply as Schedule } from '../../../../src/schema/backup/schedules.ts';
 import type { VmReply } from '../../../../src/schema/vm/vm.ts';
-import { api, path } from '../../api/client.ts';
+import { call, path } from '../../api/client.ts';
 import { Badge, type Tone } from '../../components/badge.tsx';
 import { Button } from '../../components/button.tsx';
 import { Card } from '../../components/card.tsx';
@@ -32,8 +32,6 @@ const states: Readonly<Record<Schedule['state'], readonly [string, Tone]>> = {
   missed: ['Missed', 'danger'],
 };
 
-const urlOf = (vm: string, name: string) => path`/v1/vms/${vm}/backup-schedules/${name}`;
-
 interface Edit {
   readonly vm: string;
   readonly vmName: string;
@@ -47,7 +45,11 @@ function ScheduleDialog({ edit, onClose }: { edit: Edit; onClose: () => void }) 
   const [form, setForm] = useState(edit.form);
   const bind = binder(form, setForm);
   async function save(): Promise<void> {
-    const { nextAt } = await api.put<Schedule>(urlOf(vm, form.name), scheduleRequest(form));
+    const { nextAt } = await call('PUT /v1/vms/:vm/backup-schedules/:schedule', {
+      vm,
+      schedule: form.name,
+      body: scheduleRequest(form),
+    });
     chooseRepository(form);
     toast(`Saved schedule ${form.name}. Next run: ${formatTime(nextAt)}`);
   }
@@ -82,7 +84,7 @@ function Actions({ schedule, onEdit }: { schedule: Schedule; onEdit: (edit: Edit
   const common = (verb: string) =>
     ({ variant: 'quiet', needs: 'admin', label: `${verb} schedule ${name} of ${vmName}` }) as const;
   async function run(): Promise<void> {
-    await api.post(`${urlOf(vm, name)}/run`, {});
+    await call('POST /v1/vms/:vm/backup-schedules/:schedule/run', { vm, schedule: name });
     toast(`Schedule ${name} of ${vmName} is due now`);
   }
   const edit = () => onEdit({ vm, vmName, form: scheduleFormOf(schedule), taken: null });
@@ -91,7 +93,7 @@ function Actions({ schedule, onEdit }: { schedule: Schedule; onEdit: (edit: Edit
       title: `Remove schedule ${name} of ${vmName}?`,
       body: 'Its backups stay in the repository.',
       action: 'Remove',
-      run: () => api.delete(urlOf(vm, name)),
+      run: () => call('DELETE /v1/vms/:vm/backup-schedules/:schedule', { vm, schedule: name }),
     });
   return (
     <div class="row backup-actions">

@@ -5,7 +5,7 @@ import type {
   HistoryEventReply,
   HistoryPageReply,
 } from '../../../../src/schema/monitoring/history.ts';
-import { type ApiError, api, asApiError } from '../../api/client.ts';
+import { type ApiError, asApiError, call } from '../../api/client.ts';
 import { onEvent } from '../../api/live.ts';
 import { type Feed, type FeedFilter, matches, withEvents, withFirstPage } from './feed-merge.ts';
 
@@ -14,19 +14,22 @@ const batchMs = 250;
 /** A search of a long history may return empty pages before it finds something. */
 const maxEmptyPages = 20;
 
-async function search(query: URLSearchParams, cursor: string | null): Promise<HistoryPageReply> {
+async function search(
+  query: Partial<FeedFilter>,
+  cursor: string | null,
+): Promise<HistoryPageReply> {
   for (let empty = 0; ; empty++) {
-    const asked = new URLSearchParams(query);
-    if (cursor !== null) asked.set('cursor', cursor);
-    const page = await api.get<HistoryPageReply>(`/v1/history?${asked}`);
+    const page = await call('GET /v1/history', {
+      query: { ...query, cursor: cursor ?? undefined },
+    });
     if (page.events.length > 0 || page.next === null || empty === maxEmptyPages) return page;
     cursor = page.next;
   }
 }
 
 export function useEventFeed(filter: FeedFilter, isLive: boolean) {
-  const query = new URLSearchParams(Object.entries(filter).filter(([, value]) => value !== ''));
-  const key = query.toString();
+  const query = Object.fromEntries(Object.entries(filter).filter(([, value]) => value !== ''));
+  const key = JSON.stringify(query);
   const [state, setState] = useState<{ key?: string; feed?: Feed; error?: ApiError }>({});
   const update = (change: (feed: Feed | undefined) => Feed) =>
     setState((last) => ({ key, feed: change(last.key === key ? last.feed : undefined) }));
@@ -76,10 +79,10 @@ export function useEventFeed(filter: FeedFilter, isLive: boolean) {
 
   async function loadOlder(): Promise<void> {
     if (feed === undefined) return;
-    const asked = new URLSearchParams(query);
+    const asked = { ...query };
     const oldest = feed.events.at(-1);
     if (feed.next === null && oldest !== undefined)
-      asked.set('until', String(Math.floor(oldest.at) + 1));
+      asked['until'] = String(Math.floor(oldest.at) + 1);
     const page = await search(asked, feed.next);
     setState((last) => {
       if (last.key !== key || last.feed === undefined) return last;

@@ -5,11 +5,9 @@ import { useEffect, useState } from 'preact/hooks';
 import { useLocation } from 'preact-iso';
 import type {
   HistoryGapReply,
-  HistoryPageReply,
   TimelineEntryReply,
-  VmTimelineReply,
 } from '../../../../src/schema/monitoring/history.ts';
-import { type ApiError, api, asApiError, path } from '../../api/client.ts';
+import { type ApiError, asApiError, call } from '../../api/client.ts';
 import { onEvent } from '../../api/live.ts';
 import { startRefresher } from '../../api/refresher.ts';
 import { Button } from '../../components/button.tsx';
@@ -34,15 +32,14 @@ interface Latest {
 }
 
 async function loadLatest(kind: Kind, count: number, signal: AbortSignal): Promise<Latest> {
-  const { events, gaps } = await api.get<HistoryPageReply>(
-    `/v1/history?limit=1000&type=${openers[kind]}`,
+  const { events, gaps } = await call(
+    'GET /v1/history',
+    { query: { limit: 1000, type: openers[kind] } },
     { signal },
   );
   const vms = [...new Set(events.flatMap(({ vm }) => vm ?? []))];
   const timelines = await Promise.all(
-    vms
-      .slice(0, count)
-      .map((vm) => api.get<VmTimelineReply>(path`/v1/vms/${vm}/timeline`, { signal })),
+    vms.slice(0, count).map((vm) => call('GET /v1/vms/:vm/timeline', { vm }, { signal })),
   );
   const entries = timelines
     .flatMap(({ vm, name, entries }) =>

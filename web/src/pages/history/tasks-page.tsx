@@ -2,7 +2,7 @@
 
 import { ListChecks } from 'lucide-preact';
 import { useState } from 'preact/hooks';
-import type { TaskPageReply, TaskReply } from '../../../../src/schema/tasks.ts';
+import type { TaskReply } from '../../../../src/schema/tasks.ts';
 import { path } from '../../api/client.ts';
 import { useResource } from '../../api/resource.ts';
 import { Button } from '../../components/button.tsx';
@@ -57,7 +57,8 @@ const columns: readonly Column<TaskReply>[] = [
 export function TasksPage() {
   const [isActiveOnly, setActiveOnly] = useState(false);
   const [limit, setLimit] = useState(pageTasks);
-  const page = useResource<TaskPageReply>(`/v1/tasks?limit=${limit}&active=${isActiveOnly}`, {
+  const page = useResource('GET /v1/tasks', {
+    query: { limit, active: isActiveOnly },
     everyMs: pollMs,
   });
   return (

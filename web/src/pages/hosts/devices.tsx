@@ -1,13 +1,13 @@
 // The storage devices of one host or of all.
 
 import { HardDrive } from 'lucide-preact';
+import { roundSize } from '../../../../src/model/quantities.ts';
 import type { HostReply } from '../../../../src/schema/cluster/cluster.ts';
 import { path } from '../../api/client.ts';
 import { Badge } from '../../components/badge.tsx';
 import { EmptyState } from '../../components/states.tsx';
 import { type Column, Table } from '../../components/table.tsx';
 import { Usage } from '../../components/usage.tsx';
-import { formatBytes } from '../../format.ts';
 
 type Row = HostReply['devices'][number] & { readonly host: HostReply };
 
@@ -52,7 +52,7 @@ const columns: readonly Column<Row>[] = [
     header: 'Provisioned',
     align: 'end',
     secondary: true,
-    cell: (device) => formatBytes(device.provisionedBytes),
+    cell: (device) => roundSize(device.provisionedBytes),
   },
   { header: 'Components', align: 'end', secondary: true, cell: (device) => device.components },
   {

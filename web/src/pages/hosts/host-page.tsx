@@ -2,9 +2,9 @@
 
 import { ScrollText, Server } from 'lucide-preact';
 import { useRoute } from 'preact-iso';
+import { roundSize } from '../../../../src/model/quantities.ts';
 import type { HostReply } from '../../../../src/schema/cluster/cluster.ts';
 import type { HostExplanationReply } from '../../../../src/schema/monitoring/why.ts';
-import type { VmReply } from '../../../../src/schema/vm/vm.ts';
 import { path } from '../../api/client.ts';
 import { cluster } from '../../api/live.ts';
 import { useResource } from '../../api/resource.ts';
@@ -13,7 +13,7 @@ import { Card, Facts } from '../../components/card.tsx';
 import { Page } from '../../components/page.tsx';
 import { EmptyState, Loaded, Loading } from '../../components/states.tsx';
 import { Usage } from '../../components/usage.tsx';
-import { formatBytes, plural } from '../../format.ts';
+import { plural } from '../../format.ts';
 import { memoryByHost } from '../../picture/live-scene.ts';
 import { fewNames } from '../../picture/scene-text.ts';
 import { Devices } from './devices.tsx';
@@ -52,10 +52,8 @@ function Intake({ value }: { value: HostExplanationReply['takesVms'] }) {
 
 function Details({ host }: { host: HostReply }) {
   const { name, capabilities } = host;
-  const why = useResource<HostExplanationReply>(path`/v1/hosts/${name}/why`, {
-    everyMs: whyPollMs,
-  });
-  const vms = (useResource<VmReply[]>('/v1/vms').data ?? []).filter(
+  const why = useResource('GET /v1/hosts/:host/why', { host: name, everyMs: whyPollMs });
+  const vms = (useResource('GET /v1/vms', {}).data ?? []).filter(
     (vm) => vm.host === name && vm.power !== 'off',
   );
   const whatIf = useWhatIf({ hosts: [name] });
@@ -107,7 +105,7 @@ function Details({ host }: { host: HostReply }) {
             <a key={vm.id} class="button" href={path`/vms/${vm.name}`}>
               {vm.name}
               <small class="muted">
-                {vm.power === 'running' ? formatBytes(vm.spec.memoryBytes) : vm.power}
+                {vm.power === 'running' ? roundSize(vm.spec.memoryBytes) : vm.power}
               </small>
             </a>
           ))}

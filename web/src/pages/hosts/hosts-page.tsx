@@ -2,7 +2,6 @@
 
 import { useLocation } from 'preact-iso';
 import type { HostReply } from '../../../../src/schema/cluster/cluster.ts';
-import type { VmReply } from '../../../../src/schema/vm/vm.ts';
 import { path } from '../../api/client.ts';
 import { cluster } from '../../api/live.ts';
 import { useResource } from '../../api/resource.ts';
@@ -21,10 +20,10 @@ const views = { hosts: 'Hosts', devices: 'Devices', 'what-if': 'What if' };
 
 function HostTable({ hosts }: { hosts: readonly HostReply[] }) {
   const memory = memoryByHost(
-    useResource<VmReply[]>('/v1/vms').data ?? [],
+    useResource('GET /v1/vms', {}).data ?? [],
     cluster.value?.hosts ?? [],
   );
-  const loads = useResource<HostReply[]>('/v1/hosts?load=true', { when: () => false }).data;
+  const loads = useResource('GET /v1/hosts', { query: { load: true }, when: () => false }).data;
   const columns: Column<HostReply>[] = [
     {
       header: 'Name',

@@ -7,7 +7,7 @@ import type {
   MaintenanceReply,
   StopVerdictReply,
 } from '../../../../src/schema/cluster/maintenance.ts';
-import { api, path } from '../../api/client.ts';
+import { call } from '../../api/client.ts';
 import { useResource } from '../../api/resource.ts';
 import { Badge } from '../../components/badge.tsx';
 import { Button } from '../../components/button.tsx';
@@ -22,10 +22,8 @@ import { fewNames } from '../../picture/scene-text.ts';
 const progressPollMs = 1000;
 const maxListed = 8;
 
-const urlOf = (host: string) => path`/v1/hosts/${host}/maintenance`;
-
 function useStopVerdict(host: string) {
-  return useResource<StopVerdictReply>(path`/v1/cluster/ok-to-stop?hosts=${host}`);
+  return useResource('GET /v1/cluster/ok-to-stop', { query: { hosts: host } });
 }
 
 function Blockers({ host, verdict: { blockers } }: { host: string; verdict: StopVerdictReply }) {
@@ -54,7 +52,9 @@ function EnterDialog({ host, onClose }: { host: string; onClose: () => void }) {
       submitLabel="Enter maintenance"
       isDestructive={force}
       onClose={onClose}
-      onSubmit={() => api.put(urlOf(host), { on: true, evacuateData, force })}
+      onSubmit={() =>
+        call('PUT /v1/hosts/:host/maintenance', { host, body: { on: true, evacuateData, force } })
+      }
     >
       <Loaded resource={verdict}>
         {(found) => (
@@ -94,7 +94,7 @@ export function MaintenanceButton({ host: { name, maintenance } }: { host: HostR
       body: 'It takes VMs again, and the VMs that left it migrate back.',
       action: 'Leave maintenance',
       isDestructive: false,
-      run: () => api.put(urlOf(name), { on: false }),
+      run: () => call('PUT /v1/hosts/:host/maintenance', { host: name, body: { on: false } }),
     });
   return (
     <>
@@ -182,7 +182,7 @@ function Drain({ status }: { status: MaintenanceReply }) {
 }
 
 export function MaintenanceCard({ host }: { host: string }) {
-  const status = useResource<MaintenanceReply>(urlOf(host), { everyMs: progressPollMs });
+  const status = useResource('GET /v1/hosts/:host/maintenance', { host, everyMs: progressPollMs });
   return (
     <Card title="Maintenance">
       <Loaded resource={status}>{(found) => <Drain status={found} />}</Loaded>

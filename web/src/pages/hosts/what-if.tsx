@@ -3,7 +3,7 @@
 import { useEffect, useState } from 'preact/hooks';
 import type { WhatIfBody, WhatIfReply } from '../../../../src/schema/cluster/capacity.ts';
 import type { ClusterReply } from '../../../../src/schema/cluster/cluster.ts';
-import { type ApiError, api, asApiError, path } from '../../api/client.ts';
+import { type ApiError, asApiError, call, path } from '../../api/client.ts';
 import { cluster } from '../../api/live.ts';
 import { Badge } from '../../components/badge.tsx';
 import { Card } from '../../components/card.tsx';
@@ -30,7 +30,7 @@ export function useWhatIf(request: WhatIfBody) {
   useEffect(() => {
     const stopped = new AbortController();
     const { signal } = stopped;
-    api.post<WhatIfReply>('/v1/cluster/what-if', request, { signal }).then(
+    call('POST /v1/cluster/what-if', { body: request }, { signal }).then(
       (data) => signal.aborted || setState({ key, data }),
       (thrown: unknown) => signal.aborted || setState({ key, error: asApiError(thrown) }),
     );

@@ -2,14 +2,15 @@
 
 import { useEffect, useMemo, useState } from 'preact/hooks';
 import { useLocation } from 'preact-iso';
+import type { PartOf } from '../../../../src/api/routes/call.ts';
+import { roundSize } from '../../../../src/model/quantities.ts';
 import type { ConversionReply } from '../../../../src/schema/vm/conversion.ts';
-import { type ApiError, api, asApiError, path } from '../../api/client.ts';
+import { type ApiError, asApiError, call, path } from '../../api/client.ts';
 import { Button } from '../../components/button.tsx';
 import { Card, Facts } from '../../components/card.tsx';
 import { optionsFrom, SelectField, TextField } from '../../components/fields.tsx';
 import { ErrorState } from '../../components/states.tsx';
 import { toast } from '../../components/toast.tsx';
-import { formatBytes } from '../../format.ts';
 import { usable } from '../../upload/image-field.tsx';
 import { importVm, type Uploaded } from '../../upload/import.ts';
 import { UploadProgress } from '../../upload/upload-progress.tsx';
@@ -29,7 +30,8 @@ import { type NeededFile, planImport } from './import-plan.ts';
 const formatNames = { libvirt: 'libvirt', proxmox: 'Proxmox VE', ovf: 'OVF' };
 const buses = optionsFrom({ '': 'Nearest to the old one', ...busNames });
 
-export const convert = (body: object) => api.post<ConversionReply>('/v1/conversions', body);
+export const convert = (body: PartOf<'POST /v1/conversions', 'body'>) =>
+  call('POST /v1/conversions', { body });
 
 /** Leaving one CD-ROM out can make room for another, so the list of files may grow. */
 function withFiles(known: readonly FileChoice[], files: readonly NeededFile[]) {
@@ -46,7 +48,7 @@ function Converted({ conversion: { format, vm } }: { conversion: ConversionReply
       items={[
         ['From', formatNames[format]],
         ['vCPUs', vm.cpus],
-        ['Memory', formatBytes(vm.memoryBytes)],
+        ['Memory', roundSize(vm.memoryBytes)],
         ['Operating system', systemNames[vm.os ?? 'linux']],
         ['Firmware', `${firmwareText(vm)}${vm.tpm ? ', TPM 2.0' : ''}`],
       ]}

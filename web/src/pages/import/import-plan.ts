@@ -1,8 +1,8 @@
 // From a converted definition and the user's choices to the request that creates the VM.
 
+import { roundSize } from '../../../../src/model/quantities.ts';
 import type { ConversionReply } from '../../../../src/schema/vm/conversion.ts';
 import type { VmRequestBody } from '../../../../src/schema/vm/vm-request.ts';
-import { formatBytes } from '../../format.ts';
 import { openEfivars, openTpmState } from '../../upload/firmware-state.ts';
 import { type Image, openImage, openIso, rawImage } from '../../upload/image.ts';
 
@@ -34,7 +34,7 @@ export async function openNeeded(needed: NeededFile, file: File): Promise<Image>
   if ((needed.inPackage ? image.sizeBytes - stated : stated - image.sizeBytes) < mebibyte)
     return image;
   throw new Error(
-    `${file.name} holds a disk of ${formatBytes(image.sizeBytes)}, and the definition states ${formatBytes(stated)}. Check that it is complete and belongs to this VM.`,
+    `${file.name} holds a disk of ${roundSize(image.sizeBytes)}, and the definition states ${roundSize(stated)}. Check that it is complete and belongs to this VM.`,
   );
 }
 

@@ -1,6 +1,5 @@
 // What the connected hosts have, and how much of it the VMs take.
 
-import type { AdmissionReply } from '../../../../src/schema/cluster/capacity.ts';
 import type { ClusterReply, HostReply } from '../../../../src/schema/cluster/cluster.ts';
 import type { VmReply } from '../../../../src/schema/vm/vm.ts';
 import { useResource } from '../../api/resource.ts';
@@ -16,7 +15,7 @@ const sum = <Item,>(items: readonly Item[], of: (item: Item) => number) =>
   items.reduce((total, item) => total + of(item), 0);
 
 export function Capacity({ status, vms }: { status: ClusterReply; vms: readonly VmReply[] }) {
-  const admission = useResource<AdmissionReply>('/v1/cluster/admission', {
+  const admission = useResource('GET /v1/cluster/admission', {
     everyMs: 60_000,
     when: ({ type }) => /^(admission|host)\./.test(type),
   }).data;

@@ -2,9 +2,6 @@
 
 import { useMemo } from 'preact/hooks';
 import type { ClusterReply } from '../../../../src/schema/cluster/cluster.ts';
-import type { HistoryPageReply } from '../../../../src/schema/monitoring/history.ts';
-import type { ClusterNetworksReply } from '../../../../src/schema/monitoring/why.ts';
-import type { VmReply } from '../../../../src/schema/vm/vm.ts';
 import { cluster } from '../../api/live.ts';
 import { useResource } from '../../api/resource.ts';
 import { Card } from '../../components/card.tsx';
@@ -19,15 +16,17 @@ import './overview.css';
 
 /** A split of the storage network alone causes no event. */
 const networksPollMs = 3000;
-const recentUrl = '/v1/history?limit=6&type=host,cluster,master,ha,vm,failover,storage';
 
 function Overview({ status }: { status: ClusterReply }) {
-  const networks = useResource<ClusterNetworksReply>('/v1/cluster/networks', {
+  const networks = useResource('GET /v1/cluster/networks', {
     everyMs: networksPollMs,
     when: ({ type }) => /^(host|master|storage)\./.test(type),
   });
-  const vms = useResource<VmReply[]>('/v1/vms').data;
-  const recent = useResource<HistoryPageReply>(recentUrl, { everyMs: 60_000 });
+  const vms = useResource('GET /v1/vms', {}).data;
+  const recent = useResource('GET /v1/history', {
+    query: { limit: 6, type: 'host,cluster,master,ha,vm,failover,storage' },
+    everyMs: 60_000,
+  });
   const scene = useMemo(
     () => networks.data && liveScene(status, networks.data, vms ?? []),
     [status, networks.data, vms],

@@ -1,7 +1,6 @@
 // The cluster's timing profile, and the switch between the two.
 
-import type { HaChangeReply } from '../../../../src/schema/cluster/ha.ts';
-import { api } from '../../api/client.ts';
+import { call } from '../../api/client.ts';
 import { Button } from '../../components/button.tsx';
 import { confirm } from '../../components/dialog.tsx';
 import { toast } from '../../components/toast.tsx';
@@ -19,7 +18,7 @@ function askToSwitch(profile: keyof typeof effects): void {
     action: 'Switch',
     isDestructive: false,
     async run() {
-      const { pendingOn } = await api.put<HaChangeReply>('/v1/ha/timing', { profile });
+      const { pendingOn } = await call('PUT /v1/ha/timing', { body: { profile } });
       const text = `The timing profile is ${profile}`;
       if (pendingOn.length === 0) toast(text);
       else toast(text, 'warning', `Not yet saved on ${pendingOn.join(', ')}.`);

@@ -2,11 +2,12 @@
 
 import { Box, Copy, HardDrive, Layers, type LucideIcon, Scale, Vote } from 'lucide-preact';
 import type { ComponentChildren } from 'preact';
+import { roundSize } from '../../../../src/model/quantities.ts';
 import type { ObjectReply } from '../../../../src/schema/storage/storage.ts';
 import { path } from '../../api/client.ts';
 import { Badge, type Tone } from '../../components/badge.tsx';
 import { Progress } from '../../components/progress.tsx';
-import { formatBytes, formatDuration, plural } from '../../format.ts';
+import { formatDuration, plural } from '../../format.ts';
 
 type Component = ObjectReply['components'][number];
 type State = Component['state'] | ObjectReply['votes'][number]['state'];
@@ -84,12 +85,12 @@ export function Resync({
   const rest =
     secondsLeft === null
       ? ''
-      : `, ${formatBytes(bytesPerSecond)}/s, about ${formatDuration(1000 * Math.max(1, secondsLeft))}`;
+      : `, ${roundSize(bytesPerSecond)}/s, about ${formatDuration(1000 * Math.max(1, secondsLeft))}`;
   return (
     <Progress
       label={`Resync of ${name}`}
       fraction={bytesDone / (bytesDone + bytesLeft)}
-      text={`Resync: ${formatBytes(bytesLeft)} left${rest}`}
+      text={`Resync: ${roundSize(bytesLeft)} left${rest}`}
     />
   );
 }

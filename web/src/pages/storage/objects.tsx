@@ -3,6 +3,7 @@
 import { Box, ChevronRight } from 'lucide-preact';
 import { useMemo, useState } from 'preact/hooks';
 import { useLocation } from 'preact-iso';
+import { roundSize } from '../../../../src/model/quantities.ts';
 import type { ObjectReply } from '../../../../src/schema/storage/storage.ts';
 import { path } from '../../api/client.ts';
 import { useResource } from '../../api/resource.ts';
@@ -11,7 +12,7 @@ import { Button } from '../../components/button.tsx';
 import { Card, Facts } from '../../components/card.tsx';
 import { CheckField } from '../../components/fields.tsx';
 import { EmptyState, Loaded, Sentence } from '../../components/states.tsx';
-import { formatBytes, plural } from '../../format.ts';
+import { plural } from '../../format.ts';
 import { ObjectTree, Resync } from './object-tree.tsx';
 import './storage.css';
 
@@ -75,7 +76,7 @@ function ObjectRow({ object, startsOpen }: { object: ObjectReply; startsOpen: bo
       <button type="button" aria-expanded={isOpen} onClick={() => setOpen(!isOpen)}>
         <ChevronRight size={16} aria-hidden="true" />
         <strong>{nameOf(object)}</strong>
-        <span class="muted">{object.kind === 'disk' && formatBytes(object.sizeBytes)}</span>
+        <span class="muted">{object.kind === 'disk' && roundSize(object.sizeBytes)}</span>
         <span class="muted">{[...new Set(hosts)].join(', ')}</span>
         <Badge tone={tone}>{state}</Badge>
       </button>
@@ -96,7 +97,8 @@ export function Objects() {
   const [search, setSearch] = useState(useLocation().query['search'] ?? '');
   const [isProblemsOnly, setProblemsOnly] = useState(false);
   const [count, setCount] = useState(pageObjects);
-  const objects = useResource<ObjectReply[]>(`/v1/objects?problems=${isProblemsOnly}`, {
+  const objects = useResource('GET /v1/objects', {
+    query: { problems: isProblemsOnly },
     everyMs: pollMs,
   });
   const found = useMemo(() => {

@@ -1,12 +1,9 @@
 // The places where disks can be: the built-in store and Ceph pools.
 
 import { useState } from 'preact/hooks';
-import type {
-  StorageReply,
-  StorageSavedReply,
-  StorageWriteReply,
-} from '../../../../src/schema/storage/ceph.ts';
-import { api, path } from '../../api/client.ts';
+import { roundSize } from '../../../../src/model/quantities.ts';
+import type { StorageReply } from '../../../../src/schema/storage/ceph.ts';
+import { call } from '../../api/client.ts';
 import { useResource } from '../../api/resource.ts';
 import { Badge } from '../../components/badge.tsx';
 import { Button } from '../../components/button.tsx';
@@ -17,7 +14,7 @@ import { toastSaved } from '../../components/saved.ts';
 import { Loaded, Sentence } from '../../components/states.tsx';
 import { toast } from '../../components/toast.tsx';
 import { Usage } from '../../components/usage.tsx';
-import { formatBytes, plural } from '../../format.ts';
+import { plural } from '../../format.ts';
 import { fewNames } from '../../picture/scene-text.ts';
 
 const states = {
@@ -40,10 +37,7 @@ export function AddStorageDialog({ onClose }: { onClose: () => void }) {
     onChange: (value: (typeof body)[Key]) => setBody((last) => ({ ...last, [key]: value })),
   });
   async function add(): Promise<void> {
-    const saved = await api.post<StorageSavedReply>('/v1/storages', {
-      ...body,
-      key: body.key.trim(),
-    });
+    const saved = await call('POST /v1/storages', { body: { ...body, key: body.key.trim() } });
     toastSaved(`Added storage ${saved.name}`, saved);
     if (saved.ignoredOptions.length > 0)
       toast(`Ignored in ceph.conf: ${saved.ignoredOptions.join(', ')}`, 'info');
@@ -90,7 +84,7 @@ function Actions({ storage: { name, type, isDefault, disks } }: { storage: Stora
   const makeDefault = async () =>
     toastSaved(
       `New disks are created on ${name}`,
-      await api.post<StorageWriteReply>(path`/v1/storages/${name}/default`, {}),
+      await call('POST /v1/storages/:storage/default', { storage: name }),
     );
   const remove = () =>
     confirm({
@@ -100,7 +94,7 @@ function Actions({ storage: { name, type, isDefault, disks } }: { storage: Stora
       run: async () =>
         toastSaved(
           `Removed storage ${name}`,
-          await api.delete<StorageWriteReply>(path`/v1/storages/${name}`),
+          await call('DELETE /v1/storages/:storage', { storage: name }),
         ),
     });
   return (
@@ -149,7 +143,7 @@ function StorageCard({ storage }: { storage: StorageReply }) {
                 totalBytes={storedBytes + availableBytes}
               />,
             ],
-          ['Disks', `${storage.disks}, with ${formatBytes(storage.provisionedBytes)} provisioned`],
+          ['Disks', `${storage.disks}, with ${roundSize(storage.provisionedBytes)} provisioned`],
           vms.length > 0 && ['VMs', fewNames(vms)],
           [
             'Hosts',
@@ -173,7 +167,7 @@ function StorageCard({ storage }: { storage: StorageReply }) {
 
 export function Storages() {
   return (
-    <Loaded resource={useResource<StorageReply[]>('/v1/storages')}>
+    <Loaded resource={useResource('GET /v1/storages', {})}>
       {(storages) => (
         <div class="grid" style={{ '--column': '420px' }}>
           {storages.map((storage) => (

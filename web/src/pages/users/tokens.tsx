@@ -5,10 +5,9 @@ import { useState } from 'preact/hooks';
 import type {
   ApiTokenReply,
   IssuedTokenReply,
-  RevokedTokenReply,
   UserReply,
 } from '../../../../src/schema/access/access.ts';
-import { api, path } from '../../api/client.ts';
+import { call } from '../../api/client.ts';
 import { useResource } from '../../api/resource.ts';
 import { type Role, session } from '../../api/session.ts';
 import { Badge } from '../../components/badge.tsx';
@@ -41,11 +40,8 @@ function CreateDialog(props: {
   const [days, setDays] = useState('30');
   const create = async () =>
     props.onCreated(
-      await api.post<IssuedTokenReply>('/v1/tokens', {
-        name,
-        user,
-        role,
-        lifetimeMs: Number(days) * dayMs,
+      await call('POST /v1/tokens', {
+        body: { name, user, role, lifetimeMs: Number(days) * dayMs },
       }),
     );
   const choose = (id: string) => {
@@ -116,8 +112,7 @@ function askToRevoke({ id, name, user }: ApiTokenReply): void {
         ? 'This is your present login, so you will be logged out.'
         : 'Whatever uses it loses access. This cannot be undone.',
     action: 'Revoke',
-    run: async () =>
-      toastSaved(`Revoked ${name}`, await api.delete<RevokedTokenReply>(path`/v1/tokens/${id}`)),
+    run: async () => toastSaved(`Revoked ${name}`, await call('DELETE /v1/tokens/:id', { id })),
   });
 }
 
@@ -155,9 +150,7 @@ const columns: readonly Column<ApiTokenReply>[] = [
 
 /** `users` is empty unless the caller is an admin. */
 export function Tokens({ users }: { users: readonly UserReply[] }) {
-  const tokens = useResource<ApiTokenReply[]>('/v1/tokens', {
-    when: ({ type }) => type.startsWith('audit.'),
-  });
+  const tokens = useResource('GET /v1/tokens', { when: ({ type }) => type.startsWith('audit.') });
   const [isCreating, setCreating] = useState(false);
   const [issued, setIssued] = useState<IssuedTokenReply | null>(null);
   return (

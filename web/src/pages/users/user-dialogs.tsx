@@ -2,8 +2,8 @@
 
 import { useState } from 'preact/hooks';
 import { accessLimits } from '../../../../src/model/settings/access.ts';
-import type { UserChangeReply, UserReply } from '../../../../src/schema/access/access.ts';
-import { api, path } from '../../api/client.ts';
+import type { UserReply } from '../../../../src/schema/access/access.ts';
+import { call } from '../../api/client.ts';
 import type { Role } from '../../api/session.ts';
 import { Dialog } from '../../components/dialog.tsx';
 import { SelectField, TextField } from '../../components/fields.tsx';
@@ -63,7 +63,7 @@ export function CreateUserDialog({ onClose }: { onClose: () => void }) {
   const create = async () =>
     toastSaved(
       `Created user ${name}`,
-      await api.post<UserChangeReply>('/v1/users', { name, role, password: checked() }),
+      await call('POST /v1/users', { body: { name, role, password: checked() } }),
     );
   return (
     <Dialog title="Create a user" submitLabel="Create" onClose={onClose} onSubmit={create}>
@@ -79,7 +79,7 @@ export function RoleDialog({ user, onClose }: { user: UserReply; onClose: () => 
   const save = async () =>
     toastSaved(
       `${user.name} has the role ${role}`,
-      await api.put<UserChangeReply>(path`/v1/users/${user.id}/role`, { role }),
+      await call('PUT /v1/users/:user/role', { user: user.id, body: { role } }),
     );
   return (
     <Dialog title={`Change the role of ${user.name}`} onClose={onClose} onSubmit={save}>
@@ -95,8 +95,8 @@ export function PasswordDialog({ user, onClose }: { user?: UserReply; onClose: (
   async function save(): Promise<void> {
     const password = checked();
     const saved = await (user === undefined
-      ? api.put<UserChangeReply>('/v1/session/password', { currentPassword, password })
-      : api.put<UserChangeReply>(path`/v1/users/${user.id}/password`, { password }));
+      ? call('PUT /v1/session/password', { body: { currentPassword, password } })
+      : call('PUT /v1/users/:user/password', { user: user.id, body: { password } }));
     toastSaved('The password is changed', saved);
   }
   return (

@@ -3,8 +3,8 @@
 import { KeyRound, Plus, Shield, Trash2 } from 'lucide-preact';
 import type { ComponentChildren } from 'preact';
 import { useState } from 'preact/hooks';
-import type { UserChangeReply, UserReply } from '../../../../src/schema/access/access.ts';
-import { api, path } from '../../api/client.ts';
+import type { UserReply } from '../../../../src/schema/access/access.ts';
+import { call } from '../../api/client.ts';
 import { useResource } from '../../api/resource.ts';
 import { session } from '../../api/session.ts';
 import { Badge } from '../../components/badge.tsx';
@@ -26,13 +26,14 @@ function askToRemove({ id, name }: UserReply): void {
     body: `The user's logins and API tokens end too. This cannot be undone.${own}`,
     action: 'Remove',
     run: async () =>
-      toastSaved(`Removed user ${name}`, await api.delete<UserChangeReply>(path`/v1/users/${id}`)),
+      toastSaved(`Removed user ${name}`, await call('DELETE /v1/users/:user', { user: id })),
   });
 }
 
 export function UsersPage() {
   const isAdmin = session.value?.role === 'admin';
-  const users = useResource<UserReply[]>(isAdmin ? '/v1/users' : null, {
+  const users = useResource('GET /v1/users', {
+    isEnabled: isAdmin,
     when: ({ type }) => type === 'audit.change',
   });
   const [dialog, open] = useState<ComponentChildren>(null);

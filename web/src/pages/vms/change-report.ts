@@ -26,6 +26,9 @@ export function reportChange(text: string, vm: VmReply): void {
 }
 
 /** Returns at once. The result or the error is shown when the task ends, on whichever page is open then. */
-export function reportTask<Result>(task: TaskReply, textOf: (result: Result) => string): void {
-  resultOf<Result>(task).then((result) => toast(textOf(result)), toastError);
+export function reportTask<Result>(
+  task: TaskReply<Result>,
+  textOf: (result: Result) => string,
+): void {
+  resultOf(task).then((result) => toast(textOf(result)), toastError);
 }

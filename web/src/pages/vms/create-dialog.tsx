@@ -2,12 +2,12 @@
 
 import { useEffect, useMemo, useState } from 'preact/hooks';
 import { useLocation } from 'preact-iso';
+import { roundSize } from '../../../../src/model/quantities.ts';
 import type { VmRequestBody } from '../../../../src/schema/vm/vm-request.ts';
-import { api, path } from '../../api/client.ts';
+import { call, path } from '../../api/client.ts';
 import { Dialog } from '../../components/dialog.tsx';
 import { CheckField, optionsFrom, SelectField, TextField } from '../../components/fields.tsx';
 import { toast, toastError } from '../../components/toast.tsx';
-import { formatBytes } from '../../format.ts';
 import { type Image, openImage, openIso } from '../../upload/image.ts';
 import { type ChosenImage, ImageField, usable } from '../../upload/image-field.tsx';
 import { importVm, type Uploaded } from '../../upload/import.ts';
@@ -28,9 +28,9 @@ import {
   CardFields,
   CloudInitFields,
   RuleFields,
-  requestOf,
   type Settings,
   SettingsFields,
+  settingsRequest,
 } from './settings-fields.tsx';
 import { defaultPlacement, PlacementFields } from './storage-fields.tsx';
 
@@ -79,7 +79,7 @@ export function CreateDialog({ onClose }: { onClose: () => void }) {
   async function create(): Promise<void> {
     const wantedBytes = sizeGiB === '' ? leastBytes : Number(sizeGiB) * 2 ** 30;
     if (wantedBytes < leastBytes)
-      throw new Error(`The image needs a disk of at least ${formatBytes(leastBytes)}.`);
+      throw new Error(`The image needs a disk of at least ${roundSize(leastBytes)}.`);
     const sized = (bytes: number) => ({
       sizeBytes: diskBytes(bytes),
       ...(bus === 'virtio' ? {} : { bus }),
@@ -95,7 +95,7 @@ export function CreateDialog({ onClose }: { onClose: () => void }) {
     if (image !== null) images.set(image.format === 'iso' ? 'cdrom' : 'disk0', image);
     if (drivers !== null) images.set('cdrom2', drivers);
     const body: VmRequestBody = {
-      ...requestOf(settings),
+      ...settingsRequest(settings),
       ...machineRequest(machine),
       boot,
       disks,
@@ -107,7 +107,7 @@ export function CreateDialog({ onClose }: { onClose: () => void }) {
       ...(drivers === null ? {} : { cdrom2: { sizeBytes: drivers.sizeBytes } }),
     };
     try {
-      if (images.size === 0) await api.post('/v1/vms', body);
+      if (images.size === 0) await call('POST /v1/vms', { body });
       else await importVm(body, images, setUploaded, closed.signal);
     } catch (error) {
       if (images.size > 0 && closed.signal.aborted)
@@ -117,7 +117,7 @@ export function CreateDialog({ onClose }: { onClose: () => void }) {
       setUploaded(null);
     }
     toast(`Created VM ${body.name}`);
-    if (shouldStart) api.post(path`/v1/vms/${body.name}/start`).catch(toastError);
+    if (shouldStart) call('POST /v1/vms/:vm/start', { vm: body.name }).catch(toastError);
     if (!closed.signal.aborted) route(path`/vms/${body.name}`);
   }
 

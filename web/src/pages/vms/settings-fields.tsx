@@ -16,7 +16,7 @@ export interface Settings {
   readonly protected: boolean;
 }
 
-export function requestOf({ cpus, memoryMiB, ...rest }: Settings) {
+export function settingsRequest({ cpus, memoryMiB, ...rest }: Settings) {
   return { ...rest, cpus: Number(cpus), memoryBytes: Math.round(Number(memoryMiB) * mebibyte) };
 }
 

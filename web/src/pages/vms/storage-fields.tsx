@@ -1,6 +1,5 @@
 // The choice of where new disks are created.
 
-import type { StorageReply } from '../../../../src/schema/storage/ceph.ts';
 import { useResource } from '../../api/resource.ts';
 import { SelectField } from '../../components/fields.tsx';
 
@@ -14,7 +13,7 @@ export const defaultPlacement: Placement = { storage: '', policy: '' };
 
 const once = { everyMs: Infinity, when: () => false };
 
-export const useStorages = () => useResource<StorageReply[]>('/v1/storages', once).data ?? [];
+export const useStorages = () => useResource('GET /v1/storages', once).data ?? [];
 
 const optionsOf = (items: readonly { name: string }[], defaultLabel = 'Default') => [
   { value: '', label: defaultLabel },
@@ -29,7 +28,7 @@ interface Props<Value> {
 }
 
 export function PolicyField({ defaultLabel, ...props }: Props<string>) {
-  const policies = useResource<{ name: string }[]>('/v1/policies', once).data ?? [];
+  const policies = useResource('GET /v1/policies', once).data ?? [];
   return (
     <SelectField label="Storage policy" options={optionsOf(policies, defaultLabel)} {...props} />
   );

@@ -14,9 +14,8 @@ import {
 } from 'lucide-preact';
 import { useState } from 'preact/hooks';
 import { useLocation } from 'preact-iso';
-import type { TaskReply } from '../../../../src/schema/tasks.ts';
 import type { VmReply } from '../../../../src/schema/vm/vm.ts';
-import { api, path } from '../../api/client.ts';
+import { call } from '../../api/client.ts';
 import { resultOf } from '../../api/task.ts';
 import { Button } from '../../components/button.tsx';
 import { confirm } from '../../components/dialog.tsx';
@@ -31,32 +30,30 @@ const interruptions = [
     action: 'Shut down',
     done: 'Shut down',
     icon: Power,
-    verb: 'stop',
-    request: {},
+    run: (vm: string) => call('POST /v1/vms/:vm/stop', { vm }),
     body: 'The guest is asked to shut down. HA does not restart it.',
   },
   {
     action: 'Reboot',
     done: 'Rebooted',
     icon: RotateCw,
-    verb: 'reboot',
-    request: {},
+    run: (vm: string) => call('POST /v1/vms/:vm/reboot', { vm }),
+    needsGuest: true,
     body: 'The guest shuts down, and starts again with its pending changes.',
   },
   {
     action: 'Reset',
     done: 'Reset',
     icon: Zap,
-    verb: 'reset',
-    request: {},
+    run: (vm: string) => call('POST /v1/vms/:vm/reset', { vm }),
+    needsGuest: true,
     body: `The guest restarts at once. ${unsaved}`,
   },
   {
     action: 'Power off',
     done: 'Powered off',
     icon: Unplug,
-    verb: 'stop',
-    request: { force: true },
+    run: (vm: string) => call('POST /v1/vms/:vm/stop', { vm, body: { force: true } }),
     body: `The guest is killed at once. ${unsaved}`,
   },
 ];
@@ -68,19 +65,13 @@ function askToSuspend({ id, name }: VmReply): void {
     action: 'Suspend',
     isDestructive: false,
     run: async () =>
-      reportTask(
-        await api.post<TaskReply>(path`/v1/vms/${id}/suspend`, {}),
-        () => `Suspended ${name}`,
-      ),
+      reportTask(await call('POST /v1/vms/:vm/suspend', { vm: id }), () => `Suspended ${name}`),
   });
 }
 
 function SuspendedActions({ vm: { id, name } }: { vm: VmReply }) {
-  const url = path`/v1/vms/${id}`;
   const resume = async () => {
-    const { host } = await resultOf<{ host: string }>(
-      await api.post<TaskReply>(`${url}/resume`, {}),
-    );
+    const { host } = await resultOf(await call('POST /v1/vms/:vm/resume', { vm: id }));
     toast(`Resumed ${name} on ${host}`);
   };
   const discard = () =>
@@ -89,7 +80,7 @@ function SuspendedActions({ vm: { id, name } }: { vm: VmReply }) {
       body: `The next start boots the guest, as after a power cut. ${unsaved}`,
       action: 'Discard memory',
       async run() {
-        await api.post(`${url}/stop`, { force: true });
+        await call('POST /v1/vms/:vm/stop', { vm: id, body: { force: true } });
         toast(`Discarded the saved memory of ${name}`);
       },
     });
@@ -108,14 +99,13 @@ function SuspendedActions({ vm: { id, name } }: { vm: VmReply }) {
 export function VmActions({ vm }: { vm: VmReply }) {
   const { route } = useLocation();
   const [dialog, setDialog] = useState<'edit' | 'migrate' | 'clone' | null>(null);
-  const url = path`/v1/vms/${vm.id}`;
   const isOff = vm.power === 'off';
   const isTemplate = vm.spec.template === true;
   const isDown = isOff && vm.protection.status !== 'protected';
   const notRunning = vm.power === 'running' ? null : `${vm.name} is not running.`;
 
   const start = async () => {
-    const { warning, host } = await api.post<VmReply>(`${url}/start`);
+    const { warning, host } = await call('POST /v1/vms/:vm/start', { vm: vm.id });
     toast(`Started ${vm.name} on ${host}`, warning === undefined ? 'good' : 'warning', warning);
   };
   const remove = () =>
@@ -125,7 +115,7 @@ export function VmActions({ vm }: { vm: VmReply }) {
       action: 'Remove',
       typeToConfirm: vm.name,
       async run() {
-        await api.delete(url);
+        await call('DELETE /v1/vms/:vm', { vm: vm.id });
         toast(`Removed VM ${vm.name}`);
         route('/vms');
       },
@@ -140,22 +130,19 @@ export function VmActions({ vm }: { vm: VmReply }) {
         </Button>
       )}
       {!isDown &&
-        interruptions.map(({ action, icon, verb, request, body, done }) => (
+        interruptions.map(({ action, icon, run, needsGuest, body, done }) => (
           <Button
             key={action}
             icon={icon}
             needs="operator"
-            disabledReason={verb === 'stop' ? null : notRunning}
+            disabledReason={needsGuest ? notRunning : null}
             onClick={() =>
               // A guest may take minutes to shut down, so the dialog does not wait.
               confirm({
                 title: `${action} ${vm.name}?`,
                 body,
                 action,
-                run: () =>
-                  void api
-                    .post(`${url}/${verb}`, request)
-                    .then(() => toast(`${done} ${vm.name}`), toastError),
+                run: () => void run(vm.id).then(() => toast(`${done} ${vm.name}`), toastError),
               })
             }
           >

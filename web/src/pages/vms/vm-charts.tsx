@@ -3,13 +3,13 @@
 import 'uplot/dist/uPlot.min.css';
 import { useEffect, useRef } from 'preact/hooks';
 import UPlot from 'uplot';
+import { roundSize } from '../../../../src/model/quantities.ts';
 import type { VmStatsReply } from '../../../../src/schema/monitoring/stats.ts';
-import { path } from '../../api/client.ts';
 import { useResource } from '../../api/resource.ts';
 import { isDark } from '../../app/theme.ts';
 import { Card } from '../../components/card.tsx';
 import { Loaded } from '../../components/states.tsx';
-import { formatBytes, formatTime } from '../../format.ts';
+import { formatTime } from '../../format.ts';
 
 type Sample = VmStatsReply['samples'][number];
 
@@ -25,7 +25,7 @@ interface Kind {
 
 const height = 150;
 const rate = {
-  format: (value: number) => `${formatBytes(value)}/s`,
+  format: (value: number) => `${roundSize(Math.round(value))}/s`,
   leastMax: 4096,
   steps: Array.from({ length: 40 }, (_, power) => 2 ** power),
 };
@@ -63,7 +63,7 @@ const memory: Kind = {
     ['Used', 'memoryUsedBytes'],
     ['Total', 'memoryTotalBytes'],
   ],
-  format: formatBytes,
+  format: roundSize,
 };
 
 function optionsOf({ series, format, leastMax, steps }: Kind, width: number): UPlot.Options {
@@ -145,10 +145,7 @@ function Chart({ kind, samples }: { kind: Kind; samples: readonly Sample[] }) {
 }
 
 export function VmCharts({ vm }: { vm: string }) {
-  const stats = useResource<VmStatsReply>(path`/v1/vms/${vm}/stats`, {
-    everyMs: 5000,
-    when: () => false,
-  });
+  const stats = useResource('GET /v1/vms/:vm/stats', { vm, everyMs: 5000, when: () => false });
   return (
     <Loaded resource={stats}>
       {({ samples }) => (

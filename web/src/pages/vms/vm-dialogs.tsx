@@ -2,8 +2,9 @@
 
 import { useEffect, useState } from 'preact/hooks';
 import { useLocation } from 'preact-iso';
+import { requestOf } from '../../../../src/api/routes/call.ts';
 import type { VmReply } from '../../../../src/schema/vm/vm.ts';
-import { ApiError, api, path, send } from '../../api/client.ts';
+import { ApiError, call, path, send } from '../../api/client.ts';
 import { cluster } from '../../api/live.ts';
 import { Dialog } from '../../components/dialog.tsx';
 import { CheckField, SelectField } from '../../components/fields.tsx';
@@ -22,9 +23,9 @@ import {
   CardFields,
   mebibyte,
   RuleFields,
-  requestOf,
   type Settings,
   SettingsFields,
+  settingsRequest,
 } from './settings-fields.tsx';
 
 interface Props {
@@ -39,7 +40,6 @@ export function EditDialog({
   showsMachine = false,
 }: Props & { showsMachine?: boolean }) {
   const { route } = useLocation();
-  const url = path`/v1/vms/${vm.id}`;
   const [base, setBase] = useState<{ spec: VmReply['spec']; etag: string | null } | null>(null);
   const [settings, setSettings] = useState<Settings | null>(null);
   const [cards, setCards] = useState<readonly Card[]>([]);
@@ -50,7 +50,7 @@ export function EditDialog({
   const needsReset = base !== null && replacesVariables(base.spec, machine);
 
   async function load(): Promise<void> {
-    const response = await send('GET', url);
+    const response = await send(requestOf('GET /v1/vms/:vm', { vm: vm.id }));
     const { spec } = (await response.json()) as VmReply;
     const { name, priority, cpus, memoryBytes } = spec;
     setBase({ spec, etag: response.headers.get('etag') });
@@ -71,11 +71,11 @@ export function EditDialog({
       toastError(error);
       onClose();
     });
-  }, [url]);
+  }, [vm.id]);
 
   async function save(): Promise<void> {
     if (base === null || settings === null) return;
-    const changes = Object.entries(requestOf(settings)).filter(
+    const changes = Object.entries(settingsRequest(settings)).filter(
       ([key, value]) => base.spec[key as keyof VmReply['spec']] !== value,
     );
     const body = {
@@ -88,13 +88,13 @@ export function EditDialog({
     };
     if (Object.keys(body).length === 0) return;
     const headers = base.etag === null ? {} : { 'if-match': base.etag };
-    const changed = await api
-      .patch<VmReply>(url, body, { headers })
-      .catch(async (error: unknown) => {
+    const changed = await call('PATCH /v1/vms/:vm', { vm: vm.id, body }, { headers }).catch(
+      async (error: unknown) => {
         if (!(error instanceof ApiError) || error.status !== 412) throw error;
         await load();
         throw new Error('Someone else has changed this VM. The form now shows its new settings.');
-      });
+      },
+    );
     const { name } = changed;
     reportChange(`Changed VM ${name}`, changed);
     if (name !== vm.name) route(path`/vms/${name}`, true);
@@ -161,7 +161,10 @@ export function MigrateDialog({ vm, onClose }: Props) {
       return { value: name, label: disabled ? `${name} (not available)` : name, disabled };
     });
   const migrate = () =>
-    api.post(path`/v1/vms/${vm.id}/migrate`, { moveReplicas, ...(to === '' ? {} : { to }) });
+    call('POST /v1/vms/:vm/migrate', {
+      vm: vm.id,
+      body: { moveReplicas, ...(to === '' ? {} : { to }) },
+    });
   return (
     <Dialog title={`Migrate ${vm.name}`} submitLabel="Migrate" onSubmit={migrate} onClose={onClose}>
       <p>The guest keeps running while its memory is copied from {vm.host}.</p>

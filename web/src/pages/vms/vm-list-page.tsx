@@ -4,6 +4,7 @@ import './vms.css';
 import { Import, Monitor, Plus, SearchX } from 'lucide-preact';
 import { useMemo, useState } from 'preact/hooks';
 import { ErrorBoundary, lazy, useLocation } from 'preact-iso';
+import { roundSize } from '../../../../src/model/quantities.ts';
 import type { VmReply } from '../../../../src/schema/vm/vm.ts';
 import { path } from '../../api/client.ts';
 import { useResource } from '../../api/resource.ts';
@@ -13,7 +14,7 @@ import { Page } from '../../components/page.tsx';
 import { EmptyState, Loaded } from '../../components/states.tsx';
 import type { Column } from '../../components/table.tsx';
 import { WindowedTable } from '../../components/windowed-table.tsx';
-import { formatBytes, plural } from '../../format.ts';
+import { plural } from '../../format.ts';
 import { badge, protectionOf, stateOf, storageOf, Tags } from './vm-state.tsx';
 
 const CreateDialog = lazy(async () => (await import('./create-dialog.tsx')).CreateDialog);
@@ -60,7 +61,7 @@ const columns: readonly Column<VmReply>[] = [
   },
   {
     header: 'Memory',
-    cell: (vm) => formatBytes(vm.spec.memoryBytes),
+    cell: (vm) => roundSize(vm.spec.memoryBytes),
     sortBy: (vm) => vm.spec.memoryBytes,
     align: 'end',
     secondary: true,
@@ -83,7 +84,7 @@ function search(vms: readonly VmReply[], query: string): readonly VmReply[] {
 }
 
 export function VmListPage() {
-  const vms = useResource<VmReply[]>('/v1/vms', { when: (event) => event.audit === undefined });
+  const vms = useResource('GET /v1/vms', { when: (event) => event.audit === undefined });
   const { route } = useLocation();
   const [query, setQuery] = useState('');
   const [isCreating, setCreating] = useState(false);

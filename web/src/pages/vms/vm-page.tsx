@@ -53,7 +53,7 @@ function Tab({ vm, tab }: { vm: VmDetailReply; tab: string }) {
 
 export function VmPage() {
   const { vm: name = '', tab = '' } = useRoute().params;
-  const resource = useResource<VmDetailReply>(path`/v1/vms/${name}`, { everyMs: 3000 });
+  const resource = useResource('GET /v1/vms/:vm', { vm: name, everyMs: 3000 });
   const vm = resource.data;
   return (
     <Page

@@ -1,16 +1,17 @@
 // A VM's summary: why it is in its state, its charts, and its definition.
 
 import { lazy } from 'preact-iso';
+import { roundSize } from '../../../../src/model/quantities.ts';
 import type { VmExplanationReply } from '../../../../src/schema/monitoring/why.ts';
 import type { MigrationReply } from '../../../../src/schema/vm/migration.ts';
 import type { VmReply } from '../../../../src/schema/vm/vm.ts';
-import { api, path } from '../../api/client.ts';
+import { call, path } from '../../api/client.ts';
 import { useResource } from '../../api/resource.ts';
 import { Button } from '../../components/button.tsx';
 import { Card, Facts } from '../../components/card.tsx';
 import { Progress } from '../../components/progress.tsx';
 import { Loaded, Notice, Sentence } from '../../components/states.tsx';
-import { formatBytes, formatTime, plural } from '../../format.ts';
+import { formatTime, plural } from '../../format.ts';
 import { pendingText } from './change-report.ts';
 import { rulesOf } from './form-values.ts';
 import { isDrive } from './hardware/disk-values.ts';
@@ -79,7 +80,7 @@ function Migration({
 }: {
   migration: MigrationReply;
 }) {
-  const cancel = () => api.post(path`/v1/vms/${vm}/migrate/cancel`);
+  const cancel = () => call('POST /v1/vms/:vm/migrate/cancel', { vm });
   return (
     <Card
       title={`Migrating from ${from} to ${to}`}
@@ -94,7 +95,7 @@ function Migration({
         fraction={progress && 1 - progress.remainingBytes / progress.totalBytes}
         text={
           progress
-            ? `${formatBytes(progress.remainingBytes)} left, at ${formatBytes(progress.bytesPerSecond)}/s`
+            ? `${roundSize(progress.remainingBytes)} left, at ${roundSize(progress.bytesPerSecond)}/s`
             : waitReason
               ? `waiting: ${waitReason}`
               : phase
@@ -106,14 +107,14 @@ function Migration({
 
 function diskText(disk: VmReply['spec']['disks'][number]): string {
   if ('path' in disk) return `${disk.path} (${disk.format})`;
-  const size = formatBytes(disk.sizeBytes);
+  const size = roundSize(disk.sizeBytes);
   if ('scratch' in disk && disk.scratch) return `${size}, scratch`;
   if ('storage' in disk) return `${size} on ${disk.storage}`;
   return `${size}, tolerates ${plural(disk.policy.failuresToTolerate, 'host failure')}`;
 }
 
 export function VmSummary({ vm }: { vm: VmReply }) {
-  const why = useResource<VmExplanationReply>(path`/v1/vms/${vm.id}/why`, { everyMs: 5000 });
+  const why = useResource('GET /v1/vms/:vm/why', { vm: vm.id, everyMs: 5000 });
   const { spec, host, protection } = vm;
   const rules = rulesOf(spec);
   return (
@@ -163,7 +164,7 @@ export function VmSummary({ vm }: { vm: VmReply }) {
           <Facts
             items={[
               ['vCPUs', spec.cpus],
-              ['Memory', formatBytes(spec.memoryBytes)],
+              ['Memory', roundSize(spec.memoryBytes)],
               ['Boot', spec.boot],
               ['Firmware', `${firmwareText(spec)}${spec.tpm ? ', TPM 2.0' : ''}`],
               ...spec.disks.filter(isDrive).map((disk) => [disk.name, diskText(disk)] as const),

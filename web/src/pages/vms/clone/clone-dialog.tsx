@@ -1,10 +1,9 @@
 // The dialog that clones a VM, a template or a snapshot. It closes once the task has begun.
 
 import { useState } from 'preact/hooks';
-import type { TaskReply } from '../../../../../src/schema/tasks.ts';
 import type { CloneResult } from '../../../../../src/schema/vm/clone.ts';
 import type { VmReply } from '../../../../../src/schema/vm/vm.ts';
-import { api, path } from '../../../api/client.ts';
+import { call } from '../../../api/client.ts';
 import { resultOf } from '../../../api/task.ts';
 import { Dialog } from '../../../components/dialog.tsx';
 import {
@@ -45,8 +44,8 @@ export function CloneDialog({ vm, snapshot = '', onClose }: Props) {
   }
   async function clone(): Promise<void> {
     const body = cloneRequest(form, vm.spec.nics?.[0]?.name);
-    const task = await api.post<TaskReply>(path`/v1/vms/${vm.id}/clone`, body);
-    resultOf<CloneResult>(task).then(report, toastError);
+    const task = await call('POST /v1/vms/:vm/clone', { vm: vm.id, body });
+    resultOf(task).then(report, toastError);
   }
   return (
     <Dialog title={`Clone ${vm.name}`} submitLabel="Clone" onSubmit={clone} onClose={onClose}>

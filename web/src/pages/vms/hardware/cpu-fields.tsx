@@ -25,7 +25,7 @@ export function CpuFields({
   onChange: (value: Machine) => void;
 }) {
   const bind = binder(value, onChange);
-  const hosts = useResource<HostReply[]>('/v1/hosts', {
+  const hosts = useResource('GET /v1/hosts', {
     everyMs: 60_000,
     when: ({ type }) => type.startsWith('host.'),
   });

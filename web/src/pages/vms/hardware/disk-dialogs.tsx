@@ -1,9 +1,9 @@
 // The dialogs that add, grow, move, change and remove a disk. Each closes once its task has begun.
 
 import { useState } from 'preact/hooks';
-import type { TaskReply } from '../../../../../src/schema/tasks.ts';
+import { roundSize } from '../../../../../src/model/quantities.ts';
 import type { VmReply } from '../../../../../src/schema/vm/vm.ts';
-import { api, path } from '../../../api/client.ts';
+import { call } from '../../../api/client.ts';
 import { refusal } from '../../../api/session.ts';
 import { confirm, Dialog } from '../../../components/dialog.tsx';
 import {
@@ -13,7 +13,6 @@ import {
   SelectField,
   TextField,
 } from '../../../components/fields.tsx';
-import { formatBytes } from '../../../format.ts';
 import { reportChange, reportTask } from '../change-report.ts';
 import { defaultPlacement, PlacementFields, PolicyField, useStorages } from '../storage-fields.tsx';
 import {
@@ -36,7 +35,7 @@ export interface DiskDialogProps {
 
 const gibibyte = 2 ** 30;
 const sizeInput = { type: 'number', min: 0.001, step: 'any', required: true } as const;
-const urlOf = (vm: VmReply, disk: Disk) => path`/v1/vms/${vm.id}/disks/${disk.name}`;
+const placeOf = (vm: VmReply, disk: Disk) => ({ vm: vm.id, disk: disk.name });
 
 export function AddDiskDialog({ vm, onClose }: Omit<DiskDialogProps, 'disk'>) {
   const [form, setForm] = useState({ sizeGiB: '', bus: 'virtio' as Bus, scratch: false });
@@ -45,12 +44,15 @@ export function AddDiskDialog({ vm, onClose }: Omit<DiskDialogProps, 'disk'>) {
   async function add(): Promise<void> {
     const { sizeGiB, bus, scratch } = form;
     const where = Object.fromEntries(Object.entries(placement).filter(([, name]) => name !== ''));
-    const task = await api.post<TaskReply>(path`/v1/vms/${vm.id}/disks`, {
-      sizeBytes: diskBytes(Number(sizeGiB) * gibibyte),
-      bus,
-      ...(scratch ? { scratch } : where),
+    const task = await call('POST /v1/vms/:vm/disks', {
+      vm: vm.id,
+      body: {
+        sizeBytes: diskBytes(Number(sizeGiB) * gibibyte),
+        bus,
+        ...(scratch ? { scratch } : where),
+      },
     });
-    reportTask<{ disk: string; isAttached: boolean }>(task, ({ disk, isAttached }) => {
+    reportTask(task, ({ disk, isAttached }) => {
       const later = isAttached || vm.power === 'off' ? '' : '. Its guest does not have it yet.';
       return `Added ${disk} to ${vm.name}${later}`;
     });
@@ -80,17 +82,17 @@ export function ResizeDiskDialog({ vm, disk, onClose }: DiskDialogProps) {
   const name = `${vm.name}/${disk.name}`;
   async function resize(): Promise<void> {
     const body = { sizeBytes: diskBytes(Number(sizeGiB) * gibibyte) };
-    const task = await api.post<TaskReply>(`${urlOf(vm, disk)}/resize`, body);
-    reportTask<{ sizeBytes: number; needsRestart: boolean }>(task, (result) => {
+    const task = await call('POST /v1/vms/:vm/disks/:disk/resize', { ...placeOf(vm, disk), body });
+    reportTask(task, (result) => {
       const later = result.needsRestart ? '. The guest sees that at its next start.' : '';
-      return `Resized ${name} to ${formatBytes(result.sizeBytes)}${later}`;
+      return `Resized ${name} to ${roundSize(result.sizeBytes)}${later}`;
     });
   }
   return (
     <Dialog title={`Resize ${name}`} submitLabel="Resize" onSubmit={resize} onClose={onClose}>
       <TextField
         label="New size (GiB)"
-        hint={'sizeBytes' in disk && `It has ${formatBytes(disk.sizeBytes)} now.`}
+        hint={'sizeBytes' in disk && `It has ${roundSize(disk.sizeBytes)} now.`}
         {...sizeInput}
         value={sizeGiB}
         onChange={setSizeGiB}
@@ -128,7 +130,7 @@ export function MoveDiskDialog({ vm, disk, onClose }: DiskDialogProps) {
     const { storage, file, policy } = form;
     const to = storage === toFile ? file : storage;
     const body = { to, ...(storage === 'builtin' && policy !== '' ? { policy } : {}) };
-    const task = await api.post<TaskReply>(`${urlOf(vm, disk)}/move`, body);
+    const task = await call('POST /v1/vms/:vm/disks/:disk/move', { ...placeOf(vm, disk), body });
     reportTask(task, () => `Moved ${name} to ${to}`);
   }
   return (
@@ -165,7 +167,7 @@ export function DiskSettingsDialog({ vm, disk, onClose }: DiskDialogProps) {
     const change = diskChange(old, form);
     if (Object.keys(change).length === 0) return;
     const body = { disks: { [disk.name]: change } };
-    reportChange(`Changed ${name}`, await api.patch<VmReply>(path`/v1/vms/${vm.id}`, body));
+    reportChange(`Changed ${name}`, await call('PATCH /v1/vms/:vm', { vm: vm.id, body }));
   }
   return (
     <Dialog title={`Edit ${name}`} onSubmit={save} onClose={onClose}>
@@ -205,6 +207,9 @@ export function askToRemoveDisk(vm: VmReply, disk: Disk): void {
     action: 'Remove',
     ...(isKept ? {} : { typeToConfirm: disk.name }),
     run: async () =>
-      reportTask(await api.delete<TaskReply>(urlOf(vm, disk)), () => `Removed ${name}`),
+      reportTask(
+        await call('DELETE /v1/vms/:vm/disks/:disk', placeOf(vm, disk)),
+        () => `Removed ${name}`,
+      ),
   });
 }

@@ -1,8 +1,9 @@
 // Between the API and the texts that show and change a disk.
 
+import { roundSize } from '../../../../../src/model/quantities.ts';
 import type { VmReply } from '../../../../../src/schema/vm/vm.ts';
 import type { VmChangeBody } from '../../../../../src/schema/vm/vm-change.ts';
-import { formatBytes, plural } from '../../../format.ts';
+import { plural } from '../../../format.ts';
 
 export type Disk = VmReply['spec']['disks'][number];
 export type Bus = NonNullable<Disk['bus']>;
@@ -52,7 +53,7 @@ export function limitsText({ limits = {} }: Disk): string {
   const texts = limitKeys.flatMap((key) => {
     const value = limits[key];
     if (value === undefined) return [];
-    const amount = isIops(key) ? `${value.toLocaleString('en')} IOPS` : `${formatBytes(value)}/s`;
+    const amount = isIops(key) ? `${value.toLocaleString('en')} IOPS` : `${roundSize(value)}/s`;
     return [`${/^(read|write)/.exec(key)?.[0] ?? ''} ${amount}`.trim()];
   });
   return texts.join(', ');

@@ -3,13 +3,13 @@
 import { ArrowRightLeft, Maximize2, Pencil, Plus, Trash2 } from 'lucide-preact';
 import type { ComponentType } from 'preact';
 import { useState } from 'preact/hooks';
+import { roundSize } from '../../../../../src/model/quantities.ts';
 import type { VmReply } from '../../../../../src/schema/vm/vm.ts';
-import { api, path } from '../../../api/client.ts';
+import { call } from '../../../api/client.ts';
 import { Badge } from '../../../components/badge.tsx';
 import { Button } from '../../../components/button.tsx';
 import { Card } from '../../../components/card.tsx';
 import { type Column, Table } from '../../../components/table.tsx';
-import { formatBytes } from '../../../format.ts';
 import {
   AddDiskDialog,
   askToRemoveDisk,
@@ -27,7 +27,8 @@ function Actions(props: { vm: VmReply; disk: Disk; open: (dialog: DiskDialog) =>
   if (mediaOf(disk) === 'cdrom') {
     const ejected = !('ejected' in disk && disk.ejected);
     const verb = ejected ? 'Eject' : 'Insert';
-    const toggle = () => api.post(path`/v1/vms/${vm.id}/cdrom`, { ejected, drive: disk.name });
+    const drive = disk.name === 'cdrom2' ? 'cdrom2' : 'cdrom';
+    const toggle = () => call('POST /v1/vms/:vm/cdrom', { vm: vm.id, body: { ejected, drive } });
     return (
       <Button needs="operator" label={`${verb} ${disk.name}`} onClick={toggle}>
         {verb}
@@ -71,7 +72,7 @@ export function Disks({ vm }: { vm: VmReply }) {
     {
       header: 'Size',
       cell: (disk) => (
-        <span class="nowrap">{'sizeBytes' in disk ? formatBytes(disk.sizeBytes) : '–'}</span>
+        <span class="nowrap">{'sizeBytes' in disk ? roundSize(disk.sizeBytes) : '–'}</span>
       ),
     },
     {

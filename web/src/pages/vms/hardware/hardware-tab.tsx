@@ -2,11 +2,12 @@
 
 import { Pencil } from 'lucide-preact';
 import { useState } from 'preact/hooks';
+import { roundSize } from '../../../../../src/model/quantities.ts';
 import type { VmReply } from '../../../../../src/schema/vm/vm.ts';
 import { Button } from '../../../components/button.tsx';
 import { Card, Facts } from '../../../components/card.tsx';
 import { Notice } from '../../../components/states.tsx';
-import { formatBytes, plural } from '../../../format.ts';
+import { plural } from '../../../format.ts';
 import { pendingText } from '../change-report.ts';
 import { EditDialog } from '../vm-dialogs.tsx';
 import { VmTasks } from '../vm-tasks.tsx';
@@ -34,7 +35,7 @@ function Machine({ vm }: { vm: VmReply }) {
         <Facts
           items={[
             ['vCPUs', cpuText(spec)],
-            ['Memory', formatBytes(spec.memoryBytes)],
+            ['Memory', roundSize(spec.memoryBytes)],
             ['Operating system', systemNames[spec.os ?? 'linux']],
             ['Firmware', firmwareText(spec)],
             ['TPM', spec.tpm ? 'TPM 2.0' : 'None'],

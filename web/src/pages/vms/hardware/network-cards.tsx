@@ -3,7 +3,7 @@
 import { Plus, Trash2 } from 'lucide-preact';
 import { useState } from 'preact/hooks';
 import type { VmReply } from '../../../../../src/schema/vm/vm.ts';
-import { api, path } from '../../../api/client.ts';
+import { call } from '../../../api/client.ts';
 import { refusal } from '../../../api/session.ts';
 import { Button } from '../../../components/button.tsx';
 import { Card } from '../../../components/card.tsx';
@@ -30,7 +30,7 @@ function AddCardDialog({ vm, onClose }: { vm: VmReply; onClose: () => void }) {
   async function add(): Promise<void> {
     const mac = form.mac.trim();
     const nic = { ...attachment(form), model: form.model, ...(mac === '' ? {} : { mac }) };
-    const changed = await api.patch<VmReply>(path`/v1/vms/${vm.id}`, { addNics: [nic] });
+    const changed = await call('PATCH /v1/vms/:vm', { vm: vm.id, body: { addNics: [nic] } });
     reportChange(`Added a network card to ${vm.name}`, changed);
   }
   return (
@@ -79,7 +79,10 @@ function askToRemove(vm: VmReply, { name, mac }: Nic): void {
     body: `The guest loses the card with the address ${mac}, and its connections.`,
     action: 'Remove',
     async run() {
-      const changed = await api.patch<VmReply>(path`/v1/vms/${vm.id}`, { nics: { [name]: null } });
+      const changed = await call('PATCH /v1/vms/:vm', {
+        vm: vm.id,
+        body: { nics: { [name]: null } },
+      });
       reportChange(`Removed ${vm.name}/${name}`, changed);
     },
   });

@@ -1,17 +1,15 @@
 // The dialogs that take, revert to and remove a snapshot. Each closes once its task has begun.
 
 import { useState } from 'preact/hooks';
+import { roundSize } from '../../../../../src/model/quantities.ts';
 import { disksAddedSince } from '../../../../../src/model/snapshots/snapshot.ts';
-import type { TaskReply } from '../../../../../src/schema/tasks.ts';
 import type { SnapshotReply } from '../../../../../src/schema/vm/snapshots.ts';
 import type { VmReply } from '../../../../../src/schema/vm/vm.ts';
-import { api, path } from '../../../api/client.ts';
+import { call } from '../../../api/client.ts';
 import { confirm, Dialog } from '../../../components/dialog.tsx';
 import { binder, CheckField, TextField } from '../../../components/fields.tsx';
-import { formatBytes, formatTime } from '../../../format.ts';
+import { formatTime } from '../../../format.ts';
 import { reportTask } from '../change-report.ts';
-
-const urlOf = (vm: VmReply, { name }: SnapshotReply) => path`/v1/vms/${vm.id}/snapshots/${name}`;
 
 export function TakeSnapshotDialog({ vm, onClose }: { vm: VmReply; onClose: () => void }) {
   const [form, setForm] = useState({ name: '', description: '', memory: false });
@@ -19,12 +17,15 @@ export function TakeSnapshotDialog({ vm, onClose }: { vm: VmReply; onClose: () =
   const isRunning = vm.power === 'running';
   async function take(): Promise<void> {
     const [name, description] = [form.name.trim(), form.description.trim()];
-    const task = await api.post<TaskReply>(path`/v1/vms/${vm.id}/snapshots`, {
-      ...(name === '' ? {} : { name }),
-      ...(description === '' ? {} : { description }),
-      ...(isRunning && form.memory ? { memory: true } : {}),
+    const task = await call('POST /v1/vms/:vm/snapshots', {
+      vm: vm.id,
+      body: {
+        ...(name === '' ? {} : { name }),
+        ...(description === '' ? {} : { description }),
+        ...(isRunning && form.memory ? { memory: true } : {}),
+      },
     });
-    reportTask<{ snapshot: string }>(task, (it) => `Created snapshot ${it.snapshot} of ${vm.name}`);
+    reportTask(task, (it) => `Created snapshot ${it.snapshot} of ${vm.name}`);
   }
   return (
     <Dialog
@@ -39,7 +40,7 @@ export function TakeSnapshotDialog({ vm, onClose }: { vm: VmReply; onClose: () =
       {isRunning && (
         <CheckField
           label="Include the guest's memory"
-          hint={`A revert then resumes the guest instead of booting it. This saves up to ${formatBytes(vm.spec.memoryBytes)}.`}
+          hint={`A revert then resumes the guest instead of booting it. This saves up to ${roundSize(vm.spec.memoryBytes)}.`}
           {...bind('memory')}
         />
       )}
@@ -71,7 +72,11 @@ export function askToRevert(vm: VmReply, snapshot: SnapshotReply): void {
     typeToConfirm: name,
     async run() {
       const body = { removeLater: later.length > 0 };
-      const task = await api.post<TaskReply>(`${urlOf(vm, snapshot)}/revert`, body);
+      const task = await call('POST /v1/vms/:vm/snapshots/:snapshot/revert', {
+        vm: vm.id,
+        snapshot: snapshot.name,
+        body,
+      });
       reportTask(task, () => `Reverted ${vm.name} to snapshot ${name}`);
     },
   });
@@ -83,7 +88,10 @@ export function askToRemoveSnapshot(vm: VmReply, snapshot: SnapshotReply): void 
     body: `${vm.name} keeps its present data, but can no longer be reverted to this snapshot.`,
     action: 'Remove',
     async run() {
-      const task = await api.delete<TaskReply>(urlOf(vm, snapshot));
+      const task = await call('DELETE /v1/vms/:vm/snapshots/:snapshot', {
+        vm: vm.id,
+        snapshot: snapshot.name,
+      });
       reportTask(task, () => `Removed snapshot ${snapshot.name} of ${vm.name}`);
     },
   });
