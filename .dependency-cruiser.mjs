@@ -10,13 +10,14 @@ export const core = ['model', 'ports', 'peer', 'storage', 'runner', 'ha', 'manag
 /** Module -> the modules, or parts of modules, that it may import besides itself. */
 export const mayImport = {
   model: [],
+  schema: ['model'],
   ports: ['model'],
   peer: ['model', 'ports'],
   storage: ['model', 'ports', 'peer'],
-  runner: ['model', 'ports', 'peer', 'storage/api/'],
-  ha: ['model', 'ports', 'peer', 'storage/api/', 'runner'],
-  manager: ['model', 'ports', 'peer', 'storage/api/', 'runner', 'ha'],
-  host: ['model', 'ports', 'peer', 'storage', 'runner', 'ha', 'manager'],
+  runner: ['model', 'schema', 'ports', 'peer', 'storage/api/'],
+  ha: ['model', 'schema', 'ports', 'peer', 'storage/api/', 'runner'],
+  manager: ['model', 'schema', 'ports', 'peer', 'storage/api/', 'runner', 'ha'],
+  host: ['model', 'schema', 'ports', 'peer', 'storage', 'runner', 'ha', 'manager'],
   platform: ['model', 'ports'],
   qemu: [
     'model',
@@ -27,14 +28,15 @@ export const mayImport = {
     'platform/linux/boot-id.ts',
   ],
   'process-guest': ['model', 'ports', 'qemu'],
-  api: ['model', 'ports', 'peer', 'storage/api/', 'ha', 'manager', 'import'],
+  api: ['model', 'schema', 'ports', 'peer', 'storage/api/', 'ha', 'manager', 'import'],
   yaml: ['model'],
-  import: ['model'],
-  daemon: [...core, 'platform', 'qemu', 'process-guest', 'api', 'yaml'],
+  import: ['model', 'schema'],
+  daemon: [...core, 'schema', 'platform', 'qemu', 'process-guest', 'api', 'yaml'],
   scenario: ['model', 'yaml'],
   // Not the parts of `scenario` that read files.
   simulator: [
     ...core,
+    'schema',
     'scenario/affected-hosts.ts',
     'scenario/ceph/step-kinds.ts',
     'scenario/operations/step-kinds.ts',
@@ -45,11 +47,11 @@ export const mayImport = {
     'scenario/logged-events.ts',
     'scenario/verdicts.ts',
   ],
-  lab: ['model', 'api/client/', 'api/schema/', 'yaml', 'scenario'],
+  lab: ['model', 'schema', 'api/client/', 'yaml', 'scenario'],
   cli: [
     'model',
+    'schema',
     'api/client/',
-    'api/schema/',
     'import',
     'daemon',
     'manager/vm/offline-check.ts',
@@ -104,6 +106,17 @@ export default {
       to: { pathNot: '^src/' },
     },
     {
+      name: 'schemas-only-as-types',
+      comment: 'A schema as a value would bring TypeBox into the core, or into each client.',
+      severity: 'error',
+      from: { path: [pureModules, '^src/api/(client/|routes/call)'], pathNot: test },
+      to: {
+        path: '^src/(schema|api/routes)/',
+        pathNot: '^src/(schema/protocol|api/routes/call)\\.ts$',
+        dependencyTypesNot: ['type-only'],
+      },
+    },
+    {
       name: 'no-circular',
       comment: 'Circular imports, those of types too, mean that two files are really one.',
       severity: 'error',
@@ -136,7 +149,7 @@ export default {
       to: {
         path: [
           '^(node:)?(net|tls|dgram|https?|child_process|worker_threads|perf_hooks|timers)(/|$)',
-          '^src/(qemu|api(?!/schema/)|daemon)/',
+          '^src/(qemu|api|daemon)/',
           '^src/platform/(?!promises)',
         ],
       },
