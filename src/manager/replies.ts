@@ -15,7 +15,6 @@ import type {
   SurvivingDisk,
 } from '../storage/api/storage.ts';
 import type { StorageInfo } from './ceph/api.ts';
-import type { MonitoringOf, SnapshotOf } from './monitoring/api.ts';
 import type { VmInfo } from './vm/info.ts';
 
 export interface VmDetail extends VmInfo {
@@ -76,10 +75,6 @@ export interface ClusterStatus {
   /** What needs attention; empty if the cluster is healthy. */
   readonly warnings: readonly Warning[];
 }
-
-export type Snapshot = SnapshotOf<ClusterStatus>;
-
-export type Monitoring = MonitoringOf<ClusterStatus>;
 
 export interface MetadataOutcome {
   readonly vm: string;

@@ -25,3 +25,10 @@ it('keeps the code of a HoldfastError, and takes the code that the caller names 
   expect(asHoldfastError(known, 'guest-failed')).toBe(known);
   expect(asHoldfastError(new Error('x'), 'guest-failed').code).toBe('guest-failed');
 });
+
+it.each(['', 'VM web: ', 'Cannot migrate VM web: ', 'The migration of VM web failed: '])(
+  'has a reason without the subject "%s"',
+  (subject) => {
+    expect(new HoldfastError('conflict', `${subject}h1: it is full`).reason).toBe('h1: it is full');
+  },
+);

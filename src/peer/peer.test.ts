@@ -3,10 +3,11 @@
 import { expect, test } from 'vitest';
 import { SilentLog } from '../../test/support/silent-log.ts';
 import { VirtualClock } from '../../test/support/virtual-ports.ts';
-import { HoldfastError } from '../model/errors.ts';
+import { errorData, HoldfastError } from '../model/errors.ts';
 import { hostId } from '../model/ids.ts';
 import type { JsonValue } from '../model/json.ts';
 import { releaseBuffer, takeBuffer } from '../ports/buffers.ts';
+import { pause } from '../ports/clock.ts';
 import type { TransportEvents } from '../ports/transport.ts';
 import { decodeFrame, encodeFrame, type FrameKind, noPayload } from './frame.ts';
 import { createPeer, type Reply } from './peer.ts';
@@ -163,4 +164,27 @@ test('a payload stays intact for a slow receiver after its sender has timed out 
   takeBuffer(4096).fill(8);
   expect(errors).toEqual(['timeout']);
   expect(received.map((bytes) => bytes.every((byte) => byte === 7))).toEqual([true]);
+});
+
+test('a service answers with its result or its error', async () => {
+  const { peer, clock } = peerWithTransport();
+  peer.serve('echo', (body, { from }) => [body, from]);
+  peer.serve('nothing', async () => {});
+  peer.serve('refuse', () =>
+    Promise.reject(new HoldfastError('conflict', 'no', { todo: 'Wait.' })),
+  );
+  const ask = (type: string) => clock.wait(peer.ask(peer.self, type, 7, 1000).catch(errorData));
+  expect(await ask('echo')).toEqual([7, 'b']);
+  expect(await ask('nothing')).toBeNull();
+  expect(await ask('refuse')).toEqual({ code: 'conflict', message: 'no', todo: 'Wait.' });
+});
+
+test.each([
+  [{}, 'timeout'],
+  [{ keepaliveMs: 400 }, null],
+])('a slow service with %j ends with %s', async (options, expected) => {
+  const { peer, clock } = peerWithTransport();
+  peer.serve('slow', () => pause(clock, 5000), options);
+  const outcome = peer.ask(peer.self, 'slow', null, 1000).catch(({ code }: HoldfastError) => code);
+  expect(await clock.wait(outcome)).toBe(expected);
 });

@@ -1,17 +1,18 @@
 // Opens views for backups and clones, once the VM is known to run on this host or to be off.
 
-import type { VmCapture } from '../../model/capture/capture.ts';
+import type { CaptureRequest, VmCapture } from '../../model/capture/capture.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import { VmMoved } from '../../model/operations/control.ts';
+import type { VmView } from '../../storage/api/storage.ts';
 import type { VmContext } from '../context/vm.ts';
 import { noteReader } from '../disk/export.ts';
 import { assertMayLock } from '../tasks/placement.ts';
-import type { Captures } from './api.ts';
 
-export function createCaptures(context: VmContext): Captures {
+export function createCaptures(context: VmContext) {
   const { storage, runner, views } = context;
   return {
-    async open(view, request): Promise<VmCapture> {
+    /** Waits for its turn. Rejects with `VmMoved`, and as `lock` does. */
+    async open(view: VmView, request: CaptureRequest): Promise<VmCapture> {
       const { vm, name } = view;
       if (view.lifecycle !== 'ready') {
         throw new HoldfastError('conflict', `VM ${name} is being created or removed`);

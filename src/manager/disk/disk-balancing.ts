@@ -5,16 +5,7 @@ import type { HostContext } from '../context/host.ts';
 
 export type DiskBalanceStatus = DiskBalance & { readonly isAutomatic: boolean };
 
-export interface DiskBalancing {
-  status(): Promise<DiskBalanceStatus>;
-  /** Resolves when the moves have begun. */
-  apply(): Promise<DiskBalanceStatus>;
-  /** The move that is under way is the last. */
-  cancel(): Promise<void>;
-  setAutomatic(isOn: boolean): Promise<void>;
-}
-
-export function createDiskBalancing(context: HostContext): DiskBalancing {
+export function createDiskBalancing(context: HostContext) {
   const { storage, settings, upgrade } = context;
 
   async function balance(apply: boolean): Promise<DiskBalanceStatus> {
@@ -25,12 +16,14 @@ export function createDiskBalancing(context: HostContext): DiskBalancing {
 
   return {
     status: () => balance(false),
+    /** Resolves when the moves have begun. */
     apply: () => balance(true),
+    /** The move that is under way is the last. */
     async cancel() {
       upgrade.require('Cancelling a rebalancing');
       await storage.balanceDisks({ apply: false, cancel: true });
     },
-    async setAutomatic(isOn) {
+    async setAutomatic(isOn: boolean) {
       upgrade.require('Balancing');
       await settings.set('balancing', { vms: false, ...settings.get('balancing'), disks: isOn });
     },

@@ -5,6 +5,7 @@ import type { Migration } from '../../model/ha/migration.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
 import type { DiskIo } from '../../model/monitoring/disk-io.ts';
 import type { GuestUsage } from '../../ports/hypervisor/migration.ts';
+import type { ClusterStatus } from '../replies.ts';
 
 export interface GuestMeasurement {
   readonly vm: VmId;
@@ -31,10 +32,9 @@ export type Observation =
   | { readonly kind: 'recovery'; readonly durationMs: number }
   | { readonly kind: 'migration'; readonly migration: Migration };
 
-/** `Status` is the cluster status, which the manager's interface defines. */
-export interface SnapshotOf<Status> {
+export interface Snapshot {
   /** With the warnings of the capacity forecast. */
-  readonly status: Status;
+  readonly status: ClusterStatus;
   readonly isArmed: boolean;
   readonly featureLevel: number;
   readonly onHaNetwork: ReadonlySet<HostId>;
@@ -48,13 +48,4 @@ export interface SnapshotOf<Status> {
   readonly guests: readonly GuestMeasurement[];
   /** The events of this host since its daemon started. */
   readonly events: Counts<EventType>;
-}
-
-export interface MonitoringOf<Status> {
-  /** Callers at the same time share one snapshot. */
-  snapshot(): Promise<SnapshotOf<Status>>;
-  /** Whether this host has a master, a working store and a current directory. Takes no time that grows with the VMs. */
-  isReady(): Promise<boolean>;
-  /** Returns a function that removes the listener. */
-  onObservation(listener: (observation: Observation) => void): () => void;
 }

@@ -7,16 +7,15 @@ import { isDisarmed } from '../../model/settings/settings.ts';
 import { within } from '../../ports/clock.ts';
 import type { Capacity } from '../capacity/capacity.ts';
 import type { ManagerContext } from '../context/manager.ts';
-import type { Monitoring, Snapshot } from '../replies.ts';
 import type { VmInfo } from '../vm/info.ts';
 import { isOnHaNetwork } from '../vm/views.ts';
-import type { GuestMeasurement, ObjectTotals, Observation } from './api.ts';
+import type { GuestMeasurement, ObjectTotals, Observation, Snapshot } from './api.ts';
 import { Observations } from './observations.ts';
 
 /** Well below Prometheus's default scrape timeout of 10 s. */
 const partTimeoutMs = 3000;
 
-export class HostMonitoring implements Monitoring {
+export class HostMonitoring {
   readonly #context: ManagerContext;
   readonly #capacity: Capacity;
   readonly #observations: Observations;
@@ -31,6 +30,7 @@ export class HostMonitoring implements Monitoring {
     this.#observations = new Observations(context);
   }
 
+  /** Callers at the same time share one snapshot. */
   snapshot(): Promise<Snapshot> {
     this.#snapshot ??= this.#takeSnapshot().finally(() => {
       this.#snapshot = null;
@@ -38,6 +38,7 @@ export class HostMonitoring implements Monitoring {
     return this.#snapshot;
   }
 
+  /** Whether this host has a master, a working store and a current directory. Takes no time that grows with the VMs. */
   async isReady(): Promise<boolean> {
     const { self, ha, runner, storage, clock } = this.#context;
     if (this.#directory === 'unknown') {

@@ -22,15 +22,7 @@ export interface HaStatus {
   readonly waiting: readonly Waiting[];
 }
 
-export interface HaControl {
-  status(): HaStatus;
-  /** `forMs`: HA arms itself after this time. A repeated call replaces the expiry. */
-  disarm(request: { readonly forMs?: number | undefined }): Promise<HaStatus & SettingWrite>;
-  arm(): Promise<HaStatus & SettingWrite>;
-  setTimingProfile(profile: TimingProfile): Promise<HaStatus & SettingWrite>;
-}
-
-export function createHaControl(context: HostContext): HaControl {
+export function createHaControl(context: HostContext) {
   const { ha, settings, upgrade, clock } = context;
   const inForce = () => (isDisarmed(settings, clock.wallTime()) ? settings.get('disarmed') : null);
 
@@ -55,13 +47,14 @@ export function createHaControl(context: HostContext): HaControl {
 
   return {
     status,
-    disarm({ forMs }) {
+    /** `forMs`: HA arms itself after this time. A repeated call replaces the expiry. */
+    disarm({ forMs }: { readonly forMs?: number | undefined }) {
       const now = Math.round(clock.wallTime());
       const until = forMs === undefined ? null : now + forMs;
       return write({ since: inForce()?.since ?? now, until });
     },
     arm: () => write(null),
-    async setTimingProfile(name) {
+    async setTimingProfile(name: TimingProfile) {
       upgrade.require('A timing profile');
       const written = await settings.set('timingProfile', name === 'default' ? null : { name });
       return { ...status(), ...written };

@@ -3,11 +3,7 @@
 import type { HostState } from '../../ha/api.ts';
 import type { NetworkPartitions } from '../../model/ha/partitions.ts';
 import type { HostId } from '../../model/ids.ts';
-import type {
-  HostExplanationOf,
-  Viewpoint,
-  VmExplanation,
-} from '../../model/monitoring/explanation.ts';
+import type { HostExplanationOf, Viewpoint } from '../../model/monitoring/explanation.ts';
 
 export type HostExplanation = HostExplanationOf<HostState>;
 
@@ -22,12 +18,4 @@ export interface ClusterNetworks {
   readonly ha: NetworkPartitions;
   readonly storage: NetworkPartitions;
   readonly view: Viewpoint;
-}
-
-export interface Explainer {
-  /** Rejects with `unknown-vm`. */
-  vm(nameOrId: string): Promise<VmExplanation>;
-  /** Rejects with `unknown-host`. */
-  host(name: string): Promise<HostExplanation>;
-  networks(): Promise<ClusterNetworks>;
 }

@@ -6,7 +6,7 @@ import { HoldfastError, isError } from '../../model/errors.ts';
 import type { VmId } from '../../model/ids.ts';
 import type { VmExplanation } from '../../model/monitoring/explanation.ts';
 import type { ManagerContext } from '../context/manager.ts';
-import type { ClusterNetworks, Explainer, HostExplanation } from './api.ts';
+import type { ClusterNetworks, HostExplanation } from './api.ts';
 import { explainHost } from './explain-host.ts';
 import { explainVm } from './explain-vm.ts';
 import type { Observation } from './messages.ts';
@@ -17,7 +17,7 @@ import { vmFacts } from './vm-facts.ts';
 /** Longer than a survey and a query of the lock together. */
 const explainTimeoutMs = 6000;
 
-export function createExplainer(context: ManagerContext): Explainer {
+export function createExplainer(context: ManagerContext) {
   const { views, ha, storage, settings, clock, timings } = context;
   const surveyor = new Surveyor(context);
 
