@@ -41,7 +41,7 @@ import { keepRunDir, removeOldLogs } from './guest-logs.ts';
 import { HostCredentials } from './host-credentials.ts';
 import { assertCurrentInstallation } from './installation.ts';
 import { jailSettings } from './jail-settings.ts';
-import { createJoinTokens } from './join-tokens.ts';
+import { createJoinTokens } from './join/tokens.ts';
 import { openMemberPorts } from './member-ports.ts';
 import { takePrecedence } from './precedence.ts';
 import { probeLog } from './probe-log.ts';

@@ -8,7 +8,7 @@ import type { HostPorts } from '../ports/ports.ts';
 import type { HostConfig } from './config.ts';
 import type { HostCredentials } from './host-credentials.ts';
 import { noteSuperseded } from './installation.ts';
-import type { JoinTokens } from './join-tokens.ts';
+import type { JoinTokens } from './join/tokens.ts';
 import { defaultWorkerCount, IoThreads } from './workers/io-threads.ts';
 
 interface Daemon extends Pick<HostPorts, 'clock' | 'random' | 'log'> {

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { describe, expect, it, vi } from 'vitest';
 import { defaultRunDir, initCluster, joinCluster } from '../../../src/daemon/cluster-init.ts';
 import { readConfig, statePaths } from '../../../src/daemon/config.ts';
-import { createJoinTokens } from '../../../src/daemon/join-tokens.ts';
+import { createJoinTokens } from '../../../src/daemon/join/tokens.ts';
 import {
   type Levels,
   newClusterLevels,

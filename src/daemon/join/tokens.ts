@@ -9,31 +9,31 @@
 // installation, with the next number, if all members agree (`host/name-reuse.ts`).
 
 import { readFile } from 'node:fs/promises';
-import { HoldfastError } from '../model/errors.ts';
-import { isLevel, type Levels } from '../model/feature-level.ts';
-import { wantedCaKeyHolders } from '../model/host.ts';
-import type { HostId } from '../model/ids.ts';
-import type { JsonValue } from '../model/json.ts';
-import { writeFileDurably } from '../platform/disk/durable-file.ts';
-import type { JoinHandler, JoinTicket } from '../platform/net/join-channel.ts';
+import { HoldfastError } from '../../model/errors.ts';
+import { isLevel, type Levels } from '../../model/feature-level.ts';
+import { wantedCaKeyHolders } from '../../model/host.ts';
+import type { HostId } from '../../model/ids.ts';
+import type { JsonValue } from '../../model/json.ts';
+import { writeFileDurably } from '../../platform/disk/durable-file.ts';
+import type { JoinHandler, JoinTicket } from '../../platform/net/join-channel.ts';
 import {
   changed,
   installationOf,
   type Member,
   type Members,
   readMembers,
-} from '../platform/net/members.ts';
+} from '../../platform/net/members.ts';
 import {
   type Authority,
   createJoinToken,
   fingerprint,
   signHost,
   tokenValidityMs,
-} from '../platform/net/pki.ts';
-import { readCaKey } from './ca-key.ts';
-import { type HostConfig, statePaths } from './config.ts';
-import { assertUsableName, claimName, type Issuer, type IssuerHost } from './join-names.ts';
-import { advertisedAddress } from './own-entry.ts';
+} from '../../platform/net/pki.ts';
+import { readCaKey } from '../ca-key.ts';
+import { type HostConfig, statePaths } from '../config.ts';
+import { advertisedAddress } from '../own-entry.ts';
+import { assertUsableName, claimName, type Issuer, type IssuerHost } from './names.ts';
 
 export interface JoinTokens {
   /** Creates a token; `expiresAt` is in milliseconds since 1970. Rejects with `unauthorized` on a host without the

@@ -1,12 +1,12 @@
 import { setTimeout as pause } from 'node:timers/promises';
-import type { ClaimName } from '../host/name-claims.ts';
-import { HoldfastError } from '../model/errors.ts';
-import type { Levels } from '../model/feature-level.ts';
-import type { HostId } from '../model/ids.ts';
-import { foldName, levelForHostName } from '../model/names.ts';
-import { featureLevels } from '../model/older-releases.ts';
-import { installationOf, type Member, type Members } from '../platform/net/members.ts';
-import type { HostConfig } from './config.ts';
+import type { ClaimName } from '../../host/name-claims.ts';
+import { HoldfastError } from '../../model/errors.ts';
+import type { Levels } from '../../model/feature-level.ts';
+import type { HostId } from '../../model/ids.ts';
+import { foldName, levelForHostName } from '../../model/names.ts';
+import { featureLevels } from '../../model/older-releases.ts';
+import { installationOf, type Member, type Members } from '../../platform/net/members.ts';
+import type { HostConfig } from '../config.ts';
 
 /** What an issuer can ask of a running host. */
 export interface IssuerHost {
