@@ -5,8 +5,8 @@ import { HoldfastError } from '../../model/errors.ts';
 import { hostId } from '../../model/ids.ts';
 import { maxWebhooks } from '../../model/monitoring/webhook.ts';
 import type { Clock } from '../../ports/clock.ts';
+import type { HostContext } from '../context/host.ts';
 import { createEventLog } from '../history/event-log.ts';
-import type { Upgrade } from '../settings/upgrade.ts';
 import { maxQueuedEvents, retryDelaysMs } from './delivery-queue.ts';
 import { Webhooks } from './webhooks.ts';
 
@@ -35,7 +35,7 @@ function fixture(require: () => void = () => {}) {
     clock,
     log,
     events,
-    upgrade: { require } as unknown as Upgrade,
+    upgrade: { require },
     // The real settings notify in a later turn, and a webhook must work before that.
     settings: { ...memorySettings(), onChange: () => () => {} },
     webhookSender: {
@@ -44,7 +44,7 @@ function fixture(require: () => void = () => {}) {
         return receiver.status;
       },
     },
-  });
+  } as unknown as HostContext);
   /** Lets the pending posts end, after firing the retry timers. */
   async function tick(): Promise<void> {
     for (const callback of [...timers]) if (timers.delete(callback)) callback();
