@@ -99,7 +99,7 @@ export class Host {
     this.#modules.history.checkLevel();
     networks.storage.start();
     this.#applyMembers();
-    this.#base.storages.start();
+    this.#base.cephPools.start();
     // First adopt the guests of an earlier daemon. Until then no lock that names this host may be released as unused,
     // and nothing may be started here.
     await this.#modules.runner.adoptGuests();
@@ -123,7 +123,7 @@ export class Host {
     this.#modules.ha.stop();
     await Promise.all(this.#stops.map(async (stop) => stop()));
     await this.#modules.runner.detach();
-    this.#base.storages.stop();
+    this.#base.cephPools.stop();
     await Promise.all([this.#base.storage.stop(), this.#modules.history.stop()]);
     await this.#base.networks.stop();
   }

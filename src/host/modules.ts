@@ -15,8 +15,8 @@ import { Upgrade } from '../manager/settings/upgrade.ts';
 import { thisBuild } from '../model/feature-level.ts';
 import type { HostPorts } from '../ports/ports.ts';
 import type { Runner } from '../runner/api.ts';
+import { CephPools } from '../runner/ceph/ceph-pools.ts';
 import { ImageIndex } from '../runner/ceph/image-index.ts';
-import { Storages } from '../runner/ceph/storages.ts';
 import { createVmImages } from '../runner/ceph/vm-images.ts';
 import { createRunner } from '../runner/runner.ts';
 import { serveImage } from '../storage/export/image-export.ts';
@@ -48,7 +48,7 @@ export async function openBase(ports: HostPorts, options: HostOptions, onLevelCh
     log: log.child('settings'),
     requireLevel: (): void => upgrade.require('This setting'),
   });
-  const storages = new Storages({
+  const cephPools = new CephPools({
     self,
     settings,
     clock: ports.clock,
@@ -80,7 +80,7 @@ export async function openBase(ports: HostPorts, options: HostOptions, onLevelCh
     members: () =>
       members.list().map(({ name, kind, site = null }) => ({ host: name, kind, site })),
     isRemoved: (host) => members.isRemoved(host),
-    images: createVmImages(storages, options.cluster, ports.clock, log.child('ceph')),
+    images: createVmImages(cephPools, options.cluster, ports.clock, log.child('ceph')),
     floor: loaded.floor,
     build,
     onRollback(error, note) {
@@ -99,7 +99,7 @@ export async function openBase(ports: HostPorts, options: HostOptions, onLevelCh
     log: log.child('upgrade'),
     onChange: onLevelChange,
   });
-  return { ...common, ports, options, networks, storages, storage, upgrade };
+  return { ...common, ports, options, networks, cephPools, storage, upgrade };
 }
 
 function deviceOptions(ports: HostPorts, options: HostOptions) {

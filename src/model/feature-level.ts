@@ -4,7 +4,7 @@
 import { HoldfastError } from './errors.ts';
 import { crc32 } from './primitives/crc32.ts';
 import type { ObjectRecord } from './record.ts';
-import { checkpointsNeed } from './snapshots/saved-memory.ts';
+import { savedMemoryNeed } from './snapshots/saved-memory.ts';
 import { snapshotsNeed } from './snapshots/snapshot.ts';
 import { rbdNeed } from './storage/storage.ts';
 import { version } from './version.ts';
@@ -24,7 +24,7 @@ export const knownNeeds: readonly string[] = [
   templateNeed,
   scratchNeed,
   snapshotsNeed,
-  checkpointsNeed,
+  savedMemoryNeed,
 ];
 
 export type Build = {

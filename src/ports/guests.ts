@@ -13,7 +13,7 @@ import type { Nic } from '../model/vm/nic.ts';
 import type { PathDisk } from '../model/vm/path-disk.ts';
 import type { BootDevice, CdromName } from '../model/vm/vm.ts';
 import type { CopyBeforeWrite } from './capture/copy-before-write.ts';
-import type { DiskMirror, TargetFiles } from './hypervisor/block-copy.ts';
+import type { BlockCopy, TargetFiles } from './hypervisor/block-copy.ts';
 import type { DiskHotplug } from './hypervisor/disk-hotplug.ts';
 import type { GuestLayers, LayerFormat } from './hypervisor/disk-layers.ts';
 import type { GuestAgent } from './hypervisor/guest-agent.ts';
@@ -182,13 +182,13 @@ export interface Guest {
   machineState?(): Promise<MachineState>;
   /** Begins to send the guest to another host, while it runs. */
   migrate?(request: OutgoingRequest): Promise<OutgoingMigration>;
-  /** Like `migrate`, into an empty object of `checkpointBytes`. It always converges: a guest that changes its memory too
+  /** Like `migrate`, into an empty object of the size that `memoryObject` gives. It always converges: a guest that changes its memory too
    * fast is stopped early. The object describes the guest's machine too, and is complete after `finish`. */
   saveMemory?(to: ServedDisk): Promise<OutgoingMigration>;
   /** Absent: it sees a new size only at its next start. */
   readonly diskSizes?: GuestDiskSizes;
   /** Absent: its disks cannot be moved. */
-  readonly mirror?: DiskMirror;
+  readonly blockCopy?: BlockCopy;
   /** Absent: it has no port for a guest agent. */
   readonly agent?: GuestAgent | undefined;
   /** Absent: it cannot be backed up or cloned while it runs. */
@@ -227,7 +227,7 @@ export interface GuestDriver {
   startIncoming?(launch: GuestLaunch, request: IncomingRequest): Promise<Guest>;
   /** Like `startIncoming`, for a guest that loads what `saveMemory` has written. It gets the machine that was saved, and
    * those of the launch's disks that it had. It writes to none of them until it is activated. */
-  startFromCheckpoint?(launch: GuestLaunch, from: ServedDisk): Promise<Guest>;
+  startFromSavedMemory?(launch: GuestLaunch, from: ServedDisk): Promise<Guest>;
   /** Returns the guests that an earlier daemon left under their guards. Those that were never activated or begun are
    * killed instead, and an outgoing migration is ended as by `abort`. */
   recover(): Promise<Guest[]>;

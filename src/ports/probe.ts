@@ -59,8 +59,8 @@ export const migrationSteps = {
 export type MigrationStep = keyof typeof migrationSteps;
 
 /** A suspend: the empty object exists; the processors have stopped; all is durable; the commit is known. A resume: the
- * memory is loaded; the record has no checkpoint any more, and the processors have not run. */
-export type CheckpointStep =
+ * memory is loaded; the record has no saved memory any more, and the processors have not run. */
+export type SavedMemoryStep =
   `checkpoint.${'created' | 'stopped' | 'saved' | 'committed' | 'loaded' | 'consumed'}`;
 
 export type Point =
@@ -209,7 +209,7 @@ export type Point =
       readonly to: HostId;
     }
   // --- snapshots ---
-  | { readonly at: CheckpointStep; readonly vm: VmId; readonly epoch: Epoch }
+  | { readonly at: SavedMemoryStep; readonly vm: VmId; readonly epoch: Epoch }
   | { readonly at: `snapshot.${SnapshotStep}`; readonly vm: VmId; readonly snapshot: number }
   // --- HA ---
   /** This host is the master of this term; it has not announced that yet. */

@@ -57,7 +57,7 @@ import {
   tailOf,
   writeLaunch,
 } from './run-files.ts';
-import { CheckpointReader } from './saved-memory/memory-object.ts';
+import { SavedMemoryReader } from './saved-memory/memory-object.ts';
 
 export interface GuestDriverOptions {
   /** This host's name, for messages. */
@@ -80,7 +80,7 @@ export interface GuestDriverOptions {
 export type QemuDriverOptions = GuestDriverOptions & QemuMachineOptions;
 
 const guardTimeoutMs = 10_000;
-const checkpointTimeoutMs = 20_000;
+const savedMemoryTimeoutMs = 20_000;
 const endAgainMs = 1000;
 /** Time limits when the daemon starts: for a guard to answer, and for a guest that must go to end. All other guests
  * wait for this, because their leases are not renewed before it is over. */
@@ -193,8 +193,8 @@ class QemuDriver implements GuestDriver {
     return this.#receive(launch, source, machine);
   }
 
-  async startFromCheckpoint(launch: GuestLaunch, from: ServedDisk): Promise<Guest> {
-    const reader = await CheckpointReader.open(from, this.#clock, checkpointTimeoutMs);
+  async startFromSavedMemory(launch: GuestLaunch, from: ServedDisk): Promise<Guest> {
+    const reader = await SavedMemoryReader.open(from, this.#clock, savedMemoryTimeoutMs);
     return this.#receive(launch, reader, reader.machine).catch((error: unknown) => {
       reader.close();
       throw error;
@@ -203,7 +203,7 @@ class QemuDriver implements GuestDriver {
 
   async #receive(
     launch: GuestLaunch,
-    source: HostId | CheckpointReader,
+    source: HostId | SavedMemoryReader,
     state: MachineState,
   ): Promise<Guest> {
     const { host } = this.#options;

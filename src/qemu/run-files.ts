@@ -144,7 +144,7 @@ export interface LaunchRecord {
   readonly diskChanges?: Readonly<
     Record<string, { readonly isServed?: true; readonly isLeaving?: true }>
   >;
-  /** The last disk mirror; `source` is the node that it copies. */
+  /** The last block copy; `source` is the node that it copies. */
   readonly mirror?: {
     readonly disk: string;
     readonly id: string;
@@ -163,9 +163,9 @@ export interface LaunchRecord {
         readonly isTop: boolean;
       }
     | undefined;
-  /** From the first step of a view until its last: the node that each disk's device has without a filter. */
+  /** From the first step of a capture until its last: the node that each disk's device has without a filter. */
   readonly viewRoots?: Readonly<Record<string, string>> | undefined;
-  /** The views since which changes are tracked, oldest first, and the nodes that have a bitmap for each. */
+  /** The captures since which changes are tracked, oldest first, and the nodes that have a bitmap for each. */
   readonly keptViews?: readonly {
     readonly consumer: string;
     readonly name: string;

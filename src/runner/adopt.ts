@@ -24,7 +24,7 @@ interface Parts {
   readonly diskMoves: DiskMoves;
   readonly sweeps: readonly Sweepable[];
   readonly snapshots: Pick<Snapshots, 'chains'>;
-  readonly views: { adopt(entry: LocalVm): void };
+  readonly captures: { adopt(entry: LocalVm): void };
   readonly suspensions: Pick<Suspensions, 'settleAdopted'>;
   readonly guestEvents: GuestEvents;
   readonly onPoweredOn: PowerListener;
@@ -60,7 +60,7 @@ export class Adopter {
     if (entry.isLost) return; // its VM was removed
     // The guest's `exited` event says how it exited. Recording that waits for the directory.
     if (guest.state === 'exited') return;
-    this.#parts.views.adopt(entry);
+    this.#parts.captures.adopt(entry);
     entry.onLeaseValid = () => this.#queueReopen(entry);
     if (guest.hasSentHeartbeat) entry.heartbeat.expect();
     if (guest.hasAgentStopped) entry.heartbeat.agentStopped();
@@ -100,8 +100,10 @@ export class Adopter {
       await this.#context.storage.spareDisks.abandon(entry.vm);
     const openAll = () => this.#parts.disks.open(entry, this.#parts.disks.absent(entry));
     const open = () => this.#parts.snapshots.chains.reopen(entry, openAll);
-    const mirror = entry.guest?.mirror;
-    const disks = await (mirror?.last ? this.#parts.diskMoves.reopen(entry, mirror, open) : open());
+    const blockCopy = entry.guest?.blockCopy;
+    const disks = await (blockCopy?.last
+      ? this.#parts.diskMoves.reopen(entry, blockCopy, open)
+      : open());
     try {
       await this.#parts.disks.reopenRelays(entry);
     } catch (error) {

@@ -1,7 +1,7 @@
 // The runner as the layers above see it. The runner starts and stops the VMs of one host. It knows nothing of HA: HA
 // calls it and subscribes to its events.
 
-import type { CaptureSource, SnapshotViewRequest, VmCapture } from '../model/capture/capture.ts';
+import type { CaptureSource, SnapshotCaptureRequest, VmCapture } from '../model/capture/capture.ts';
 import type { DrainReason } from '../model/ha/drain.ts';
 import type { Migration, MigrationOrder } from '../model/ha/migration.ts';
 import type { RestartReason } from '../model/ha/restart.ts';
@@ -18,8 +18,8 @@ import type { DiskProvider } from '../ports/disk-provider.ts';
 import type { Guest, ServedDisk } from '../ports/guests.ts';
 import type { GuestUsage } from '../ports/hypervisor/migration.ts';
 import type { ReadChain } from '../storage/api/salvage.ts';
+import type { CephPools } from './ceph/ceph-pools.ts';
 import type { ImageWriters } from './ceph/image-writers.ts';
-import type { Storages } from './ceph/storages.ts';
 
 /** One row of a host's VM list. Hosts send these rows to each other. */
 export interface RunningVm {
@@ -122,10 +122,10 @@ export interface Snapshotter {
   revert(vm: VmId, name: string, removeLater: boolean, control: Control): Promise<void>;
   /** Resolves when the snapshot is gone. Once it is `removing`, the work goes on even if this rejects. */
   remove(vm: VmId, name: string, control: Control): Promise<void>;
-  /** The `CaptureSource` for snapshots. A VM may have several such views. Until the last is closed, the VM does not
+  /** The `CaptureSource` for snapshots. A VM may have several such captures. Until the last is closed, the VM does not
    * migrate, and its disks and snapshots cannot be changed; if it is off, it cannot start. */
-  read(vm: VmId, request: SnapshotViewRequest): Promise<VmCapture>;
-  /** Whether this host has a view of one of the VM's snapshots. */
+  read(vm: VmId, request: SnapshotCaptureRequest): Promise<VmCapture>;
+  /** Whether this host has a capture of one of the VM's snapshots. */
   isRead(vm: VmId): boolean;
 }
 
@@ -221,7 +221,7 @@ export interface FirmwareEdit {
 }
 
 export interface Runner extends VmRunner, GuestControl {
-  readonly storages: Storages;
+  readonly cephPools: CephPools;
   readonly operations: VmOperations;
   readonly diskMoves: DiskMover;
   /** For a VM that is off. Rejects as `lock` does. */
@@ -236,8 +236,8 @@ export interface Runner extends VmRunner, GuestControl {
   /** Writes the content of a chain to an empty disk of the VM. Rejects when `until` settles. */
   flatten(chain: ReadChain, vm: VmId, to: ServedDisk, until: Promise<unknown>): Promise<void>;
   /** Of the present state of a VM that runs on this host, or is off. */
-  readonly views: { readonly open: CaptureSource };
-  /** The providers of the disks that are in none of the `storages`. */
+  readonly captures: { readonly open: CaptureSource };
+  /** The providers of the disks that are in none of the `cephPools`. */
   readonly providers: { readonly store: DiskProvider; readonly paths: DiskProvider };
   /** Whoever writes to a VM's RBD images goes through this, as its guest does. */
   readonly imageWriters: ImageWriters;

@@ -6,22 +6,22 @@ import type { HostKind } from '../model/host.ts';
 import type { HostId } from '../model/ids.ts';
 import type { HostCapabilities, Offer } from '../model/vm/capabilities.ts';
 import type { GuestDriver } from '../ports/guests.ts';
-import type { Storages } from './ceph/storages.ts';
+import type { CephPools } from './ceph/ceph-pools.ts';
 
 export function createOffer(options: {
   readonly self: HostId;
   readonly kind: HostKind;
   readonly guests: GuestDriver;
-  readonly storages: Pick<Storages, 'states'>;
+  readonly cephPools: Pick<CephPools, 'states'>;
   readonly emit: Emit;
 }): () => Offer | undefined {
-  const { self, kind, guests, storages, emit } = options;
+  const { self, kind, guests, cephPools, emit } = options;
   let known: HostCapabilities | undefined;
   let offer: Offer | undefined;
   return () => {
     if (kind === 'witness') return undefined;
     const now = guests.capabilities();
-    const states = storages.states();
+    const states = cephPools.states();
     if (now === known && states === offer?.storages) return offer;
     const isFallback = now.fallbackReason !== undefined && known?.fallbackReason === undefined;
     known = now;

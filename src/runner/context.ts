@@ -23,7 +23,7 @@ import type {
   StorageLocks,
   StorageMetadata,
 } from '../storage/api/storage.ts';
-import type { Storages } from './ceph/storages.ts';
+import type { CephPools } from './ceph/ceph-pools.ts';
 
 export type RunnerStorage = StorageLocks &
   StorageHandover &
@@ -39,7 +39,7 @@ export interface RunnerContext {
   readonly kind: HostKind;
   readonly storage: RunnerStorage;
   readonly guests: GuestDriver;
-  readonly storages: Storages;
+  readonly cephPools: CephPools;
   readonly socketPath: (vm: VmId, disk: string) => string;
   /** Serves an RBD image over NBD. */
   readonly serveImage: (options: {

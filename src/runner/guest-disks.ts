@@ -183,8 +183,8 @@ export class GuestDisks {
   }
 
   #waitsForCeph({ vm }: LocalVm): boolean {
-    const { storage, storages } = this.#context;
-    return storages.problemOf(imagesOf(storage.vm(vm)?.spec.disks ?? [])) !== null;
+    const { storage, cephPools } = this.#context;
+    return cephPools.problemOf(imagesOf(storage.vm(vm)?.spec.disks ?? [])) !== null;
   }
 
   /** The guest relies on the lost writes, so it must not continue. */

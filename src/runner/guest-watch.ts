@@ -72,14 +72,14 @@ export async function activityOf(
   guest: Guest,
   disks: OpenDisks,
   defined: readonly DiskSpec[],
-  { guests, storages }: Pick<RunnerContext, 'guests' | 'storages'>,
+  { guests, cephPools }: Pick<RunnerContext, 'guests' | 'cephPools'>,
 ): Promise<DiskActivity | null> {
   if (guest.agent?.isAgentBusy === true) return null;
   const isAllServed = defined.every(isObjectDisk);
   if (isAllServed && disks.disks.length === 0) return null;
   const served = disks.activity();
   if (isAllServed) return served;
-  if (storages.problemOf(imagesOf(defined)) !== null) return null;
+  if (cephPools.problemOf(imagesOf(defined)) !== null) return null;
   for (const { path } of pathDisks(defined))
     if ((await guests.pathProblem(path)) !== null) return null;
   const own = await guest.pathActivity();

@@ -42,7 +42,7 @@ export interface LocalVm extends GuestWatch {
   migratingTo: HostId | null;
   /** What the guest is busy with. Only `Operations` sets it. */
   operation: OperationRule | null;
-  /** Its memory is being written to a checkpoint, so its silence is no hang. */
+  /** Its memory is being saved, so its silence is no hang. */
   isSavingMemory: boolean;
   /** The RBD images that this daemon serves to the guest, by the id of the move that has made each. */
   readonly relays: Map<string, { readonly disk: string; close(): Promise<void> }>;

@@ -1,7 +1,7 @@
 // Runs VMs on this host. This file wires the runner's parts together, from the bottom up:
 //
 //   local-vms            the table of this host's VMs, each with its queue of steps
-//   ceph/                probes storages, and fences the former writers of RBD images
+//   ceph/                probes Ceph pools, and fences the former writers of RBD images
 //   providers/           the built-in store and paths as disk providers
 //   teardown             kills a guest, closes its disks, releases its lock
 //   power-off-recorder   makes a power-off durable
@@ -16,14 +16,14 @@
 //   disk-resize/         grows a disk
 //   disk-changes/        adds and removes disks, and renews scratch disks
 //   snapshots/           creates snapshots, reverts to them, and merges their layers
-//   capture/             point-in-time views, for backups and clones
-//   checkpoints/         saves a guest's memory, and resumes from it
+//   capture/             shows a VM at one instant, for backups and clones
+//   saved-memory/        saves a guest's memory, and resumes from it
 //   prepare-restart      passes a longer lease to the guards before the daemon is restarted
 
 import { Adopter } from './adopt.ts';
 import type { PowerListener, Runner } from './api.ts';
 import { createOffer } from './capabilities.ts';
-import { Views } from './capture/captures.ts';
+import { Captures } from './capture/captures.ts';
 import { ImageSnapshots } from './ceph/image-snapshots.ts';
 import { ImageWriters } from './ceph/image-writers.ts';
 import type { RunnerContext } from './context.ts';
@@ -99,11 +99,11 @@ export function createRunner(context: RunnerContext): Runner {
   const starter = new Starter(context, { ...shared, snapshots, admission, standbys });
   const diskMoves = new DiskMoves(context, shared);
   const diskResizes = new DiskResizes(context, operations, writers, diskSets);
-  const views = new Views(context, { vms, operations, writers, snapshots });
+  const captures = new Captures(context, { vms, operations, writers, snapshots });
   const suspensions = new Suspensions(context, { vms, operations, diskSets, recorder });
   const adopter = new Adopter(context, {
     ...shared,
-    views,
+    captures,
     suspensions,
     snapshots,
     diskMoves,
@@ -114,11 +114,11 @@ export function createRunner(context: RunnerContext): Runner {
   const outgoing = new OutgoingMigrations(context, shared);
   const incoming = new IncomingMigrations(context, { ...shared, admission, standbys });
   storage.onLease(fencing);
-  context.storages.onChange(() => vms.notify());
+  context.cephPools.onChange(() => vms.notify());
 
   return {
     ...control,
-    storages: context.storages,
+    cephPools: context.cephPools,
     providers: { store: createStoreProvider(storage), paths },
     imageWriters: writers,
     start: (vm, options) => starter.start(vm, options),
@@ -156,7 +156,7 @@ export function createRunner(context: RunnerContext): Runner {
     diskResizes,
     suspensions,
     snapshots,
-    views,
+    captures,
     flatten: (...job) => flatten(context, ...job),
     changeFirmware: (vm, change) => changeFirmware(context, shared, vm, change),
     diskChanges: new DiskChanges(context, shared),

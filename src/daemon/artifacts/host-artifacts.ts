@@ -72,10 +72,10 @@ export async function openHostArtifacts(
         if (driver.startIncoming !== undefined) return driver.startIncoming(launch, request);
         throw new HoldfastError('conflict', `${config.name} cannot receive migrating guests`);
       },
-      async startFromCheckpoint(launch, from) {
+      async startFromSavedMemory(launch, from) {
         await ready();
-        if (driver.startFromCheckpoint !== undefined)
-          return driver.startFromCheckpoint(launch, from);
+        if (driver.startFromSavedMemory !== undefined)
+          return driver.startFromSavedMemory(launch, from);
         throw new HoldfastError('conflict', `${config.name} cannot resume guests`);
       },
     }),

@@ -5,7 +5,7 @@ import { footprintBytes, hypervisorOf } from '../../model/ha/footprint.ts';
 import { restartFacts } from '../../model/ha/protection.ts';
 import type { HostKind } from '../../model/host.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
-import { checkpointOf } from '../../model/snapshots/saved-memory.ts';
+import { savedMemoryOf } from '../../model/snapshots/saved-memory.ts';
 import type { VmRunner } from '../../runner/api.ts';
 import type {
   StorageAccess,
@@ -217,7 +217,7 @@ export class Targets {
   }
 
   #need({ spec, activeSpec, needs }: VmView): Need {
-    const facts = restartFacts(checkpointOf(spec) === null ? spec : activeSpec, needs);
+    const facts = restartFacts(savedMemoryOf(spec) === null ? spec : activeSpec, needs);
     return placeable(facts, (host) => this.#membership.has(host));
   }
 

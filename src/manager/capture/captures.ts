@@ -1,4 +1,4 @@
-// Opens views for backups and clones, once the VM is known to run on this host or to be off.
+// Opens captures for backups and clones, once the VM is known to run on this host or to be off.
 
 import type { CaptureRequest, VmCapture } from '../../model/capture/capture.ts';
 import { HoldfastError } from '../../model/errors.ts';
@@ -20,7 +20,7 @@ export function createCaptures(context: VmContext) {
       const { snapshot } = request;
       const open = () =>
         snapshot === undefined
-          ? runner.views.open(vm, request)
+          ? runner.captures.open(vm, request)
           : runner.snapshots.read(vm, { ...request, snapshot });
       if (runner.isHere(vm)) return open();
       if (views.running(view) !== null) throw new VmMoved();

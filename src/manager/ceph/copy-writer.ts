@@ -97,7 +97,7 @@ export class CopyWriter {
       const view = storage.vm(vm);
       if (view?.lifecycle !== 'ready') continue;
       for (const disk of rbdDisks(view.spec.disks).filter((one) => one.storage === name)) {
-        if (this.#isStopped || runner.storages.problemOf({ [name]: [disk.image] }) !== null)
+        if (this.#isStopped || runner.cephPools.problemOf({ [name]: [disk.image] }) !== null)
           continue;
         const key = `${vm}/${disk.image}`;
         const last = before?.get(key);
@@ -135,7 +135,7 @@ export class CopyWriter {
     const { cluster, runner } = this.#context;
     const { vm, name, revision } = view;
     const clients = this.#clients(view);
-    const provider = runner.storages.provider(disk.storage);
+    const provider = runner.cephPools.provider(disk.storage);
     const metadata = await provider.getMetadata(disk.image, metadataPrefix);
     const owner = ownerOf(metadata);
     // An adopted image without an owner has just been released by the removal of this VM.

@@ -32,7 +32,7 @@ interface Server {
 
 interface Context {
   readonly storage: StorageCatalog & StorageDisks;
-  readonly runner: Pick<Runner, 'storages' | 'imageWriters'>;
+  readonly runner: Pick<Runner, 'cephPools' | 'imageWriters'>;
   readonly socketPath: (vm: VmId, disk: string) => string;
   readonly serveImage: (options: {
     readonly image: OpenImage;
@@ -82,7 +82,7 @@ class ImageExports {
       await runner.imageWriters.assertOwner(locked, disks);
       const fenced = await runner.imageWriters.fenceFormer(locked);
       for (const disk of disks) {
-        const image = await runner.storages.provider(disk.storage).open(disk.image, { readOnly });
+        const image = await runner.cephPools.provider(disk.storage).open(disk.image, { readOnly });
         this.#images.push({ disk, image });
       }
       const clients = this.#images.map(({ disk, image }) => ({ ...disk, address: image.client }));

@@ -10,7 +10,7 @@ import {
   ownerText,
 } from '../../model/storage/image-metadata.ts';
 import { type DiskSpec, isPathDisk, isRbdDisk } from '../../model/vm/vm.ts';
-import type { Storages } from '../../runner/ceph/storages.ts';
+import type { CephPools } from '../../runner/ceph/ceph-pools.ts';
 import type { StorageRecovery } from './api.ts';
 import { type DefinitionCopy, parseCopy } from './definition-copy.ts';
 
@@ -49,21 +49,21 @@ export async function inParallel<Item, Result>(
 
 export class ImageScan {
   readonly skipped: StorageRecovery['skipped'][number][] = [];
-  readonly #storages: Storages;
+  readonly #cephPools: CephPools;
   readonly #exists: (vm: VmId) => boolean;
   readonly #images = new Map<string, ImageMetadata>();
   /** The newest copy of each VM, by its id; a string says why it is unusable. */
   readonly #copies = new Map<string, { revision: number; copy: DefinitionCopy | string }>();
 
   /** `exists`: whether this cluster has the VM. */
-  constructor(storages: Storages, exists: (vm: VmId) => boolean) {
-    this.#storages = storages;
+  constructor(cephPools: CephPools, exists: (vm: VmId) => boolean) {
+    this.#cephPools = cephPools;
     this.#exists = exists;
   }
 
   /** Rejects if the pool cannot be listed. */
   async read(storage: string): Promise<ScannedVm[]> {
-    const provider = this.#storages.provider(storage);
+    const provider = this.#cephPools.provider(storage);
     await inParallel(await provider.list(), async (image) => {
       try {
         this.#add(image, await provider.getMetadata(image, metadataPrefix));
@@ -99,7 +99,7 @@ export class ImageScan {
     }
     let problem = `no storage of this cluster has its image ${image}`;
     for (const storage of names) {
-      const read = this.#storages.provider(storage).getMetadata(image, metadataPrefix);
+      const read = this.#cephPools.provider(storage).getMetadata(image, metadataPrefix);
       const metadata = await read.catch((error: unknown) => {
         if (isError(error, 'unknown-object')) return null;
         throw error;

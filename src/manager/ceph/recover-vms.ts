@@ -33,7 +33,7 @@ export async function recoverVms(
   if (from === builtInStorage) throw refused(from, 'only RBD images have VM definitions');
   const { storage, runner } = context;
   await storage.caughtUp();
-  const scan = new ImageScan(runner.storages, (vm) => storage.vm(vm) !== null);
+  const scan = new ImageScan(runner.cephPools, (vm) => storage.vm(vm) !== null);
   const chosen = select(await scan.read(from), request.vms, from);
   const recovery = new Recovery(context, { from, request, check, scan, chosen });
   const vms = await inParallel(chosen, (one) => recovery.recover(one));
@@ -111,7 +111,7 @@ class Recovery {
     );
     const images = disks.flatMap((disk) => ('image' in disk ? [disk] : []));
     if (images.length === 0) throw new HoldfastError('conflict', 'none of its disks is left');
-    await assertUnused(runner.storages, images);
+    await assertUnused(runner.cephPools, images);
     this.#assertNameFree(scanned);
     const { request, notes } = rebuiltRequest(scanned, disks, hosts(), check);
     vm.notes = notes;
@@ -147,7 +147,7 @@ class Recovery {
     const { cluster, storage, runner, creation, emit } = this.#context;
     const { name } = request;
     const id = storage.newVmId();
-    const takeOver = new TakeOver(runner.storages, id);
+    const takeOver = new TakeOver(runner.cephPools, id);
     try {
       await takeOver.run(images, ownerLabel(name, cluster));
       await creation.createWithId(request, id);

@@ -152,7 +152,7 @@ export class NamedStorages {
   #facts(): StorageFacts {
     const { runner, storage, hosts, isWitness } = this.#context;
     return {
-      defaultStorage: runner.storages.defaultStorage() ?? builtInStorage,
+      defaultStorage: runner.cephPools.defaultStorage() ?? builtInStorage,
       hosts: hosts().filter(({ name }) => !isWitness(name)),
       vms: storage.vms(),
     };
@@ -160,7 +160,7 @@ export class NamedStorages {
 
   #usage(name: string): Promise<PoolUsage | null> {
     const { runner, clock } = this.#context;
-    const query = async () => await runner.storages.provider(name).usage();
+    const query = async () => await runner.cephPools.provider(name).usage();
     const usage =
       this.#usages.get(name) ??
       query()

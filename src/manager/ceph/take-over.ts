@@ -13,19 +13,19 @@ import {
   ownerOf,
   removalOf,
 } from '../../model/storage/image-metadata.ts';
-import type { Storages } from '../../runner/ceph/storages.ts';
+import type { CephPools } from '../../runner/ceph/ceph-pools.ts';
 import type { ImagePlace, OwnedImage } from './image-scan.ts';
 
 /** The former guest may be frozen, and wake up at any time. */
 const blocklistMs = 365 * 24 * 3_600_000;
 
 export class TakeOver {
-  readonly #storages: Storages;
+  readonly #cephPools: CephPools;
   readonly #vm: VmId;
   readonly #claims: (ImagePlace & { readonly entry: Readonly<Record<string, string>> })[] = [];
 
-  constructor(storages: Storages, vm: VmId) {
-    this.#storages = storages;
+  constructor(cephPools: CephPools, vm: VmId) {
+    this.#cephPools = cephPools;
     this.#vm = vm;
   }
 
@@ -36,7 +36,7 @@ export class TakeOver {
       if (ownerOf(metadata)?.key !== place.claim) throw raceLost(place);
       const entry = claimEntry(metadata, this.#vm, label);
       this.#claims.push({ ...place, entry });
-      await this.#storages.provider(place.storage).setMetadata(place.image, entry);
+      await this.#cephPools.provider(place.storage).setMetadata(place.image, entry);
     }
     const clients = new Map(images.map(({ storage }) => [storage, new Set<string>()]));
     for (const place of images) {
@@ -47,12 +47,12 @@ export class TakeOver {
       }
     }
     // A guest that has started since the first check keeps its disks.
-    await assertUnused(this.#storages, images);
+    await assertUnused(this.#cephPools, images);
     for (const [storage, addresses] of clients) {
       if (addresses.size === 0) continue;
       const disks = images.filter((one) => one.storage === storage).map(({ image }) => image);
       const request = { disks, clients: [...addresses], forMs: blocklistMs };
-      await this.#storages.provider(storage).fence(request);
+      await this.#cephPools.provider(storage).fence(request);
     }
   }
 
@@ -60,23 +60,23 @@ export class TakeOver {
   async undo(): Promise<boolean> {
     const results = await Promise.allSettled(
       this.#claims.map(async ({ storage, image, entry }) => {
-        await this.#storages.provider(storage).setMetadata(image, removalOf(keysOf(entry)));
+        await this.#cephPools.provider(storage).setMetadata(image, removalOf(keysOf(entry)));
       }),
     );
     return results.every(({ status }) => status === 'fulfilled');
   }
 
   #metadata({ storage, image }: ImagePlace): Promise<Record<string, string>> {
-    return this.#storages.provider(storage).getMetadata(image, metadataPrefix);
+    return this.#cephPools.provider(storage).getMetadata(image, metadataPrefix);
   }
 }
 
 export async function assertUnused(
-  storages: Storages,
+  cephPools: CephPools,
   images: readonly ImagePlace[],
 ): Promise<void> {
   for (const { storage, image } of images) {
-    const clients = await storages.provider(storage).clients(image);
+    const clients = await cephPools.provider(storage).clients(image);
     if (clients.length === 0) continue;
     const text = `image ${image} is in use by ${clients.join(', ')}. Stop the VM there; Ceph lists a dead client for 30 s more`;
     throw new HoldfastError('conflict', text);

@@ -1,4 +1,4 @@
-// One clone, on the host that can read its source: open a point-in-time view, import it into a new VM, and start that.
+// One clone, on the host that can read its source: open a capture, import it into a new VM, and start that.
 // The source is only read, and the import leaves nothing if this host dies.
 
 import type { VmCapture } from '../../model/capture/capture.ts';

@@ -134,7 +134,7 @@ async function define(
 ): Promise<DiskSpec> {
   assertAccessible(view);
   const { name, memoryBytes } = view.spec;
-  const defaultStorage = runner.storages.defaultStorage();
+  const defaultStorage = runner.cephPools.defaultStorage();
   const [request = asked] = withDefaultStorage(
     { name, memoryBytes, disks: [asked] },
     defaultStorage,
@@ -153,8 +153,8 @@ async function define(
     await assertPathFormats([request], runner);
   }
   if (!isRbdDisk(disk)) return disk;
-  const complete = await withImages(alone, view.vm, runner.storages, () => storage.vms());
-  await assertUnowned(complete, view.vm, runner.storages);
+  const complete = await withImages(alone, view.vm, runner.cephPools, () => storage.vms());
+  await assertUnowned(complete, view.vm, runner.cephPools);
   return complete.disks[0] as DiskSpec;
 }
 

@@ -2,7 +2,7 @@
 
 import { HoldfastError, isError } from '../../model/errors.ts';
 import type { HostId } from '../../model/ids.ts';
-import { checkpointOf, resumeOrDiscard } from '../../model/snapshots/saved-memory.ts';
+import { resumeOrDiscard, savedMemoryOf } from '../../model/snapshots/saved-memory.ts';
 import type { Runner } from '../../runner/api.ts';
 import type { ManagerContext } from '../context/manager.ts';
 import { duplicateText } from '../identity/duplicates.ts';
@@ -21,7 +21,7 @@ function suspendTask(
     describe: ({ name }) => ({ title: `Suspend VM ${name}`, bytesVerb: 'saved' }),
     check({ name, spec }, _order, isRunning) {
       if (isRunning) return;
-      const state = checkpointOf(spec) === null ? 'not running' : 'already suspended';
+      const state = savedMemoryOf(spec) === null ? 'not running' : 'already suspended';
       throw new HoldfastError('not-running', `VM ${name} is ${state}`);
     },
     admit: ({ vm }) => runner.suspensions.check(vm),
@@ -36,7 +36,7 @@ function suspendTask(
 export function createSuspension(context: ManagerContext) {
   const { dispatcher, storage, runner, views, power } = context;
   const suspend = dispatcher.define(suspendTask(runner));
-  const isSuspended = (nameOrId: string) => checkpointOf(views.find(nameOrId).spec) !== null;
+  const isSuspended = (nameOrId: string) => savedMemoryOf(views.find(nameOrId).spec) !== null;
 
   return {
     suspend: (nameOrId: string, user: string | null) => suspend.request(nameOrId, user, () => ({})),

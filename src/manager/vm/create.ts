@@ -90,7 +90,7 @@ async function define(
   origin: Origin = {},
 ): Promise<{ spec: VmSpec; id: VmId | undefined }> {
   const { storage, ha, runner, policies, upgrade } = context;
-  const request = withDefaultStorage(asked, runner.storages.defaultStorage());
+  const request = withDefaultStorage(asked, runner.cephPools.defaultStorage());
   const hasNics = (request.nics?.length ?? 0) > 0;
   for (const [key, feature] of Object.entries(fieldFeatures)) {
     const isUsed = key === 'nics' ? hasNics : request[key as keyof VmRequest] !== undefined;
@@ -113,9 +113,9 @@ async function define(
   assertRules(base, ha.hosts());
   assertPathsFree(base, () => storage.vms());
   const id = origin.id ?? (hasNics || hasImages ? storage.newVmId() : undefined);
-  if (hasImages) base = await withImages(base, id as VmId, runner.storages, () => storage.vms());
+  if (hasImages) base = await withImages(base, id as VmId, runner.cephPools, () => storage.vms());
   if (hasImages && origin.isTakeOver !== true)
-    await assertUnowned(base, id as VmId, runner.storages);
+    await assertUnowned(base, id as VmId, runner.cephPools);
   if (request.cloudInit?.instanceId !== undefined) upgrade.require('A cloud-init instance id');
   if (upgrade.has('A generation id')) base = withNextGeneration(base);
   return {

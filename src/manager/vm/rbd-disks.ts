@@ -6,8 +6,8 @@ import type { VmId } from '../../model/ids.ts';
 import { isNotProbed, problemText } from '../../model/storage/problem.ts';
 import { imageNameOf, type RbdDisk } from '../../model/vm/rbd-disk.ts';
 import { isRbdDisk, rbdDisks, type VmSpec } from '../../model/vm/vm.ts';
+import type { CephPools } from '../../runner/ceph/ceph-pools.ts';
 import { assertAdoptable } from '../../runner/ceph/image-ownership.ts';
-import type { Storages } from '../../runner/ceph/storages.ts';
 import type { VmView } from '../../storage/api/storage.ts';
 import type { DiskRequest, VmRequest } from '../requests.ts';
 import { refused } from './refused.ts';
@@ -33,30 +33,30 @@ export function withDefaultStorage(request: VmRequest, storage: string | null): 
 export async function withImages(
   spec: VmSpec,
   vm: VmId,
-  storages: Storages,
+  cephPools: CephPools,
   others: () => readonly VmView[],
 ): Promise<VmSpec> {
   assertImagesFree(spec, others);
   const disks = spec.disks.map(async (disk, index) => {
     if (!isRbdDisk(disk)) return disk;
     if (disk.storage === '') throw refused(`disks[${index}].storage`, 'an image needs its storage');
-    if (disk.adopted === true) return await adopted(disk, `disks[${index}].image`, storages);
-    await assertUsable(disk.storage, storages);
+    if (disk.adopted === true) return await adopted(disk, `disks[${index}].image`, cephPools);
+    await assertUsable(disk.storage, cephPools);
     return { ...disk, image: imageNameOf(vm, disk.name) };
   });
   return { ...spec, disks: await Promise.all(disks) };
 }
 
 /** Throws if the metadata of an adopted image names another VM, of this cluster or of another. */
-export async function assertUnowned(spec: VmSpec, vm: VmId, storages: Storages): Promise<void> {
+export async function assertUnowned(spec: VmSpec, vm: VmId, cephPools: CephPools): Promise<void> {
   for (const { storage, image, adopted } of rbdDisks(spec.disks)) {
-    if (adopted === true) await assertAdoptable(storages.provider(storage), image, vm);
+    if (adopted === true) await assertAdoptable(cephPools.provider(storage), image, vm);
   }
 }
 
-async function adopted(disk: RbdDisk, key: string, storages: Storages): Promise<RbdDisk> {
+async function adopted(disk: RbdDisk, key: string, cephPools: CephPools): Promise<RbdDisk> {
   const { storage, image } = disk;
-  const provider = storages.provider(storage);
+  const provider = cephPools.provider(storage);
   const { sizeBytes } = await provider.describe(image).catch((error: unknown) => {
     if (!isError(error, 'unknown-object')) throw asHoldfastError(error);
     throw refused(key, `storage ${storage} has no image ${image}`);
@@ -70,10 +70,10 @@ async function adopted(disk: RbdDisk, key: string, storages: Storages): Promise<
 
 /** Refuses before anything is written, so that no half-made VM waits for Ceph. A host without QEMU's driver can still
  * create images. */
-async function assertUsable(storage: string, storages: Storages): Promise<void> {
-  storages.access(storage); // throws if there is none
-  const problemNow = () => storages.problemOf({ [storage]: [''] })?.problem;
-  if (problemNow() !== undefined) await storages.refresh([storage]);
+async function assertUsable(storage: string, cephPools: CephPools): Promise<void> {
+  cephPools.access(storage); // throws if there is none
+  const problemNow = () => cephPools.problemOf({ [storage]: [''] })?.problem;
+  if (problemNow() !== undefined) await cephPools.refresh([storage]);
   const problem = problemNow();
   if (problem === undefined || isNotProbed(problem) || problem.kind === 'missing-package') return;
   const text = `Storage ${storage} cannot be used now: ${problemText(problem)}`;

@@ -8,7 +8,7 @@ import type { ProtectionStatus } from '../../model/ha/protection.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
 import { type JsonValue, sameJson } from '../../model/json.ts';
 import type { Timings } from '../../model/limits.ts';
-import { checkpointOf } from '../../model/snapshots/saved-memory.ts';
+import { savedMemoryOf } from '../../model/snapshots/saved-memory.ts';
 import { type PowerState, startFields } from '../../model/vm/vm.ts';
 import type { Accessibility, VmView } from '../../storage/api/storage.ts';
 import type { HostContext } from '../context/host.ts';
@@ -145,7 +145,7 @@ export function createVmViews(context: HostContext, diskServices: DiskServices):
 }
 
 function suspensionOf({ spec }: VmView): NonNullable<VmInfo['suspended']> | null {
-  const object = checkpointOf(spec);
+  const object = savedMemoryOf(spec);
   if (object === null) return null;
   const snapshot = spec.snapshots?.find(({ id }) => id === object.snapshot)?.name ?? null;
   return { savedAt: object.checkpoint.savedAtMs, snapshot };

@@ -6,7 +6,7 @@ import { footprintBytes, footprintText, overheadBytes } from '../../model/ha/foo
 import type { HostId } from '../../model/ids.ts';
 import type { Advice } from '../../model/monitoring/explanation.ts';
 import { formatSize, roundSize } from '../../model/quantities.ts';
-import { checkpointOf } from '../../model/snapshots/saved-memory.ts';
+import { savedMemoryOf } from '../../model/snapshots/saved-memory.ts';
 import { unmetRequirement, unmetText } from '../../model/vm/capabilities.ts';
 import { hardDisks, objectDisks, restartPriorities } from '../../model/vm/vm.ts';
 import { isOnline } from '../vm/views.ts';
@@ -22,7 +22,7 @@ export function about({ details = [], hosts = [], vms = [], object = null, actio
 export function storageObstacle(facts: VmFacts): Obstacle | null {
   const { view, objects, ref, survey } = facts;
   const memory = objects.find(
-    (it) => it.kind === 'disk' && it.name === checkpointOf(view.spec)?.name,
+    (it) => it.kind === 'disk' && it.name === savedMemoryOf(view.spec)?.name,
   );
   const access = view.accessible.accessible ? memory?.accessible : view.accessible;
   if (access === undefined || access.accessible) return null;
@@ -68,7 +68,7 @@ export function storageObstacle(facts: VmFacts): Obstacle | null {
 
 /** A suspended VM resumes with the hardware that it had, so a change of that would not help yet. */
 function atNextBoot({ view, ref }: VmFacts, change: Advice): Advice {
-  if (checkpointOf(view.spec) === null) return change;
+  if (savedMemoryOf(view.spec) === null) return change;
   return run(
     'Discard its saved memory, which ties it to what it ran with',
     `vm stop ${ref} --force`,

@@ -2,7 +2,7 @@
 
 import type { HostId } from '../../model/ids.ts';
 import type { Advice, Finding, VmReason } from '../../model/monitoring/explanation.ts';
-import { checkpointOf } from '../../model/snapshots/saved-memory.ts';
+import { savedMemoryOf } from '../../model/snapshots/saved-memory.ts';
 import { roughDuration } from '../../model/text/rough-duration.ts';
 import { cephObstacle } from './ceph-obstacles.ts';
 import { byHand, finding, inspectHosts, named, type Obstacle, run, sentence } from './finding.ts';
@@ -245,7 +245,7 @@ function off(facts: VmFacts, holder: HostId | null): Verdict & { readonly wouldS
   const hasFailed = failed !== undefined && !survey.own.ha.includes(failed.host);
   const lead = hasFailed
     ? `VM ${view.name} is down, because ${failed.host} has failed and the VM was not protected`
-    : `VM ${view.name} is ${checkpointOf(view.spec) === null ? 'powered off' : 'suspended'}`;
+    : `VM ${view.name} is ${savedMemoryOf(view.spec) === null ? 'powered off' : 'suspended'}`;
   const failedAt = failed?.silentForMs == null ? null : facts.at - failed.silentForMs;
   const common = {
     since: hasFailed ? failedAt : poweredOffAt(facts),

@@ -1,4 +1,4 @@
-// A read-only view of a VM at one instant, which backups and clones read. See docs/internals/protocols/capture.md.
+// A capture: a read-only image of a VM at one instant, which backups and clones read. See docs/internals/protocols/capture.md.
 
 import type { HoldfastError } from '../errors.ts';
 import type { VmId } from '../ids.ts';
@@ -22,15 +22,15 @@ export type CapturedDisk = {
   readonly sizeBytes: number;
   readonly socket: string;
   readonly exportName: string;
-  /** All that differs from the view that was kept as `since` has bit 0 set in this NBD metadata context. A consumer
-   * that no longer has that view reads everything. Null: the changes are not known. */
+  /** All that differs from the capture that was kept as `since` has bit 0 set in this NBD metadata context. A consumer
+   * that no longer has that capture reads everything. Null: the changes are not known. */
   readonly changes: { readonly since: string; readonly context: string } | null;
 };
 
 export interface CaptureRequest {
   /** Completes "VM web is being ...". */
   readonly purpose: 'backed up' | 'cloned' | 'exported';
-  /** Cancelling it ends the wait for the VM, and breaks the view. */
+  /** Cancelling it ends the wait for the VM, and breaks the capture. */
   readonly control?: Control;
   /** Absent: the VM's present state. */
   readonly snapshot?: string;
@@ -38,27 +38,27 @@ export interface CaptureRequest {
   readonly trackFor?: string;
 }
 
-export interface SnapshotViewRequest extends CaptureRequest {
+export interface SnapshotCaptureRequest extends CaptureRequest {
   readonly snapshot: string;
-  /** The view has only this disk, at a socket that the caller chooses. */
+  /** The capture has only this disk, at a socket that the caller chooses. */
   readonly only?: { readonly disk: string; readonly socket: string };
 }
 
 export interface VmCapture extends ConsistencyReport {
   readonly vm: VmId;
-  /** The definition at that instant, without snapshot layers and checkpoints. */
+  /** The definition at that instant, without snapshot layers and saved memory. */
   readonly spec: VmSpec;
   /** Milliseconds since 1970. */
   readonly takenAt: number;
   /** Each of `spec.disks`, except scratch disks, and optional disks that are not accessible. */
   readonly disks: readonly CapturedDisk[];
-  /** Resolves if the view breaks before `close`: the guest or the lock is lost, or the scratch area is full. Reads then
+  /** Resolves if the capture breaks before `close`: the guest or the lock is lost, or the scratch area is full. Reads then
    * fail or hang, so a consumer races its work against this. */
   readonly broken: Promise<HoldfastError>;
-  /** Rejects if the view has broken. What was read counts only if this resolves afterwards. */
+  /** Rejects if the capture has broken. What was read counts only if this resolves afterwards. */
   verify(): Promise<void>;
-  /** Always to be called; never rejects. With `keepAs` (letters, digits and hyphens), the next view for the same
-   * `trackFor` has the changes since this one. Otherwise it has those since the view that was kept before. */
+  /** Always to be called; never rejects. With `keepAs` (letters, digits and hyphens), the next capture for the same
+   * `trackFor` has the changes since this one. Otherwise it has those since the capture that was kept before. */
   close(keepAs?: string): Promise<void>;
 }
 

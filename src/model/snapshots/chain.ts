@@ -19,7 +19,7 @@ import { snapshotMedia } from './snapshot.ts';
 
 type Disks = Pick<VmSpec, 'disks'>;
 
-/** A layer, a saved copy, a checkpoint or a removed disk: storage of the VM that is no device of its guest. */
+/** A layer, a saved copy, saved memory or a removed disk: storage of the VM that is no device of its guest. */
 export function isSnapshotPart(disk: DiskSpec): boolean {
   return 'media' in disk && snapshotMedia.some((media) => media === disk.media);
 }

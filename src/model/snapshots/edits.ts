@@ -13,7 +13,7 @@ import {
 } from '../vm/vm.ts';
 import { assertNotReverting, coveredDisks, readySnapshot, withHardwareOf } from './chain.ts';
 import { withNextGeneration } from './consistency.ts';
-import { assertNotSuspended, withoutCheckpoint } from './saved-memory.ts';
+import { assertNotSuspended, withoutSavedMemory } from './saved-memory.ts';
 import { maxSnapshots, type SnapshotState } from './snapshot.ts';
 
 export type SnapshotRequest = {
@@ -117,7 +117,7 @@ export function withRevertBegun(spec: VmSpec, name: string, removeLater: boolean
     const { stopped: _, ...resumed } = one;
     return { ...resumed, state: one === target ? 'reverting' : 'removing' };
   });
-  const reverted = { ...withHardwareOf(withoutCheckpoint(spec), target), snapshots };
+  const reverted = { ...withHardwareOf(withoutSavedMemory(spec), target), snapshots };
   return spec.generation === undefined ? reverted : withNextGeneration(reverted);
 }
 

@@ -5,39 +5,39 @@ import { HoldfastError } from '../errors.ts';
 import type { StoragePolicy } from '../policy.ts';
 import { attachmentOf } from '../vm/disk-settings.ts';
 import {
-  type Checkpoint,
   hardDisks,
   isObjectDisk,
   type ObjectDisk,
   objectDisks,
+  type SavedMemory,
   startFields,
   type VmSpec,
 } from '../vm/vm.ts';
 
 /** The entry in a record's `needs`. */
-export const checkpointsNeed = 'checkpoints';
+export const savedMemoryNeed = 'checkpoints';
 
 /** The name of the object that `vm suspend` writes. */
 export const memoryName = 'memory';
 
 const MiB = 2 ** 20;
 
-export type CheckpointObject = ObjectDisk & { readonly checkpoint: Checkpoint };
+export type SavedMemoryObject = ObjectDisk & { readonly checkpoint: SavedMemory };
 
 /** The object from which the VM's next start continues; null if it boots. */
-export function checkpointOf({
+export function savedMemoryOf({
   disks = [],
-}: Partial<Pick<VmSpec, 'disks'>>): CheckpointObject | null {
-  return disks.find((disk): disk is CheckpointObject => 'checkpoint' in disk) ?? null;
+}: Partial<Pick<VmSpec, 'disks'>>): SavedMemoryObject | null {
+  return disks.find((disk): disk is SavedMemoryObject => 'checkpoint' in disk) ?? null;
 }
 
 /** The guest has ended for `vm suspend`, or is about to. Unlike a revert, that ends the VM's protection. */
 export function isSuspendedByUser(spec: Partial<Pick<VmSpec, 'disks'>>): boolean {
-  return checkpointOf(spec)?.name === memoryName;
+  return savedMemoryOf(spec)?.name === memoryName;
 }
 
 export function assertNotSuspended(spec: Partial<Pick<VmSpec, 'name' | 'disks'>>): void {
-  if (checkpointOf(spec) === null) return;
+  if (savedMemoryOf(spec) === null) return;
   throw new HoldfastError('conflict', `VM ${spec.name} is suspended`, {
     todo: resumeOrDiscard(spec),
   });
@@ -67,7 +67,7 @@ export function memoryObject(name: string, active: VmSpec, namespace: StoragePol
 }
 
 /** `active`: the definition that the guest runs with. */
-export function newCheckpoint(active: VmSpec, savedAtMs: number): Checkpoint {
+export function newSavedMemory(active: VmSpec, savedAtMs: number): SavedMemory {
   const present = startFields.filter((field) => active[field] !== undefined);
   const attachments = hardDisks(active.disks).map((disk) => [disk.name, attachmentOf(disk)]);
   return {
@@ -78,7 +78,7 @@ export function newCheckpoint(active: VmSpec, savedAtMs: number): Checkpoint {
 }
 
 /** The next start boots. The objects stay. */
-export function withoutCheckpoint(spec: VmSpec): VmSpec {
+export function withoutSavedMemory(spec: VmSpec): VmSpec {
   const disks = spec.disks.map((disk) => {
     if (!isObjectDisk(disk)) return disk;
     const { checkpoint: _, ...object } = disk;

@@ -54,7 +54,7 @@ export function hasWork({ state, stopped }: Snapshot<unknown>): boolean {
 }
 
 /** Disk objects that the guest does not see as disks. `layer`: a qcow2 overlay with what was written to a disk since a
- * snapshot. `saved`: a snapshot's copy of `efivars` or `tpm`. `memory`: a checkpoint of the guest's memory. `removed`: a
+ * snapshot. `saved`: a snapshot's copy of `efivars` or `tpm`. `memory`: the guest's saved memory. `removed`: a
  * former hard disk, which only snapshots have. */
 export const snapshotMedia = ['layer', 'saved', 'memory', 'removed'] as const;
 export type SnapshotMedia = (typeof snapshotMedia)[number];

@@ -1,6 +1,6 @@
 // The features that a host must know to run a VM, as its record lists them in `needs`.
 
-import { checkpointsNeed } from '../snapshots/saved-memory.ts';
+import { savedMemoryNeed } from '../snapshots/saved-memory.ts';
 import { snapshotsNeed } from '../snapshots/snapshot.ts';
 import { rbdNeed } from '../storage/storage.ts';
 import { firmwareNeed, isFirmwareState } from './firmware.ts';
@@ -16,6 +16,6 @@ export function needsOf(spec: VmSpec): string[] {
     ...(spec.template === true ? [templateNeed] : []),
     ...(usesGuestDevices(spec) ? [guestDevicesNeed] : []),
     ...(spec.snapshots === undefined ? [] : [snapshotsNeed]),
-    ...(spec.disks.some((it) => 'media' in it && it.media === 'memory') ? [checkpointsNeed] : []),
+    ...(spec.disks.some((it) => 'media' in it && it.media === 'memory') ? [savedMemoryNeed] : []),
   ];
 }

@@ -38,10 +38,10 @@ export interface ObjectDisk extends DiskSettings, SnapshotPart {
   /** The drive is empty. The image stays in the store. */
   readonly ejected?: boolean;
   /** The VM is suspended, and its next start continues from the memory in this object. */
-  readonly checkpoint?: Checkpoint;
+  readonly checkpoint?: SavedMemory;
 }
 
-export interface Checkpoint {
+export interface SavedMemory {
   /** Wall-clock time. */
   readonly savedAtMs: number;
   /** What the guest ran with: the `startFields`, and the attachment of each hard disk. */

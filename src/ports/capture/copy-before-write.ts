@@ -1,4 +1,4 @@
-// The hypervisor's part of a view of a running guest. See docs/internals/protocols/capture.md.
+// The hypervisor's part of a capture of a running guest. See docs/internals/protocols/capture.md.
 
 import type { ServedObject } from '../hypervisor/disk-layers.ts';
 
@@ -14,14 +14,14 @@ export interface CopyBeforeWrite {
   /** While the guest is held. From now on each cluster is written to its disk's target before the guest first changes it.
    * After one failure nothing more is copied, and nobody is told. */
   insert(): Promise<void>;
-  /** Writes zeros to an export of the disk's size, wherever the disk has changed: since `insert`, or since the view that was
+  /** Writes zeros to an export of the disk's size, wherever the disk has changed: since `insert`, or since the capture that was
    * kept for `consumer`. Rejects with `guest-failed` if that is not known. */
   sendChanges(
     disk: string,
     consumer: string | null,
     to: ServedObject & { readonly sizeBytes: number },
   ): Promise<void>;
-  /** The name of the view that was last kept for the consumer. */
+  /** The name of the capture that was last kept for the consumer. */
   keptFor(consumer: string): string | null;
   /** Keeps tracking the changes since `insert`, for as long as the guest's process lives. */
   keep(consumer: string, name: string): Promise<void>;

@@ -1,4 +1,4 @@
-// Temporary files for the data that a guest overwrites while a view of it is open.
+// Temporary files for the data that a guest overwrites while a capture of it is open.
 
 /** Sparse, and without a name: it is gone when it is closed or the daemon ends. */
 export interface ScratchFile {

@@ -44,7 +44,7 @@ export interface LoadProgress {
  * cards. The guard's deadline then only limits how long the process may receive. */
 export interface IncomingMigration {
   readonly endpoint: StreamEndpoint;
-  /** Only for a guest that loads a checkpoint. */
+  /** Only for a guest that loads saved memory. */
   progress?(): LoadProgress;
   /** Resolves when the whole state has arrived and is loaded. Rejects with `guest-failed`. */
   received(): Promise<void>;

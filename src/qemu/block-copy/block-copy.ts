@@ -1,13 +1,13 @@
-// Mirrors a disk of a running guest with QEMU's blockdev-mirror. The job is finalised by hand, so it switches to the
-// target only in `settle`. The launch record names the mirror before QEMU is told, for a later daemon.
+// Copies a disk of a running guest with QEMU's blockdev-mirror. The job is finalised by hand, so it switches to the
+// target only in `settle`. The launch record names the block copy before QEMU is told, for a later daemon.
 
 import { HoldfastError, isError } from '../../model/errors.ts';
 import { type Clock, pause } from '../../ports/clock.ts';
 import type { ServedDisk } from '../../ports/guests.ts';
 import type {
-  DiskMirror,
-  MirrorProgress,
-  MirrorTarget,
+  BlockCopy,
+  BlockCopyProgress,
+  BlockCopyTarget,
 } from '../../ports/hypervisor/block-copy.ts';
 import { deviceId } from '../devices/disk-buses.ts';
 import { nbdNode, pathNode } from '../devices/disks.ts';
@@ -18,7 +18,7 @@ import { blockNodes } from '../qmp/queries.ts';
 import { guestFailed, type LaunchRecord, type RunFiles } from '../run-files.ts';
 import { runTool } from '../tool.ts';
 
-interface BlockMirrorOptions {
+interface QemuBlockCopyOptions {
   readonly files: RunFiles;
   readonly guardPath: string;
   readonly clock: Clock;
@@ -37,14 +37,14 @@ const fdSet = 10_000;
 
 const nodeOf = ({ disk, id }: { disk: string; id: string }): string => `${disk}-m${id}`;
 
-export class BlockMirror implements DiskMirror {
-  readonly #options: BlockMirrorOptions;
+export class QemuBlockCopy implements BlockCopy {
+  readonly #options: QemuBlockCopyOptions;
 
-  constructor(options: BlockMirrorOptions) {
+  constructor(options: QemuBlockCopyOptions) {
     this.#options = options;
   }
 
-  get last(): DiskMirror['last'] {
+  get last(): BlockCopy['last'] {
     return this.#options.record()?.mirror ?? null;
   }
 
@@ -52,7 +52,7 @@ export class BlockMirror implements DiskMirror {
     return Number(((await this.#inserted(disk))['image'] as QmpObject)['virtual-size']);
   }
 
-  async start(disk: string, id: string, target: MirrorTarget): Promise<void> {
+  async start(disk: string, id: string, target: BlockCopyTarget): Promise<void> {
     const { qmp, record, save } = this.#options;
     if (record() === null) throw guestFailed('its launch record is lost; reboot it first');
     const source = await this.#nodeInUse(disk);
@@ -67,7 +67,7 @@ export class BlockMirror implements DiskMirror {
     await qmp().execute('blockdev-mirror', { ...job, ...copy }, stepTimeoutMs);
   }
 
-  async progress(): Promise<MirrorProgress> {
+  async progress(): Promise<BlockCopyProgress> {
     const job = await this.#healthyJob();
     return {
       copiedBytes: Number(job['current-progress']),
@@ -87,12 +87,12 @@ export class BlockMirror implements DiskMirror {
 
   async settle(side: 'source' | 'target'): Promise<void> {
     const { qmp, record, save } = this.#options;
-    const mirror = record()?.mirror;
-    if (mirror === undefined || mirror.isSettled) return;
-    const target = nodeOf(mirror);
+    const last = record()?.mirror;
+    if (last === undefined || last.isSettled) return;
+    const target = nodeOf(last);
     await this.#until(() => this.#endJob(side, target));
-    const [kept, dropped] = side === 'target' ? [target, mirror.source] : [mirror.source, target];
-    if ((await this.#nodeInUse(mirror.disk)) !== kept) {
+    const [kept, dropped] = side === 'target' ? [target, last.source] : [last.source, target];
+    if ((await this.#nodeInUse(last.disk)) !== kept) {
       throw new HoldfastError('conflict', `QEMU does not use the ${side} of the move`);
     }
     const { status } = (await qmp().execute('query-status')) as QmpObject;
@@ -101,7 +101,7 @@ export class BlockMirror implements DiskMirror {
     if ((await blockNodes(qmp())).has(dropped)) {
       await qmp().execute('blockdev-del', { 'node-name': dropped }, stepTimeoutMs).catch(ifRefused);
     }
-    await save({ mirror: { ...mirror, isSettled: true } });
+    await save({ mirror: { ...last, isSettled: true } });
   }
 
   async reconnect(exports: readonly ServedDisk[]): Promise<void> {

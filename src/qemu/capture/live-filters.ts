@@ -1,4 +1,4 @@
-// QEMU's copy-before-write filters and dirty bitmaps, for a view of a running guest.
+// QEMU's copy-before-write filters and dirty bitmaps, for a capture of a running guest.
 //
 // QEMU never serves NBD here. Version 7.2 aborts when a client leaves an export whose node is in an I/O thread, and a client
 // that stops reading would block each drain. So QEMU pushes: old data to the filter's target, and a bitmap as a backup of a
@@ -119,7 +119,7 @@ export class LiveFilters implements CopyBeforeWrite {
     return this.#kept.find((one) => one.consumer === consumer)?.name ?? null;
   }
 
-  /** The record names a view only while all its bitmaps are complete. */
+  /** The record names a capture only while all its bitmaps are complete. */
   async keep(consumer: string, name: string): Promise<void> {
     const { save } = this.#options;
     const others = this.#kept.filter((one) => one.consumer !== consumer).slice(1 - maxConsumers);
@@ -140,7 +140,7 @@ export class LiveFilters implements CopyBeforeWrite {
     return this.#inTurn(() => this.#remove());
   }
 
-  /** A view that breaks does not wait for its changes, whose nodes would then be added behind the removal. */
+  /** A capture that breaks does not wait for its changes, whose nodes would then be added behind the removal. */
   #inTurn(step: () => Promise<void>): Promise<void> {
     const done = this.#idle.then(step);
     this.#idle = done.catch(() => undefined);

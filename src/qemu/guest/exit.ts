@@ -6,7 +6,7 @@ import type { GuestEvent } from '../../ports/guests.ts';
 import { type RunFiles, tailOf } from '../run-files.ts';
 import type { GuestExit } from './guard-client.ts';
 
-/** QEMU says this about the NBD targets of each view. It is harmless, and no reason for an exit. */
+/** QEMU says this about the NBD targets of each capture. It is harmless, and no reason for an exit. */
 const backupWarning = /^.* the backup may be unusable$\n?/gm;
 
 export type Exited = Extract<GuestEvent, { readonly type: 'exited' }>;

@@ -24,7 +24,7 @@ import type {
 import type { Log } from '../../ports/log.ts';
 import { AgentPort } from '../agent/agent-port.ts';
 import { HeartbeatReader } from '../agent/heartbeat.ts';
-import { BlockMirror } from '../block-copy/block-copy.ts';
+import { QemuBlockCopy } from '../block-copy/block-copy.ts';
 import { LiveFilters } from '../capture/live-filters.ts';
 import { LiveDisks } from '../devices/live/live-disks.ts';
 import { LiveDevices } from '../devices/live-devices.ts';
@@ -48,7 +48,7 @@ import {
   removeRunFiles,
   settlesWithin,
 } from '../run-files.ts';
-import type { CheckpointReader } from '../saved-memory/memory-object.ts';
+import type { SavedMemoryReader } from '../saved-memory/memory-object.ts';
 import { runUntilDumped } from './crash-dump.ts';
 import { GuestEventQueue } from './event-queue.ts';
 import { type Exited, exitEvent } from './exit.ts';
@@ -97,7 +97,7 @@ export class QemuGuest implements Guest {
   readonly name: string;
   readonly wasMigrating: boolean;
   readonly diskSizes: GuestDiskSizes;
-  readonly mirror: BlockMirror;
+  readonly blockCopy: QemuBlockCopy;
   readonly hotplug: LiveDisks;
   readonly layers: LiveLayers | undefined;
   readonly copyBeforeWrite: LiveFilters | undefined;
@@ -149,7 +149,7 @@ export class QemuGuest implements Guest {
     this.agent = context.machine.hasAgentPort ? this.#createAgent(context) : undefined;
     this.#devices = this.#createDevices(context);
     this.#migration = this.#createMigration(context);
-    this.mirror = new BlockMirror({
+    this.blockCopy = new QemuBlockCopy({
       files,
       clock,
       guardPath: context.guardPath,
@@ -237,8 +237,8 @@ export class QemuGuest implements Guest {
     );
   }
 
-  /** For a guest that was started to receive a migration: admits the source's stream, or loads the checkpoint. */
-  async receive(source: HostId | CheckpointReader, machine: RunningMachine): Promise<void> {
+  /** For a guest that was started to receive a migration: admits the source's stream, or loads the saved memory. */
+  async receive(source: HostId | SavedMemoryReader, machine: RunningMachine): Promise<void> {
     // Otherwise the guest would find its port disconnected when it arrives.
     this.#heartbeat.start();
     await this.#migration.receive(source, machine);

@@ -1,4 +1,4 @@
-// Hands the dirty bitmaps of backups over in a migration. The source lists its kept views, the target answers with the
+// Hands the dirty bitmaps of backups over in a migration. The source lists its kept captures, the target answers with the
 // nodes that take them, and QEMU sends the bits when the guest has stopped. The target's QEMU drops a bitmap that has not
 // arrived whole, and a disk without one is read in full. See docs/internals/protocols/capture.md.
 
@@ -10,7 +10,7 @@ import type { QmpClient, QmpObject } from '../qmp/qmp.ts';
 import { nodeSizes } from '../qmp/queries.ts';
 import type { LaunchRecord } from '../run-files.ts';
 
-type KeptViews = NonNullable<LaunchRecord['keptViews']>;
+type KeptCaptures = NonNullable<LaunchRecord['keptViews']>;
 
 /** The node that a disk's device is attached to. Its name may differ between source and target. */
 export type DiskRoot = { readonly disk: string; readonly node: string; readonly sizeBytes: number };
@@ -30,22 +30,22 @@ export async function diskRoots(qmp: QmpClient): Promise<DiskRoot[]> {
 }
 
 /** For the target's launch record. */
-export function receivedViews(views: KeptViews, roots: readonly DiskRoot[]): KeptViews {
-  return views.map((view) => ({ ...view, nodes: roots.map(({ node }) => node) }));
+export function receivedCaptures(captures: KeptCaptures, roots: readonly DiskRoot[]): KeptCaptures {
+  return captures.map((capture) => ({ ...capture, nodes: roots.map(({ node }) => node) }));
 }
 
 /** Tells the source's QEMU what to send; false if there is nothing. It sends copies, so a migration that fails has not
  * touched the kept bitmaps. */
 export async function prepareBitmaps(
   qmp: QmpClient,
-  views: KeptViews,
+  captures: KeptCaptures,
   targets: readonly DiskRoot[],
   bytesPerSecond = Number.POSITIVE_INFINITY,
 ): Promise<boolean> {
   const disks = (await diskRoots(qmp)).flatMap(({ disk, node, sizeBytes }) => {
     // A file may have grown behind the guest's back, and QEMU aborts on a bitmap of another size.
     const alias = targets.find((it) => it.disk === disk && it.sizeBytes === sizeBytes)?.node;
-    const kept = views.filter(({ nodes }) => nodes.includes(node));
+    const kept = captures.filter(({ nodes }) => nodes.includes(node));
     return alias === undefined ? [] : [{ node, alias, kept, bytes: sizeBytes * kept.length }];
   });
   const totalBytes = disks.reduce((sum, { bytes }) => sum + bytes, 0);

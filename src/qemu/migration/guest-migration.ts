@@ -24,9 +24,9 @@ import type { GuestMachine } from '../guest-machine.ts';
 import { layerNames } from '../layers/nodes.ts';
 import type { QmpClient } from '../qmp/qmp.ts';
 import { guestFailed, type LaunchRecord, type RunFiles } from '../run-files.ts';
-import { type CheckpointReader, CheckpointWriter } from '../saved-memory/memory-object.ts';
+import { type SavedMemoryReader, SavedMemoryWriter } from '../saved-memory/memory-object.ts';
 import { NbdClient } from '../saved-memory/nbd-client.ts';
-import { type DiskRoot, diskRoots, prepareBitmaps, receivedViews } from './bitmaps.ts';
+import { type DiskRoot, diskRoots, prepareBitmaps, receivedCaptures } from './bitmaps.ts';
 import { cpuMismatch } from './guest-cpu.ts';
 import { IncomingTransfer } from './incoming.ts';
 import {
@@ -96,7 +96,7 @@ export class GuestMigration {
     return this.#status !== null || this.#options.record()?.migration !== undefined;
   }
 
-  /** The migration goes into a checkpoint object, and so no other QEMU has the guest's disks. */
+  /** The migration goes into a memory object, and so no other QEMU has the guest's disks. */
   get isSaving(): boolean {
     return this.#isSaving;
   }
@@ -159,12 +159,12 @@ export class GuestMigration {
     return this.#send(() => this.#streams().open(target, endpoint), request, bitmapRoots);
   }
 
-  /** Sends the guest into a checkpoint object. Once the stream is as long as the guest's memory, the processors are
+  /** Sends the guest into a memory object. Once the stream is as long as the guest's memory, the processors are
    * stopped, so it ends before it is twice as long. */
   async save(to: ServedDisk): Promise<OutgoingMigration> {
     const machine = await this.machineState();
     let stopAtBytes = this.#options.record()?.memoryBytes ?? 0;
-    const writer = new CheckpointWriter(await NbdClient.open(to), machine, (streamBytes) => {
+    const writer = new SavedMemoryWriter(await NbdClient.open(to), machine, (streamBytes) => {
       const qmp = this.#connectedQmp();
       if (streamBytes < stopAtBytes || writer.destroyed || qmp === null) return;
       stopAtBytes = Number.POSITIVE_INFINITY;
@@ -223,11 +223,11 @@ export class GuestMigration {
   /** Never rejects: without bitmaps, the next backup reads everything. */
   async #prepareBitmaps(roots: readonly DiskRoot[], limits: MigrationLimits): Promise<boolean> {
     const { vm, log, qmp, record } = this.#options;
-    // The target knows the views by the names that they had when the machine was described.
-    const views = this.#described?.keptViews ?? [];
-    if (roots.length === 0 || !isDeepStrictEqual(views, record()?.keptViews)) return false;
+    // The target knows the captures by the names that they had when the machine was described.
+    const captures = this.#described?.keptViews ?? [];
+    if (roots.length === 0 || !isDeepStrictEqual(captures, record()?.keptViews)) return false;
     try {
-      return await prepareBitmaps(qmp(), views, roots, limits.bandwidthBytesPerSecond);
+      return await prepareBitmaps(qmp(), captures, roots, limits.bandwidthBytesPerSecond);
     } catch (error) {
       log.warn('the guest migrates without its dirty bitmaps', { vm, error: String(error) });
       return false;
@@ -235,16 +235,16 @@ export class GuestMigration {
   }
 
   /** For a guest that was started to receive this machine. Rejects if it turns out to be a different one. */
-  async receive(source: HostId | CheckpointReader, machine: RunningMachine): Promise<void> {
+  async receive(source: HostId | SavedMemoryReader, machine: RunningMachine): Promise<void> {
     const { vm, host, files, qmp, save } = this.#options;
     const { facts } = await this.#describe();
     const mismatch = cpuMismatch(machine.facts ?? {}, facts ?? {}, host);
     if (mismatch !== null) throw cannotReceive(vm, host, mismatch);
     // Saved memory has no bitmaps.
-    const views = typeof source === 'string' ? (machine.keptViews ?? []) : [];
-    const bitmapRoots = views.length === 0 ? [] : await diskRoots(qmp()).catch(() => []);
+    const captures = typeof source === 'string' ? (machine.keptViews ?? []) : [];
+    const bitmapRoots = captures.length === 0 ? [] : await diskRoots(qmp()).catch(() => []);
     const hasBitmaps = bitmapRoots.length > 0;
-    if (hasBitmaps) await save({ keptViews: receivedViews(views, bitmapRoots) });
+    if (hasBitmaps) await save({ keptViews: receivedCaptures(captures, bitmapRoots) });
     // Disk images stay untouched until the processors start: the source may still take the guest back.
     await setCapabilities(qmp(), {
       events: true,

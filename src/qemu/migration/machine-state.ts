@@ -37,7 +37,7 @@ export interface RunningMachine {
   readonly facts?: MachineFacts | undefined;
   readonly hasSentHeartbeat: boolean;
   readonly hasAgentStopped: boolean;
-  /** The views whose bitmaps it can send to a target that asks for them. */
+  /** The captures whose bitmaps it can send to a target that asks for them. */
   readonly keptViews?: LaunchRecord['keptViews'] | undefined;
 }
 

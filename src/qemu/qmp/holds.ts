@@ -1,4 +1,4 @@
-// Whether the daemon relies on a guest's processors being stopped: for a snapshot or a view, or for the end of a block job.
+// Whether the daemon relies on a guest's processors being stopped: for a snapshot or a capture, or for the end of a block job.
 
 import type { LaunchRecord } from '../run-files.ts';
 import { type QmpClient, type QmpObject, textOf } from './qmp.ts';

@@ -1,4 +1,4 @@
-// A checkpoint in its disk object: a header that describes the guest's machine, and QEMU's migration stream. The header is
+// Saved memory in its disk object: a header that describes the guest's machine, and QEMU's migration stream. The header is
 // written last. QEMU never sees the object, so a guest cannot forge its header. The layout is described in
 // docs/internals/protocols/saved-memory.md.
 
@@ -24,8 +24,8 @@ interface Header {
 const inBlocks = (bytes: number): number => Math.ceil(bytes / blockBytes) * blockBytes;
 
 /** Takes the stream. It is a duplex only because the streams between hosts are. */
-export class CheckpointWriter extends Duplex {
-  /** Resolves when the stream has ended, and the checkpoint is complete and durable. */
+export class SavedMemoryWriter extends Duplex {
+  /** Resolves when the stream has ended, and the saved memory is complete and durable. */
   readonly saved: Promise<void>;
   readonly #nbd: NbdClient;
   readonly #machine: MachineState;
@@ -102,7 +102,7 @@ export class CheckpointWriter extends Duplex {
   }
 }
 
-export class CheckpointReader {
+export class SavedMemoryReader {
   readonly machine: MachineState;
   readonly #nbd: NbdClient;
   readonly #streamBytes: number;
@@ -118,7 +118,7 @@ export class CheckpointReader {
     object: ServedDisk,
     clock: Clock,
     timeoutMs: number,
-  ): Promise<CheckpointReader> {
+  ): Promise<SavedMemoryReader> {
     const nbd = await NbdClient.open(object);
     const timer = clock.after(timeoutMs, () => nbd.close());
     try {
@@ -128,7 +128,7 @@ export class CheckpointReader {
         throw new HoldfastError('guest-failed', `${object.name} has no known checkpoint format`);
       }
       const json = (await nbd.read(0, inBlocks(end))).toString('utf8', prefixBytes, end);
-      return new CheckpointReader(nbd, JSON.parse(json) as Header);
+      return new SavedMemoryReader(nbd, JSON.parse(json) as Header);
     } catch (error) {
       nbd.close();
       throw error;

@@ -1,4 +1,4 @@
-// Point-in-time views of the VMs that run on this host or are off. See docs/internals/protocols/capture.md.
+// Captures of the VMs that run on this host or are off. See docs/internals/protocols/capture.md.
 
 import type { CaptureRequest, VmCapture } from '../../model/capture/capture.ts';
 import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
@@ -16,7 +16,7 @@ import type { Operations } from '../operations/operations.ts';
 import { stallOf } from '../operations/readiness.ts';
 import type { SnapshotVm } from '../snapshots/participant.ts';
 import type { Snapshots } from '../snapshots/snapshots.ts';
-import { OpenView } from './open-capture.ts';
+import { OpenCapture } from './open-capture.ts';
 
 const retry = { minMs: 500, maxMs: 64_000 };
 /** After this time `close` resolves, and the rest is done in the background. */
@@ -29,7 +29,7 @@ interface Parts {
   readonly snapshots: Pick<Snapshots, 'hold' | 'chains'>;
 }
 
-export class Views {
+export class Captures {
   readonly #context: RunnerContext;
   readonly #parts: Parts;
 
@@ -51,7 +51,7 @@ export class Views {
     });
   }
 
-  /** Removes what the view of an earlier daemon has left in a guest. */
+  /** Removes what the capture of an earlier daemon has left in a guest. */
   adopt(entry: LocalVm): void {
     if (entry.guest?.copyBeforeWrite?.isUnsettled !== true) return;
     this.#parts.operations.recover(entry, () => this.#settle(entry));
@@ -75,11 +75,11 @@ export class Views {
   ): Promise<void> {
     const { clock } = this.#context;
     const entry = held.running?.entry;
-    const view = new OpenView(this.#context, held, request);
+    const opened = new OpenCapture(this.#context, held, request);
     try {
       this.#admit(held.vm, held.name, request); // it may have started during the wait
       await this.#prepare(held);
-      const capture = await view.open((work) => this.#whileHeld(entry as LocalVm, work, held));
+      const capture = await opened.open((work) => this.#whileHeld(entry as LocalVm, work, held));
       const closing = new Promise<string | undefined>((onClose) => {
         const close = (keepAs?: string) =>
           new Promise<void>((resolve) => {
@@ -90,13 +90,13 @@ export class Views {
         onOpen({ ...capture, close });
       });
       const end = await held.objects
-        .unlessOver(Promise.race([closing, view.broken]))
-        .catch((error: unknown) => view.fail(asHoldfastError(error)));
-      if (typeof end === 'string') await view.keep(end);
+        .unlessOver(Promise.race([closing, opened.broken]))
+        .catch((error: unknown) => opened.fail(asHoldfastError(error)));
+      if (typeof end === 'string') await opened.keep(end);
     } catch (error) {
       throw held.obstacle() ?? error;
     } finally {
-      await view.close();
+      await opened.close();
       if (entry !== undefined) await this.#settle(entry);
     }
   }

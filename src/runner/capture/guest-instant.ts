@@ -9,18 +9,18 @@ import type { DiskReader } from '../../storage/api/local-nbd.ts';
 import { ClusterSet } from './cluster-set.ts';
 import { whileFrozen } from './freeze.ts';
 import { PreservedDisk, sink } from './preserved-disk.ts';
-import type { ViewScope } from './scope.ts';
+import type { CaptureScope } from './scope.ts';
 
 /** Runs the work while the guest's processors are stopped and its disks are flushed. */
 export type WhileHeld = (work: () => Promise<void>) => Promise<void>;
 
 export class GuestInstant {
-  readonly #scope: ViewScope;
+  readonly #scope: CaptureScope;
   readonly #guest: Guest;
   readonly #filter: CopyBeforeWrite;
   readonly #disks = new Map<string, PreservedDisk>();
 
-  constructor(scope: ViewScope, guest: Guest, filter: CopyBeforeWrite) {
+  constructor(scope: CaptureScope, guest: Guest, filter: CopyBeforeWrite) {
     this.#scope = scope;
     this.#guest = guest;
     this.#filter = filter;
@@ -50,7 +50,7 @@ export class GuestInstant {
     return this.#disks.get(disk)?.over(live) ?? live;
   }
 
-  /** The changes since the view that was kept for the consumer, and some after the instant; null if they are unknown. */
+  /** The changes since the capture that was kept for the consumer, and some after the instant; null if they are unknown. */
   async changesOf(disk: string, consumer: string) {
     const since = this.#filter.keptFor(consumer);
     if (since === null || !this.#disks.has(disk)) return null;

@@ -1,4 +1,4 @@
-// One view, from the opening of its disks until its exports are closed. See docs/internals/protocols/capture.md.
+// One capture, from the opening of its disks until its exports are closed. See docs/internals/protocols/capture.md.
 
 import type {
   CapturedDisk,
@@ -24,12 +24,12 @@ import type { RunnerContext } from '../context.ts';
 import type { SnapshotVm } from '../snapshots/participant.ts';
 import { GuestInstant, type WhileHeld } from './guest-instant.ts';
 import { inMemory, openDisk } from './readers.ts';
-import { ViewScope } from './scope.ts';
+import { CaptureScope } from './scope.ts';
 
 const changesContext = 'qemu:dirty-bitmap:changes';
 const leasePollMs = 100;
 
-export class OpenView extends ViewScope {
+export class OpenCapture extends CaptureScope {
   readonly #request: CaptureRequest;
   #instant: GuestInstant | null = null;
   #verified: Promise<unknown> = Promise.resolve();
@@ -83,7 +83,7 @@ export class OpenView extends ViewScope {
     await this.#verified;
   }
 
-  /** By the name of each disk of the store that is part of the view. */
+  /** By the name of each disk of the store that is part of the capture. */
   async #openObjects(spec: VmSpec) {
     const { objects } = this.held;
     const chains = new Map<string, ServedObject[]>();

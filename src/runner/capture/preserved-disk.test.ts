@@ -23,7 +23,7 @@ function bench(hangs = false) {
 
 test('shows the old data of clusters that the guest zeroes during a read', async () => {
   const { disk, preserve } = bench();
-  const view = disk.over({
+  const capture = disk.over({
     sizeBytes,
     async read(_offset, length) {
       await preserve(3 * clusterBytes, 4096);
@@ -31,13 +31,13 @@ test('shows the old data of clusters that the guest zeroes during a read', async
     },
     zeroBytes: (_offset, length) => preserve(clusterBytes, clusterBytes).then(() => length),
   });
-  expect(await view.zeroBytes(0, sizeBytes)).toBe(clusterBytes);
-  expect([...(await view.read(3 * clusterBytes - 2, 4))]).toEqual([0, 0, 1, 1]);
+  expect(await capture.zeroBytes(0, sizeBytes)).toBe(clusterBytes);
+  expect([...(await capture.read(3 * clusterBytes - 2, 4))]).toEqual([0, 0, 1, 1]);
 });
 
 test('ignores a read error only in a cluster that it has', async () => {
   const { disk, preserve } = bench();
-  const view = disk.over({
+  const capture = disk.over({
     sizeBytes,
     async read(offset, length) {
       if (offset < clusterBytes) throw new Error('cannot decompress');
@@ -45,9 +45,9 @@ test('ignores a read error only in a cluster that it has', async () => {
     },
     zeroBytes: async () => 0,
   });
-  await expect(view.read(clusterBytes - 2, 4)).rejects.toThrow('cannot decompress');
+  await expect(capture.read(clusterBytes - 2, 4)).rejects.toThrow('cannot decompress');
   await preserve(0, clusterBytes);
-  expect([...(await view.read(clusterBytes - 2, 4))]).toEqual([1, 1, 2, 2]);
+  expect([...(await capture.read(clusterBytes - 2, 4))]).toEqual([1, 1, 2, 2]);
 });
 
 test('refuses part of a cluster, and one that it has', async () => {

@@ -8,10 +8,10 @@ import { type DiskSpec, isPathDisk, isRbdDisk } from '../../model/vm/vm.ts';
 import type { PathExportRequest, ServedObject } from '../../ports/hypervisor/disk-layers.ts';
 import type { ExportAddress } from '../../storage/api/export-copy.ts';
 import type { DiskReader } from '../../storage/api/local-nbd.ts';
-import type { ViewScope } from './scope.ts';
+import type { CaptureScope } from './scope.ts';
 
 /** `chain` names the objects, the raw base first. */
-async function openChain(scope: ViewScope, chain: readonly ServedObject[]): Promise<DiskReader> {
+async function openChain(scope: CaptureScope, chain: readonly ServedObject[]): Promise<DiskReader> {
   const { nbd, guests, self } = scope.context;
   const [{ name: exportName, socket: base }] = chain as [ServedObject];
   if (chain.length === 1) return scope.own(await nbd.connect({ socket: base, exportName }));
@@ -24,8 +24,8 @@ async function openChain(scope: ViewScope, chain: readonly ServedObject[]): Prom
   return scope.own(await nbd.connect(address));
 }
 
-async function openImage(scope: ViewScope, disk: RbdDisk): Promise<DiskReader> {
-  const provider = scope.context.storages.provider(disk.storage);
+async function openImage(scope: CaptureScope, disk: RbdDisk): Promise<DiskReader> {
+  const provider = scope.context.cephPools.provider(disk.storage);
   const image = scope.own(await provider.open(disk.image, { readOnly: true }));
   return {
     sizeBytes: image.sizeBytes,
@@ -38,7 +38,7 @@ async function openImage(scope: ViewScope, disk: RbdDisk): Promise<DiskReader> {
 }
 
 export async function servePath(
-  scope: ViewScope,
+  scope: CaptureScope,
   disk: PathDisk,
   access: PathExportRequest['access'],
 ): Promise<ExportAddress> {
@@ -56,14 +56,14 @@ export async function servePath(
   }
 }
 
-async function openPath(scope: ViewScope, disk: PathDisk): Promise<DiskReader> {
+async function openPath(scope: CaptureScope, disk: PathDisk): Promise<DiskReader> {
   const access = scope.held.running === null ? 'read' : 'readBesideGuest';
   return scope.own(await scope.context.nbd.connect(await servePath(scope, disk, access)));
 }
 
 /** `chain` is only for a disk of the store. */
 export function openDisk(
-  scope: ViewScope,
+  scope: CaptureScope,
   disk: DiskSpec,
   chain: readonly ServedObject[],
 ): Promise<DiskReader> {

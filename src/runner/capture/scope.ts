@@ -4,7 +4,7 @@ import { HoldfastError, reworded } from '../../model/errors.ts';
 import type { RunnerContext } from '../context.ts';
 import type { SnapshotVm } from '../snapshots/participant.ts';
 
-export class ViewScope {
+export class CaptureScope {
   readonly context: RunnerContext;
   readonly held: SnapshotVm;
   readonly broken: Promise<HoldfastError>;

@@ -4,8 +4,8 @@
 import { HoldfastError, isError } from '../../model/errors.ts';
 import type { CephClient } from '../../model/storage/clients.ts';
 import type { Clock } from '../../ports/clock.ts';
+import type { CephPools } from './ceph-pools.ts';
 import { otherOwner } from './image-ownership.ts';
-import type { Storages } from './storages.ts';
 
 /** For a process that may be frozen, and wake up at any time. */
 const aliveForMs = 365 * 24 * 3_600_000;
@@ -15,17 +15,17 @@ const goneForMs = 3_600_000;
 const callTimeoutMs = 6000;
 
 export class ImageFence {
-  readonly #storages: Storages;
+  readonly #cephPools: CephPools;
   readonly #clock: Clock;
 
-  constructor(storages: Storages, clock: Clock) {
-    this.#storages = storages;
+  constructor(cephPools: CephPools, clock: Clock) {
+    this.#cephPools = cephPools;
     this.#clock = clock;
   }
 
   /** The addresses of the clients that have the image open. */
   async watchers(storage: string, image: string): Promise<string[]> {
-    const clients = this.#storages.provider(storage).clients(image);
+    const clients = this.#cephPools.provider(storage).clients(image);
     return await this.#inTime(clients, `image ${image} of storage ${storage} does not answer`);
   }
 
@@ -36,7 +36,7 @@ export class ImageFence {
     writer: Parameters<typeof otherOwner>[2],
     addresses: readonly string[],
   ): Promise<string | null> {
-    const owner = otherOwner(this.#storages.provider(storage), image, writer, addresses);
+    const owner = otherOwner(this.#cephPools.provider(storage), image, writer, addresses);
     return await this.#inTime(owner, `image ${image} of storage ${storage} does not answer`);
   }
 
@@ -60,7 +60,7 @@ export class ImageFence {
   /** An idle client that was killed is harmless, but its watch keeps its lock and its image in use for half a minute. */
   async #isNeeded({ storage, image, address, state }: CephClient): Promise<boolean> {
     if (state !== 'idle') return true;
-    if (this.#storages.isUndefined(storage)) return false;
+    if (this.#cephPools.isUndefined(storage)) return false;
     try {
       return (await this.watchers(storage, image)).includes(address);
     } catch (error) {
@@ -71,7 +71,7 @@ export class ImageFence {
 
   /** One request for all, because each change of the osdmap can take a second. */
   #blocklist(storage: string, clients: readonly CephClient[]): Promise<void> {
-    const fenced = this.#storages.provider(storage).fence({
+    const fenced = this.#cephPools.provider(storage).fence({
       disks: [...new Set(clients.map(({ image }) => image))],
       clients: [...new Set(clients.map(({ address }) => address))],
       forMs: clients.some(({ state }) => state === undefined) ? aliveForMs : goneForMs,

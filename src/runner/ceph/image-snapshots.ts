@@ -99,7 +99,7 @@ export class ImageSnapshots implements SnapshotParticipant {
     if (disks.length === 0) return;
     await this.#fence(held, held.running === null ? 'all' : 'snapshot');
     for (const disk of disks) {
-      await this.#context.storages
+      await this.#context.cephPools
         .provider(disk.storage)
         .removeSnapshot(disk.image, rbdSnapshotName(held.vm, id))
         .catch(failed('remove the snapshot of', held, disk));
@@ -114,7 +114,7 @@ export class ImageSnapshots implements SnapshotParticipant {
 
   /** Holding a guest drains its I/O, which would wait for Ceph. */
   #assertUsable({ name }: SnapshotVm, disks: readonly RbdDisk[]): void {
-    const found = this.#context.storages.problemOf(imagesOf(disks));
+    const found = this.#context.cephPools.problemOf(imagesOf(disks));
     if (found === null) return;
     const text = `Storage ${found.storage} of VM ${name} cannot be used now`;
     throw unavailable(`${text}: ${problemText(found.problem)}`);
@@ -122,14 +122,14 @@ export class ImageSnapshots implements SnapshotParticipant {
 
   /** `all` includes the guest that has just been killed under this very lock, whose last writes may be on their way. */
   async #fence(held: SnapshotVm, which: 'all' | 'snapshot'): Promise<void> {
-    const { storages, clock } = this.#context;
+    const { cephPools, clock } = this.#context;
     this.#abandon(held.vm);
     // A host that has stalled here may have lost the lock, and must not hit the clients of its successor.
     const isFormer = ({ epoch, use }: CephClient) =>
       epoch <= held.epoch && (which === 'all' || use === 'snapshot');
     const former = this.#writers.listed(held.vm).filter(isFormer);
     if (former.length === 0) return;
-    await new ImageFence(storages, clock).fence(former).catch((error: unknown) => {
+    await new ImageFence(cephPools, clock).fence(former).catch((error: unknown) => {
       const text = `VM ${held.name}: a former Ceph client cannot be fenced`;
       throw unavailable(`${text}: ${asHoldfastError(error).message}`);
     });
@@ -137,10 +137,10 @@ export class ImageSnapshots implements SnapshotParticipant {
   }
 
   async #open(held: SnapshotVm, disks: readonly RbdDisk[]): Promise<Session> {
-    const { storages } = this.#context;
+    const { cephPools } = this.#context;
     const opened = await Promise.allSettled(
       disks.map(async (disk) => {
-        const opening = storages.provider(disk.storage).open(disk.image, { readOnly: false });
+        const opening = cephPools.provider(disk.storage).open(disk.image, { readOnly: false });
         return { disk, image: await opening.catch(failed('open', held, disk)) };
       }),
     );

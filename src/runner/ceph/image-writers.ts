@@ -38,7 +38,7 @@ export class ImageWriters {
 
   constructor(context: RunnerContext) {
     this.#context = context;
-    this.#fence = new ImageFence(context.storages, context.clock);
+    this.#fence = new ImageFence(context.cephPools, context.clock);
   }
 
   /** The clients that the VM's record lists. Just after this host has taken the lock, none is missing. */
@@ -178,7 +178,7 @@ export class ImageWriters {
    * Never rejects.
    */
   async migrated({ vm, name, epoch }: LockedVm, own: readonly string[]): Promise<void> {
-    const { self, storages, log } = this.#context;
+    const { self, cephPools, log } = this.#context;
     const isOwn = (client: CephClient) => client.host === self && own.includes(client.address);
     const isLeft = (client: CephClient) =>
       client.epoch < epoch && isLiveWriter(client) && !own.includes(client.address);
@@ -195,7 +195,7 @@ export class ImageWriters {
     );
     try {
       const images = await Promise.all(
-        left.map(({ storage, image }) => storages.provider(storage).describe(image)),
+        left.map(({ storage, image }) => cephPools.provider(storage).describe(image)),
       );
       const locking = left.filter((_, index) => images[index]?.hasExclusiveLock === true);
       // Ceph cannot extend an entry, so a client that the record may still list as alive must not get a short one.

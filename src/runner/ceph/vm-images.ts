@@ -11,9 +11,9 @@ import { isRbdDisk, runnerService, specOf } from '../../model/vm/vm.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { Log } from '../../ports/log.ts';
 import type { VmImages } from '../../storage/api/storage.ts';
+import type { CephPools } from './ceph-pools.ts';
 import { ImageFence } from './image-fence.ts';
 import { claimImage, releaseImage } from './image-ownership.ts';
-import type { Storages } from './storages.ts';
 
 /** A creation that timed out may still take effect when Ceph recovers. So its image is removed again at this interval,
  * until that has succeeded a few times. */
@@ -21,19 +21,19 @@ const lateCreationPollMs = 30_000;
 const lateCreationRemovals = 3;
 
 export function createVmImages(
-  storages: Storages,
+  cephPools: CephPools,
   cluster: string,
   clock: Clock,
   log: Log,
 ): VmImages {
-  const fence = new ImageFence(storages, clock);
+  const fence = new ImageFence(cephPools, clock);
   const imagesOf = (record: NamespaceRecord) => (specOf(record).disks ?? []).filter(isRbdDisk);
   const owned = (record: NamespaceRecord) => imagesOf(record).filter((it) => it.adopted !== true);
 
   function removeLater(disk: RbdDisk, left: number): void {
     if (left === 0) return;
     clock.after(lateCreationPollMs, () => {
-      const remove = async () => await storages.provider(disk.storage).remove(disk.image);
+      const remove = async () => await cephPools.provider(disk.storage).remove(disk.image);
       remove().then(
         () => removeLater(disk, left - 1),
         (error: unknown) => isError(error, 'unknown-storage') || removeLater(disk, left),
@@ -46,11 +46,11 @@ export function createVmImages(
       // A new image gets its owner in the background, with the VM's definition.
       for (const { storage, image } of imagesOf(record).filter((it) => it.adopted === true)) {
         const label = ownerLabel(record.name, cluster);
-        await claimImage(storages.provider(storage), image, record.vm, label);
+        await claimImage(cephPools.provider(storage), image, record.vm, label);
       }
       for (const disk of owned(record)) {
         try {
-          await storages.provider(disk.storage).create(disk.image, disk.sizeBytes);
+          await cephPools.provider(disk.storage).create(disk.image, disk.sizeBytes);
         } catch (error) {
           const { code, message, todo } = asHoldfastError(error);
           const text = `Cannot create ${disk.name} in storage ${disk.storage}: ${message}`;
@@ -64,7 +64,7 @@ export function createVmImages(
     async remove(record, isCleanup) {
       // Only a user may give up on the images: this host may simply not have the definition yet.
       const isKept = ({ storage, image }: Pick<RbdDisk, 'storage' | 'image'>): boolean => {
-        if (isCleanup || !storages.isUndefined(storage)) return false;
+        if (isCleanup || !cephPools.isUndefined(storage)) return false;
         log.warn(`image ${image} of VM ${record.name} is kept: there is no storage ${storage}`);
         return true;
       };
@@ -74,13 +74,14 @@ export function createVmImages(
       const { vm } = record;
       const snapshots = specOf(record).snapshots?.map(({ id }) => rbdSnapshotName(vm, id));
       for (const disk of imagesOf(record)) {
-        if (!isKept(disk)) await releaseImage(storages.provider(disk.storage), disk, vm, snapshots);
+        if (!isKept(disk))
+          await releaseImage(cephPools.provider(disk.storage), disk, vm, snapshots);
       }
     },
 
     canRemove: (record) =>
       imagesOf(record).every(({ storage }) => {
-        const problem = storages.problemOf({ [storage]: [''] })?.problem;
+        const problem = cephPools.problemOf({ [storage]: [''] })?.problem;
         return problem === undefined || problem.kind === 'full';
       }),
   };

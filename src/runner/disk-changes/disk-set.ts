@@ -85,7 +85,7 @@ export class DiskSets {
   async #createImage({ vm, name }: LockedVm, target: SpareDisk): Promise<void> {
     const { disk } = target;
     if (!isRbdDisk(disk)) return;
-    const provider = this.#context.storages.provider(disk.storage);
+    const provider = this.#context.cephPools.provider(disk.storage);
     if (disk.adopted === true) return claimImage(provider, disk.image, vm, name);
     await provider.create(disk.image, disk.sizeBytes).catch((error: unknown) => {
       const { code, message, todo } = asHoldfastError(error);

@@ -93,7 +93,7 @@ async function exportObject(
 
 /** The daemon's client is in the record before it writes, so that it is fenced before the image is deleted. */
 async function exportImage(
-  { storages, socketPath, serveImage }: RunnerContext,
+  { cephPools, socketPath, serveImage }: RunnerContext,
   writers: ImageWriters,
   held: HeldVm,
   disk: RbdDisk,
@@ -101,7 +101,7 @@ async function exportImage(
 ): Promise<Export> {
   const { name } = disk;
   const socket = socketPath(held.vm, name);
-  const image = await storages.provider(disk.storage).open(disk.image, { readOnly: false });
+  const image = await cephPools.provider(disk.storage).open(disk.image, { readOnly: false });
   try {
     await writers.list(held, [{ ...disk, address: image.client }]);
     const place = { path: socket, exportName: name };

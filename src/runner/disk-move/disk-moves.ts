@@ -10,7 +10,7 @@ import {
 } from '../../model/storage/disk-move.ts';
 import { isFirmwareState } from '../../model/vm/firmware.ts';
 import { type DiskSpec, isObjectDisk } from '../../model/vm/vm.ts';
-import type { DiskMirror } from '../../ports/hypervisor/block-copy.ts';
+import type { BlockCopy } from '../../ports/hypervisor/block-copy.ts';
 import type { DiskMoveOrder, DiskMover } from '../api.ts';
 import type { RunnerContext } from '../context.ts';
 import { explained } from '../operations/explained.ts';
@@ -62,7 +62,7 @@ export class DiskMoves implements DiskMover {
   readonly reopen: LiveMoves['reopen'] = (...adopted) => this.#live.reopen(...adopted);
 
   #source(vm: VmId, name: string, to: MoveDestination): DiskSpec {
-    const { storage, storages } = this.#context;
+    const { storage, cephPools } = this.#context;
     const view = storage.vm(vm);
     if (view === null) throw new HoldfastError('unknown-vm', 'the VM was removed');
     const source = view.spec.disks.find((one) => one.name === name);
@@ -80,7 +80,7 @@ export class DiskMoves implements DiskMover {
       throw refuse('bad-request', 'a CD-ROM or an optional disk stays in the built-in store');
     }
     if (view.spec.snapshots !== undefined) throw refuse('conflict', 'the VM has snapshots');
-    if ('storage' in to) storages.access(to.storage); // throws if there is none
+    if ('storage' in to) cephPools.access(to.storage); // throws if there is none
     return source;
   }
 
@@ -88,7 +88,7 @@ export class DiskMoves implements DiskMover {
     const { self, storage, guests } = this.#context;
     const { vm, running } = operation;
     const source = this.#source(vm, order.disk, order.to);
-    const canCopy = running === null || running.guest.mirror !== undefined;
+    const canCopy = running === null || running.guest.blockCopy !== undefined;
     if (!canCopy || ('path' in order.to && guests.targetFiles === undefined)) {
       throw refuse('conflict', `the guests of ${self} do not support that`);
     }
@@ -109,7 +109,7 @@ export class DiskMoves implements DiskMover {
     emit('vm.diskMoving', `Moving ${what} ${route}`, { vm, name }, details);
     const hasMoved = await (running === null
       ? moveOffline(this.#context, this.#parts, move)
-      : this.#live.run(move, { ...running, mirror: running.guest.mirror as DiskMirror }));
+      : this.#live.run(move, { ...running, blockCopy: running.guest.blockCopy as BlockCopy }));
     if (hasMoved) {
       emit('vm.diskMoved', `Moved ${what} ${route}`, { vm, name }, details);
       return null;

@@ -57,19 +57,19 @@ export class MoveGarbage {
 
   /** The spare must be garbage. */
   async remove(vm: VmId, spare: SpareDisk, isIdle: boolean): Promise<void> {
-    const { storage, storages, guests, clock, log } = this.#context;
+    const { storage, cephPools, guests, clock, log } = this.#context;
     const { disk, draft, clients = [] } = spare;
     if (isPathDisk(disk)) {
       const path = spare.keepsFile === true ? null : disk.path;
       if (draft !== undefined) await guests.targetFiles?.remove(path, draft);
     } else if (!isRbdDisk(disk)) await storage.spareDisks.removeObject(vm, spare);
-    else if (storages.isUndefined(disk.storage)) {
+    else if (cephPools.isUndefined(disk.storage)) {
       log.warn(`image ${disk.image} is kept: there is no storage ${disk.storage}`, { vm });
     } else {
       const former = clients.map((it) => (isIdle ? { ...it, state: 'idle' as const } : it));
-      await new ImageFence(storages, clock).fence(former);
+      await new ImageFence(cephPools, clock).fence(former);
       const snapshots = spare.snapshots?.map((id) => rbdSnapshotName(vm, id));
-      await releaseImage(storages.provider(disk.storage), disk, vm, snapshots);
+      await releaseImage(cephPools.provider(disk.storage), disk, vm, snapshots);
     }
   }
 
@@ -83,7 +83,7 @@ export class MoveGarbage {
   async #sweep(vm: VmId): Promise<void> {
     const { self, storage } = this.#context;
     const entry = this.#vms.get(vm);
-    if (entry?.operation || entry?.guest?.mirror?.last?.isSettled === false) return;
+    if (entry?.operation || entry?.guest?.blockCopy?.last?.isSettled === false) return;
     if (this.#held.has(vm) || (storage.vm(vm)?.lock.holder ?? self) !== self) return;
     await this.collect(vm).finally(() => entry && this.onSwept(entry));
   }

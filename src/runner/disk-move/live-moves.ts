@@ -1,4 +1,4 @@
-// Mirrors disks of this host's guests to other storage, and resolves the moves that an earlier daemon has left. The safety
+// Copies disks of this host's guests to other storage, and resolves the moves that an earlier daemon has left. The safety
 // argument is in docs/internals/protocols/disk-move.md.
 
 import { asHoldfastError, HoldfastError, isError } from '../../model/errors.ts';
@@ -6,7 +6,7 @@ import { limits } from '../../model/limits.ts';
 import { movedAt, type SpareDisk } from '../../model/storage/disk-move.ts';
 import { isObjectDisk, isRbdDisk, rbdDisks } from '../../model/vm/vm.ts';
 import { pause } from '../../ports/clock.ts';
-import type { DiskMirror, MirrorTarget } from '../../ports/hypervisor/block-copy.ts';
+import type { BlockCopy, BlockCopyTarget } from '../../ports/hypervisor/block-copy.ts';
 import type { OpenDisks } from '../../storage/api/storage.ts';
 import type { ImageWriters } from '../ceph/image-writers.ts';
 import type { RunnerContext } from '../context.ts';
@@ -18,7 +18,7 @@ import type { Move } from './move.ts';
 import { openRelay } from './relays.ts';
 
 const pollMs = 200;
-/** A guest whose mirror cannot be ended for so long is killed. */
+/** A guest whose block copy cannot be ended for so long is killed. */
 const settleTimeoutMs = 60_000;
 
 export interface LiveParts {
@@ -28,8 +28,8 @@ export interface LiveParts {
   readonly garbage: MoveGarbage;
 }
 
-interface MirroringGuest extends RunningGuest {
-  readonly mirror: DiskMirror;
+interface CopyingGuest extends RunningGuest {
+  readonly blockCopy: BlockCopy;
 }
 
 export class LiveMoves {
@@ -42,7 +42,7 @@ export class LiveMoves {
   }
 
   /** Resolves with whether the disk has moved. */
-  async run(move: Move, running: MirroringGuest): Promise<boolean> {
+  async run(move: Move, running: CopyingGuest): Promise<boolean> {
     await this.#copyAndCommit(move, running).catch(move.fail);
     return move.target !== null && this.#finish(move, running);
   }
@@ -50,7 +50,7 @@ export class LiveMoves {
   /** Opens the disks of an adopted guest with `open`, as the record names them once no commit can be on its way. */
   async reopen(
     entry: LocalVm,
-    mirror: DiskMirror,
+    blockCopy: BlockCopy,
     open: () => Promise<OpenDisks>,
   ): Promise<OpenDisks> {
     const { storage } = this.#context;
@@ -66,21 +66,21 @@ export class LiveMoves {
         const { writers } = this.#parts;
         exports.push(await openRelay(this.#context, writers, entry, { id, disk }, onError));
       }
-      await mirror.reconnect(exports);
+      await blockCopy.reconnect(exports);
     } catch (error) {
       await Promise.all([closeRelays(entry), disks.close()]);
       throw error;
     }
     // Not awaited: QEMU answers only once a paused guest has been resumed.
-    const { last } = mirror;
-    void this.#settle(entry, mirror, last !== null && ids[last.disk] === last.id);
+    const { last } = blockCopy;
+    void this.#settle(entry, blockCopy, last !== null && ids[last.disk] === last.id);
     return disks;
   }
 
-  async #copyAndCommit(move: Move, running: MirroringGuest): Promise<void> {
+  async #copyAndCommit(move: Move, running: CopyingGuest): Promise<void> {
     const { storage } = this.#context;
     const { blockBytes } = limits;
-    const sizeBytes = await running.mirror.sizeOf(move.source.name);
+    const sizeBytes = await running.blockCopy.sizeOf(move.source.name);
     if (!('path' in move.to) && sizeBytes % blockBytes !== 0) {
       const todo = 'Move it while the VM is off; it is then rounded up.';
       throw new HoldfastError('bad-request', `its size is not a multiple of ${blockBytes} bytes`, {
@@ -91,19 +91,19 @@ export class LiveMoves {
     const target = await this.#open(move, spare, running);
     const release =
       spare.object && storage.space.reserve({ objects: [spare.object.id] }, move.fail);
-    await this.#copy(move, running.mirror, target).finally(release);
+    await this.#copy(move, running.blockCopy, target).finally(release);
     move.assertWanted();
-    await running.mirror.hold();
+    await running.blockCopy.hold();
     await move.commit();
   }
 
-  async #copy(move: Move, mirror: DiskMirror, target: MirrorTarget): Promise<void> {
+  async #copy(move: Move, blockCopy: BlockCopy, target: BlockCopyTarget): Promise<void> {
     move.assertWanted();
-    await mirror.start(move.source.name, move.id, target);
+    await blockCopy.start(move.source.name, move.id, target);
     for (let isReady = false; !isReady; ) {
       await pause(this.#context.clock, pollMs);
       move.assertWanted();
-      const progress = await mirror.progress().catch((error: unknown) => {
+      const progress = await blockCopy.progress().catch((error: unknown) => {
         if (isError(error, 'timeout')) return null; // QEMU is busy
         throw error;
       });
@@ -116,7 +116,7 @@ export class LiveMoves {
     move: Move,
     target: SpareDisk,
     { entry, disks }: RunningGuest,
-  ): Promise<MirrorTarget> {
+  ): Promise<BlockCopyTarget> {
     const { id, disk, draft } = target;
     const onError = (error: HoldfastError): void => {
       if (move.mayBeCommitted) this.#kill(entry, error);
@@ -132,12 +132,12 @@ export class LiveMoves {
   }
 
   /** Lets the guest continue on the side that the record names, and removes the other. Returns whether it has moved. */
-  async #finish(move: Move, { entry, mirror, disks }: MirroringGuest): Promise<boolean> {
+  async #finish(move: Move, { entry, blockCopy, disks }: CopyingGuest): Promise<boolean> {
     const { vms, garbage } = this.#parts;
     const isCommitted = await move.isCommitted();
     entry.spec = null;
     vms.changed(entry);
-    const isSettled = await this.#settle(entry, mirror, isCommitted);
+    const isSettled = await this.#settle(entry, blockCopy, isCommitted);
     if (vms.isClosed) return isCommitted;
     await move.removeUnused(garbage, async (unused) => {
       if (isObjectDisk(unused)) await disks.closeDisk(unused.name);
@@ -151,12 +151,12 @@ export class LiveMoves {
   }
 
   /** Never rejects. False: the guest has ended, or is left to the next daemon. */
-  async #settle(entry: LocalVm, mirror: DiskMirror, isCommitted: boolean): Promise<boolean> {
+  async #settle(entry: LocalVm, blockCopy: BlockCopy, isCommitted: boolean): Promise<boolean> {
     const { clock } = this.#context;
     let sinceMs = clock.now();
     while (!this.#parts.vms.isClosed && entry.guest !== null && entry.guest.state !== 'exited') {
       try {
-        await mirror.settle(isCommitted ? 'target' : 'source');
+        await blockCopy.settle(isCommitted ? 'target' : 'source');
         return true;
       } catch (error) {
         if (entry.guest?.state === 'paused') sinceMs = clock.now();

@@ -54,7 +54,7 @@ export class Move {
 
   /** The target reads as zeros. */
   async createTarget(sizeBytes: number): Promise<SpareDisk> {
-    const { storage, storages, guests } = this.#context;
+    const { storage, cephPools, guests } = this.#context;
     const { id, to } = this;
     const { vm, epoch } = this.operation;
     const { name } = this.source;
@@ -74,7 +74,7 @@ export class Move {
       // A new name each time, so that a late removal never hits a later image.
       const disk = { name, ...to, image: `${imageNameOf(vm, name)}-${id}`, sizeBytes };
       await add({ disk });
-      await storages.provider(to.storage).create(disk.image, sizeBytes);
+      await cephPools.provider(to.storage).create(disk.image, sizeBytes);
     } else await add({ disk: { name, sizeBytes, policy: to.policy } });
     return this.target as SpareDisk;
   }

@@ -4,7 +4,7 @@ import { limits } from '../../model/limits.ts';
 import { isObjectDisk, isRbdDisk } from '../../model/vm/vm.ts';
 import type { ExportAddress } from '../../storage/api/export-copy.ts';
 import { openDisk, servePath } from '../capture/readers.ts';
-import { ViewScope } from '../capture/scope.ts';
+import { CaptureScope } from '../capture/scope.ts';
 import type { ImageWriters } from '../ceph/image-writers.ts';
 import type { RunnerContext } from '../context.ts';
 import type { DiskSets } from '../disk-changes/disk-set.ts';
@@ -27,7 +27,7 @@ export async function moveOffline(
 ): Promise<boolean> {
   const { operation } = move;
   const objects = new VmObjects(context, diskSets, operation);
-  const scope = new ViewScope(context, { ...operation, objects });
+  const scope = new CaptureScope(context, { ...operation, objects });
   scope.own(objects);
   const release = garbage.hold(operation.vm);
   try {
@@ -43,7 +43,7 @@ export async function moveOffline(
 }
 
 /** Resolves when the target has all of the source, durably. */
-async function copy(scope: ViewScope, writers: ImageWriters, move: Move): Promise<void> {
+async function copy(scope: CaptureScope, writers: ImageWriters, move: Move): Promise<void> {
   const { context, held } = scope;
   const { objects } = held;
   const { source } = move;

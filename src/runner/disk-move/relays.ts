@@ -11,7 +11,7 @@ import type { LocalVm } from '../local-vms.ts';
 
 /** Adds the relay to `entry.relays`, under the id of its move or hot-plug. After `onError` all its requests fail. */
 export async function openRelay(
-  { storages, clock, serveImage, socketPath }: RunnerContext,
+  { cephPools, clock, serveImage, socketPath }: RunnerContext,
   writers: ImageWriters,
   entry: LocalVm,
   {
@@ -27,8 +27,8 @@ export async function openRelay(
   const former = writers
     .listed(vm)
     .filter((it) => it.storage === disk.storage && it.image === disk.image && it.epoch === epoch);
-  await new ImageFence(storages, clock).fence(former);
-  const image = await storages.provider(disk.storage).open(disk.image, { readOnly: false });
+  await new ImageFence(cephPools, clock).fence(former);
+  const image = await cephPools.provider(disk.storage).open(disk.image, { readOnly: false });
   const served = { name, socket: socketPath(vm, name) };
   try {
     await writers.list(entry, [{ ...disk, address: image.client }], former);

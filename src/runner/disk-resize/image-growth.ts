@@ -24,7 +24,7 @@ export class ImageGrowth {
     announce: (client: string) => Promise<void>,
   ): Promise<void> {
     const writers = this.#writers;
-    const provider = this.#context.storages.provider(disk.storage);
+    const provider = this.#context.cephPools.provider(disk.storage);
     const image = await provider.open(disk.image, { readOnly: false });
     try {
       await announce(image.client);
@@ -38,12 +38,12 @@ export class ImageGrowth {
 
   /** Returns the size once this client of an earlier `grow` can no longer change it. */
   async settledSize(locked: LockedVm, disk: RbdDisk, client?: string): Promise<number> {
-    const { storages, clock } = this.#context;
+    const { cephPools, clock } = this.#context;
     const former = this.#writers.listed(locked.vm).filter(({ address }) => address === client);
     if (former.length > 0) {
-      await new ImageFence(storages, clock).fence(former);
+      await new ImageFence(cephPools, clock).fence(former);
       await this.#writers.list(locked, [], former);
     }
-    return (await storages.provider(disk.storage).describe(disk.image)).sizeBytes;
+    return (await cephPools.provider(disk.storage).describe(disk.image)).sizeBytes;
   }
 }

@@ -135,7 +135,7 @@ export class MigrationTarget {
   }
 
   async #prepare(): Promise<Prepared> {
-    const { self, storage, guests, storages, clock } = this.#context;
+    const { self, storage, guests, cephPools, clock } = this.#context;
     const { vms, admission, writers } = this.#parts;
     const { vm, epoch, spec, disks, machine, accelerator } = this.request;
     const { from } = this;
@@ -154,7 +154,7 @@ export class MigrationTarget {
     const ticket = await storage.requestTicket(vm, from, epoch);
     this.#abort.assertNone();
     const missing = this.#absentDisks().map((name) => ({ name, reason: 'the guest lacks it' }));
-    const launch = launchOf(spec, { disks: parked.disks, missing }, storages);
+    const launch = launchOf(spec, { disks: parked.disks, missing }, cephPools);
     const images = rbdDisks(spec.disks);
     const before = images.length === 0 ? null : await writers.watchers(view.name, images);
     const deadlineMs = clock.now() + receiveForMs;

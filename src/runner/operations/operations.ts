@@ -57,7 +57,7 @@ export class Operations implements VmOperations {
       await turn.ended;
     });
     context.storage.onLease({
-      // Nothing has to be paused: reads of the store wait for the lease, and so does the verification of a view.
+      // Nothing has to be paused: reads of the store wait for the lease, and so does the verification of a capture.
       lapsed: (vm, onPaused) => {
         const turn = this.#active.get(vm);
         if (turn?.isOffline && turn.rule.content === 'reads' && !vms.has(vm)) onPaused();

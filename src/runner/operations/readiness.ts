@@ -36,14 +36,14 @@ export function hindranceOf(
 
 /** Why a guest would stand still if QEMU drained these of its disks now; null if it would not. */
 export function stallOf(
-  { storage, storages }: RunnerContext,
+  { storage, cephPools }: RunnerContext,
   { vm, guest, disks }: LocalVm,
   drains: 'ceph' | 'all' | undefined,
 ): string | null {
   const view = storage.vm(vm);
   if (disks === null || view === null) return 'it is waiting for its disks';
   if (drains === undefined) return null;
-  const stalled = storages.problemOf(imagesOf(view.spec.disks));
+  const stalled = cephPools.problemOf(imagesOf(view.spec.disks));
   if (stalled !== null) return `it is waiting for storage ${stalled.storage}`;
   if (drains === 'ceph') return null;
   if (!view.accessible.accessible) return 'it is waiting for its disks';
@@ -73,7 +73,7 @@ function unfinishedInGuest(
   { vm, guest }: LocalVm,
   kind: OperationKind,
 ): string | null {
-  if (guest?.mirror?.last?.isSettled === false) return 'a disk move is being cleaned up';
+  if (guest?.blockCopy?.last?.isSettled === false) return 'a disk move is being cleaned up';
   if (kind === 'recovery') return null;
   // Only otherwise are the guest's chains known to be those of the record.
   const states = storage.vm(vm)?.spec.snapshots?.map(({ state }) => state) ?? [];

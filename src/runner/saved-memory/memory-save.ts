@@ -67,7 +67,7 @@ export class MemorySave {
     await this.#watched(this.#stream.converged());
   }
 
-  /** Resolves when the checkpoint, and all that the guest has written, is durable. The processors stay stopped. */
+  /** Resolves when the saved memory, and all that the guest has written, is durable. The processors stay stopped. */
   async finish(): Promise<void> {
     await this.#watched((this.#stream as OutgoingMigration).finish());
     await this.#watched(this.#saving.disks.checkpoint());

@@ -3,10 +3,10 @@
 import { HoldfastError } from '../../model/errors.ts';
 import type { VmId } from '../../model/ids.ts';
 import {
-  checkpointOf,
   isSuspendedByUser,
-  withoutCheckpoint,
+  savedMemoryOf,
   withoutMemoryObject,
+  withoutSavedMemory,
 } from '../../model/snapshots/saved-memory.ts';
 import type { RunnerContext } from '../context.ts';
 import type { DiskSets, HeldVm } from '../disk-changes/disk-set.ts';
@@ -17,8 +17,8 @@ export function namespaceOf({ storage }: RunnerContext, vm: VmId) {
   return namespace;
 }
 
-/** Once this has resolved, nobody resumes the checkpoint. The VM's own object is garbage then; that of a snapshot stays. */
-export async function consumeCheckpoint(
+/** Once this has resolved, nobody resumes the saved memory. The VM's own object is garbage then; that of a snapshot stays. */
+export async function consumeSavedMemory(
   { storage }: RunnerContext,
   diskSets: DiskSets,
   held: HeldVm,
@@ -27,24 +27,24 @@ export async function consumeCheckpoint(
   if (isSuspendedByUser(storage.vm(vm)?.spec ?? {})) {
     return diskSets.change(held, { edit: withoutMemoryObject });
   }
-  await storage.spareDisks.editSpec(vm, epoch, withoutCheckpoint).catch(async (error: unknown) => {
+  await storage.spareDisks.editSpec(vm, epoch, withoutSavedMemory).catch(async (error: unknown) => {
     await storage.spareDisks.abandon(vm);
     const view = storage.vm(vm);
-    if (view?.lock.epoch !== epoch || checkpointOf(view.spec) !== null) throw error;
+    if (view?.lock.epoch !== epoch || savedMemoryOf(view.spec) !== null) throw error;
   });
 }
 
 /** For a restart by HA, which does not wait for saved memory that is inaccessible. */
-export async function discardLostCheckpoint(
+export async function discardLostSavedMemory(
   context: RunnerContext,
   diskSets: DiskSets,
   held: HeldVm,
 ): Promise<void> {
   const { storage, emit } = context;
-  const name = checkpointOf(storage.vm(held.vm)?.spec ?? {})?.name;
+  const name = savedMemoryOf(storage.vm(held.vm)?.spec ?? {})?.name;
   const access = storage.objects(held.vm).find((object) => object.name === name)?.accessible;
   if (access?.accessible !== false) return;
-  await consumeCheckpoint(context, diskSets, held);
+  await consumeSavedMemory(context, diskSets, held);
   emit(
     'vm.checkpointDiscarded',
     `VM ${held.name} boots without its saved memory: ${access.text}`,

@@ -1,4 +1,4 @@
-// The part of a start that continues from a checkpoint: load it, consume it in the VM's record, and only then start the
+// The part of a start that continues from saved memory: load it, consume it in the VM's record, and only then start the
 // processors. A start that fails before the second step leaves the VM suspended.
 
 import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
@@ -12,10 +12,10 @@ import type { DiskSets, HeldVm } from '../disk-changes/disk-set.ts';
 import { gatherScratchDisks } from '../disk-changes/scratch.ts';
 import { changeHardware, type LocalVm, type LocalVms } from '../local-vms.ts';
 import { assertMayRun } from '../start/assertions.ts';
-import { consumeCheckpoint } from './record.ts';
+import { consumeSavedMemory } from './record.ts';
 import { watched } from './watched.ts';
 
-/** A guest whose checkpoint is consumed is worth waiting for a lease. */
+/** A guest whose saved memory is consumed is worth waiting for a lease. */
 const leaseWaitMs = 60_000;
 const leasePollMs = 100;
 
@@ -42,10 +42,10 @@ export class Resume {
   async launch(launch: GuestLaunch, { disks }: OpenDisks): Promise<Guest> {
     const { guests } = this.#context;
     const from = disks.find(({ name }) => name === this.#object);
-    if (from === undefined || guests.startFromCheckpoint === undefined) {
+    if (from === undefined || guests.startFromSavedMemory === undefined) {
       throw this.#refused(new HoldfastError('conflict', 'its saved memory cannot be read there'));
     }
-    return guests.startFromCheckpoint(launch, from).catch((error: unknown) => {
+    return guests.startFromSavedMemory(launch, from).catch((error: unknown) => {
       throw this.#refused(error);
     });
   }
@@ -68,7 +68,7 @@ export class Resume {
     });
     probe.reached({ at: 'checkpoint.loaded', vm, epoch });
     entry.start?.assertMay('launch');
-    await consumeCheckpoint(this.#context, this.#parts.diskSets, this.#held);
+    await consumeSavedMemory(this.#context, this.#parts.diskSets, this.#held);
     probe.reached({ at: 'checkpoint.consumed', vm, epoch });
     const untilMs = clock.now() + leaseWaitMs;
     while (storage.leaseDeadline(vm) === null && !isOver() && clock.now() < untilMs) {

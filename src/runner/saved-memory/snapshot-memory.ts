@@ -1,9 +1,9 @@
 // The guest's memory as a part of a snapshot. It is copied while the guest runs, and completed at the snapshot's instant.
-// Each revert makes it the VM's checkpoint again.
+// Each revert makes it the VM's saved memory again.
 
 import { HoldfastError } from '../../model/errors.ts';
 import { withHardwareOf } from '../../model/snapshots/chain.ts';
-import { memoryName, memoryObject, newCheckpoint } from '../../model/snapshots/saved-memory.ts';
+import { memoryName, memoryObject, newSavedMemory } from '../../model/snapshots/saved-memory.ts';
 import { partName } from '../../model/snapshots/snapshot.ts';
 import { hardDisks } from '../../model/vm/vm.ts';
 import type { RunnerContext } from '../context.ts';
@@ -45,7 +45,7 @@ export function memoryParticipant(context: RunnerContext): SnapshotParticipant {
       // Without its memory the guest boots from the snapshot's disks.
       if (snapshot.hasMemory !== true || objects.lossOf([name]) !== null) return;
       await objects.edit((spec) => {
-        const checkpoint = newCheckpoint(withHardwareOf(spec, snapshot), snapshot.createdAtMs);
+        const checkpoint = newSavedMemory(withHardwareOf(spec, snapshot), snapshot.createdAtMs);
         const disks = spec.disks.map((it) => (it.name === name ? { ...it, checkpoint } : it));
         return { ...spec, disks };
       });

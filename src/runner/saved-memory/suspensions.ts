@@ -1,4 +1,4 @@
-// Suspends the guests of this host, and discards checkpoints. The commit that adds the checkpoint to the VM's record
+// Suspends the guests of this host, and discards saved memory. The commit that adds the saved memory to the VM's record
 // decides: before it the guest may continue, and after it the guest never runs again. The safety argument is in
 // docs/internals/protocols/saved-memory.md.
 
@@ -6,16 +6,16 @@ import { HoldfastError, isError } from '../../model/errors.ts';
 import type { VmId } from '../../model/ids.ts';
 import { Control } from '../../model/operations/control.ts';
 import {
-  checkpointOf,
   isSuspendedByUser,
   memoryName,
   memoryObject,
-  newCheckpoint,
+  newSavedMemory,
+  savedMemoryOf,
   withoutMemoryObject,
 } from '../../model/snapshots/saved-memory.ts';
 import type { SpareDisk } from '../../model/storage/disk-move.ts';
 import { pause } from '../../ports/clock.ts';
-import type { CheckpointStep } from '../../ports/probe.ts';
+import type { SavedMemoryStep } from '../../ports/probe.ts';
 import type { Suspender } from '../api.ts';
 import type { RunnerContext } from '../context.ts';
 import type { DiskSets } from '../disk-changes/disk-set.ts';
@@ -26,7 +26,7 @@ import type { Operations } from '../operations/operations.ts';
 import type { PowerOffRecorder } from '../power-off-recorder.ts';
 import { powerOffGuest } from '../teardown.ts';
 import { assertMaySaveMemory, MemorySave } from './memory-save.ts';
-import { consumeCheckpoint, namespaceOf } from './record.ts';
+import { consumeSavedMemory, namespaceOf } from './record.ts';
 
 const askAgainMs = 200;
 
@@ -91,8 +91,8 @@ export class Suspensions implements Suspender {
     const { operations, diskSets } = this.#parts;
     return operations.run(vm, 'memoryDiscard', new Control(), async (held) => {
       const view = storage.vm(vm);
-      if (view === null || checkpointOf(view.spec) === null) return;
-      await consumeCheckpoint(this.#context, diskSets, held);
+      if (view === null || savedMemoryOf(view.spec) === null) return;
+      await consumeSavedMemory(this.#context, diskSets, held);
       emit('vm.checkpointDiscarded', `The saved memory of VM ${held.name} was discarded`, held);
       await diskSets.collect(held);
     });
@@ -131,7 +131,7 @@ export class Suspensions implements Suspender {
     assertMaySaveMemory(active, 'suspend');
     const { policy, voters } = namespaceOf(this.#context, vm);
     const object = memoryObject(memoryName, active, policy);
-    const saved = { ...object, checkpoint: newCheckpoint(active, clock.wallTime()) };
+    const saved = { ...object, checkpoint: newSavedMemory(active, clock.wallTime()) };
     const onWritesLost = (): void => {
       attempt.failure ??= new HoldfastError('disk-error', 'a host failed and lost saved memory');
     };
@@ -200,7 +200,7 @@ export class Suspensions implements Suspender {
     return hasEnded(this.#parts.vms, entry);
   }
 
-  #reached(at: CheckpointStep, { vm, epoch }: LocalVm): void {
+  #reached(at: SavedMemoryStep, { vm, epoch }: LocalVm): void {
     this.#context.probe.reached({ at, vm, epoch });
   }
 }

@@ -4,7 +4,7 @@
 import type {
   CapturedDisk,
   ConsistencyReport,
-  SnapshotViewRequest,
+  SnapshotCaptureRequest,
   VmCapture,
 } from '../../model/capture/capture.ts';
 import { asHoldfastError, HoldfastError, isError } from '../../model/errors.ts';
@@ -37,7 +37,7 @@ const reports: Readonly<Record<VmSnapshot['guest'], ConsistencyReport>> = {
 export class SnapshotView {
   readonly #context: RunnerContext;
   readonly #held: SnapshotVm;
-  readonly #request: SnapshotViewRequest;
+  readonly #request: SnapshotCaptureRequest;
   readonly #newSocket: () => string;
   readonly #onError: (error: HoldfastError) => void;
   readonly #exports: { close(): Promise<void> }[] = [];
@@ -46,7 +46,7 @@ export class SnapshotView {
   constructor(
     context: RunnerContext,
     held: SnapshotVm,
-    request: SnapshotViewRequest,
+    request: SnapshotCaptureRequest,
     calls: { readonly newSocket: () => string; readonly onError: (error: HoldfastError) => void },
   ) {
     this.#context = context;
@@ -126,13 +126,13 @@ export class SnapshotView {
 
   /** An RBD snapshot never changes, so its reader is not listed in the record, and needs no fence. */
   async #serveImage(disk: RbdDisk, { id }: VmSnapshot): Promise<Place> {
-    const { storages, serveImage } = this.#context;
+    const { cephPools, serveImage } = this.#context;
     const { vm, name } = this.#held;
     const failure = (error: unknown): HoldfastError => {
       const text = `Cannot read ${name}/${disk.name} in storage ${disk.storage}`;
       return new HoldfastError('storage-unavailable', `${text}: ${asHoldfastError(error).message}`);
     };
-    const image = await storages
+    const image = await cephPools
       .provider(disk.storage)
       .open(disk.image, { readOnly: true, snapshot: rbdSnapshotName(vm, id) })
       .catch((error: unknown) => Promise.reject(failure(error)));

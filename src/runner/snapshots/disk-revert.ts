@@ -11,7 +11,7 @@ import type { SnapshotVm } from './participant.ts';
 
 /** A revert that has begun keeps the VM from starting, so it begins only if all that it reads is there. */
 export function assertRevertible(
-  { storages }: RunnerContext,
+  { cephPools }: RunnerContext,
   { objects }: SnapshotVm,
   snapshot: VmSnapshot,
 ): void {
@@ -25,7 +25,7 @@ export function assertRevertible(
   );
   const loss = objects.lossOf(sources);
   if (loss !== null) throw loss;
-  const found = storages.problemOf(imagesOf(disks));
+  const found = cephPools.problemOf(imagesOf(disks));
   if (found === null) return;
   const text = `storage ${found.storage} cannot be used now: ${problemText(found.problem)}`;
   throw new HoldfastError('storage-unavailable', text);

@@ -1,7 +1,7 @@
 // The open views of snapshots. Those of one VM share a hold, which keeps merges, reverts and migrations away until the
 // last view is closed. When the hold is lost, all of them break.
 
-import type { SnapshotViewRequest, VmCapture } from '../../model/capture/capture.ts';
+import type { SnapshotCaptureRequest, VmCapture } from '../../model/capture/capture.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import type { VmId } from '../../model/ids.ts';
 import { Control } from '../../model/operations/control.ts';
@@ -50,7 +50,7 @@ export class SnapshotReaders {
     return this.#shared.has(vm);
   }
 
-  async open(vm: VmId, request: SnapshotViewRequest): Promise<VmCapture> {
+  async open(vm: VmId, request: SnapshotCaptureRequest): Promise<VmCapture> {
     while (this.#shared.get(vm)?.isEnding === true) await this.#shared.get(vm)?.ended;
     const shared = this.#shared.get(vm) ?? this.#hold(vm, request);
     const broken = new Signal<HoldfastError>();
@@ -101,7 +101,7 @@ export class SnapshotReaders {
     await shared.ended;
   }
 
-  #hold(vm: VmId, { purpose, control: first }: SnapshotViewRequest): SharedHold {
+  #hold(vm: VmId, { purpose, control: first }: SnapshotCaptureRequest): SharedHold {
     const { clock } = this.#context;
     const granted = new Signal<SnapshotVm>();
     const released = new Signal<void>();

@@ -1,7 +1,7 @@
 // The snapshots of the VMs that run on this host or are off. A request commits its intent to the VM's record, and whoever
 // holds the lock next carries it out. See docs/internals/protocols/snapshots.md.
 
-import type { SnapshotViewRequest, VmCapture } from '../../model/capture/capture.ts';
+import type { SnapshotCaptureRequest, VmCapture } from '../../model/capture/capture.ts';
 import { asHoldfastError, HoldfastError, isError } from '../../model/errors.ts';
 import type { VmId } from '../../model/ids.ts';
 import {
@@ -245,7 +245,7 @@ export class Snapshots implements Snapshotter {
     };
   }
 
-  async read(vm: VmId, request: SnapshotViewRequest): Promise<VmCapture> {
+  async read(vm: VmId, request: SnapshotCaptureRequest): Promise<VmCapture> {
     const { spec } = this.#view(vm);
     readySnapshot(spec, request.snapshot);
     return this.#readers.open(vm, request).catch((error: unknown) => {

@@ -6,7 +6,7 @@ import { type DrainReason, drainText } from '../../model/ha/drain.ts';
 import { footprintBytes, footprintText } from '../../model/ha/footprint.ts';
 import type { VmId } from '../../model/ids.ts';
 import { roundSize } from '../../model/quantities.ts';
-import { checkpointOf } from '../../model/snapshots/saved-memory.ts';
+import { savedMemoryOf } from '../../model/snapshots/saved-memory.ts';
 import { problemText } from '../../model/storage/problem.ts';
 import { type Offer, unmetRequirement } from '../../model/vm/capabilities.ts';
 import { unusableText } from '../../model/vm/path-disk.ts';
@@ -42,7 +42,7 @@ export class Admission {
   admit(vm: VmId, runsWith?: VmSpec): VmView {
     const { self, kind, storage } = this.#context;
     const known = storage.vm(vm);
-    const spec = runsWith ?? (known && checkpointOf(known.spec) ? known.activeSpec : undefined);
+    const spec = runsWith ?? (known && savedMemoryOf(known.spec) ? known.activeSpec : undefined);
     const view = known === null || spec === undefined ? known : { ...known, spec };
     if (kind === 'witness') {
       const text = `VM ${view?.name ?? vm}: ${self} is a witness and runs no VMs`;
@@ -80,7 +80,7 @@ export class Admission {
   async assertResources({ name, spec, needs }: VmView): Promise<void> {
     const { self, guests } = this.#context;
     const images = imagesOf(spec.disks);
-    if (this.#context.storages.problemOf(images) !== null) await this.assertStorages(name, spec);
+    if (this.#context.cephPools.problemOf(images) !== null) await this.assertCephPools(name, spec);
     const unmet = unmetRequirement(requirementsOf(spec, needs), this.#parts.offer());
     if (unmet !== null) {
       throw new HoldfastError('path-unusable', `VM ${name}: ${self} has no ${unmet}`);
@@ -97,12 +97,12 @@ export class Admission {
     }
   }
 
-  /** Probes the storages of the VM's images, and throws `storage-unavailable` if this host cannot use one of them. */
-  async assertStorages(name: string, { disks }: VmSpec): Promise<void> {
-    const { self, storages } = this.#context;
+  /** Probes the Ceph pools of the VM's images, and throws `storage-unavailable` if this host cannot use one of them. */
+  async assertCephPools(name: string, { disks }: VmSpec): Promise<void> {
+    const { self, cephPools } = this.#context;
     const images = imagesOf(disks);
-    await storages.refresh(Object.keys(images ?? {}));
-    const found = storages.problemOf(images);
+    await cephPools.refresh(Object.keys(images ?? {}));
+    const found = cephPools.problemOf(images);
     if (found === null) return;
     const text = `VM ${name}: ${self} cannot use storage ${found.storage}: ${problemText(found.problem)}`;
     throw new HoldfastError('storage-unavailable', text);

@@ -8,7 +8,7 @@ import { machineSettingsOf } from '../../model/vm/machine-settings.ts';
 import { cdromOf, hardDisks, isPathDisk, isRbdDisk, type VmSpec } from '../../model/vm/vm.ts';
 import type { GuestDisk, GuestLaunch } from '../../ports/guests.ts';
 import type { OpenDisks } from '../../storage/api/storage.ts';
-import type { Storages } from '../ceph/storages.ts';
+import type { CephPools } from '../ceph/ceph-pools.ts';
 
 /** The disks that the guest must do without, because an object of their chain is not open. */
 export function missingDisks(
@@ -25,7 +25,7 @@ export function missingDisks(
 export function launchOf(
   spec: VmSpec,
   opened: Pick<OpenDisks, 'disks' | 'missing'>,
-  storages: Pick<Storages, 'access'>,
+  cephPools: Pick<CephPools, 'access'>,
 ): Omit<GuestLaunch, 'vm' | 'epoch' | 'deadlineMs'> {
   const { name, cpus, memoryBytes, boot, hardware, nics, cloudInit, bootOrder } = spec;
   const absentDisks = missingDisks(spec, opened).map((one) => one.name);
@@ -39,7 +39,7 @@ export function launchOf(
     disks: deviceDisks(spec.disks).flatMap((disk): readonly GuestDisk[] => {
       if (absentDisks.includes(disk.name)) return [];
       if (isRbdDisk(disk)) {
-        return [{ name: disk.name, image: disk.image, ceph: storages.access(disk.storage) }];
+        return [{ name: disk.name, image: disk.image, ceph: cephPools.access(disk.storage) }];
       }
       return isPathDisk(disk) ? [disk] : opened.disks.filter((one) => one.name === disk.name);
     }),

@@ -87,7 +87,7 @@ export class Standby {
   }
 
   async #launch(admission: Admission): Promise<void> {
-    const { storage, guests, storages, clock, log } = this.#context;
+    const { storage, guests, cephPools, clock, log } = this.#context;
     const { vm, name, spec } = this.#view;
     await admission.assertResources(this.#view);
     if (this.#isDiscarded()) return;
@@ -95,7 +95,7 @@ export class Standby {
     this.#parked = await storage.parkDisks(vm, names);
     if (this.#isDiscarded()) return this.#parked.close();
     this.#guest = await guests.start({
-      ...launchOf(spec, { disks: this.#parked.disks, missing: [] }, storages),
+      ...launchOf(spec, { disks: this.#parked.disks, missing: [] }, cephPools),
       vm,
       epoch: this.#epoch,
       deadlineMs: clock.now() + guardedForMs,

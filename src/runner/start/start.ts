@@ -5,7 +5,7 @@
 import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
 import { restartKey } from '../../model/ha/restart.ts';
 import type { Epoch, VmId } from '../../model/ids.ts';
-import { checkpointOf } from '../../model/snapshots/saved-memory.ts';
+import { savedMemoryOf } from '../../model/snapshots/saved-memory.ts';
 import { assertNoTemplate } from '../../model/vm/template.ts';
 import { isScratch, rbdDisks, runnerService, type VmSpec } from '../../model/vm/vm.ts';
 import type { Guest } from '../../ports/guests.ts';
@@ -20,7 +20,7 @@ import type { Fencing } from '../fencing.ts';
 import type { GuestDisks } from '../guest-disks.ts';
 import type { GuestEvents } from '../guest-events.ts';
 import type { LocalVm, LocalVms } from '../local-vms.ts';
-import { discardLostCheckpoint } from '../saved-memory/record.ts';
+import { discardLostSavedMemory } from '../saved-memory/record.ts';
 import { Resume } from '../saved-memory/resume.ts';
 import type { Snapshots } from '../snapshots/snapshots.ts';
 import { closeDisks, type Teardown } from '../teardown.ts';
@@ -117,10 +117,10 @@ export class Starter {
         await this.#parts.snapshots.completeRevert(held);
         entry.spec = this.#specOf(start);
       }
-      if (options.byHa && checkpointOf(entry.spec) !== null)
-        await discardLostCheckpoint(this.#context, this.#parts.diskSets, held);
+      if (options.byHa && savedMemoryOf(entry.spec) !== null)
+        await discardLostSavedMemory(this.#context, this.#parts.diskSets, held);
       const locked = (storage.vm(vm) ?? view).activeSpec;
-      const object = checkpointOf(locked)?.name;
+      const object = savedMemoryOf(locked)?.name;
       if (object !== undefined) {
         entry.spec = locked;
         start.resume = new Resume(this.#context, this.#parts, { entry, held, object });
@@ -225,9 +225,9 @@ export class Starter {
   }
 
   #launch(start: Start, epoch: Epoch, spec: VmSpec, disks: OpenDisks): Promise<Guest> {
-    const { guests, storages } = this.#context;
+    const { guests, cephPools } = this.#context;
     const deadlineMs = this.#deadlineToLaunch(start, epoch);
-    const launch = { vm: start.view.vm, epoch, ...launchOf(spec, disks, storages), deadlineMs };
+    const launch = { vm: start.view.vm, epoch, ...launchOf(spec, disks, cephPools), deadlineMs };
     return start.resume?.launch(launch, disks) ?? guests.start(launch);
   }
 
@@ -258,7 +258,7 @@ export class Starter {
     ]);
     const before = await writers.watchers(view.name, images);
     const guest = await this.#launch(start, epoch, spec, disks).catch(async (error: unknown) => {
-      await admission.assertStorages(view.name, spec); // then it is not the VM's fault
+      await admission.assertCephPools(view.name, spec); // then it is not the VM's fault
       throw error;
     });
     entry.guest = guest; // the teardown of a failed start kills it, and its lease reaches its guard

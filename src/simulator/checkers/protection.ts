@@ -84,7 +84,7 @@ export class Protection {
       return;
     }
     if (isSuspendedByUser(specOf(record))) {
-      // The commit of the checkpoint ends it, while the guest is still there with its processors stopped.
+      // The commit of the saved memory ends it, while the guest is still there with its processors stopped.
       this.#acknowledged.delete(vm);
       if (state?.protected === true) this.#say(vm, name, 'it is protected while it is suspended');
       return;

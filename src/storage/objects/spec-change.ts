@@ -9,8 +9,8 @@ import type { JsonValue } from '../../model/json.ts';
 import type { NamespaceRecord } from '../../model/record.ts';
 import {
   assertNotSuspended,
-  checkpointOf,
   isSuspendedByUser,
+  savedMemoryOf,
 } from '../../model/snapshots/saved-memory.ts';
 import { hasWork, snapshotWorkKey } from '../../model/snapshots/snapshot.ts';
 import {
@@ -51,7 +51,7 @@ function startedWith(record: NamespaceRecord): StartedWith | null {
 /** Returns the specification as it was when the lock was taken, as far as a running guest depends on it. For a
  * suspended VM, returns what it resumes with. */
 export function activeSpec(record: NamespaceRecord, spec: VmSpec): VmSpec {
-  const noted = checkpointOf(spec)?.checkpoint ?? startedWith(record);
+  const noted = savedMemoryOf(spec)?.checkpoint ?? startedWith(record);
   if (noted === null) return spec;
   const others = Object.entries(spec).filter(([key]) => !startFields.some((one) => one === key));
   const active = { ...Object.fromEntries(others), ...noted.values } as VmSpec;
@@ -120,7 +120,7 @@ function withNeeds(record: NamespaceRecord, spec: VmSpec): NamespaceRecord {
 
 function withStartedWith(record: NamespaceRecord, before: VmSpec): NamespaceRecord {
   if (!isHeldToRun(record)) return record;
-  const saved = checkpointOf(before)?.checkpoint;
+  const saved = savedMemoryOf(before)?.checkpoint;
   if (saved !== undefined) {
     const { values, attachments } = saved;
     const resumed = { epoch: record.lock.epoch, values, attachments };

@@ -56,7 +56,7 @@ async function stalledBackup() {
       .filter(
         (pid) => pid !== '' && readFileSync(`/proc/${pid}/cmdline`).includes('backup-worker'),
       );
-  // Its sockets show that it has connected to the view.
+  // Its sockets show that it has connected to the capture.
   const isReading = (pid: string) =>
     execFileSync('find', [`/proc/${pid}/fd`, '-lname', 'socket:*'], { encoding: 'utf8' })
       .trim()

@@ -1,4 +1,4 @@
-// The mirror of a disk move in a real QEMU without a guest system: it can be taken back at each step, also by a later
+// The block copy of a disk move in a real QEMU without a guest system: it can be taken back at each step, also by a later
 // daemon and with a target that does not answer.
 
 import { type ChildProcess, spawn } from 'node:child_process';
@@ -9,7 +9,7 @@ import { join } from 'node:path';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { vmId } from '../../../src/model/ids.ts';
 import type { Clock } from '../../../src/ports/clock.ts';
-import { BlockMirror } from '../../../src/qemu/block-copy/block-copy.ts';
+import { QemuBlockCopy } from '../../../src/qemu/block-copy/block-copy.ts';
 import { QmpClient } from '../../../src/qemu/qmp/qmp.ts';
 import { type LaunchRecord, runFiles } from '../../../src/qemu/run-files.ts';
 import { SilentLog } from '../../support/silent-log.ts';
@@ -31,64 +31,67 @@ async function start(socket: string, program: string, args: string[]): Promise<C
   return child;
 }
 
-it.each(['held', 'frozen', 'gone', 'complete'])('ends a mirror whose target is %s', async (how) => {
-  const folder = await mkdtemp(join(tmpdir(), 'mirror-'));
-  onTestFinished(() => rm(folder, { recursive: true, force: true }));
-  const files = runFiles(folder, vmId('vm'));
-  const [source, target, socket] = ['source', 'target', 'nbd'].map((it) => join(folder, it)) as [
-    string,
-    string,
-    string,
-  ];
-  await Promise.all([
-    mkdir(files.dir),
-    writeFile(source, data),
-    writeFile(target, Buffer.alloc(data.length)),
-  ]);
-  const server = await start(socket, 'qemu-nbd', ['-f', 'raw', '-t', '-k', socket, target]);
-  await start(files.qmpSocket, 'qemu-system-x86_64', [
-    ...[
-      '-nodefaults',
-      '-display',
-      'none',
-      '-m',
-      '16',
-      '-qmp',
-      `unix:${files.qmpSocket},server=on,wait=off`,
-    ],
-    ...['-blockdev', `file,node-name=disk0,filename=${source}`],
-    ...['-object', 'iothread,id=io'],
-    ...['-device', 'virtio-blk-pci,id=virtio-disk0,drive=disk0,iothread=io'],
-  ]);
-  const events = { event() {}, closed() {} };
-  const qmp = await soon(() =>
-    QmpClient.connect(files.qmpSocket, { clock, log: new SilentLog() }, events),
-  );
-  let record = {} as LaunchRecord;
-  const daemon = () =>
-    new BlockMirror({
-      files,
-      clock,
-      guardPath: '',
-      qmp: () => qmp,
-      record: () => record,
-      save: async (change) => void (record = { ...record, ...change }),
-    });
-  const mirror = daemon();
-  await mirror.start('disk0', '1', { name: 'm1', socket });
-  await soon(async () => expect((await mirror.progress()).isReady).toBe(true));
-  if (how === 'held' || how === 'complete') await mirror.hold();
-  else {
-    server.kill(how === 'gone' ? 'SIGKILL' : 'SIGSTOP');
-    await qmp.execute('human-monitor-command', {
-      'command-line': 'qemu-io -d virtio-disk0/virtio-backend "aio_write -P 7 0 4k"',
-    });
-  }
+it.each(['held', 'frozen', 'gone', 'complete'])(
+  'ends a block copy whose target is %s',
+  async (how) => {
+    const folder = await mkdtemp(join(tmpdir(), 'mirror-'));
+    onTestFinished(() => rm(folder, { recursive: true, force: true }));
+    const files = runFiles(folder, vmId('vm'));
+    const [source, target, socket] = ['source', 'target', 'nbd'].map((it) => join(folder, it)) as [
+      string,
+      string,
+      string,
+    ];
+    await Promise.all([
+      mkdir(files.dir),
+      writeFile(source, data),
+      writeFile(target, Buffer.alloc(data.length)),
+    ]);
+    const server = await start(socket, 'qemu-nbd', ['-f', 'raw', '-t', '-k', socket, target]);
+    await start(files.qmpSocket, 'qemu-system-x86_64', [
+      ...[
+        '-nodefaults',
+        '-display',
+        'none',
+        '-m',
+        '16',
+        '-qmp',
+        `unix:${files.qmpSocket},server=on,wait=off`,
+      ],
+      ...['-blockdev', `file,node-name=disk0,filename=${source}`],
+      ...['-object', 'iothread,id=io'],
+      ...['-device', 'virtio-blk-pci,id=virtio-disk0,drive=disk0,iothread=io'],
+    ]);
+    const events = { event() {}, closed() {} };
+    const qmp = await soon(() =>
+      QmpClient.connect(files.qmpSocket, { clock, log: new SilentLog() }, events),
+    );
+    let record = {} as LaunchRecord;
+    const daemon = () =>
+      new QemuBlockCopy({
+        files,
+        clock,
+        guardPath: '',
+        qmp: () => qmp,
+        record: () => record,
+        save: async (change) => void (record = { ...record, ...change }),
+      });
+    const blockCopy = daemon();
+    await blockCopy.start('disk0', '1', { name: 'm1', socket });
+    await soon(async () => expect((await blockCopy.progress()).isReady).toBe(true));
+    if (how === 'held' || how === 'complete') await blockCopy.hold();
+    else {
+      server.kill(how === 'gone' ? 'SIGKILL' : 'SIGSTOP');
+      await qmp.execute('human-monitor-command', {
+        'command-line': 'qemu-io -d virtio-disk0/virtio-backend "aio_write -P 7 0 4k"',
+      });
+    }
 
-  await daemon().settle(how === 'complete' ? 'target' : 'source');
-  expect(await qmp.execute('query-status')).toMatchObject({ status: 'running' });
-  expect(await qmp.execute('query-named-block-nodes')).toMatchObject([
-    { 'node-name': how === 'complete' ? 'disk0-m1' : 'disk0' },
-  ]);
-  expect((await readFile(how === 'complete' ? target : source)).equals(data)).toBe(true);
-});
+    await daemon().settle(how === 'complete' ? 'target' : 'source');
+    expect(await qmp.execute('query-status')).toMatchObject({ status: 'running' });
+    expect(await qmp.execute('query-named-block-nodes')).toMatchObject([
+      { 'node-name': how === 'complete' ? 'disk0-m1' : 'disk0' },
+    ]);
+    expect((await readFile(how === 'complete' ? target : source)).equals(data)).toBe(true);
+  },
+);

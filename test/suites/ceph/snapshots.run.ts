@@ -1,4 +1,4 @@
-// Snapshots, clones, backups and checkpoints of a QEMU guest on a real Ceph, through the command line. The guest counts on
+// Snapshots, clones, backups and saved memory of a QEMU guest on a real Ceph, through the command line. The guest counts on
 // its disk, and each boot reports the number that it finds there.
 
 import { spawn } from 'node:child_process';

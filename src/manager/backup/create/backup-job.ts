@@ -1,4 +1,4 @@
-// One backup, on the host that can read its VM: open a point-in-time view, and have the repository's worker read it.
+// One backup, on the host that can read its VM: open a capture, and have the repository's worker read it.
 
 import { type Backup, newBackupId } from '../../../model/backup/backup.ts';
 import type { CapturedDisk, VmCapture } from '../../../model/capture/capture.ts';

@@ -104,7 +104,7 @@ export class RepositoryTasks {
     const { ha, runner } = this.#context;
     const at = addressOf(request);
     const detail = await this.#repositories.read(at, id);
-    const hasStorage = (name: string): boolean => !runner.storages.isUndefined(name);
+    const hasStorage = (name: string): boolean => !runner.cephPools.isUndefined(name);
     const plan = (wanted: RestoreRequest) =>
       planRestore(detail, wanted, { hosts: ha.hosts(), hasStorage }, check);
     const copy = plan(request);

@@ -9,7 +9,7 @@ import { asHoldfastError, HoldfastError, isError, reworded } from '../../../mode
 import { drainText } from '../../../model/ha/drain.ts';
 import { footprintText, hypervisorOf } from '../../../model/ha/footprint.ts';
 import type { Epoch, HostId, VmId } from '../../../model/ids.ts';
-import { checkpointOf } from '../../../model/snapshots/saved-memory.ts';
+import { savedMemoryOf } from '../../../model/snapshots/saved-memory.ts';
 import { imageProblem, isNotProbed, noAccessText } from '../../../model/storage/problem.ts';
 import { unmetRequirement, unmetText } from '../../../model/vm/capabilities.ts';
 import { assertNoTemplate } from '../../../model/vm/template.ts';
@@ -75,7 +75,7 @@ export class VmPower {
       try {
         return await this.#startOn(view.vm, target, admitted);
       } catch (error) {
-        const cannotResume = checkpointOf(view.spec) !== null && isError(error, 'conflict');
+        const cannotResume = savedMemoryOf(view.spec) !== null && isError(error, 'conflict');
         if (!isError(error, 'rule-violation') && !cannotResume) throw error;
         refusing.push(target);
         refusal = asHoldfastError(error);
@@ -117,7 +117,7 @@ export class VmPower {
       if (lock.holder !== null && lock.use === 'serve') await this.#makeWay(vm, lock.holder);
       await inUse.assertNotExported(views.find(vm));
       const request = { vm, knowledge: this.#context.storage.exportEntries(vm) };
-      const saved = checkpointOf(this.#context.storage.vm(vm)?.spec ?? {});
+      const saved = savedMemoryOf(this.#context.storage.vm(vm)?.spec ?? {});
       const timeoutMs =
         responseTimeoutMs + Math.ceil((saved?.sizeBytes ?? 0) / slowestLoadBytesPerMs);
       return await this.#peer.ask(target, 'manager.start', request, timeoutMs);

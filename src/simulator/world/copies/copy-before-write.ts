@@ -1,5 +1,5 @@
 // The copy-before-write filters of a simulated guest, and the scratch files behind their targets. It keeps no dirty
-// bitmap from one view to the next, so every backup reads everything.
+// bitmap from one capture to the next, so every backup reads everything.
 
 import { HoldfastError } from '../../../model/errors.ts';
 import { type CopyBeforeWrite, clusterBytes } from '../../../ports/capture/copy-before-write.ts';

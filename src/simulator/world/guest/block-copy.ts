@@ -1,8 +1,8 @@
-// The disk mirror of a simulated guest, for NBD targets. It copies the workload's blocks when the guest is held, so the
+// The block copy of a simulated guest, for NBD targets. It copies the workload's blocks when the guest is held, so the
 // target is incomplete before that.
 
 import { HoldfastError } from '../../../model/errors.ts';
-import type { DiskMirror } from '../../../ports/hypervisor/block-copy.ts';
+import type { BlockCopy } from '../../../ports/hypervisor/block-copy.ts';
 import type { DiskClient } from '../disk/shared-disk.ts';
 import type { Process } from '../process.ts';
 import { NbdClient } from './nbd-client.ts';
@@ -19,7 +19,7 @@ interface Job {
   state: 'copying' | 'held' | 'settled';
 }
 
-export class VirtualMirror {
+export class VirtualBlockCopy {
   readonly #with: ProgramSurroundings;
   readonly #process: Process;
   readonly #program: Program;
@@ -64,7 +64,7 @@ export class VirtualMirror {
     this.#failHold?.();
   }
 
-  seenBy(daemon: Process, isRunning: () => boolean, sizeOf: (disk: string) => number): DiskMirror {
+  seenBy(daemon: Process, isRunning: () => boolean, sizeOf: (disk: string) => number): BlockCopy {
     const { time, streams } = this.#with;
     const call = async <Result>(work: () => Result | Promise<Result>): Promise<Result> => {
       if (!daemon.isAlive) return new Promise(() => {});

@@ -10,7 +10,7 @@ import type {
   GuestEvent,
   ServedDisk,
 } from '../../../ports/guests.ts';
-import type { DiskMirror } from '../../../ports/hypervisor/block-copy.ts';
+import type { BlockCopy } from '../../../ports/hypervisor/block-copy.ts';
 import type { DiskHotplug } from '../../../ports/hypervisor/disk-hotplug.ts';
 import type { GuestLayers } from '../../../ports/hypervisor/disk-layers.ts';
 import type {
@@ -130,9 +130,9 @@ export class GuestHandle implements Guest {
     return this.#guest.diskSizes.seenBy(this.#daemon, () => this.state === 'running');
   }
 
-  get mirror(): DiskMirror {
+  get blockCopy(): BlockCopy {
     const sizeOf = (disk: string) => this.#guest.diskSizes.sizeOf(disk);
-    return this.#guest.mirror.seenBy(this.#daemon, () => this.state === 'running', sizeOf);
+    return this.#guest.blockCopy.seenBy(this.#daemon, () => this.state === 'running', sizeOf);
   }
 
   get layers(): GuestLayers {

@@ -18,7 +18,7 @@ import { VirtualFilters } from '../copies/copy-before-write.ts';
 import { VirtualLayers } from '../layers/guest-layers.ts';
 import { type MachineClock, Process } from '../process.ts';
 import type { Receiver } from '../time.ts';
-import { VirtualMirror } from './block-copy.ts';
+import { VirtualBlockCopy } from './block-copy.ts';
 import { VirtualDiskSizes } from './disk-sizes.ts';
 import { VirtualHotplug } from './hotplug.ts';
 import type { GuestLoad } from './load.ts';
@@ -54,7 +54,7 @@ export class VirtualGuest implements DiskWriter {
   readonly hasMigratedIn: boolean;
   /** Its processors have never run here. It is no instance of the VM, and no observer is told of it. */
   #isIncoming: boolean;
-  /** Its memory is being written to a checkpoint. */
+  /** Its memory is being saved. */
   isSaving = false;
   /** How fast it changes its memory; a test may raise that. */
   dirtyBytesPerSecond = 256 * 1024;
@@ -81,7 +81,7 @@ export class VirtualGuest implements DiskWriter {
   hasRead = false;
   /** A daemon has received a heartbeat since the guest was started. */
   wasHeard = false;
-  readonly mirror: VirtualMirror;
+  readonly blockCopy: VirtualBlockCopy;
   readonly hotplug: VirtualHotplug;
   readonly layers: VirtualLayers;
   readonly filters: VirtualFilters;
@@ -123,7 +123,7 @@ export class VirtualGuest implements DiskWriter {
     this.layers.open(launch.layers);
     this.filters = new VirtualFilters(surroundings, this.#process, this.#program);
     this.diskSizes = new VirtualDiskSizes(surroundings, this.#program);
-    this.mirror = new VirtualMirror(surroundings, this.#process, this.#program, (name) => {
+    this.blockCopy = new VirtualBlockCopy(surroundings, this.#process, this.#program, (name) => {
       this.#images.get(name)?.session.close();
       this.#images.delete(name);
     });
@@ -182,7 +182,7 @@ export class VirtualGuest implements DiskWriter {
 
   /** Its processors are stopped for the last step of a migration, whatever its guard allows. */
   get isSwitching(): boolean {
-    return this.#program.isStopped && !this.mirror.isActive && !this.layers.isActive;
+    return this.#program.isStopped && !this.blockCopy.isActive && !this.layers.isActive;
   }
 
   /** Two guests can exchange their memory only if this is equal. */
@@ -205,7 +205,7 @@ export class VirtualGuest implements DiskWriter {
 
   /** As QEMU does, it obeys even if its memory has been sent. */
   continueProcessors(): void {
-    if (!this.mirror.isActive && !this.layers.isActive) this.#program.continue();
+    if (!this.blockCopy.isActive && !this.layers.isActive) this.#program.continue();
   }
 
   memory(): GuestMemory {
@@ -233,7 +233,9 @@ export class VirtualGuest implements DiskWriter {
 
   bypassesStore(number: number): boolean {
     const isDirect = this.#disks.some((one) => one.number === number && !('socket' in one.disk));
-    return this.mirror.isRelayed(number) ?? (isDirect || this.hotplug.isRelayed(`disk${number}`));
+    return (
+      this.blockCopy.isRelayed(number) ?? (isDirect || this.hotplug.isRelayed(`disk${number}`))
+    );
   }
 
   topLayer(number: number): string | undefined {
@@ -329,7 +331,7 @@ export class VirtualGuest implements DiskWriter {
       );
       this.#images.get(name)?.session.close();
       this.#images.delete(name);
-      this.mirror.forget(number);
+      this.blockCopy.forget(number);
       this.diskSizes.forget(name);
       this.layers.forget(name);
       done();
@@ -373,7 +375,7 @@ export class VirtualGuest implements DiskWriter {
   #end(last: GuestEvent | null): void {
     if (this.#state === 'exited') return;
     this.#program.end();
-    this.mirror.end();
+    this.blockCopy.end();
     this.layers.end();
     this.filters.end();
     this.#process.kill();

@@ -13,7 +13,7 @@ import type { VirtualTime } from '../time.ts';
 import { type GuestSurroundings, VirtualGuest } from './guest.ts';
 import { GuestHandle } from './guest-handle.ts';
 import { StreamReceiver, StreamSender } from './migration.ts';
-import { CheckpointSaver, loadMs, readCheckpoint } from './saved-memory.ts';
+import { loadMs, MemorySaver, readSavedMemory } from './saved-memory.ts';
 
 /** The part of `Machine` that the driver reads. Tests change it at any time. */
 interface GuestHost {
@@ -69,7 +69,7 @@ export class Hypervisor {
         for (const guest of [...host.guests.values()]) if (guest.isHeld) guest.kill();
         const handles = [...host.guests.values()].map((guest) => this.#handle(guest, daemon));
         for (const guest of host.guests.values()) {
-          // Its checkpoint may be committed, so it continues only at its next `resume`.
+          // Its saved memory may be committed, so it continues only at its next `resume`.
           if (guest.isSaving) guest.pause();
           guest.isSaving = false;
           guest.continueProcessors();
@@ -84,7 +84,7 @@ export class Hypervisor {
       },
       start: (launch) => this.#start(launch, null, daemon),
       startIncoming: (launch, request) => this.#start(launch, request, daemon),
-      startFromCheckpoint: (launch, from) => this.#load(launch, from, daemon),
+      startFromSavedMemory: (launch, from) => this.#load(launch, from, daemon),
     };
   }
 
@@ -94,7 +94,7 @@ export class Hypervisor {
 
   async #load(launch: GuestLaunch, from: ServedDisk, daemon: Process): Promise<Guest> {
     const { time, streams } = this.#world;
-    const saved = await readCheckpoint({ time, streams, daemon }, from);
+    const saved = await readSavedMemory({ time, streams, daemon }, from);
     const disks = launch.disks.filter(({ name }) => saved.disks.includes(name));
     const request = { source: this.#host.name, machine: saved.hardware };
     const handle = await this.#start({ ...launch, disks }, request, daemon);
@@ -179,7 +179,7 @@ export class Hypervisor {
     };
     const receiver = this.#host.incoming.get(guest) ?? undefined;
     const { time, streams } = world;
-    const save = (to: ServedDisk) => new CheckpointSaver({ time, streams, daemon }, guest, to);
+    const save = (to: ServedDisk) => new MemorySaver({ time, streams, daemon }, guest, to);
     return new GuestHandle(guest, daemon, { send, save, ...(receiver && { receiver }) });
   }
 }

@@ -1,5 +1,5 @@
-// The checkpoint of a simulated guest. Saving and loading take time by the size of its memory. What the guest remembers goes
-// through the object's NBD export, so a checkpoint that the store has lost cannot be resumed.
+// The saved memory of a simulated guest. Saving and loading take time by the size of its memory. What the guest remembers goes
+// through the object's NBD export, so saved memory that the store has lost cannot be resumed.
 
 import { HoldfastError } from '../../../model/errors.ts';
 import type { TransferProgress } from '../../../model/ha/migration.ts';
@@ -35,7 +35,7 @@ export function loadMs(memoryBytes: number): number {
   return (1000 * memoryBytes) / bytesPerSecond;
 }
 
-export function readCheckpoint({ time, streams, daemon }: Place, from: ServedDisk) {
+export function readSavedMemory({ time, streams, daemon }: Place, from: ServedDisk) {
   const client = new NbdClient(time, streams, from.socket, daemon);
   return new Promise<SavedGuest>((resolve, reject) => {
     const fail = () => reject(new HoldfastError('guest-failed', `${from.name} cannot be read`));
@@ -48,7 +48,7 @@ export function readCheckpoint({ time, streams, daemon }: Place, from: ServedDis
   }).finally(() => client.close());
 }
 
-export class CheckpointSaver implements OutgoingMigration {
+export class MemorySaver implements OutgoingMigration {
   readonly #place: Place;
   readonly #guest: VirtualGuest;
   readonly #client: NbdClient;

@@ -1,4 +1,4 @@
-// Views of a real QEMU guest, whose disk is in an I/O thread. Whatever becomes of the scratch area, the consumer or the
+// Captures of a real QEMU guest, whose disk is in an I/O thread. Whatever becomes of the scratch area, the consumer or the
 // daemon's servers, the guest's writes go on.
 
 import { existsSync, truncateSync, writeFileSync } from 'node:fs';
@@ -11,7 +11,7 @@ import type { ScratchFiles } from '../../../../src/ports/capture/scratch-files.t
 import { createQemuDriver } from '../../../../src/qemu/driver.ts';
 import { runFiles } from '../../../../src/qemu/run-files.ts';
 import { GuestInstant } from '../../../../src/runner/capture/guest-instant.ts';
-import type { ViewScope } from '../../../../src/runner/capture/scope.ts';
+import type { CaptureScope } from '../../../../src/runner/capture/scope.ts';
 import { createLocalNbd } from '../../../../src/storage/export/local-nbd.ts';
 import { patience } from '../../../support/guest-conformance.ts';
 import {
@@ -41,7 +41,7 @@ async function whileHeld(guest, work: () => Promise<void>): Promise<void> {
   await work().finally(() => guest.layers.release());
 }
 
-async function openView(guest, folder: string, scratchFiles: ScratchFiles, failure?: Error) {
+async function openCapture(guest, folder: string, scratchFiles: ScratchFiles, failure?: Error) {
   const owned: { close(): unknown }[] = [];
   const failures: HoldfastError[] = [];
   const scope = {
@@ -50,7 +50,7 @@ async function openView(guest, folder: string, scratchFiles: ScratchFiles, failu
     newSocket: () => join(folder, `v${sockets++}`),
     own: (resource) => owned[owned.push(resource) - 1],
     fail: (error) => failures.push(error),
-  } as unknown as ViewScope;
+  } as unknown as CaptureScope;
   onTestFinished(async () => void (await Promise.all(owned.map((one) => one.close()))));
   const live = await nbd.connect({ socket: join(folder, 'disk0.sock'), exportName: 'disk0' });
   const instant = new GuestInstant(scope, guest, guest.copyBeforeWrite);
@@ -83,7 +83,7 @@ async function openView(guest, folder: string, scratchFiles: ScratchFiles, failu
   };
 }
 
-test('a view keeps its instant, or breaks and leaves the guest alone', {
+test('a capture keeps its instant, or breaks and leaves the guest alone', {
   timeout: patience,
 }, async () => {
   needGuestImage();
@@ -105,7 +105,7 @@ test('a view keeps its instant, or breaks and leaves the guest alone', {
   const scratch = createScratchFiles(folder);
 
   // A consumer that is slow: it reads nothing until the guest has written.
-  const first = await openView(guest, folder, scratch);
+  const first = await openCapture(guest, folder, scratch);
   expect(first.report.consistencyNote).toBe('the guest runs no guest agent');
   expect(await first.instant.changesOf('disk0', 'repo')).toBeNull();
   await countOn();
@@ -116,7 +116,7 @@ test('a view keeps its instant, or breaks and leaves the guest alone', {
   await first.close();
 
   const write = () => Promise.reject(new HoldfastError('disk-full', 'it is full'));
-  const full = await openView(guest, folder, {
+  const full = await openCapture(guest, folder, {
     create: async () => ({ ...(await scratch.create()), write }),
   });
   await countOn();
@@ -133,13 +133,15 @@ test('a view keeps its instant, or breaks and leaves the guest alone', {
     expect(inserting).toHaveResolved();
     return release();
   });
-  await expect(openView(guest, folder, scratch, new Error('no state'))).rejects.toThrow('no state');
+  await expect(openCapture(guest, folder, scratch, new Error('no state'))).rejects.toThrow(
+    'no state',
+  );
   expect(await root()).toBe('disk0-cbw');
   await whileHeld(guest, () => guest.copyBeforeWrite.remove());
   expect(await root()).toBe('disk0');
 
   // The daemon dies, and the next one removes the filter.
-  const orphaned = await openView(guest, folder, scratch);
+  const orphaned = await openCapture(guest, folder, scratch);
   await orphaned.closeServers();
   await countOn();
   await expect(orphaned.instant.assertPreserved()).rejects.toThrow('could not be preserved');
@@ -152,7 +154,7 @@ test('a view keeps its instant, or breaks and leaves the guest alone', {
   await orphaned.close(guest);
 
   // The bitmap has outlived all that.
-  const last = await openView(guest, folder, scratch);
+  const last = await openCapture(guest, folder, scratch);
   const changes = await last.instant.changesOf('disk0', 'repo');
   expect(changes?.since).toBe('first');
   const offsets = Array.from({ length: sizeBytes / 4096 }, (_, page) => page * 4096);

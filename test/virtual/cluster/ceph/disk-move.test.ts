@@ -12,7 +12,7 @@ async function moving(to: string, isOff = false) {
   const web = await WebOnCeph.running([to === storage ? inStore : { ...onCeph, ...inStore }]);
   const { cluster, manager } = web;
   const owner = cluster.machine('host-1');
-  const { mirror } = owner.guest('web');
+  const { blockCopy } = owner.guest('web');
   const begin = (where: string) =>
     cluster.wait((isOff ? owner.manager : manager).moveDisk('web', 'disk0', { to: where }, null));
   async function ended(id: string) {
@@ -46,7 +46,18 @@ async function moving(to: string, isOff = false) {
     await cluster.run(1000);
     web.ceph.delaysMs.clear();
   }
-  return { web, cluster, manager, owner, mirror, task, begin, ended, where, expectOneCompleteDisk };
+  return {
+    web,
+    cluster,
+    manager,
+    owner,
+    blockCopy,
+    task,
+    begin,
+    ended,
+    where,
+    expectOneCompleteDisk,
+  };
 }
 
 const isReplica = (file: string) => /^components.*\.data$/.test(file);
@@ -80,13 +91,13 @@ it('moves to Ceph and back under one guest, whose next start does not need Ceph'
 });
 
 it('a cancelled move, and one whose pool fills up, leave the guest on its disk', async () => {
-  const { web, cluster, manager, mirror, task, begin, ended, where, expectOneCompleteDisk } =
+  const { web, cluster, manager, blockCopy, task, begin, ended, where, expectOneCompleteDisk } =
     await moving(storage);
-  await cluster.until(() => mirror.state === 'copying', 5000);
+  await cluster.until(() => blockCopy.state === 'copying', 5000);
   await cluster.wait(manager.tasks.cancel(task.id));
   expect((await ended(task.id)).state).toBe('cancelled');
   const second = await begin(storage);
-  await cluster.until(() => mirror.state === 'copying', 5000);
+  await cluster.until(() => blockCopy.state === 'copying', 5000);
   web.ceph.rados.setFull(true);
   await cluster.run(8000);
   web.ceph.rados.setFull(false);
@@ -104,8 +115,8 @@ describe.each([storage, 'builtin'])('a move to %s', (to) => {
     ['network', 'held'],
     ['host', 'settled'],
   ])('survives the loss of its %s when %s', async (fault, step) => {
-    const { cluster, owner, mirror, where, expectOneCompleteDisk } = await moving(to);
-    const isAt = () => step === 'named' || mirror.state === step;
+    const { cluster, owner, blockCopy, where, expectOneCompleteDisk } = await moving(to);
+    const isAt = () => step === 'named' || blockCopy.state === step;
     await cluster.until(isAt, 5000, step === 'copying' ? 50 : 0.2);
     if (step === 'held') await cluster.run(0.3); // the commit is on its way
     if (fault === 'daemon') owner.killDaemon();

@@ -2,7 +2,7 @@
 // the VM runs or is suspended, as its record has decided, and no object is orphaned.
 
 import { expect, it } from 'vitest';
-import type { CheckpointStep } from '../../../../src/ports/probe.ts';
+import type { SavedMemoryStep } from '../../../../src/ports/probe.ts';
 import { suspendableWeb } from './suspendable-web.ts';
 
 const faults = ['crash', 'killDaemon'] as const;
@@ -25,7 +25,7 @@ async function webWithFault(fault: (typeof faults)[number]) {
       .vm('web')
       .objects.every(({ problems }) => problems.length === 0);
   async function interrupt(
-    step: CheckpointStep | `snapshot.${string}`,
+    step: SavedMemoryStep | `snapshot.${string}`,
     begin: () => Promise<unknown>,
   ) {
     armed = step;

@@ -1,4 +1,4 @@
-// This host's connections to the storages that the cluster settings define, and what its probes have found. A storage
+// This host's connections to the Ceph pools that the cluster settings define, and what its probes have found. A storage
 // is probed as a whole, so the cost does not depend on the number of images. Nothing waits for a probe: placement and
 // admission read its last result. Without a storage, this does nothing and loads nothing.
 
@@ -38,7 +38,7 @@ const noDriver: StorageProblem = {
   package: 'qemu-block-extra',
 };
 
-export interface StoragesOptions {
+export interface CephPoolsOptions {
   readonly self: HostId;
   /** A witness connects only on demand, and probes nothing. */
   readonly runsVms: boolean;
@@ -60,14 +60,14 @@ interface Connection {
   timer: Timer | null;
 }
 
-export class Storages {
-  readonly #options: StoragesOptions;
+export class CephPools {
+  readonly #options: CephPoolsOptions;
   readonly #connections = new Map<string, Connection>();
   readonly #listeners: (() => void)[] = [];
   #states: StorageStates | undefined;
   #unsubscribe: (() => void) | null = null;
 
-  constructor(options: StoragesOptions) {
+  constructor(options: CephPoolsOptions) {
     this.#options = options;
   }
 
@@ -112,7 +112,7 @@ export class Storages {
     return connection.provider;
   }
 
-  /** The same object until something has changed. Undefined: there are no storages. */
+  /** The same object until something has changed. Undefined: there are no Ceph pools. */
   states(): StorageStates | undefined {
     return this.#states;
   }
