@@ -557,7 +557,7 @@ function addRepair(parts: WithVmObjects) {
   return { ...parts, policyChange, repair, relocation, offlineRepair, tombstones };
 }
 
-/** What repair and the planned moves believe about the cluster. */
+/** What repair and relocation believe about the cluster. */
 function clusterView(parts: WithVmObjects, isStepRunning: Repair['isStepRunning']) {
   const { options, clock, directory, absence, sites, hostViews, deviceBackoff, failingReplicas } =
     parts;

@@ -2,11 +2,11 @@
 // test fails at its end if an invariant of the simulator was violated, unless it calls `allowViolation`.
 
 import { crc32 } from 'node:zlib';
-import { onTestFinished } from 'vitest';
+import { onTestFailed, onTestFinished } from 'vitest';
 import type { Host } from '../../src/host/create-host.ts';
 import type { VmRequest } from '../../src/manager/api.ts';
 import { firstRelease } from '../../src/model/feature-level.ts';
-import type { HostId } from '../../src/model/ids.ts';
+import { type HostId, hostId } from '../../src/model/ids.ts';
 import { type Timings, timings } from '../../src/model/limits.ts';
 import { isPathDisk } from '../../src/model/vm/vm.ts';
 import { inOwnTurn, settlePromises } from '../../src/platform/promises.ts';
@@ -21,10 +21,37 @@ import type { VirtualGuest } from '../../src/simulator/world/guest/guest.ts';
 import type { Machine as VirtualMachine } from '../../src/simulator/world/machine.ts';
 import { World, type WorldOptions } from '../../src/simulator/world/world.ts';
 
-const MiB = 2 ** 20;
-const GiB = 2 ** 30;
+export const MiB = 2 ** 20;
+export const GiB = 2 ** 30;
 /** Size of each disk on storage that all hosts see. */
 const sharedDiskBytes = 4 * MiB;
+
+/** A second device for each host, and a policy that puts two replicas on such devices. */
+export const fastDevices = [{ name: 'nvme', class: 'fast', diskBytes: 1000 * MiB }] as const;
+export const fastPolicy = { failuresToTolerate: 1, stripes: 1, deviceClass: 'fast' } as const;
+
+export interface ClusterOptions {
+  readonly hosts: number;
+  readonly seed?: number;
+  /** Names of the hosts that only vote. */
+  readonly witnesses?: readonly string[];
+  /** The site of each host, in their order. */
+  readonly sites?: readonly string[];
+  /** The number of CPUs of each host, in their order. */
+  readonly cpus?: readonly number[];
+  /** The number of I/O workers of each host, in their order. */
+  readonly workers?: readonly number[];
+  /** Further devices of each host, beside its main one. */
+  readonly devices?: readonly DeviceSize[];
+  readonly timings?: Partial<Timings>;
+  readonly parts?: WorldOptions['parts'];
+  /** Guests can open images on `world.ceph`, which has this shape; `true`: 3 OSDs, `size` 3 and `min_size` 2. */
+  readonly ceph?: true | PoolShape;
+  /** The cluster was created by the first release, and its hosts run that until a test gives them another build. */
+  readonly isFirstRelease?: boolean;
+  /** The pause between two writes of a guest. A longer one makes a long test faster. */
+  readonly writeIntervalMs?: number;
+}
 
 export class Cluster {
   readonly world: World;
@@ -39,26 +66,15 @@ export class Cluster {
   /** The workload of all guests. A test may change it at any time. */
   readonly workload = { intervalMs: 200, blocks: 4 };
 
-  constructor(options: {
-    readonly hosts: number;
-    readonly seed?: number;
-    /** Names of the hosts that only vote. */
-    readonly witnesses?: readonly string[];
-    /** The site of each host, in their order. */
-    readonly sites?: readonly string[];
-    /** The number of CPUs of each host, in their order. */
-    readonly cpus?: readonly number[];
-    /** The number of I/O workers of each host, in their order. */
-    readonly workers?: readonly number[];
-    /** Further devices of each host, beside its main one. */
-    readonly devices?: readonly DeviceSize[];
-    readonly timings?: Partial<Timings>;
-    readonly parts?: WorldOptions['parts'];
-    /** Guests can open images on `world.ceph`, which has this shape; `true`: 3 OSDs, `size` 3 and `min_size` 2. */
-    readonly ceph?: true | PoolShape;
-    /** The cluster was created by the first release, and its hosts run that until a test gives them another build. */
-    readonly isFirstRelease?: boolean;
-  }) {
+  /** A cluster whose hosts are up and have a master. */
+  static async started(options: ClusterOptions): Promise<Cluster> {
+    const cluster = new Cluster(options);
+    await cluster.start();
+    return cluster;
+  }
+
+  constructor(options: ClusterOptions) {
+    if (options.writeIntervalMs !== undefined) this.workload.intervalMs = options.writeIntervalMs;
     this.world = new World({
       seed: options.seed ?? 1,
       hosts: Array.from({ length: options.hosts }, (_, index) => ({
@@ -94,6 +110,7 @@ export class Cluster {
       this.#invariants.finish();
       this.assertSafe();
     });
+    onTestFailed(() => console.log(this.log.slice(-80).join('\n')));
     this.world.begin();
     this.world.observe({
       reached: (_, point) => this.points.push(point),
@@ -142,8 +159,7 @@ export class Cluster {
   /** Like `makeWeb`, but also starts the VM on host-1, where its guest writes. */
   async runWeb(request: Parameters<Cluster['makeWeb']>[0]): Promise<void> {
     await this.makeWeb(request);
-    const { manager, name } = this.machine('host-1');
-    await this.wait(manager.startVm('web', { on: name }));
+    await this.machine('host-1').startVm('web');
     await this.run(3000);
   }
 
@@ -263,6 +279,11 @@ export class Machine {
     const guest = this.virtual.guest(name);
     if (guest === null) throw new Error(`${name} is not on ${this.name}`);
     return guest;
+  }
+
+  /** Asks this host to start the VM, by default on itself. */
+  startVm(name: string, on: string = this.name) {
+    return this.#cluster.wait(this.manager.startVm(name, { on: hostId(on) }));
   }
 
   /** Switches the machine on, or starts its daemon, and waits until that is up. */

@@ -55,9 +55,10 @@ export class DiskInHand {
     );
   }
 
-  /** Makes all of the requests, one after the other. */
-  async done(...requests: (() => Promise<unknown>)[]): Promise<void> {
-    for (const request of requests) await this.wait(request());
+  /** Writes, then flushes, and lets the time pass that both take. */
+  async writeAndFlush(...write: Parameters<DiskInHand['write']>): Promise<void> {
+    await this.wait(this.write(...write));
+    await this.wait(this.flush());
   }
 
   wait<T>(promise: Promise<T>, limitMs = 20_000): Promise<T> {

@@ -1,4 +1,4 @@
-// Builders of records, ballots and probe points, for the tests of the invariant checkers.
+// Builders of records and ballots.
 
 import type { Ballot } from '../../src/model/ballot.ts';
 import {

@@ -6,7 +6,6 @@ import { type Ballot, compareBallots, formatBallot } from '../../src/model/ballo
 import { HoldfastError } from '../../src/model/errors.ts';
 import { epoch, type HostId, hostId, objectId, revision, vmId } from '../../src/model/ids.ts';
 import { timings } from '../../src/model/limits.ts';
-import { defaultPolicy } from '../../src/model/policy.ts';
 import {
   type Lock,
   type NamespaceRecord,
@@ -27,6 +26,7 @@ import type { Admission } from '../../src/storage/register/admission.ts';
 import type { ChangeOptions, Decide, Outcome, Target } from '../../src/storage/register/outcome.ts';
 import { createRegisters, type Registers } from '../../src/storage/register/registers.ts';
 import type { Operation } from './linearizability.ts';
+import { namespace } from './records.ts';
 import { SeededRandom } from './seeded-random.ts';
 import { SilentLog } from './silent-log.ts';
 import { TestDisk, TestNetwork, VirtualClock } from './virtual-ports.ts';
@@ -168,20 +168,14 @@ export class RegisterCluster {
   }
 
   record(name: string, lock: Lock = { holder: null, epoch: epoch(0) }, at = 1): NamespaceRecord {
-    return {
-      kind: 'namespace',
+    return namespace(at, {
       id: object,
       vm: vmId('vm-1'),
-      revision: revision(at),
-      policy: defaultPolicy,
       voters: this.voters,
       name,
-      lifecycle: 'ready',
       lock,
-      metadata: {},
-      files: {},
       disks: [],
-    };
+    });
   }
 
   propose(host: HostId, target: Target, decide: Decide, how: ChangeOptions = {}): Promise<Outcome> {

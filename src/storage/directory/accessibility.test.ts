@@ -2,6 +2,7 @@
 
 import { describe, expect, it } from 'vitest';
 import { fc } from '../../../test/support/fast-check.ts';
+import { namespace as namespaceRecord } from '../../../test/support/records.ts';
 import {
   componentId,
   epoch,
@@ -91,20 +92,13 @@ describe('an object', () => {
 });
 
 describe('a VM', () => {
-  const namespace: NamespaceRecord = {
-    kind: 'namespace',
+  const namespace: NamespaceRecord = namespaceRecord(1, {
     id: objectId('ns'),
     vm: vmId('vm'),
-    revision: revision(1),
-    policy: { failuresToTolerate: 1, stripes: 1 },
     voters: voters(3),
     name: 'vm',
-    lifecycle: 'ready',
-    lock: { holder: null, epoch: epoch(0) },
-    metadata: {},
-    files: {},
     disks: [objectId('disk')],
-  };
+  });
   const ballot = { counter: 1, host: hostId('h0'), incarnation: incarnation(1) };
 
   it('is accessible with all its objects, and names the one that is missing', () => {

@@ -2,13 +2,13 @@
 // equal.
 
 import { describe, expect, it } from 'vitest';
+import { namespace as namespaceRecord } from '../../../test/support/records.ts';
 import { SeededRandom } from '../../../test/support/seeded-random.ts';
 import { SilentLog } from '../../../test/support/silent-log.ts';
 import { TestNetwork, VirtualClock } from '../../../test/support/virtual-ports.ts';
 import type { Ballot } from '../../model/ballot.ts';
-import { epoch, hostId, incarnation, objectId, revision, vmId } from '../../model/ids.ts';
+import { hostId, incarnation, objectId, revision, vmId } from '../../model/ids.ts';
 import { timings } from '../../model/limits.ts';
-import { defaultPolicy } from '../../model/policy.ts';
 import type { NamespaceRecord, ObjectRecord } from '../../model/record.ts';
 import { createPeer } from '../../peer/peer.ts';
 import { createDirectory, type Directory, type DirectoryEntry } from './directory.ts';
@@ -19,20 +19,14 @@ function ballot(counter: number, host = 'host-1'): Ballot {
 }
 
 function namespace(name: string, padding = 0): NamespaceRecord {
-  return {
-    kind: 'namespace',
+  return namespaceRecord(1, {
     id: objectId(name),
     vm: vmId(`vm-${name}`),
-    revision: revision(1),
-    policy: defaultPolicy,
     voters: [],
     name,
-    lifecycle: 'ready',
-    lock: { holder: null, epoch: epoch(0) },
-    metadata: {},
     files: { padding: '.'.repeat(padding) },
     disks: [],
-  };
+  });
 }
 
 function tombstone(name: string): ObjectRecord {

@@ -13,7 +13,7 @@ it('the only replica keeps its data if it loses power at any call of its growth'
     const disk = await DiskInHand.open({ ...small, copies: 1 });
     const { world } = disk;
     const host = disk.host(1);
-    await disk.done(() => disk.write(1, 28 * KiB, { fua: true }));
+    await disk.wait(disk.write(1, 28 * KiB, { fua: true }));
     const device = world.disk(host);
     let left = calls;
     device.fault = () => {
@@ -35,7 +35,7 @@ it('the only replica keeps its data if it loses power at any call of its growth'
     sizes.add(sizeBytes);
     if (sizeBytes > small.sizeBytes) {
       expect(await disk.wait(disk.read(32 * KiB))).toBe(0);
-      await disk.done(() => disk.write(2, 32 * KiB));
+      await disk.wait(disk.write(2, 32 * KiB));
     }
     expect([calls, await disk.wait(disk.read(28 * KiB))]).toEqual([calls, 1]);
   }

@@ -1,6 +1,7 @@
 // Tests a single voter: whom it refuses what, and for how long.
 
 import { beforeEach, describe, expect, it } from 'vitest';
+import { namespace } from '../../../test/support/records.ts';
 import { VirtualClock } from '../../../test/support/virtual-ports.ts';
 import {
   epoch,
@@ -8,11 +9,9 @@ import {
   hostId,
   incarnation,
   objectId,
-  revision,
   storeId,
   vmId,
 } from '../../model/ids.ts';
-import { defaultPolicy } from '../../model/policy.ts';
 import type { NamespaceRecord, Tombstone } from '../../model/record.ts';
 import type { Point } from '../../ports/probe.ts';
 import { LeaseVoter } from './voter.ts';
@@ -27,20 +26,14 @@ let sequence: number;
 let points: Point[];
 
 function record(holder: HostId | null, at: number): NamespaceRecord {
-  return {
-    kind: 'namespace',
+  return namespace(1, {
     id: objectId('o'),
     vm,
-    revision: revision(1),
-    policy: defaultPolicy,
     voters: [a, b, c].map((host) => ({ host, store: storeId(host), joined: 1 })),
     name: 'vm',
-    lifecycle: 'ready',
     lock: { holder, epoch: epoch(at) },
-    metadata: {},
-    files: {},
     disks: [],
-  };
+  });
 }
 
 function beat(

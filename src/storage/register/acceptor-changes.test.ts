@@ -3,21 +3,13 @@
 // that ballot is not older than the newest one that the register has reported.
 
 import { describe, expect, it } from 'vitest';
+import { namespace } from '../../../test/support/records.ts';
 import { admitAll } from '../../../test/support/register-cluster.ts';
 import { SeededRandom } from '../../../test/support/seeded-random.ts';
 import { SilentLog } from '../../../test/support/silent-log.ts';
 import { TestDisk, VirtualClock } from '../../../test/support/virtual-ports.ts';
 import { type Ballot, compareBallots, formatBallot } from '../../model/ballot.ts';
-import {
-  epoch,
-  hostId,
-  incarnation,
-  type ObjectId,
-  objectId,
-  revision,
-  vmId,
-} from '../../model/ids.ts';
-import { defaultPolicy } from '../../model/policy.ts';
+import { epoch, hostId, incarnation, type ObjectId, objectId, vmId } from '../../model/ids.ts';
 import type { NamespaceRecord, ObjectRecord, Voter } from '../../model/record.ts';
 import { DiskError } from '../../ports/disk.ts';
 import { noProbe } from '../../ports/probe.ts';
@@ -92,20 +84,15 @@ class Bench {
   }
 
   record(object: ObjectId, text: string): NamespaceRecord {
-    return {
-      kind: 'namespace',
+    return namespace(1, {
       id: object,
       vm: vmId(object),
-      revision: revision(1),
-      policy: defaultPolicy,
       voters: [this.voter],
       name: object,
-      lifecycle: 'ready',
       lock: { holder: null, epoch: epoch(1) },
       metadata: { a: { text }, b: { text: 'x'.repeat(100) } },
-      files: {},
       disks: [],
-    };
+    });
   }
 
   create(object: ObjectId): void {

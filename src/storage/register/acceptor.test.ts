@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest';
+import { namespace } from '../../../test/support/records.ts';
 import { admitAll } from '../../../test/support/register-cluster.ts';
 import { SeededRandom } from '../../../test/support/seeded-random.ts';
 import { SilentLog } from '../../../test/support/silent-log.ts';
@@ -11,11 +12,9 @@ import {
   hostId,
   incarnation,
   objectId,
-  revision,
   storeId,
   vmId,
 } from '../../model/ids.ts';
-import { defaultPolicy } from '../../model/policy.ts';
 import type { NamespaceRecord, ObjectRecord, Voter } from '../../model/record.ts';
 import { DiskError } from '../../ports/disk.ts';
 import { noProbe, type Point } from '../../ports/probe.ts';
@@ -73,20 +72,14 @@ class Bench {
   }
 
   record(name: string, holder: HostId | null = null): NamespaceRecord {
-    return {
-      kind: 'namespace',
+    return namespace(1, {
       id: object,
       vm: vmId('vm-1'),
-      revision: revision(1),
-      policy: defaultPolicy,
       voters: [this.voter],
       name,
-      lifecycle: 'ready',
       lock: { holder, epoch: epoch(1) },
-      metadata: {},
-      files: {},
       disks: [],
-    };
+    });
   }
 
   take = (error: HoldfastError | null, answer: AcceptorAnswer | null) =>

@@ -1,6 +1,7 @@
 // Tests the proposer against voters that the test plays itself: each request waits in `sent` until the test answers it.
 
 import { describe, expect, it } from 'vitest';
+import { namespace } from '../../../test/support/records.ts';
 import { SeededRandom } from '../../../test/support/seeded-random.ts';
 import { VirtualClock } from '../../../test/support/virtual-ports.ts';
 import type { Ballot } from '../../model/ballot.ts';
@@ -11,13 +12,11 @@ import {
   hostId,
   incarnation,
   objectId,
-  revision,
   storeId,
   vmId,
 } from '../../model/ids.ts';
 import type { JsonValue } from '../../model/json.ts';
 import { limits, timings } from '../../model/limits.ts';
-import { defaultPolicy } from '../../model/policy.ts';
 import type { NamespaceRecord, ObjectRecord, Voter } from '../../model/record.ts';
 import { noPayload } from '../../peer/frame.ts';
 import type { Done, Peer } from '../../peer/peer.ts';
@@ -46,20 +45,14 @@ function ballot(counter: number, host = 'other'): Ballot {
 }
 
 function record(name: string, holder: string | null = null, at = 1, of = voters): NamespaceRecord {
-  return {
-    kind: 'namespace',
+  return namespace(at, {
     id: object,
     vm: vmId('vm-1'),
-    revision: revision(at),
-    policy: defaultPolicy,
     voters: of,
     name,
-    lifecycle: 'ready',
     lock: { holder: holder === null ? null : hostId(holder), epoch: epoch(at) },
-    metadata: {},
-    files: {},
     disks: [],
-  };
+  });
 }
 
 function promised(at: Ballot | null, what: ObjectRecord | null, committed = false): AcceptorAnswer {

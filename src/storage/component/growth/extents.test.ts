@@ -8,23 +8,24 @@ it('a disk that has grown twice keeps old and new blocks apart from their checks
   const disk = await DiskInHand.open({ sizeBytes: MiB, stripeBytes: MiB });
   const { world } = disk;
   const grow = (sizeBytes: number) => disk.wait(disk.opened!.grow(sizeBytes, false));
-  const across = (value: number, end: number) => () =>
+  const across = (value: number, end: number) =>
     disk.write(value, end - 8 * KiB, { length: 16 * KiB });
   const empty = (at: number, end: number) =>
     disk.wait(new Promise((resolve) => disk.opened?.emptyBytes(at, end - at, resolve)));
 
-  await disk.done(() => disk.write(1, 0));
+  await disk.wait(disk.write(1, 0));
   await grow(5 * MiB);
-  await disk.done(across(2, MiB));
+  await disk.wait(across(2, MiB));
   world.crash(disk.host(2), true);
   await grow(9 * MiB);
-  await disk.done(across(3, 5 * MiB), () => disk.write(4, 9 * MiB - 512));
+  await disk.wait(across(3, 5 * MiB));
+  await disk.wait(disk.write(4, 9 * MiB - 512));
   expect(await empty(2 * MiB, 9 * MiB)).toBe(3 * MiB - 8 * KiB);
 
   // The replica that was away grows in one step, so its file has another layout.
   world.startHost(disk.host(2));
   await disk.run(3000);
-  await disk.done(() => disk.flush());
+  await disk.wait(disk.flush());
   expect(world.record.inSync).toHaveLength(2);
   const places = [0, MiB - 512, MiB, 2 * MiB, 5 * MiB - 512, 5 * MiB, 9 * MiB - 512];
   for (const reader of [1, 2]) {

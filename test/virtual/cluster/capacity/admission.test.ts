@@ -2,16 +2,13 @@
 
 import { expect, it } from 'vitest';
 import { hostId } from '../../../../src/model/ids.ts';
-import { Cluster } from '../../../support/cluster.ts';
+import { Cluster, GiB } from '../../../support/cluster.ts';
 
-const GiB = 2 ** 30;
 const names = ['a', 'b', 'c', 'd', 'e'];
 
 /** Each host has the memory for two of the VMs. */
 async function threeHosts() {
-  const cluster = new Cluster({ hosts: 3 });
-  cluster.workload.intervalMs = 2000;
-  await cluster.start();
+  const cluster = await Cluster.started({ hosts: 3, writeIntervalMs: 2000 });
   const { manager } = cluster.machine('host-1');
   const disks = [{ sizeBytes: 2 ** 22 }];
   for (const name of names)

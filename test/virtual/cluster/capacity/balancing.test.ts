@@ -15,9 +15,7 @@ it('moves one VM for a lasting overload, not while off or disarmed, and not back
     leaseDurationMs: 16_000,
     safetyMarginMs: 4000,
   };
-  const cluster = new Cluster({ hosts: 3, timings });
-  cluster.workload.intervalMs = 10_000;
-  await cluster.start();
+  const cluster = await Cluster.started({ hosts: 3, timings, writeIntervalMs: 10_000 });
   const { manager } = cluster.machine('host-3');
   const names = ['a', 'b'];
   for (const name of names) {

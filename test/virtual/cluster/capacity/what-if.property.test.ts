@@ -5,10 +5,9 @@ import type { VmRequest } from '../../../../src/manager/api.ts';
 import { isError } from '../../../../src/model/errors.ts';
 import { hostId } from '../../../../src/model/ids.ts';
 import { restartPriorities } from '../../../../src/model/vm/vm.ts';
-import { Cluster } from '../../../support/cluster.ts';
+import { Cluster, MiB } from '../../../support/cluster.ts';
 import { SeededRandom } from '../../../support/seeded-random.ts';
 
-const MiB = 2 ** 20;
 const seeds = Array.from({ length: Number(process.env['SEEDS'] ?? 7) }, (_, i) => i + 1);
 const seen = new Set<string>();
 
@@ -40,8 +39,12 @@ it.each(seeds)(
   'predicts which VMs stay down, and the status never promises more: seed %d',
   async (seed) => {
     const random = new SeededRandom(seed);
-    const cluster = new Cluster({ hosts: 4 + random.below(2), cpus: [8, 4, 4, 4, 8], seed });
-    cluster.workload.intervalMs = 1000;
+    const cluster = new Cluster({
+      hosts: 4 + random.below(2),
+      cpus: [8, 4, 4, 4, 8],
+      seed,
+      writeIntervalMs: 1000,
+    });
     for (const { virtual } of cluster.machines) {
       virtual.memoryBytes = 100 * MiB * (5 + random.below(5));
     }

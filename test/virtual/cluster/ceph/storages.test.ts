@@ -5,17 +5,15 @@ import type { StorageRecoveryRequest } from '../../../../src/manager/ceph/api.ts
 import { HoldfastError } from '../../../../src/model/errors.ts';
 import { vmRequestProblem } from '../../../../src/schema/vm/vm-request-check.ts';
 import { cephDefinition } from '../../../../src/simulator/world/ceph/ceph.ts';
-import { Cluster } from '../../../support/cluster.ts';
+import { Cluster, MiB } from '../../../support/cluster.ts';
 
-const MiB = 2 ** 20;
 const { conf, pool, user, key } = cephDefinition;
 const fast = { name: 'fast', conf, pool, user, key };
 const onCeph = { storage: 'fast', sizeBytes: 8 * MiB };
 const web = { name: 'web', memoryBytes: 96 * MiB, disks: [onCeph] };
 
 async function started({ hasStorage = true } = {}) {
-  const cluster = new Cluster({ hosts: 3, ceph: true });
-  await cluster.start();
+  const cluster = await Cluster.started({ hosts: 3, ceph: true });
   const { manager } = cluster.machine('host-2');
   if (hasStorage) await cluster.wait(manager.storages.add(fast));
   await cluster.run(1000);

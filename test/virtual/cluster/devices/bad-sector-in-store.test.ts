@@ -1,15 +1,11 @@
 import { expect, it } from 'vitest';
 import { DiskError } from '../../../../src/ports/disk.ts';
-import { Cluster } from '../../../support/cluster.ts';
-
-const MiB = 2 ** 20;
+import { Cluster, fastDevices, MiB } from '../../../support/cluster.ts';
 
 it.each(['registers/superblock.a', 'registers/journal.00000001'])(
   'a place in %s that can not be read does not make the daemon begin anew for ever',
   async (bad) => {
-    const devices = [{ name: 'nvme', class: 'fast', diskBytes: 1000 * MiB }] as const;
-    const cluster = new Cluster({ hosts: 3, devices });
-    await cluster.start();
+    const cluster = await Cluster.started({ hosts: 3, devices: fastDevices });
     await cluster.runWeb({ disks: [{ sizeBytes: 4 * MiB }] });
     const { virtual } = cluster.machine('host-3');
     expect([...virtual.disk.files.keys()]).toContain(bad);

@@ -4,9 +4,8 @@ import { expect, it } from 'vitest';
 import { hostId } from '../../../../src/model/ids.ts';
 import { DiskError } from '../../../../src/ports/disk.ts';
 import type { DiskOperation } from '../../../../src/simulator/world/disk/attached-disk.ts';
-import { Cluster } from '../../../support/cluster.ts';
+import { Cluster, fastDevices, MiB } from '../../../support/cluster.ts';
 
-const MiB = 2 ** 20;
 const repairDelayMs = 20_000;
 
 it.each([
@@ -26,9 +25,11 @@ it.each([
 ] as const)(
   'makes a lost %s copy anew on another host where the first choice does not take it',
   async (sort, fault) => {
-    const devices = [{ name: 'nvme', class: 'fast', diskBytes: 1000 * MiB }] as const;
-    const cluster = new Cluster({ hosts: 6, devices, timings: { repairDelayMs } });
-    await cluster.start();
+    const cluster = await Cluster.started({
+      hosts: 6,
+      devices: fastDevices,
+      timings: { repairDelayMs },
+    });
     const policy = {
       failuresToTolerate: 1,
       stripes: 1,
@@ -48,15 +49,12 @@ it.each([
     cluster.machine('host-2').virtual.device('nvme').disk.isFailed = true;
     await cluster.run(repairDelayMs + 300_000);
     expect(manager.object('web/disk0').problems).toEqual([]);
-    cluster.assertSafe();
   },
   300_000,
 );
 
 it('follows a policy soon after all devices for it had a bad moment', async () => {
-  const devices = [{ name: 'nvme', class: 'fast', diskBytes: 1000 * MiB }] as const;
-  const cluster = new Cluster({ hosts: 3, devices });
-  await cluster.start();
+  const cluster = await Cluster.started({ hosts: 3, devices: fastDevices });
   const policy = { failuresToTolerate: 0, stripes: 1 } as const;
   await cluster.runWeb({ disks: [{ sizeBytes: 8 * MiB }], policy, hosts: [hostId('host-1')] });
   const disks = cluster.machines.map(({ virtual }) => virtual.device('nvme').disk);
@@ -70,5 +68,4 @@ it('follows a policy soon after all devices for it had a bad moment', async () =
   for (const disk of disks) disk.fault = () => null;
   await cluster.run(60_000);
   expect(manager.object('web/disk0').problems).toEqual([]);
-  cluster.assertSafe();
 }, 300_000);

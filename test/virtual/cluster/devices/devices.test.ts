@@ -2,18 +2,14 @@
 
 import { expect, it } from 'vitest';
 import type { ObjectInfo } from '../../../../src/manager/api.ts';
-import { Cluster } from '../../../support/cluster.ts';
-
-const MiB = 2 ** 20;
-const GiB = 2 ** 30;
+import { Cluster, type ClusterOptions, GiB, MiB } from '../../../support/cluster.ts';
 
 const twoDevices = [{ name: 'nvme', class: 'fast', diskBytes: 8 * GiB }] as const;
 const fast = { failuresToTolerate: 1, stripes: 1, deviceClass: 'fast' } as const;
 const any = { failuresToTolerate: 1, stripes: 1 };
 
-async function twoVms(options: Omit<ConstructorParameters<typeof Cluster>[0], 'hosts'> = {}) {
-  const cluster = new Cluster({ hosts: 3, devices: twoDevices, ...options });
-  await cluster.start();
+async function twoVms(options: Omit<ClusterOptions, 'hosts'> = {}) {
+  const cluster = await Cluster.started({ hosts: 3, devices: twoDevices, ...options });
   const { manager } = cluster.machine('host-3');
   for (const [name, policy] of [
     ['quick', fast],
@@ -47,7 +43,6 @@ it('puts each disk on devices of the class that its policy asks for, and shows t
   // Measured from what the guests wrote.
   for (const device of host?.devices ?? []) expect(device.latencyMs).toBeGreaterThan(0.1);
   expect(host?.diskTotalBytes).toBe(72 * GiB);
-  cluster.assertSafe();
 });
 
 it('loses with a device only what is on it, and has it again when the device is back', async () => {
@@ -78,7 +73,6 @@ it('loses with a device only what is on it, and has it again when the device is 
   expect(texts()).toContain('The device nvme of host-1 is used again');
   expect(places(disk(cluster, 'quick'))[0]).toBe('host-1 nvme active');
   expect(cluster.boots('quick') + cluster.boots('usual')).toBe(2);
-  cluster.assertSafe();
 });
 
 it('takes back a device that was pulled out, with all that it has missed or lost', async () => {
@@ -90,7 +84,6 @@ it('takes back a device that was pulled out, with all that it has missed or lost
   expect(places(disk(cluster, 'quick'))[0]).toBe('host-1 nvme degraded');
   nvme.isPulled = false;
   await cluster.until(() => disk(cluster, 'quick').inSync.length === 2, 15_000);
-  cluster.assertSafe();
 });
 
 it('rebuilds on another device of the host, or on another host, what does not come back', async () => {
@@ -102,7 +95,6 @@ it('rebuilds on another device of the host, or on another host, what does not co
   await cluster.until(() => disk(cluster, 'quick').problems.length === 0, 60_000);
   const other = name === 'nvme' ? 'nvme2' : 'nvme';
   expect(places(disk(cluster, 'quick'))[0]).toBe(`host-1 ${other} active`);
-  cluster.assertSafe();
 });
 
 it('starts without a device, says so, and puts nothing in its place', async () => {
@@ -121,7 +113,6 @@ it('starts without a device, says so, and puts nothing in its place', async () =
   expect(places(disk(cluster, 'usual'))[1]).toBe('host-2 main active');
   device.disk.isPulled = false;
   await cluster.until(() => disk(cluster, 'quick').inSync.length === 2, 15_000);
-  cluster.assertSafe();
 });
 
 it("refuses another host's device, and says whose it is", async () => {
@@ -136,7 +127,6 @@ it("refuses another host's device, and says whose it is", async () => {
   const own = first.manager.hosts()[0]?.devices[1];
   expect(own?.problem).toContain('belongs to host host-2');
   expect(places(disk(cluster, 'quick'))[1]).toBe('host-2 nvme active');
-  cluster.assertSafe();
 });
 
 it('refuses a VM if no host has space on devices of its class, and names the largest offer', async () => {
@@ -180,5 +170,4 @@ it('moves a disk to devices of another class while its guest writes, and is not 
     ),
   ).resolves.toBeDefined();
   await cluster.until(isOn('nvme'), 30_000);
-  cluster.assertSafe();
 });

@@ -1,22 +1,16 @@
 // Disks that fill up, lie or tear: detected, said, and never served as good. The VM goes on with its
 // other copy.
 
-import { afterEach, describe, expect, it } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { hostId } from '../../../../src/model/ids.ts';
 import { DiskError } from '../../../../src/ports/disk.ts';
-import { Cluster, type Machine } from '../../../support/cluster.ts';
+import { Cluster, type Machine, MiB } from '../../../support/cluster.ts';
 
-const MiB = 2 ** 20;
 let cluster: Cluster;
-
-afterEach((context) => {
-  if (context.task.result?.state === 'fail') console.log(cluster.log.slice(-120).join('\n'));
-});
 
 /** Three hosts with a running VM whose guest is on a host with data; gives the other data host. */
 async function running(): Promise<{ here: Machine; other: Machine }> {
-  cluster = new Cluster({ hosts: 3 });
-  await cluster.start();
+  cluster = await Cluster.started({ hosts: 3 });
   const { manager } = cluster.machine('host-1');
   await cluster.wait(
     manager.createVm({ name: 'web', memoryBytes: 96 * MiB, disks: [{ sizeBytes: 4 * MiB }] }),
@@ -59,7 +53,6 @@ describe('a full disk', () => {
     other.disk.fault = () => null;
     await cluster.until(() => copies(here.name).every((copy) => copy.state === 'active'), 90_000);
     await goesOn();
-    cluster.assertSafe();
   });
 
   it('refuses a new VM and leaves nothing of it', async () => {
@@ -116,7 +109,6 @@ describe('a journal', () => {
       expect(here.manager.hosts().every((host) => host.storage === 'reachable')).toBe(true);
     }
     await goesOn();
-    cluster.assertSafe();
   });
 
   it('of an emptied store makes another voter, which the objects do not know', async () => {
@@ -154,13 +146,11 @@ describe('a disk that loses un-synced writes', () => {
     here.crash();
     await cluster.until(() => cluster.running('web').some((host) => host !== before), 30_000);
     await goesOn();
-    cluster.assertSafe();
   });
 
   /** Three hosts, and a VM that does not run yet; the first of its two disks is on one host only. */
   async function withTwoDisks(): Promise<{ only: Machine; here: Machine; other: Machine }> {
-    cluster = new Cluster({ hosts: 3 });
-    await cluster.start();
+    cluster = await Cluster.started({ hosts: 3 });
     const disks = [{ sizeBytes: 4 * MiB, policy: 'single' }, { sizeBytes: 4 * MiB }];
     const request = { name: 'web', memoryBytes: 96 * MiB, disks, protected: false };
     await cluster.wait(cluster.machine('host-1').manager.createVm(request));

@@ -2,13 +2,10 @@
 
 import { expect, it } from 'vitest';
 import { DiskError } from '../../../../src/ports/disk.ts';
-import { Cluster } from '../../../support/cluster.ts';
-
-const MiB = 2 ** 20;
+import { Cluster, MiB } from '../../../support/cluster.ts';
 
 it('a store whose device has failed one sync is used again, also where the device is full', async () => {
-  const cluster = new Cluster({ hosts: 3 });
-  await cluster.start();
+  const cluster = await Cluster.started({ hosts: 3 });
   await cluster.runWeb({ disks: [{ sizeBytes: 4 * MiB }] });
   await cluster.makeWeb({ name: 'big', disks: [{ sizeBytes: 64 * MiB }] });
   await cluster.run(610_000);

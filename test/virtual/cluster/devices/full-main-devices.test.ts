@@ -2,9 +2,7 @@
 // can be removed.
 
 import { expect, it } from 'vitest';
-import { Cluster } from '../../../support/cluster.ts';
-
-const MiB = 2 ** 20;
+import { Cluster, MiB } from '../../../support/cluster.ts';
 
 it('a VM of a dead host is started, and another one removed, where all devices are full in the first minute', async () => {
   const cluster = new Cluster({ hosts: 3 });
@@ -20,5 +18,4 @@ it('a VM of a dead host is started, and another one removed, where all devices a
   const { manager } = cluster.machine('host-2');
   await cluster.wait(manager.removeVm('big'));
   expect(manager.vms().map(({ name }) => name)).toEqual(['web']);
-  cluster.assertSafe();
 });

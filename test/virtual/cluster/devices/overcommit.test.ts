@@ -3,9 +3,8 @@
 import { expect, it } from 'vitest';
 import { DiskError } from '../../../../src/ports/disk.ts';
 import { defaultThresholds } from '../../../../src/storage/devices/fullness.ts';
-import { Cluster } from '../../../support/cluster.ts';
+import { Cluster, GiB } from '../../../support/cluster.ts';
 
-const GiB = 2 ** 30;
 const pinned = ['host-1', 'host-2', 'host-3'];
 
 async function withRatio(ratio: number, isStrict: boolean, hosts = 3) {

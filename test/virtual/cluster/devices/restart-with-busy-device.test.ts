@@ -1,14 +1,11 @@
 // A daemon's restart beside a further device that is busy or hangs: no VM of the host is on it.
+
 import { expect, it } from 'vitest';
 import { hostId } from '../../../../src/model/ids.ts';
-import { Cluster } from '../../../support/cluster.ts';
-
-const MiB = 2 ** 20;
-const devices = [{ name: 'nvme', class: 'fast', diskBytes: 1000 * MiB }] as const;
+import { Cluster, fastDevices, fastPolicy, MiB } from '../../../support/cluster.ts';
 
 async function running() {
-  const cluster = new Cluster({ hosts: 3, devices });
-  await cluster.start();
+  const cluster = await Cluster.started({ hosts: 3, devices: fastDevices });
   await cluster.runWeb({ disks: [{ sizeBytes: 4 * MiB }] });
   const { manager } = cluster.machine('host-2');
   await cluster.until(() => manager.vm('web').protection.status === 'protected', 10_000);
@@ -56,8 +53,7 @@ it('killed, and the further device has 8 s of writes to end before it is known t
 it('told to end, while a sync of a component on the further device takes long', async () => {
   const cluster = await running();
   const { virtual, manager, name } = cluster.machine('host-1');
-  const policy = { failuresToTolerate: 1, stripes: 1, deviceClass: 'fast' } as const;
-  await cluster.makeWeb({ name: 'quick', disks: [{ sizeBytes: 4 * MiB }], policy });
+  await cluster.makeWeb({ name: 'quick', disks: [{ sizeBytes: 4 * MiB }], policy: fastPolicy });
   await cluster.wait(manager.startVm('quick', { on: name }));
   await cluster.run(5000);
   virtual.device('nvme').disk.syncsAtMs = cluster.now() + 60_000;
@@ -70,9 +66,13 @@ it('told to end, while a sync of a component on the further device takes long', 
 it('a copy on a device that takes a moment to open is waited for', async () => {
   const cluster = await running();
   const { manager, virtual } = cluster.machine('host-1');
-  const policy = { failuresToTolerate: 1, stripes: 1, deviceClass: 'fast' } as const;
   const hosts = ['host-1', 'host-2', 'host-3'].map(hostId);
-  await cluster.makeWeb({ name: 'quick', disks: [{ sizeBytes: 4 * MiB }], policy, hosts });
+  await cluster.makeWeb({
+    name: 'quick',
+    disks: [{ sizeBytes: 4 * MiB }],
+    policy: fastPolicy,
+    hosts,
+  });
   await cluster.wait(manager.startVm('quick', { on: hostId('host-2') }));
   await cluster.run(5000);
   const changes = () => cluster.points.filter(({ at }) => at === 'disk.inSyncChanged').length;

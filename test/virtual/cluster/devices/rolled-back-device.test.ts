@@ -2,14 +2,12 @@
 // anything rests on it.
 
 import { expect, it } from 'vitest';
-import { Cluster } from '../../../support/cluster.ts';
+import { Cluster, MiB } from '../../../support/cluster.ts';
 
-const MiB = 2 ** 20;
 const further = { name: 'nvme', class: 'fast', diskBytes: 2 ** 34 } as const;
 
 async function running(devices: readonly (typeof further)[] = []): Promise<Cluster> {
-  const cluster = new Cluster({ hosts: 3, devices, timings: { agingIntervalMs: 1000 } });
-  await cluster.start();
+  const cluster = await Cluster.started({ hosts: 3, devices, timings: { agingIntervalMs: 1000 } });
   const deviceClass = devices[0]?.class ?? 'large';
   const policy = { failuresToTolerate: 1, stripes: 1, deviceClass } as const;
   await cluster.runWeb({ disks: [{ sizeBytes: 4 * MiB, policy }] });
@@ -36,7 +34,6 @@ it('is not used, and the host goes on without a store', async () => {
   expect(storeOf(cluster, 'host-2')?.storage).toBe('failed');
   virtual.replaceDisk();
   await cluster.until(() => storeOf(cluster, 'host-2')?.storage === 'reachable', 10_000);
-  cluster.assertSafe();
 });
 
 it('is not used, though it was full when the image was taken', async () => {
@@ -59,7 +56,6 @@ it('is found out after all hosts were off', async () => {
   virtual.disk.restore(virtual.disk);
   for (const { virtual } of cluster.machines) virtual.powerOn();
   await cluster.until(() => storeOf(cluster, 'host-2')?.storage === 'failed', 10_000);
-  cluster.assertSafe();
 });
 
 it('is found out by who remembers, however long it has lived on', async () => {
@@ -121,7 +117,6 @@ it('is given up alone where it is a further device', async () => {
   expect(storeOf(cluster, 'host-2')?.storage).toBe('reachable');
   await cluster.run(5000);
   expect(cluster.running('web')).toEqual(['host-1']);
-  cluster.assertSafe();
 });
 
 it('is found out by the other device of its host, where nobody else is there', async () => {
@@ -145,7 +140,6 @@ it('is no matter where the newest is put back, however often', async () => {
     await cluster.run(2000);
     expect(storeOf(cluster, 'host-2')?.storage).toBe('reachable');
   }
-  cluster.assertSafe();
 });
 
 it('is not what a further device is taken for that comes back with its age damaged', async () => {
@@ -161,7 +155,6 @@ it('is not what a further device is taken for that comes back with its age damag
   await cluster.until(isUsed, 20_000);
   await cluster.run(10_000);
   expect(nvme()?.problem).toBe(null);
-  cluster.assertSafe();
 });
 
 it('is found out though the age of the device was damaged before', async () => {

@@ -2,14 +2,14 @@
 
 import { expect, it } from 'vitest';
 import { hostId } from '../../../../src/model/ids.ts';
-import { Cluster } from '../../../support/cluster.ts';
-
-const MiB = 2 ** 20;
+import { Cluster, fastDevices, MiB } from '../../../support/cluster.ts';
 
 it.each([false, true])('rot is found on the main device (another one hangs: %s)', async (hangs) => {
-  const devices = [{ name: 'nvme', class: 'fast', diskBytes: 1000 * MiB }] as const;
-  const cluster = new Cluster({ hosts: 3, devices, timings: { scrubIntervalMs: 60_000 } });
-  await cluster.start();
+  const cluster = await Cluster.started({
+    hosts: 3,
+    devices: fastDevices,
+    timings: { scrubIntervalMs: 60_000 },
+  });
   const [one, two] = [hostId('host-1'), hostId('host-2')];
   const fast = { failuresToTolerate: 0, stripes: 1, deviceClass: 'fast' } as const;
   await cluster.makeWeb({

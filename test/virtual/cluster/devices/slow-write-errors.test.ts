@@ -2,10 +2,8 @@
 
 import { expect, it } from 'vitest';
 import { DiskError } from '../../../../src/ports/disk.ts';
-import { Cluster } from '../../../support/cluster.ts';
+import { Cluster, fastDevices, fastPolicy, MiB } from '../../../support/cluster.ts';
 import { mustFire } from '../../../support/must-happen.ts';
-
-const MiB = 2 ** 20;
 
 it.each([
   ['write', 0],
@@ -15,11 +13,12 @@ it.each([
 ] as const)(
   'makes a copy anew elsewhere where its device fails each %s after %d ms',
   async (what, takesMs) => {
-    const devices = [{ name: 'nvme', class: 'fast', diskBytes: 1000 * MiB }] as const;
-    const cluster = new Cluster({ hosts: 5, devices, timings: { repairDelayMs: 100_000 } });
-    await cluster.start();
-    const policy = { failuresToTolerate: 1, stripes: 1, deviceClass: 'fast' } as const;
-    await cluster.runWeb({ disks: [{ sizeBytes: 8 * MiB }], policy });
+    const cluster = await Cluster.started({
+      hosts: 5,
+      devices: fastDevices,
+      timings: { repairDelayMs: 100_000 },
+    });
+    await cluster.runWeb({ disks: [{ sizeBytes: 8 * MiB }], policy: fastPolicy });
     const { manager } = cluster.machine('host-1');
     const { disk } = cluster.machine('host-2').virtual.device('nvme');
     disk.fault = mustFire(({ kind, file }) => {
@@ -29,7 +28,6 @@ it.each([
     });
     await cluster.run(1_200_000);
     expect(manager.object('web/disk0').problems).toEqual([]);
-    cluster.assertSafe();
   },
   300_000,
 );

@@ -3,18 +3,16 @@
 import { expect, it } from 'vitest';
 import { hostId } from '../../../../src/model/ids.ts';
 import { defaultThresholds } from '../../../../src/storage/devices/fullness.ts';
-import { Cluster } from '../../../support/cluster.ts';
+import { Cluster, type ClusterOptions, MiB } from '../../../support/cluster.ts';
 
-const MiB = 2 ** 20;
 const disks = [{ sizeBytes: 2 * MiB }];
 /** Long enough to report a device and to move its replicas. */
 const settleMs = 45_000;
 
-type Options = ConstructorParameters<typeof Cluster>[0];
+type Options = ClusterOptions;
 
 async function withWeb(options: Options, request: object = {}): Promise<Cluster> {
-  const cluster = new Cluster({ ...options, timings: { slowDeviceAfterMs: 4000 } });
-  await cluster.start();
+  const cluster = await Cluster.started({ ...options, timings: { slowDeviceAfterMs: 4000 } });
   await cluster.runWeb({ disks, ...request });
   return cluster;
 }

@@ -2,14 +2,10 @@
 
 import { expect, it } from 'vitest';
 import { hostId } from '../../../../src/model/ids.ts';
-import { Cluster } from '../../../support/cluster.ts';
-
-const MiB = 2 ** 20;
+import { Cluster, fastDevices, MiB } from '../../../support/cluster.ts';
 
 it('a guest whose only copy is on a device that is busy for a minute waits, and goes on', async () => {
-  const devices = [{ name: 'nvme', class: 'fast', diskBytes: 1000 * MiB }] as const;
-  const cluster = new Cluster({ hosts: 3, devices });
-  await cluster.start();
+  const cluster = await Cluster.started({ hosts: 3, devices: fastDevices });
   const policy = { failuresToTolerate: 0, stripes: 1, deviceClass: 'fast' } as const;
   await cluster.runWeb({ disks: [{ sizeBytes: 8 * MiB }], policy, hosts: [hostId('host-1')] });
   const { virtual } = cluster.machine('host-1');
@@ -19,5 +15,4 @@ it('a guest whose only copy is on a device that is busy for a minute waits, and 
   await cluster.run(10_000);
   expect(cluster.boots('web')).toBe(1);
   expect(cluster.writes('web')).toBeGreaterThan(writes);
-  cluster.assertSafe();
 });

@@ -3,13 +3,10 @@
 import { expect, it } from 'vitest';
 import { hostId } from '../../../../src/model/ids.ts';
 import { NbdClient } from '../../../../src/simulator/world/guest/nbd-client.ts';
-import { Cluster } from '../../../support/cluster.ts';
-
-const MiB = 2 ** 20;
+import { Cluster, MiB } from '../../../support/cluster.ts';
 
 it('its VM is not kept from running without it', async () => {
-  const cluster = new Cluster({ hosts: 4, timings: { repairDelayMs: 60_000 } });
-  await cluster.start();
+  const cluster = await Cluster.started({ hosts: 4, timings: { repairDelayMs: 60_000 } });
   const policy = { failuresToTolerate: 0, stripes: 1 };
   await cluster.makeWeb({
     disks: [{ sizeBytes: 4 * MiB }, { sizeBytes: 4 * MiB, required: false, policy }],
@@ -42,5 +39,4 @@ it('its VM is not kept from running without it', async () => {
   expect(await finished).toMatchObject({ code: 'stopped' });
   await cluster.run(5000);
   await cluster.wait(one.manager.startVm('web', {}));
-  cluster.assertSafe();
 });

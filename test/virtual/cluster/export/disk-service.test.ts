@@ -1,21 +1,19 @@
 // A disk that is served without a guest holds its VM's lock as a guest would: nobody starts the VM
 // meanwhile, and whoever serves it stops when the lock is lost.
 
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { beforeEach, describe, expect, it } from 'vitest';
 import type { DiskService } from '../../../../src/manager/disk/export.ts';
 import type { HoldfastError } from '../../../../src/model/errors.ts';
 import { NbdClient } from '../../../../src/simulator/world/guest/nbd-client.ts';
-import { Cluster, type Machine } from '../../../support/cluster.ts';
+import { Cluster, type Machine, MiB } from '../../../support/cluster.ts';
 
-const MiB = 2 ** 20;
 let cluster: Cluster;
 let one: Machine;
 let two: Machine;
 let endings: HoldfastError[];
 
 beforeEach(async () => {
-  cluster = new Cluster({ hosts: 3 });
-  await cluster.start();
+  cluster = await Cluster.started({ hosts: 3 });
   one = cluster.machine('host-1');
   two = cluster.machine('host-2');
   endings = [];
@@ -23,10 +21,6 @@ beforeEach(async () => {
     one.manager.createVm({ name: 'web', memoryBytes: 96 * MiB, disks: [{ sizeBytes: 4 * MiB }] }),
   );
   await cluster.run(1000);
-});
-
-afterEach((context) => {
-  if (context.task.result?.state === 'fail') console.log(cluster.log.slice(-80).join('\n'));
 });
 
 function serve(on: Machine, disk = 'disk0'): Promise<DiskService> {
@@ -63,7 +57,6 @@ describe('a disk that is served', () => {
     await cluster.until(() => cluster.writes('web') >= 3, 10_000);
     expect(await refusal(serve(one))).toMatch(/web is running on .*only while its VM is off/);
     expect(endings).toEqual([]);
-    cluster.assertSafe();
   });
 
   it('is refused by the lock where the note has not come yet', async () => {
@@ -72,7 +65,6 @@ describe('a disk that is served', () => {
     expect(await refusal(two.manager.startVm('web', {}))).not.toBe('done');
     expect(await refusal(serve(two))).not.toBe('done');
     expect(cluster.running('web')).toEqual([]);
-    cluster.assertSafe();
   });
 
   it.each([10_000, 3000])(
@@ -99,7 +91,6 @@ describe('a disk that is served', () => {
     await cluster.run(10_000);
     await cluster.wait(two.manager.startVm('web', {}));
     await cluster.until(() => cluster.writes('web') >= 3, 10_000);
-    cluster.assertSafe();
   });
 
   it('is freed by the lease when its host is gone, and the VM can be started', async () => {
@@ -113,7 +104,6 @@ describe('a disk that is served', () => {
     await cluster.run(10_000); // the lease is over by then
     await cluster.wait(two.manager.startVm('web', {}));
     await cluster.until(() => cluster.writes('web') >= 3, 20_000);
-    cluster.assertSafe();
   });
 
   it('ends where a host has taken the lock meanwhile and is gone for good before anybody knew', async () => {
@@ -133,7 +123,6 @@ describe('a disk that is served', () => {
     await cluster.until(() => endings.length === 1, 30_000);
     await cluster.wait(cluster.machine('host-3').manager.startVm('web', {}));
     await cluster.until(() => cluster.writes('web') >= 3, 20_000);
-    cluster.assertSafe();
   });
 
   it('ends with the daemon that serves it', async () => {

@@ -1,20 +1,18 @@
 // What a client of `disk serve` wrote is durable when the command has ended well, as with qemu-nbd: who copies an
 // image in with a program that does not flush removes the image then.
+
 import { expect, it } from 'vitest';
 import { NbdClient } from '../../../../src/simulator/world/guest/nbd-client.ts';
-import { Cluster } from '../../../support/cluster.ts';
+import { Cluster, fastPolicy, MiB } from '../../../support/cluster.ts';
 
-const MiB = 2 ** 20;
 const devices = [{ name: 'hdd', class: 'fast', diskBytes: 1000 * MiB }] as const;
 
 it.each([0, 4000])(
   'keeps what was written when the service has closed well; a sync takes %i ms',
   async (syncMs) => {
-    const cluster = new Cluster({ hosts: 3, devices });
-    await cluster.start();
+    const cluster = await Cluster.started({ hosts: 3, devices });
     const one = cluster.machine('host-1');
-    const policy = { failuresToTolerate: 1, stripes: 1, deviceClass: 'fast' } as const;
-    await cluster.makeWeb({ name: 'web', disks: [{ sizeBytes: 4 * MiB }], policy });
+    await cluster.makeWeb({ name: 'web', disks: [{ sizeBytes: 4 * MiB }], policy: fastPolicy });
     await cluster.run(1000);
     const serve = () =>
       cluster.wait(

@@ -4,15 +4,13 @@
 import { expect, it } from 'vitest';
 import type { VmRequest } from '../../../../src/manager/api.ts';
 import { hostId } from '../../../../src/model/ids.ts';
-import { Cluster } from '../../../support/cluster.ts';
+import { Cluster, MiB } from '../../../support/cluster.ts';
 
-const MiB = 2 ** 20;
 const others = ['host-1', 'host-2', 'host-3', 'host-4'];
 
 /** `web` runs on host-5, which has none of its data. */
 async function webOnFive(more: Partial<VmRequest> = {}): Promise<Cluster> {
-  const cluster = new Cluster({ hosts: 5 });
-  await cluster.start();
+  const cluster = await Cluster.started({ hosts: 5 });
   const { manager } = cluster.machine('host-1');
   const hosts = ['host-1', 'host-2', 'host-3'].map(hostId);
   const disks = [{ sizeBytes: 4 * MiB }];
@@ -50,7 +48,6 @@ it('a VM that was switched off can be started where its objects are', async () =
   cluster.world.heal('storage');
   await cluster.run(20_000);
   expect(cluster.running('web')).toEqual(['host-1']);
-  cluster.assertSafe();
 });
 
 it('a VM is restarted though a host still lists what it had of it before', async () => {
@@ -66,7 +63,6 @@ it('a VM is restarted though a host still lists what it had of it before', async
   await cluster.run(2000);
   expect(cluster.machine('host-4').manager.vm('web').power).toBe('running');
   for (const { host } of cluster.machines) expect(host?.manager.status().waiting ?? []).toEqual([]);
-  cluster.assertSafe();
 });
 
 it('a VM that waits for its storage is not said to be off', async () => {
@@ -86,8 +82,7 @@ it.each([
   ['do not reach each other', true],
   ['reach each other in one direction only', false],
 ])('a VM is restarted though the two hosts that are left of its own %s', async (_, both) => {
-  const cluster = new Cluster({ hosts: 5 });
-  await cluster.start();
+  const cluster = await Cluster.started({ hosts: 5 });
   await cluster.makeWeb({ disks: [{ sizeBytes: 4 * MiB }] }, 'host-4');
   const { manager } = cluster.machine('host-4');
   await cluster.wait(manager.startVm('web', { on: hostId('host-3') }));
@@ -97,5 +92,4 @@ it.each([
   await cluster.run(10_000);
   cluster.machine('host-3').crash();
   await cluster.until(() => cluster.running('web').length === 1, 30_000);
-  cluster.assertSafe();
 });

@@ -2,14 +2,12 @@
 
 import { beforeEach, expect, it } from 'vitest';
 import { type ErrorCode, HoldfastError } from '../../../../src/model/errors.ts';
-import { Cluster } from '../../../support/cluster.ts';
+import { Cluster, MiB } from '../../../support/cluster.ts';
 
-const MiB = 2 ** 20;
 let cluster: Cluster;
 
 beforeEach(async () => {
-  cluster = new Cluster({ hosts: 4 });
-  await cluster.start();
+  cluster = await Cluster.started({ hosts: 4 });
 });
 
 /** Runs it on host-1, which dies. */

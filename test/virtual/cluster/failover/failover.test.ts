@@ -1,21 +1,15 @@
 // Failover of whole production hosts on virtual time, with disks, networks and guests under the test's control. Checks
 // are made from outside: which guests run, and what they report.
 
-import { afterEach, describe, expect, it } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { HoldfastError } from '../../../../src/model/errors.ts';
 import { type HostId, hostId } from '../../../../src/model/ids.ts';
-import { Cluster } from '../../../support/cluster.ts';
+import { Cluster, MiB } from '../../../support/cluster.ts';
 
-const MiB = 2 ** 20;
 let cluster: Cluster;
 
-afterEach((context) => {
-  if (context.task.result?.state === 'fail') console.log(cluster.log.slice(-120).join('\n'));
-});
-
 async function clusterOf(hosts: number, seed = 1): Promise<Cluster> {
-  cluster = new Cluster({ hosts, seed });
-  await cluster.start();
+  cluster = await Cluster.started({ hosts, seed });
   return cluster;
 }
 
@@ -298,8 +292,7 @@ describe('a start', () => {
   });
 
   it('right after a power-off has nothing to do with the disks that were being opened then', async () => {
-    cluster = new Cluster({ hosts: 3 });
-    await cluster.start();
+    cluster = await Cluster.started({ hosts: 3 });
     const one = cluster.machine('host-1');
     await cluster.runWeb({ disks: [{ sizeBytes: 4 * MiB }, { sizeBytes: 4 * MiB }] });
     one.killDaemon();
@@ -312,7 +305,6 @@ describe('a start', () => {
     for (const machine of cluster.machines) machine.disk.slowerByMs = 0;
     await goesOn('web');
     expect(one.events.some(({ text }) => text.includes('another host'))).toBe(false);
-    cluster.assertSafe();
   });
 
   it('that its guest ends by switching itself off is not repeated', async () => {

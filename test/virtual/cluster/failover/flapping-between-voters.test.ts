@@ -2,9 +2,7 @@
 
 import { expect, it } from 'vitest';
 import { hostId } from '../../../../src/model/ids.ts';
-import { Cluster } from '../../../support/cluster.ts';
-
-const MiB = 2 ** 20;
+import { Cluster, MiB } from '../../../support/cluster.ts';
 
 it.each([
   [2000, 1800],
@@ -13,8 +11,7 @@ it.each([
   'a VM is restarted though its voters reach each other for %i ms, and then not for %i',
   async (upMs, downMs) => {
     const [a, b, dies] = ['host-4', 'host-5', 'host-3'];
-    const cluster = new Cluster({ hosts: 5 });
-    await cluster.start();
+    const cluster = await Cluster.started({ hosts: 5 });
     await cluster.makeWeb(
       { disks: [{ sizeBytes: 4 * MiB }], hosts: [a, b, dies].map(hostId) },
       'host-4',

@@ -2,13 +2,10 @@
 
 import { expect, it } from 'vitest';
 import { hostId } from '../../../../src/model/ids.ts';
-import { Cluster } from '../../../support/cluster.ts';
-
-const MiB = 2 ** 20;
+import { Cluster, MiB } from '../../../support/cluster.ts';
 
 it('makes copies of a dead host anew though the link of the host that does it fails again and again', async () => {
-  const cluster = new Cluster({ hosts: 5, timings: { repairDelayMs: 60_000 } });
-  await cluster.start();
+  const cluster = await Cluster.started({ hosts: 5, timings: { repairDelayMs: 60_000 } });
   await cluster.runWeb({ disks: [{ sizeBytes: 4 * MiB }] });
   const { manager, name } = cluster.machine('host-1');
   const others = cluster.machines.flatMap((one) => (one.name === name ? [] : [one.name]));
@@ -24,5 +21,4 @@ it('makes copies of a dead host anew though the link of the host that does it fa
   await cluster.run(10_000);
   expect(disk().components.map(({ host }) => host)).not.toContain(hostId('host-2'));
   expect(disk().problems).toEqual([]);
-  cluster.assertSafe();
 });

@@ -2,13 +2,10 @@
 
 import { expect, it } from 'vitest';
 import { hostId } from '../../../../src/model/ids.ts';
-import { Cluster } from '../../../support/cluster.ts';
-
-const MiB = 2 ** 20;
+import { Cluster, MiB } from '../../../support/cluster.ts';
 
 async function killedWeb(): Promise<Cluster> {
-  const cluster = new Cluster({ hosts: 3 });
-  await cluster.start();
+  const cluster = await Cluster.started({ hosts: 3 });
   await cluster.makeWeb({ disks: [{ sizeBytes: 4 * MiB }], isolationResponse: 'kill' });
   const { manager } = cluster.machine('host-1');
   await cluster.wait(manager.startVm('web', { on: hostId('host-2') }));
@@ -26,7 +23,6 @@ it('a storage network that fails again and again does not count against the VM',
     await cluster.until(() => cluster.running('web').length === 1, 5000);
     await cluster.run(20_000);
   }
-  cluster.assertSafe();
 });
 
 it('that its host ended it is told', async () => {

@@ -2,17 +2,15 @@
 
 import { expect, it } from 'vitest';
 import { hostId } from '../../../../src/model/ids.ts';
-import { Cluster } from '../../../support/cluster.ts';
+import { Cluster, MiB } from '../../../support/cluster.ts';
 
-const MiB = 2 ** 20;
 it.each([
   [12, 'medium'],
   [12, 'high'],
 ] as const)(
   '%d VMs of priority %s are on shared storage that is dead, and there is room for one',
   async (count, priority) => {
-    const cluster = new Cluster({ hosts: 5 });
-    await cluster.start();
+    const cluster = await Cluster.started({ hosts: 5 });
     const { manager } = cluster.machine('host-5');
     const on = hostId('host-1');
     const paths = Array.from({ length: count }, (_, i) => `path-${i}`);

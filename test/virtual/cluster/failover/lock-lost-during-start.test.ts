@@ -2,14 +2,12 @@
 
 import { expect, it } from 'vitest';
 import { hostId } from '../../../../src/model/ids.ts';
-import { Cluster } from '../../../support/cluster.ts';
+import { Cluster, MiB } from '../../../support/cluster.ts';
 
-const MiB = 2 ** 20;
 const others = ['host-1', 'host-2', 'host-3', 'host-4'];
 
 it('a start that hangs where the lock was lost does not hide that the VM is gone', async () => {
-  const cluster = new Cluster({ hosts: 5 });
-  await cluster.start();
+  const cluster = await Cluster.started({ hosts: 5 });
   await cluster.makeWeb(
     { disks: [{ sizeBytes: 4 * MiB }], affinity: { hosts: ['host-1', 'host-5'].map(hostId) } },
     'host-4',
@@ -31,5 +29,4 @@ it('a start that hangs where the lock was lost does not hide that the VM is gone
   cluster.machine(host).crash();
   await cluster.run(120_000);
   expect(cluster.running('web')).toHaveLength(1);
-  cluster.assertSafe();
 });

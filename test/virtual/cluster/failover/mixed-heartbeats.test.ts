@@ -4,9 +4,7 @@
 import { expect, it } from 'vitest';
 import { hostId } from '../../../../src/model/ids.ts';
 import { type Timings, timings, timingsProblem } from '../../../../src/model/limits.ts';
-import { Cluster } from '../../../support/cluster.ts';
-
-const MiB = 2 ** 20;
+import { Cluster, MiB } from '../../../support/cluster.ts';
 
 it('a VM is failed over though one host beats less often than the others expect', async () => {
   const cluster = new Cluster({ hosts: 3 });
@@ -32,5 +30,4 @@ it('a VM is failed over though one host beats less often than the others expect'
   cluster.machine('host-2').crash();
   await cluster.run(600_000);
   expect(cluster.running('web')).toHaveLength(1);
-  cluster.assertSafe();
 });

@@ -3,9 +3,8 @@
 import { expect, it } from 'vitest';
 import { hostId } from '../../../../src/model/ids.ts';
 import type { RestartPriority } from '../../../../src/model/vm/vm.ts';
-import { Cluster } from '../../../support/cluster.ts';
+import { Cluster, MiB } from '../../../support/cluster.ts';
 
-const MiB = 2 ** 20;
 let cluster: Cluster;
 
 async function runVm(
@@ -25,8 +24,7 @@ async function runVm(
 
 /** `db` runs on host-3, and `batch`, whose host is dead, waits for room. */
 async function waitForRoom(db: RestartPriority, batch: RestartPriority): Promise<void> {
-  cluster = new Cluster({ hosts: 4 });
-  await cluster.start();
+  cluster = await Cluster.started({ hosts: 4 });
   await runVm('other-1', 'host-1', 7000);
   await runVm('other-2', 'host-2', 7000);
   await runVm('db', 'host-3', 7000, db);
@@ -36,8 +34,7 @@ async function waitForRoom(db: RestartPriority, batch: RestartPriority): Promise
 }
 
 it.each([4, 12])('when a host dies whose VMs do not all fit elsewhere (seed %i)', async (seed) => {
-  cluster = new Cluster({ hosts: 4, seed });
-  await cluster.start();
+  cluster = await Cluster.started({ hosts: 4, seed });
   await runVm('other-1', 'host-1', 7000);
   await runVm('other-2', 'host-2', 7000);
   await runVm('other-3', 'host-3', 4000);

@@ -4,9 +4,7 @@
 import { describe, expect, it } from 'vitest';
 import { type HostId, hostId } from '../../../../src/model/ids.ts';
 import type { Point } from '../../../../src/ports/probe.ts';
-import { Cluster } from '../../../support/cluster.ts';
-
-const MiB = 2 ** 20;
+import { Cluster, MiB } from '../../../support/cluster.ts';
 
 /** The wanted points in the order in which they came first. */
 function order(points: readonly Point[], wanted: readonly Point['at'][]): Point['at'][] {

@@ -3,15 +3,13 @@
 import { describe, expect, it } from 'vitest';
 import type { VmRequest } from '../../../../src/manager/api.ts';
 import { hostId } from '../../../../src/model/ids.ts';
-import { Cluster } from '../../../support/cluster.ts';
+import { Cluster, MiB } from '../../../support/cluster.ts';
 
-const MiB = 2 ** 20;
 const disks = [{ sizeBytes: 4 * MiB }];
 
 /** Three hosts. `web` runs on host-1, and has its replicas there and on host-2. */
 async function clusterWithWeb(request: Partial<VmRequest> = {}): Promise<Cluster> {
-  const cluster = new Cluster({ hosts: 3 });
-  await cluster.start();
+  const cluster = await Cluster.started({ hosts: 3 });
   await cluster.runWeb({ disks, ...request });
   return cluster;
 }
@@ -63,8 +61,7 @@ describe('a flapping link', () => {
     { profile: 'default', cause: undefined },
     { profile: 'fast', cause: 'flapping' },
   ] as const)('counts outages of 2 s only if they pause guests: $profile', async (expected) => {
-    const cluster = new Cluster({ hosts: 3 });
-    await cluster.start();
+    const cluster = await Cluster.started({ hosts: 3 });
     await cluster.wait(cluster.machine('host-1').manager.ha.setTimingProfile(expected.profile));
     await cluster.run(3000);
     await flap(cluster, 3, firstHost, 2000);
@@ -92,8 +89,7 @@ describe('a flapping link', () => {
   });
 
   it('makes its host the last choice for a start and for a restart', async () => {
-    const cluster = new Cluster({ hosts: 3 });
-    await cluster.start();
+    const cluster = await Cluster.started({ hosts: 3 });
     await cluster.makeWeb({ disks });
     await flap(cluster, 3, firstHost);
     const { manager } = cluster.machine('host-3');
@@ -168,8 +164,7 @@ describe('a port that drops large frames', () => {
   });
 
   it('is found in an idle cluster', async () => {
-    const cluster = new Cluster({ hosts: 3 });
-    await cluster.start();
+    const cluster = await Cluster.started({ hosts: 3 });
     await cluster.run(1000);
     cluster.world.dropLargeFrames('storage', 'host-2');
     await cluster.run(30_000);

@@ -4,9 +4,8 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import type { VmRequest } from '../../../../src/manager/api.ts';
 import { hostId } from '../../../../src/model/ids.ts';
-import { Cluster } from '../../../support/cluster.ts';
+import { Cluster, MiB } from '../../../support/cluster.ts';
 
-const MiB = 2 ** 20;
 const unseen = 'No such file or directory';
 let cluster: Cluster;
 
@@ -21,8 +20,7 @@ const hide = (host: string, problem: string | null = unseen) => {
 };
 
 beforeEach(async () => {
-  cluster = new Cluster({ hosts: 4 });
-  await cluster.start();
+  cluster = await Cluster.started({ hosts: 4 });
 });
 
 async function run(request: Partial<VmRequest> = {}): Promise<void> {
@@ -66,7 +64,6 @@ describe('a VM whose only disk is a path', () => {
     expect(cluster.running('web')).toEqual([]);
     await cluster.machine('host-2').boot();
     await cluster.until(() => cluster.running('web').length === 1, 30_000);
-    cluster.assertSafe();
   });
 
   it('is tried on the hosts that see the path before one again that does not', async () => {

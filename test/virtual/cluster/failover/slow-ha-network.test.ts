@@ -2,9 +2,7 @@
 
 import { expect, it } from 'vitest';
 import { hostId } from '../../../../src/model/ids.ts';
-import { Cluster } from '../../../support/cluster.ts';
-
-const MiB = 2 ** 20;
+import { Cluster, MiB } from '../../../support/cluster.ts';
 
 it.each([
   [100, 'reaches', false],
@@ -14,8 +12,7 @@ it.each([
 ])(
   'a VM is restarted on a host that is not the master (%d ms each way; the master %s its objects)',
   async (delayMs, _, isCutOff) => {
-    const cluster = new Cluster({ hosts: 4 });
-    await cluster.start();
+    const cluster = await Cluster.started({ hosts: 4 });
     await cluster.makeWeb({
       disks: [{ sizeBytes: 4 * MiB }],
       hosts: ['host-2', 'host-3', 'host-4'].map(hostId),
@@ -34,6 +31,5 @@ it.each([
     await cluster.run(120_000);
     expect(manager.status().waiting).toEqual([]);
     expect(cluster.running('web')).toEqual(['host-2']);
-    cluster.assertSafe();
   },
 );

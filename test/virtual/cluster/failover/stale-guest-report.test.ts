@@ -3,15 +3,13 @@
 
 import { expect, it } from 'vitest';
 import { hostId } from '../../../../src/model/ids.ts';
-import { Cluster } from '../../../support/cluster.ts';
+import { Cluster, MiB } from '../../../support/cluster.ts';
 
-const MiB = 2 ** 20;
 const others = ['host-1', 'host-2', 'host-3', 'host-4'];
 
 /** `web` was cut off on host-5, which still lists it, and runs on host-4. */
 async function webOnFour(): Promise<Cluster> {
-  const cluster = new Cluster({ hosts: 5 });
-  await cluster.start();
+  const cluster = await Cluster.started({ hosts: 5 });
   const { manager } = cluster.machine('host-1');
   const hosts = ['host-1', 'host-2', 'host-3'].map(hostId);
   const disks = [{ sizeBytes: 4 * MiB }];
@@ -37,7 +35,6 @@ it('a guest that stands for a moment goes on where it is', async () => {
   await cluster.run(10_000);
   expect(cluster.boots('web')).toBe(boots);
   expect(cluster.running('web')).toEqual(['host-4']);
-  cluster.assertSafe();
 });
 
 it('a guest that ends by itself is told as such', async () => {

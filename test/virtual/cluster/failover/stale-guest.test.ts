@@ -3,17 +3,15 @@
 import { afterEach, expect, it, vi } from 'vitest';
 import { HoldfastError } from '../../../../src/model/errors.ts';
 import { GuestHandle } from '../../../../src/simulator/world/guest/guest-handle.ts';
-import { Cluster } from '../../../support/cluster.ts';
+import { Cluster, MiB } from '../../../support/cluster.ts';
 import { mustBeCalled } from '../../../support/must-happen.ts';
 
-const MiB = 2 ** 20;
 const others = ['host-2', 'host-3', 'host-4', 'host-5'];
 afterEach(() => void vi.restoreAllMocks());
 
 /** `web` was restarted elsewhere, and stands still on host-1, which only the HA network reaches. */
 async function restarted(): Promise<Cluster> {
-  const cluster = new Cluster({ hosts: 5 });
-  await cluster.start();
+  const cluster = await Cluster.started({ hosts: 5 });
   await cluster.runWeb({ disks: [{ sizeBytes: 4 * MiB }] });
   cluster.world.partition('storage', [['host-1'], others]);
   await cluster.until(() => cluster.running('web').some((host) => host !== 'host-1'), 30_000);
@@ -56,7 +54,6 @@ it('does not hide that the VM is gone, though it can not be ended', async () => 
   const [host = ''] = cluster.running('web');
   cluster.machine(host).crash();
   await cluster.until(() => cluster.running('web').length === 1, 20_000);
-  cluster.assertSafe();
 });
 
 it('keeps nobody from saying that the VM shall stay off', async () => {
@@ -109,5 +106,4 @@ it('does not go on under a newer lock of its host', async () => {
   );
   await cluster.run(2000);
   expect(cluster.running('web')).toEqual(['host-2']);
-  cluster.assertSafe();
 });

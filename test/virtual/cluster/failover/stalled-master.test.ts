@@ -3,15 +3,12 @@
 
 import { expect, it } from 'vitest';
 import { hostId } from '../../../../src/model/ids.ts';
-import { Cluster } from '../../../support/cluster.ts';
-
-const MiB = 2 ** 20;
+import { Cluster, MiB } from '../../../support/cluster.ts';
 
 it.each([0, 150, 350])(
   'a VM that was switched off and on again is protected (phase %i ms)',
   async (phaseMs) => {
-    const cluster = new Cluster({ hosts: 3 });
-    await cluster.start();
+    const cluster = await Cluster.started({ hosts: 3 });
     await cluster.makeWeb({ disks: [{ sizeBytes: 4 * MiB }] });
     const one = cluster.machine('host-1');
     const two = cluster.machine('host-2');
@@ -43,6 +40,5 @@ it.each([0, 150, 350])(
     two.crash();
     await cluster.run(120_000);
     expect(cluster.running('web')).toHaveLength(1);
-    cluster.assertSafe();
   },
 );

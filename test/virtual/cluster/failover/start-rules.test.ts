@@ -3,14 +3,12 @@
 import { beforeEach, expect, it } from 'vitest';
 import type { VmRequest } from '../../../../src/manager/api.ts';
 import { hostId } from '../../../../src/model/ids.ts';
-import { Cluster } from '../../../support/cluster.ts';
+import { Cluster, MiB } from '../../../support/cluster.ts';
 
-const MiB = 2 ** 20;
 let cluster: Cluster;
 
 beforeEach(async () => {
-  cluster = new Cluster({ hosts: 5 });
-  await cluster.start();
+  cluster = await Cluster.started({ hosts: 5 });
 });
 
 async function runVm(name: string, on: string, rules: Partial<VmRequest>): Promise<void> {

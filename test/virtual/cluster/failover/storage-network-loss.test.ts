@@ -1,20 +1,14 @@
 // During a temporary loss of the storage network, a guest sees slow requests and no error. It resumes within a second
 // of the network's return, in the same boot.
 
-import { afterEach, describe, expect, it } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { hostId } from '../../../../src/model/ids.ts';
-import { Cluster } from '../../../support/cluster.ts';
+import { Cluster, MiB } from '../../../support/cluster.ts';
 
-const MiB = 2 ** 20;
 let cluster: Cluster;
 
-afterEach((context) => {
-  if (context.task.result?.state === 'fail') console.log(cluster.log.slice(-80).join('\n'));
-});
-
 async function runningVm(hosts: number, seed: number): Promise<void> {
-  cluster = new Cluster({ hosts, seed });
-  await cluster.start();
+  cluster = await Cluster.started({ hosts, seed });
   const { manager } = cluster.machine('host-1');
   const disks = [{ sizeBytes: 4 * MiB }, { sizeBytes: 4 * MiB }];
   await cluster.wait(manager.createVm({ name: 'web', memoryBytes: 96 * MiB, disks }));

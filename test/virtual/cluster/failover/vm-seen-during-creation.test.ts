@@ -2,14 +2,11 @@
 
 import { it } from 'vitest';
 import { hostId } from '../../../../src/model/ids.ts';
-import { Cluster } from '../../../support/cluster.ts';
-
-const MiB = 2 ** 20;
+import { Cluster, MiB } from '../../../support/cluster.ts';
 
 // The proxy agent is asked every second, and says once that the VM is not made yet.
 it.each([750, 1250, 1750])('is restarted when its host dies (%i ms)', async (ms) => {
-  const cluster = new Cluster({ hosts: 7 });
-  await cluster.start();
+  const cluster = await Cluster.started({ hosts: 7 });
   const { world } = cluster;
   world.isolate('storage', 'host-7'); // so there is always a proxy agent
   world.block('storage', 'host-1', 'host-6');

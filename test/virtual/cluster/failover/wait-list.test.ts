@@ -3,8 +3,7 @@ import { hostId } from '../../../../src/model/ids.ts';
 import { Cluster } from '../../../support/cluster.ts';
 
 it('whatever host is asked says why a VM waits', async () => {
-  const cluster = new Cluster({ hosts: 4 });
-  await cluster.start();
+  const cluster = await Cluster.started({ hosts: 4 });
   const { manager } = cluster.machine('host-1');
   for (const host of cluster.machines.map(({ name }) => name)) {
     const name = `vm-of-${host}`;

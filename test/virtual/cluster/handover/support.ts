@@ -36,8 +36,10 @@ export class Migrating {
       readonly beforeStart?: (it: Migrating) => Promise<void>;
     } = {},
   ): Promise<Migrating> {
-    const cluster = new Cluster({ hosts: options.hosts ?? 3, timings: options.timings ?? {} });
-    await cluster.start();
+    const cluster = await Cluster.started({
+      hosts: options.hosts ?? 3,
+      timings: options.timings ?? {},
+    });
     const it = new Migrating(cluster);
     await cluster.makeWeb({ disks: [{ sizeBytes: 4 * MiB }], ...options.vm });
     await options.beforeStart?.(it);

@@ -12,8 +12,7 @@ it.each([
 ])(
   'a host with the only copy is not removed without force (started anew: %s, %i ms before)',
   async (anew, ms) => {
-    const cluster = new Cluster({ hosts: 4 });
-    await cluster.start();
+    const cluster = await Cluster.started({ hosts: 4 });
     const disks = [{ sizeBytes: 4 * 2 ** 20, policy: { failuresToTolerate: 0, stripes: 1 } }];
     const objectHosts = {
       disk0: [hostId('host-4')],

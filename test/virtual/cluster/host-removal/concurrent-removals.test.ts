@@ -6,8 +6,7 @@ import { Cluster } from '../../../support/cluster.ts';
 
 // Each of the two is refused when the other one is done before (`last-copy`).
 it('two hosts that are removed at once do not take the last copies along', async () => {
-  const cluster = new Cluster({ hosts: 5 });
-  await cluster.start();
+  const cluster = await Cluster.started({ hosts: 5 });
   await cluster.makeWeb({ disks: [{ sizeBytes: 4 * 2 ** 20 }] });
   for (const name of ['host-1', 'host-2']) cluster.machine(name).crash();
   await cluster.run(10_000);
@@ -23,8 +22,7 @@ it('two hosts that are removed at once do not take the last copies along', async
 });
 
 it('nor do two that are removed on the two sides of a partition', async () => {
-  const cluster = new Cluster({ hosts: 4 });
-  await cluster.start();
+  const cluster = await Cluster.started({ hosts: 4 });
   const hosts = ['host-2', 'host-3', 'host-4'].map(hostId);
   await cluster.makeWeb({ disks: [{ sizeBytes: 4 * 2 ** 20 }], hosts });
   cluster.world.partition('both', [
@@ -46,8 +44,7 @@ it('nor do two that are removed on the two sides of a partition', async () => {
 });
 
 it('removes a dead host while a third one is reached over the storage network alone', async () => {
-  const cluster = new Cluster({ hosts: 5 });
-  await cluster.start();
+  const cluster = await Cluster.started({ hosts: 5 });
   cluster.world.partition('ha', [['host-4'], ['host-1', 'host-2', 'host-3', 'host-5']]);
   cluster.machine('host-5').crash();
   await cluster.run(600_000);

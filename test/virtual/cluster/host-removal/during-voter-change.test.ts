@@ -2,9 +2,7 @@
 
 import { expect, it } from 'vitest';
 import { hostId } from '../../../../src/model/ids.ts';
-import { Cluster } from '../../../support/cluster.ts';
-
-const MiB = 2 ** 20;
+import { Cluster, MiB } from '../../../support/cluster.ts';
 
 const onPath = { disks: [{ path: '/mnt/nfs/web.img' }] };
 const onObjects = {
@@ -19,8 +17,7 @@ it.each([
 ])(
   'names what is lost with a host whose vote an unfinished change of voters needs: %s, host-2 was %s',
   async (_, what, request) => {
-    const cluster = new Cluster({ hosts: 5 });
-    await cluster.start();
+    const cluster = await Cluster.started({ hosts: 5 });
     await cluster.makeWeb(request);
     const { manager } = cluster.machine('host-4');
     const isRemoved = what === 'removed';

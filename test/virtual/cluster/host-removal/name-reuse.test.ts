@@ -6,8 +6,7 @@ import { timings } from '../../../../src/model/limits.ts';
 import { Cluster } from '../../../support/cluster.ts';
 
 it('all members agree, a lease after the removal, and with one issuer at a time', async () => {
-  const cluster = new Cluster({ hosts: 4 });
-  await cluster.start();
+  const cluster = await Cluster.started({ hosts: 4 });
   const agree = (issuer: string) =>
     cluster.wait(
       cluster.machine(issuer).host?.agreeOnReuse(hostId('host-4')) ??

@@ -1,16 +1,14 @@
 // The link between two hosts is cut. A host that one of them cannot reach may still be alive.
 
 import { expect, it } from 'vitest';
-import { hostId } from '../../../../src/model/ids.ts';
 import { Cluster } from '../../../support/cluster.ts';
 
 it.each(['host-1', 'host-2', 'host-3'])(
   '%s does not remove a host that others hear',
   async (asked) => {
-    const cluster = new Cluster({ hosts: 4 });
-    await cluster.start();
+    const cluster = await Cluster.started({ hosts: 4 });
     await cluster.makeWeb({ disks: [{ sizeBytes: 4 * 2 ** 20 }] });
-    await cluster.wait(cluster.machine('host-1').manager.startVm('web', { on: hostId('host-4') }));
+    await cluster.machine('host-1').startVm('web', 'host-4');
     await cluster.run(5000);
     cluster.world.block('both', 'host-4', asked);
     cluster.world.block('both', asked, 'host-4');

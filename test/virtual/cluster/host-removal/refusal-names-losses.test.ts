@@ -5,8 +5,7 @@ import { hostId } from '../../../../src/model/ids.ts';
 import { Cluster } from '../../../support/cluster.ts';
 
 it('names what is lost with a host also where another one is away for a moment', async () => {
-  const cluster = new Cluster({ hosts: 3 });
-  await cluster.start();
+  const cluster = await Cluster.started({ hosts: 3 });
   const policy = { failuresToTolerate: 0, stripes: 1 } as const;
   await cluster.makeWeb({ disks: [{ sizeBytes: 4 * 2 ** 20 }], policy, hosts: [hostId('host-2')] });
   await cluster.run(5000);
@@ -20,8 +19,7 @@ it('names what is lost with a host also where another one is away for a moment',
 });
 
 it('names what needs it while others are away, though they may come back', async () => {
-  const cluster = new Cluster({ hosts: 3 });
-  await cluster.start();
+  const cluster = await Cluster.started({ hosts: 3 });
   await cluster.makeWeb({ disks: [{ sizeBytes: 4 * 2 ** 20 }] });
   await cluster.run(5000);
   for (const name of ['host-2', 'host-3']) cluster.machine(name).crash();

@@ -15,8 +15,7 @@ it.each([
   ['host-1', 'host-2', 'cut off'],
   ['host-2', 'host-1', 'cut off'],
 ])('%s was removed by %s while it was %s', async (gone, stays, how) => {
-  const cluster = new Cluster({ hosts: 2 });
-  await cluster.start();
+  const cluster = await Cluster.started({ hosts: 2 });
   const { manager } = cluster.machine(stays);
   await cluster.wait(manager.createVm({ ...web, hosts: [hostId(gone)] }));
   await cluster.wait(manager.startVm('web', { on: hostId(gone) }));
@@ -43,8 +42,7 @@ it.each([
 
 it('a start that is under way when it hears so comes to nothing', async () => {
   const [gone, stays] = ['host-1', 'host-2'];
-  const cluster = new Cluster({ hosts: 2 });
-  await cluster.start();
+  const cluster = await Cluster.started({ hosts: 2 });
   const { manager } = cluster.machine(stays);
   await cluster.wait(manager.createVm({ ...web, hosts: [hostId(gone)] }));
   await cluster.wait(manager.startVm('web', { on: hostId(gone) }));

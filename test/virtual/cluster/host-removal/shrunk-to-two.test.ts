@@ -2,15 +2,12 @@
 
 import { expect, it } from 'vitest';
 import { hostId } from '../../../../src/model/ids.ts';
-import { Cluster } from '../../../support/cluster.ts';
-
-const MiB = 2 ** 20;
+import { Cluster, MiB } from '../../../support/cluster.ts';
 
 it.each([2, 3])(
   'a VM with one copy needs no other host (cluster made with %s hosts)',
   async (hosts) => {
-    const cluster = new Cluster({ hosts, timings: { repairDelayMs: 30_000 } });
-    await cluster.start();
+    const cluster = await Cluster.started({ hosts, timings: { repairDelayMs: 30_000 } });
     const { manager } = cluster.machine('host-1');
     await cluster.wait(
       manager.createVm({

@@ -7,8 +7,7 @@ import { Cluster } from '../../../support/cluster.ts';
 it.each([0, 2000, 3500])(
   'two hosts that are removed one soon after the other (%i ms) do not take the last copies along, where a device is slow',
   async (ms) => {
-    const cluster = new Cluster({ hosts: 5 });
-    await cluster.start();
+    const cluster = await Cluster.started({ hosts: 5 });
     await cluster.makeWeb({ disks: [{ sizeBytes: 4 * 2 ** 20 }] });
     for (const name of ['host-1', 'host-2']) cluster.machine(name).crash();
     await cluster.run(10_000);

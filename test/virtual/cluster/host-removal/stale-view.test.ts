@@ -6,8 +6,7 @@ import { hostId } from '../../../../src/model/ids.ts';
 import { Cluster } from '../../../support/cluster.ts';
 
 it('does not remove a host that may have the only copy since it was cut off', async () => {
-  const cluster = new Cluster({ hosts: 5 });
-  await cluster.start();
+  const cluster = await Cluster.started({ hosts: 5 });
   const hosts = ['host-4', 'host-1', 'host-5'].map(hostId);
   await cluster.makeWeb({ disks: [{ sizeBytes: 4 * 2 ** 20 }], hosts });
   const { manager } = cluster.machine('host-1');

@@ -11,8 +11,7 @@ it.each([
 ])(
   'of %i hosts %s removes none that lives, while %s is new (force: %s)',
   async (hosts, asked, anew, force, failuresToTolerate) => {
-    const cluster = new Cluster({ hosts });
-    await cluster.start();
+    const cluster = await Cluster.started({ hosts });
     const one = cluster.machine('host-1');
     const disks = [{ sizeBytes: 4 * 2 ** 20 }];
     await cluster.wait(

@@ -2,14 +2,10 @@
 
 import { expect, it } from 'vitest';
 import { hostId } from '../../../../src/model/ids.ts';
-import { Cluster } from '../../../support/cluster.ts';
-
-const MiB = 2 ** 20;
-const GiB = 2 ** 30;
+import { Cluster, fastPolicy, GiB, MiB } from '../../../support/cluster.ts';
 
 it('names what is lost with a witness beside a host that is off because its disk died', async () => {
-  const cluster = new Cluster({ hosts: 5 });
-  await cluster.start();
+  const cluster = await Cluster.started({ hosts: 5 });
   const hosts = ['host-2', 'host-3', 'host-1'].map(hostId);
   await cluster.makeWeb({ disks: [{ sizeBytes: 4 * MiB }], hosts });
   const { manager } = cluster.machine('host-4');
@@ -22,8 +18,7 @@ it('names what is lost with a witness beside a host that is off because its disk
 });
 
 it('names what is lost with a host beside one whose disk was replaced', async () => {
-  const cluster = new Cluster({ hosts: 5 });
-  await cluster.start();
+  const cluster = await Cluster.started({ hosts: 5 });
   await cluster.makeWeb({ disks: [{ sizeBytes: 4 * MiB }] });
   const { manager } = cluster.machine('host-4');
   cluster.machine('host-1').crash(); // its disk is in good health
@@ -39,10 +34,8 @@ it('names what is lost with a host beside one whose disk was replaced', async ()
 
 it('names what is lost with a host beside one with a dead device', async () => {
   const devices = [{ name: 'nvme', class: 'fast', diskBytes: 8 * GiB }] as const;
-  const cluster = new Cluster({ hosts: 5, devices });
-  await cluster.start();
-  const policy = { failuresToTolerate: 1, stripes: 1, deviceClass: 'fast' } as const;
-  await cluster.makeWeb({ disks: [{ sizeBytes: 4 * MiB }], policy });
+  const cluster = await Cluster.started({ hosts: 5, devices });
+  await cluster.makeWeb({ disks: [{ sizeBytes: 4 * MiB }], policy: fastPolicy });
   const { manager } = cluster.machine('host-4');
   cluster.machine('host-2').virtual.device('nvme').disk.isFailed = true;
   await cluster.run(20_000);
@@ -53,12 +46,11 @@ it('names what is lost with a host beside one with a dead device', async () => {
 });
 
 it('a host that is cut off does not say that a VM is off which others may have started', async () => {
-  const cluster = new Cluster({ hosts: 4 });
-  await cluster.start();
+  const cluster = await Cluster.started({ hosts: 4 });
   await cluster.makeWeb({ disks: [{ path: '/mnt/nfs/web.img' }] });
   cluster.world.partition('both', [['host-1'], ['host-2', 'host-3', 'host-4']]);
   await cluster.run(10_000);
-  await cluster.wait(cluster.machine('host-2').manager.startVm('web', { on: hostId('host-2') }));
+  await cluster.machine('host-2').startVm('web');
   await cluster.run(10_000);
   expect(cluster.running('web')).toEqual(['host-2']);
   expect(cluster.machine('host-1').manager.vm('web').power).toBe('unknown');

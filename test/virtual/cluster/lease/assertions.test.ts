@@ -16,8 +16,7 @@ let web: VmId;
 const start = (name: string) => cluster.wait(cluster.machine(on).manager.startVm(name, { on }));
 
 beforeEach(async () => {
-  cluster = new Cluster({ hosts: 3 });
-  await cluster.start();
+  cluster = await Cluster.started({ hosts: 3 });
   for (const name of ['web', 'db'])
     await cluster.makeWeb({ name, disks: [{ sizeBytes: 2 ** 20 }] });
   web = cluster.machine(on).manager.vm('web').id;

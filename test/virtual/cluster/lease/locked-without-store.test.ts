@@ -3,14 +3,12 @@
 
 import { expect, it } from 'vitest';
 import { DiskError } from '../../../../src/ports/disk.ts';
-import { Cluster } from '../../../support/cluster.ts';
+import { Cluster, MiB } from '../../../support/cluster.ts';
 
-const MiB = 2 ** 20;
 const repairDelayMs = 20_000;
 
 it('the disks of the VM are repaired all the same', async () => {
-  const cluster = new Cluster({ hosts: 5, timings: { repairDelayMs } });
-  await cluster.start();
+  const cluster = await Cluster.started({ hosts: 5, timings: { repairDelayMs } });
   await cluster.makeWeb({ disks: [{ sizeBytes: 4 * MiB }] });
   const server = cluster.machine('host-5');
   const request = { disk: 'disk0', socket: '/s/web.sock', readOnly: false, onEnded: () => {} };
@@ -23,5 +21,4 @@ it('the disks of the VM are repaired all the same', async () => {
   const { manager } = cluster.machine('host-1');
   expect(manager.object('web/disk0').problems).toEqual([]);
   expect(manager.object('web/namespace').problems).toEqual([]);
-  cluster.assertSafe();
 });

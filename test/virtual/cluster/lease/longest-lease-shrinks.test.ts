@@ -4,9 +4,8 @@
 import { expect, it } from 'vitest';
 import { hostId } from '../../../../src/model/ids.ts';
 import { type Timings, timingsProblem } from '../../../../src/model/limits.ts';
-import { Cluster } from '../../../support/cluster.ts';
+import { Cluster, MiB } from '../../../support/cluster.ts';
 
-const MiB = 2 ** 20;
 const longMs = 120_000;
 
 /** Starts the host's daemon anew with this lease in its configuration. */
@@ -24,8 +23,7 @@ async function configure(cluster: Cluster, name: string, leaseDurationMs: number
 it.each(['restarted', 'cut off for a moment'])(
   'a VM is restarted in time long after a lease was too long (a voter was %s)',
   async (what) => {
-    const cluster = new Cluster({ hosts: 4 });
-    await cluster.start();
+    const cluster = await Cluster.started({ hosts: 4 });
     await cluster.runWeb({ disks: [{ sizeBytes: 4 * MiB }] });
     const { manager } = cluster.machine('host-2');
     await cluster.until(() => manager.vm('web').protection.status === 'protected', 10_000);
@@ -49,7 +47,6 @@ it.each(['restarted', 'cut off for a moment'])(
     const beganMs = cluster.now();
     await cluster.until(() => cluster.running('web').length === 1, 2 * longMs);
     expect(cluster.now() - beganMs).toBeLessThan(20_000);
-    cluster.assertSafe();
   },
   120_000,
 );

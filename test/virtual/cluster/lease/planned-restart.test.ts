@@ -8,9 +8,7 @@ import { Cluster } from '../../../support/cluster.ts';
 const disks = [{ sizeBytes: 2 ** 20 }];
 
 async function withWeb(hosts: number): Promise<Cluster> {
-  const cluster = new Cluster({ hosts });
-  cluster.workload.intervalMs = 2000;
-  await cluster.start();
+  const cluster = await Cluster.started({ hosts, writeIntervalMs: 2000 });
   await cluster.runWeb({ disks });
   return cluster;
 }

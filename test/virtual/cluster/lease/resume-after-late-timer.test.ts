@@ -3,9 +3,8 @@
 
 import { expect, it, vi } from 'vitest';
 import { Process } from '../../../../src/simulator/world/process.ts';
-import { Cluster } from '../../../support/cluster.ts';
+import { Cluster, MiB } from '../../../support/cluster.ts';
 
-const MiB = 2 ** 20;
 const lateMs = 20;
 
 const inTime =
@@ -15,8 +14,7 @@ const inTime =
 it.each([0.2, 0.01])(
   `${inTime} (network: %d ms)`,
   async (minDelayMs) => {
-    const cluster = new Cluster({ hosts: 3 });
-    await cluster.start();
+    const cluster = await Cluster.started({ hosts: 3 });
     await cluster.runWeb({ disks: [{ sizeBytes: 4 * MiB }] });
     const { manager } = cluster.machine('host-1');
     await cluster.until(() => manager.vm('web').protection.status === 'protected', 10_000);
@@ -40,7 +38,6 @@ it.each([0.2, 0.01])(
     spy.mockRestore();
     expect(cluster.points.filter(({ at }) => at === 'lease.lapsed')).toEqual([]);
     expect([manager.vm('web').power, manager.vm('web').note]).toEqual(['running', null]);
-    cluster.assertSafe();
   },
   60_000,
 );

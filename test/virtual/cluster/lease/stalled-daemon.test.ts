@@ -3,13 +3,10 @@
 
 import { expect, it } from 'vitest';
 import { hostId } from '../../../../src/model/ids.ts';
-import { Cluster } from '../../../support/cluster.ts';
-
-const MiB = 2 ** 20;
+import { Cluster, MiB } from '../../../support/cluster.ts';
 
 it('a copy that answered stays in sync, and the VM survives the loss of its host', async () => {
-  const cluster = new Cluster({ hosts: 4 });
-  await cluster.start();
+  const cluster = await Cluster.started({ hosts: 4 });
   await cluster.makeWeb({ disks: [{ sizeBytes: 4 * MiB }] });
   const two = cluster.machine('host-2');
   await cluster.wait(two.manager.startVm('web', { on: hostId('host-2') }));
@@ -30,5 +27,4 @@ it('a copy that answered stays in sync, and the VM survives the loss of its host
   two.crash();
   await cluster.run(20_000);
   expect(cluster.running('web')).toHaveLength(1);
-  cluster.assertSafe();
 });

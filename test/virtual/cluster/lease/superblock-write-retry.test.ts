@@ -3,9 +3,7 @@
 
 import { expect, it } from 'vitest';
 import { DiskError } from '../../../../src/ports/disk.ts';
-import { Cluster } from '../../../support/cluster.ts';
-
-const MiB = 2 ** 20;
+import { Cluster, MiB } from '../../../support/cluster.ts';
 
 it('a voter whose superblock could not be written once goes on to grant leases', async () => {
   const cluster = new Cluster({ hosts: 3 });

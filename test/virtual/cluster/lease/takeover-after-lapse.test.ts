@@ -5,10 +5,8 @@ import { expect, it, vi } from 'vitest';
 import { HoldfastError } from '../../../../src/model/errors.ts';
 import { hostId } from '../../../../src/model/ids.ts';
 import { GuestHandle } from '../../../../src/simulator/world/guest/guest-handle.ts';
-import { Cluster } from '../../../support/cluster.ts';
+import { Cluster, MiB } from '../../../support/cluster.ts';
 import { mustBeCalled } from '../../../support/must-happen.ts';
-
-const MiB = 2 ** 20;
 
 it.each([
   [0, 100],
@@ -18,8 +16,7 @@ it.each([
 ])(
   'host-5 loses one voter of the two that are left (comes up in %d ms, cut after %d ms)',
   async (ms, cutMs) => {
-    const cluster = new Cluster({ hosts: 5 });
-    await cluster.start();
+    const cluster = await Cluster.started({ hosts: 5 });
     await cluster.makeWeb(
       {
         disks: [{ sizeBytes: 4 * MiB }],
@@ -42,13 +39,11 @@ it.each([
     await cluster.run(60_000);
     expect(cluster.running('web')).toHaveLength(1);
     expect(cluster.running('web')).not.toEqual(['host-5']);
-    cluster.assertSafe();
   },
 );
 
 it('its guard does not answer when the lease lapses, and stops it by itself', async () => {
-  const cluster = new Cluster({ hosts: 5 });
-  await cluster.start();
+  const cluster = await Cluster.started({ hosts: 5 });
   await cluster.makeWeb({ disks: [{ sizeBytes: 4 * MiB }] }, 'host-4');
   const { manager } = cluster.machine('host-4');
   await cluster.wait(manager.startVm('web', { on: hostId('host-5') }));
@@ -65,5 +60,4 @@ it('its guard does not answer when the lease lapses, and stops it by itself', as
   spy.mockRestore();
   expect(cluster.running('web')).toHaveLength(1);
   expect(cluster.running('web')).not.toEqual(['host-5']);
-  cluster.assertSafe();
 });

@@ -3,15 +3,12 @@
 
 import { expect, it } from 'vitest';
 import { DiskError } from '../../../../src/ports/disk.ts';
-import { Cluster } from '../../../support/cluster.ts';
+import { Cluster, MiB } from '../../../support/cluster.ts';
 import { mustFire } from '../../../support/must-happen.ts';
-
-const MiB = 2 ** 20;
 
 for (const isProtected of [true, false]) {
   it(`a voter that had no room for a lock counts once it has, ${isProtected ? 'of a protected VM' : 'of another one'}`, async () => {
-    const cluster = new Cluster({ hosts: 4 });
-    await cluster.start();
+    const cluster = await Cluster.started({ hosts: 4 });
     await cluster.makeWeb({ disks: [{ sizeBytes: 4 * MiB }], protected: isProtected });
     const { disk } = cluster.machine('host-2').virtual;
     disk.fault = mustFire(({ kind, file }) =>
@@ -35,8 +32,7 @@ for (const isProtected of [true, false]) {
 }
 
 it('what waits for a device that hangs does not grow with the time', async () => {
-  const cluster = new Cluster({ hosts: 4 });
-  await cluster.start();
+  const cluster = await Cluster.started({ hosts: 4 });
   await cluster.run(5000);
   const { disk } = cluster.machine('host-2').virtual;
   const hangMs = 200_000;

@@ -7,8 +7,7 @@ import { Cluster } from '../../../support/cluster.ts';
 it.each([100, 400])(
   'starts a VM at the first attempt on a host that listened for %i ms before its first heartbeat',
   async (recoverMs) => {
-    const cluster = new Cluster({ hosts: 3 });
-    await cluster.start();
+    const cluster = await Cluster.started({ hosts: 3 });
     await cluster.runWeb({ disks: [{ sizeBytes: 2 ** 20 }] });
     const returning = cluster.machine('host-2');
     cluster.machine('host-1').crash();
@@ -22,6 +21,5 @@ it.each([100, 400])(
 
     expect(cluster.running('web')).toEqual(['host-2']);
     expect(cluster.log.filter((line) => line.includes('starting (ordered on'))).toHaveLength(1);
-    cluster.assertSafe();
   },
 );

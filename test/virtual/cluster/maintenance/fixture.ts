@@ -3,14 +3,14 @@
 import type { VmRequest } from '../../../../src/manager/api.ts';
 import type { EventType } from '../../../../src/model/events.ts';
 import { hostId } from '../../../../src/model/ids.ts';
-import { Cluster } from '../../../support/cluster.ts';
+import { Cluster, type ClusterOptions } from '../../../support/cluster.ts';
 
 export const MiB = 2 ** 20;
 
 export class QuietCluster extends Cluster {
   readonly #events: { readonly type: EventType; readonly vmName?: string }[] = [];
 
-  static async started(options: ConstructorParameters<typeof Cluster>[0]): Promise<QuietCluster> {
+  static override async started(options: ClusterOptions): Promise<QuietCluster> {
     const cluster = new QuietCluster(options);
     cluster.workload.intervalMs = 2000;
     cluster.world.observe({ emitted: (_, event) => void cluster.#events.push(event) });

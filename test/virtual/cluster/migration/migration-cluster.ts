@@ -3,7 +3,7 @@
 import type { VmRequest } from '../../../../src/manager/api.ts';
 import type { Migration, MigrationRequest } from '../../../../src/model/ha/migration.ts';
 import { hostId } from '../../../../src/model/ids.ts';
-import { Cluster } from '../../../support/cluster.ts';
+import { Cluster, type ClusterOptions } from '../../../support/cluster.ts';
 
 export const MiB = 2 ** 20;
 export const GiB = 2 ** 30;
@@ -15,7 +15,7 @@ type Definition = Partial<VmRequest> & { readonly on: number };
 export class MigrationCluster extends Cluster {
   static async with(
     vms: Record<string, Definition>,
-    options: ConstructorParameters<typeof Cluster>[0] = { hosts: 3 },
+    options: ClusterOptions = { hosts: 3 },
   ): Promise<MigrationCluster> {
     const cluster = new MigrationCluster(options);
     cluster.workload.intervalMs = 5000;

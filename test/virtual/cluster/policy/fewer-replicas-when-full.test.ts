@@ -1,16 +1,14 @@
 // Both devices of a disk are full, and its guest waits for a write: with fewer copies there would be room.
+
 import { expect, it } from 'vitest';
 import { hostId } from '../../../../src/model/ids.ts';
-import { Cluster } from '../../../support/cluster.ts';
-
-const MiB = 2 ** 20;
+import { Cluster, MiB } from '../../../support/cluster.ts';
 
 it.each(['host-1', 'host-4'])(
   'a copy can be taken away where the devices are full (runs on %s)',
   async (on) => {
     const devices = [{ name: 'nvme', class: 'fast', diskBytes: 2 ** 30 }] as const;
-    const cluster = new Cluster({ hosts: 5, devices });
-    await cluster.start();
+    const cluster = await Cluster.started({ hosts: 5, devices });
     const policy = { failuresToTolerate: 1, stripes: 1, deviceClass: 'fast' } as const;
     await cluster.makeWeb({ disks: [{ sizeBytes: 64 * MiB }], policy });
     const { manager } = cluster.machine('host-3');

@@ -1,16 +1,14 @@
 // An idle disk with three copies shall have two, just after the device of one has stopped to answer.
+
 import { expect, it } from 'vitest';
 import { hostId } from '../../../../src/model/ids.ts';
-import { Cluster } from '../../../support/cluster.ts';
-
-const MiB = 2 ** 20;
+import { Cluster, MiB } from '../../../support/cluster.ts';
 
 it.each(['host-1', 'host-2', 'host-3', 'host-4', 'host-5'])(
   'keeps both copies that are there (%s has failed)',
   async (failed) => {
     const devices = [{ name: 'nvme', class: 'fast', diskBytes: 2 ** 30 }] as const;
-    const cluster = new Cluster({ hosts: 6, devices });
-    await cluster.start();
+    const cluster = await Cluster.started({ hosts: 6, devices });
     const policy = { failuresToTolerate: 2, stripes: 1, deviceClass: 'fast' } as const;
     await cluster.makeWeb({
       disks: [{ sizeBytes: 2 * MiB }],

@@ -2,9 +2,7 @@
 
 import { expect, it } from 'vitest';
 import { hostId } from '../../../../src/model/ids.ts';
-import { Cluster } from '../../../support/cluster.ts';
-
-const MiB = 2 ** 20;
+import { Cluster, MiB } from '../../../support/cluster.ts';
 
 it.each([
   ['host-1', 'host-1'],
@@ -13,8 +11,7 @@ it.each([
   ['host-4', 'host-2'],
 ])('keeps the copy that is there (runs on %s, the device of %s has failed)', async (on, failed) => {
   const devices = [{ name: 'nvme', class: 'fast', diskBytes: 2 ** 30 }] as const;
-  const cluster = new Cluster({ hosts: 5, devices });
-  await cluster.start();
+  const cluster = await Cluster.started({ hosts: 5, devices });
   const policy = { failuresToTolerate: 1, stripes: 1, deviceClass: 'fast' } as const;
   await cluster.makeWeb({ disks: [{ sizeBytes: 2 * MiB }], policy });
   const { manager } = cluster.machine('host-3');
@@ -31,5 +28,4 @@ it.each([
   cluster.workload.blocks = blocks;
   const before = cluster.writes('web');
   await cluster.until(() => cluster.writes('web') > before + 5, 120_000);
-  cluster.assertSafe();
 });

@@ -1,9 +1,8 @@
 // One disk of a VM can not get what its policy asks for at present; another one shall survive two failures.
+
 import { expect, it } from 'vitest';
 import { hostId } from '../../../../src/model/ids.ts';
-import { Cluster } from '../../../support/cluster.ts';
-
-const MiB = 2 ** 20;
+import { Cluster, fastPolicy, MiB } from '../../../support/cluster.ts';
 
 /** Its first disk, and so the VM, shall survive two failures, and does. */
 async function assertSurvivesTwo(cluster: Cluster): Promise<void> {
@@ -17,21 +16,18 @@ async function assertSurvivesTwo(cluster: Cluster): Promise<void> {
 
 it('the VM survives them, too', async () => {
   const devices = [{ name: 'nvme', class: 'fast', diskBytes: 2 ** 30 }] as const;
-  const cluster = new Cluster({ hosts: 7, devices });
-  await cluster.start();
+  const cluster = await Cluster.started({ hosts: 7, devices });
   await cluster.runWeb({
     disks: [{ sizeBytes: 4 * MiB }, { sizeBytes: 4 * MiB, required: false }],
   });
   const { manager } = cluster.machine('host-1');
-  const policy = { failuresToTolerate: 1, stripes: 1, deviceClass: 'fast' } as const;
-  await cluster.wait(manager.setDiskPolicy('web', 'disk1', policy));
+  await cluster.wait(manager.setDiskPolicy('web', 'disk1', fastPolicy));
   for (const { virtual } of cluster.machines) virtual.device('nvme').disk.isFailed = true;
   await assertSurvivesTwo(cluster);
 }, 300_000);
 
 it('the VM survives them, too, where the other disk is lost', async () => {
-  const cluster = new Cluster({ hosts: 7 });
-  await cluster.start();
+  const cluster = await Cluster.started({ hosts: 7 });
   const one = { failuresToTolerate: 0, stripes: 1 };
   await cluster.runWeb({
     disks: [{ sizeBytes: 4 * MiB }, { sizeBytes: 4 * MiB, required: false, policy: one }],
@@ -46,8 +42,7 @@ it('the VM survives them, too, where the other disk is lost', async () => {
 
 it('the VM survives them, too, where a host with a copy has lost its main device', async () => {
   const devices = [{ name: 'nvme', class: 'fast', diskBytes: 2 ** 30 }] as const;
-  const cluster = new Cluster({ hosts: 7, devices, timings: { repairDelayMs: 60_000 } });
-  await cluster.start();
+  const cluster = await Cluster.started({ hosts: 7, devices, timings: { repairDelayMs: 60_000 } });
   const policy = { failuresToTolerate: 1, stripes: 1, deviceClass: 'fast' } as const;
   await cluster.runWeb({ disks: [{ sizeBytes: 4 * MiB }], policy });
   const { manager } = cluster.machine('host-1');

@@ -4,15 +4,15 @@ import { expect, it } from 'vitest';
 import { hostId } from '../../../../src/model/ids.ts';
 import { DiskError } from '../../../../src/ports/disk.ts';
 import type { DiskOperation } from '../../../../src/simulator/world/disk/attached-disk.ts';
-import { Cluster } from '../../../support/cluster.ts';
+import { Cluster, fastDevices, MiB } from '../../../support/cluster.ts';
 import { mustFire } from '../../../support/must-happen.ts';
 
-const MiB = 2 ** 20;
-
 it('follows a policy that can be met within minutes after one that could not', async () => {
-  const devices = [{ name: 'nvme', class: 'fast', diskBytes: 1000 * MiB }] as const;
-  const cluster = new Cluster({ hosts: 3, devices, timings: { repairDelayMs: 20_000 } });
-  await cluster.start();
+  const cluster = await Cluster.started({
+    hosts: 3,
+    devices: fastDevices,
+    timings: { repairDelayMs: 20_000 },
+  });
   const policy = { failuresToTolerate: 0, stripes: 1 } as const;
   await cluster.runWeb({ disks: [{ sizeBytes: 8 * MiB }], policy, hosts: [hostId('host-1')] });
   const { manager } = cluster.machine('host-1');

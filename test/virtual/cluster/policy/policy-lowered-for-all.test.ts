@@ -2,13 +2,10 @@
 
 import { expect, it } from 'vitest';
 import { hostId } from '../../../../src/model/ids.ts';
-import { Cluster } from '../../../support/cluster.ts';
-
-const MiB = 2 ** 20;
+import { Cluster, MiB } from '../../../support/cluster.ts';
 
 it('a VM whose policy was lowered while its user was answered survives what the policy says', async () => {
-  const cluster = new Cluster({ hosts: 5, timings: { repairDelayMs: 30_000 } });
-  await cluster.start();
+  const cluster = await Cluster.started({ hosts: 5, timings: { repairDelayMs: 30_000 } });
   await cluster.runWeb({
     disks: [{ sizeBytes: 1 * MiB }],
     policy: 'mirror-3',

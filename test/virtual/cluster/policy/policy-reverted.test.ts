@@ -3,9 +3,8 @@
 
 import { beforeEach, expect, it } from 'vitest';
 import type { StoragePolicy } from '../../../../src/model/policy.ts';
-import { Cluster } from '../../../support/cluster.ts';
+import { Cluster, MiB } from '../../../support/cluster.ts';
 
-const MiB = 2 ** 20;
 const single: StoragePolicy = { failuresToTolerate: 0, stripes: 1 };
 let cluster: Cluster;
 
@@ -15,8 +14,7 @@ const setPolicy = (policy: StoragePolicy) =>
   cluster.wait(manager().setDiskPolicy('web', 'disk0', policy));
 
 beforeEach(async () => {
-  cluster = new Cluster({ hosts: 4 });
-  await cluster.start();
+  cluster = await Cluster.started({ hosts: 4 });
   await cluster.runWeb({ disks: [{ sizeBytes: 8 * MiB }] });
 });
 

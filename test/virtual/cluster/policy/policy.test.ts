@@ -4,9 +4,8 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import type { ObjectInfo } from '../../../../src/manager/api.ts';
 import type { StoragePolicy } from '../../../../src/model/policy.ts';
-import { Cluster } from '../../../support/cluster.ts';
+import { Cluster, MiB } from '../../../support/cluster.ts';
 
-const MiB = 2 ** 20;
 let cluster: Cluster;
 
 const manager = (host = 'host-1') => cluster.machine(host).manager;
@@ -16,8 +15,7 @@ const dataHosts = (one: ObjectInfo) => new Set(one.components.map((part) => part
 const stripes = (one: ObjectInfo) => 1 + Math.max(...one.components.map((part) => part.stripe));
 
 beforeEach(async () => {
-  cluster = new Cluster({ hosts: 6 });
-  await cluster.start();
+  cluster = await Cluster.started({ hosts: 6 });
   await cluster.runWeb({ disks: [{ sizeBytes: 8 * MiB }] });
 });
 

@@ -2,15 +2,12 @@
 // allow once there are more of them.
 
 import { describe, expect, it } from 'vitest';
-import { hostId } from '../../../../src/model/ids.ts';
-import { Cluster } from '../../../support/cluster.ts';
+import { Cluster, MiB } from '../../../support/cluster.ts';
 
-const MiB = 2 ** 20;
 const vm = { name: 'web', memoryBytes: 96 * MiB };
 
 it('a VM without a second copy is made, and runs, with one host and two witnesses', async () => {
-  const cluster = new Cluster({ hosts: 3, witnesses: ['host-2', 'host-3'] });
-  await cluster.start();
+  const cluster = await Cluster.started({ hosts: 3, witnesses: ['host-2', 'host-3'] });
   const { manager } = cluster.machine('host-1');
   await cluster.wait(
     manager.createVm({ ...vm, policy: 'single', disks: [{ sizeBytes: 4 * MiB }] }),
@@ -19,14 +16,13 @@ it('a VM without a second copy is made, and runs, with one host and two witnesse
   await cluster.wait(manager.startVm('web', {}));
   await cluster.until(() => manager.vm('web').protection.status === 'protected', 10_000);
   await cluster.until(() => cluster.writes('web') >= 3, 10_000);
-  cluster.assertSafe();
 });
 
 describe('a VM whose disk is a path', () => {
   const disks = [{ path: '/mnt/nfs/web.img' }];
 
   async function isFailedOver(cluster: Cluster): Promise<void> {
-    await cluster.wait(cluster.machine('host-1').manager.startVm('web', { on: hostId('host-1') }));
+    await cluster.machine('host-1').startVm('web');
     await cluster.run(20_000);
     expect(cluster.machine('host-1').manager.objects({ problems: true })).toEqual([]);
     expect(cluster.machine('host-1').manager.vm('web').protection.status).toBe('protected');
@@ -36,8 +32,7 @@ describe('a VM whose disk is a path', () => {
   }
 
   it('is failed over though one of three hosts was away when it was made', async () => {
-    const cluster = new Cluster({ hosts: 3 });
-    await cluster.start();
+    const cluster = await Cluster.started({ hosts: 3 });
     cluster.machine('host-3').crash();
     await cluster.run(5000);
     await cluster.wait(cluster.machine('host-1').manager.createVm({ ...vm, disks }));

@@ -3,17 +3,17 @@
 import { expect, it } from 'vitest';
 import { hostId } from '../../../../src/model/ids.ts';
 import { DiskError } from '../../../../src/ports/disk.ts';
-import { Cluster } from '../../../support/cluster.ts';
+import { Cluster, fastDevices, MiB } from '../../../support/cluster.ts';
 import { mustFire } from '../../../support/must-happen.ts';
-
-const MiB = 2 ** 20;
 
 it.each([0, 10_000])(
   'moves a disk to devices that take it where one of them does not, and says so after %i ms',
   async (takesMs) => {
-    const devices = [{ name: 'nvme', class: 'fast', diskBytes: 1000 * MiB }] as const;
-    const cluster = new Cluster({ hosts: 4, devices, timings: { repairDelayMs: 20_000 } });
-    await cluster.start();
+    const cluster = await Cluster.started({
+      hosts: 4,
+      devices: fastDevices,
+      timings: { repairDelayMs: 20_000 },
+    });
     const policy = { failuresToTolerate: 0, stripes: 1 } as const;
     await cluster.runWeb({ disks: [{ sizeBytes: 8 * MiB }], policy, hosts: [hostId('host-1')] });
     const { manager } = cluster.machine('host-1');

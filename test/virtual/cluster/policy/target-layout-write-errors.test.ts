@@ -3,15 +3,15 @@
 import { expect, it } from 'vitest';
 import { hostId } from '../../../../src/model/ids.ts';
 import { DiskError } from '../../../../src/ports/disk.ts';
-import { Cluster } from '../../../support/cluster.ts';
+import { Cluster, fastDevices, MiB } from '../../../support/cluster.ts';
 import { mustFire } from '../../../support/must-happen.ts';
 
-const MiB = 2 ** 20;
-
 it('moves a disk to devices that take it where one of them does not', async () => {
-  const devices = [{ name: 'nvme', class: 'fast', diskBytes: 1000 * MiB }] as const;
-  const cluster = new Cluster({ hosts: 4, devices, timings: { repairDelayMs: 20_000 } });
-  await cluster.start();
+  const cluster = await Cluster.started({
+    hosts: 4,
+    devices: fastDevices,
+    timings: { repairDelayMs: 20_000 },
+  });
   const policy = { failuresToTolerate: 0, stripes: 1 } as const;
   await cluster.runWeb({ disks: [{ sizeBytes: 8 * MiB }], policy, hosts: [hostId('host-1')] });
   const { manager } = cluster.machine('host-1');
@@ -21,15 +21,16 @@ it('moves a disk to devices that take it where one of them does not', async () =
   await cluster.wait(manager.setDiskPolicy('web', 'disk0', { ...policy, deviceClass: 'fast' }));
   await cluster.run(600_000);
   expect(manager.object('web/disk0').problems).toEqual([]);
-  cluster.assertSafe();
 }, 300_000);
 
 it.each([false, true])(
   'repairs a disk beside four whose new devices do not take them: %s',
   async (isTheirs) => {
-    const devices = [{ name: 'nvme', class: 'fast', diskBytes: 1000 * MiB }] as const;
-    const cluster = new Cluster({ hosts: 5, devices, timings: { repairDelayMs: 20_000 } });
-    await cluster.start();
+    const cluster = await Cluster.started({
+      hosts: 5,
+      devices: fastDevices,
+      timings: { repairDelayMs: 20_000 },
+    });
     const { manager } = cluster.machine('host-1');
     const disks = [{ sizeBytes: 8 * MiB }];
     const names = ['a', 'b', 'c', 'd'];
@@ -52,7 +53,6 @@ it.each([false, true])(
     cluster.machine('host-2').crash();
     await cluster.run(20_000 + 600_000);
     expect(manager.object('web/disk0').problems).toEqual([]);
-    cluster.assertSafe();
   },
   300_000,
 );

@@ -2,16 +2,14 @@
 
 import { expect, it } from 'vitest';
 import { hostId } from '../../../../src/model/ids.ts';
-import { Cluster } from '../../../support/cluster.ts';
+import { Cluster, MiB } from '../../../support/cluster.ts';
 
-const MiB = 2 ** 20;
 const repairDelayMs = 20_000;
 
 it.each([repairDelayMs / 2, 5 * repairDelayMs])(
   'gives back the space of a disk that was never finished (its host is away for %i ms)',
   async (awayMs) => {
-    const cluster = new Cluster({ hosts: 4, timings: { repairDelayMs } });
-    await cluster.start();
+    const cluster = await Cluster.started({ hosts: 4, timings: { repairDelayMs } });
     const two = cluster.machine('host-2');
     const { manager } = cluster.machine('host-1');
     two.virtual.disk.slowerByMs = 500;
@@ -33,13 +31,11 @@ it.each([repairDelayMs / 2, 5 * repairDelayMs])(
     await cluster.run(200_000);
     expect(manager.vms()).toEqual([]);
     expect(two.disk.usedBytes).toBeLessThan(20 * MiB);
-    cluster.assertSafe();
   },
 );
 
 it('gives back the space of a copy that the policy does not ask for any more by the time it is made', async () => {
-  const cluster = new Cluster({ hosts: 3 });
-  await cluster.start();
+  const cluster = await Cluster.started({ hosts: 3 });
   const { manager } = cluster.machine('host-1');
   const policy = { failuresToTolerate: 0, stripes: 1, thick: true } as const;
   const disks = [{ sizeBytes: 100 * MiB }];
@@ -56,5 +52,4 @@ it('gives back the space of a copy that the policy does not ask for any more by 
   await cluster.wait(manager.setDiskPolicy('web', 'disk0', policy));
   await cluster.run(300_000);
   expect(used()).toBeLessThan(20 * MiB);
-  cluster.assertSafe();
 });

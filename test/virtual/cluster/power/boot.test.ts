@@ -4,8 +4,7 @@ import { expect, it } from 'vitest';
 import { Cluster } from '../../../support/cluster.ts';
 
 it('counts from the next start on', async () => {
-  const cluster = new Cluster({ hosts: 3 });
-  await cluster.start();
+  const cluster = await Cluster.started({ hosts: 3 });
   await cluster.makeWeb({ disks: [{ sizeBytes: 4 * 2 ** 20 }] });
   const { manager } = cluster.machine('host-1');
   expect(manager.vm('web').spec.boot).toBe('counter');
@@ -20,8 +19,7 @@ it('counts from the next start on', async () => {
 });
 
 it('does not come from a disk that the VM can do without', async () => {
-  const cluster = new Cluster({ hosts: 3 });
-  await cluster.start();
+  const cluster = await Cluster.started({ hosts: 3 });
   const disks = [{ sizeBytes: 4 * 2 ** 20, required: false }];
   await expect(cluster.makeWeb({ disks, boot: 'disk' })).rejects.toThrow(
     'disks[0].required: the VM boots from this disk',

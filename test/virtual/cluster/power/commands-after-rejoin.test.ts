@@ -14,8 +14,7 @@ describe.each(['started', 'cut off'])('a host that was %s until just now', (how)
 
   /** While host-1 was away the VM was switched on, and its host died. HA has no room for it yet. */
   beforeEach(async () => {
-    cluster = new Cluster({ hosts: 5 });
-    await cluster.start();
+    cluster = await Cluster.started({ hosts: 5 });
     await cluster.makeWeb({ disks: [{ sizeBytes: 4 * 2 ** 20 }] });
     const one = cluster.machine('host-1');
     if (how === 'started') one.crash();

@@ -7,8 +7,7 @@ import { Cluster } from '../../../support/cluster.ts';
 const disks = [{ sizeBytes: 4 * 2 ** 20 }];
 
 it('a VM that is not protected can be removed when it was switched off on a host without its storage network', async () => {
-  const cluster = new Cluster({ hosts: 5 });
-  await cluster.start();
+  const cluster = await Cluster.started({ hosts: 5 });
   await cluster.makeWeb({ disks, protected: false });
   const { manager } = cluster.machine('host-1');
   await cluster.wait(manager.startVm('web', { on: hostId('host-5') }));
@@ -25,8 +24,7 @@ it('a VM that is not protected can be removed when it was switched off on a host
 it.each([300, 500, 1000])(
   'a start that reached a frozen host is not carried out after a later stop (looks at paths take %i ms)',
   async (ms) => {
-    const cluster = new Cluster({ hosts: 4 });
-    await cluster.start();
+    const cluster = await Cluster.started({ hosts: 4 });
     await cluster.makeWeb({ disks: [{ path: '/mnt/nfs/web.img' }] });
     const { manager } = cluster.machine('host-1');
     const four = cluster.machine('host-4').virtual;
@@ -49,8 +47,7 @@ it.each([300, 500, 1000])(
 it.each([0, 200, 1000, 1800, 5000])(
   'who is told that a VM is off may rely on it, where its host is heard on the storage network only (%i ms after)',
   async (ms) => {
-    const cluster = new Cluster({ hosts: 5 });
-    await cluster.start();
+    const cluster = await Cluster.started({ hosts: 5 });
     await cluster.makeWeb({ disks: [{ sizeBytes: 4 * 2 ** 20 }], protected: false });
     const { manager } = cluster.machine('host-1');
     await cluster.wait(manager.startVm('web', { on: hostId('host-5') }));

@@ -4,8 +4,7 @@ import { expect, it } from 'vitest';
 import { Cluster } from '../../../support/cluster.ts';
 
 it('a VM requires the disk that it boots from, though two hosts are told otherwise at once', async () => {
-  const cluster = new Cluster({ hosts: 4 });
-  await cluster.start();
+  const cluster = await Cluster.started({ hosts: 4 });
   await cluster.makeWeb({ disks: [{ sizeBytes: 4 * 2 ** 20 }] });
   const [one, two] = ['host-1', 'host-2'].map((name) => cluster.machine(name).manager);
   const said = await cluster.wait(

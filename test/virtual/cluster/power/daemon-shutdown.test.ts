@@ -3,14 +3,10 @@
 import { expect, it } from 'vitest';
 import type { Host } from '../../../../src/host/create-host.ts';
 import { hostId } from '../../../../src/model/ids.ts';
-import { Cluster } from '../../../support/cluster.ts';
-
-const MiB = 2 ** 20;
+import { Cluster, fastDevices, MiB } from '../../../support/cluster.ts';
 
 it('does not wait for a device that hangs', async () => {
-  const devices = [{ name: 'nvme', class: 'fast', diskBytes: 1000 * MiB }] as const;
-  const cluster = new Cluster({ hosts: 3, devices });
-  await cluster.start();
+  const cluster = await Cluster.started({ hosts: 3, devices: fastDevices });
   const policy = { failuresToTolerate: 0, stripes: 1, deviceClass: 'fast' } as const;
   await cluster.runWeb({ disks: [{ sizeBytes: 8 * MiB }], policy, hosts: [hostId('host-1')] });
   const { virtual, host } = cluster.machine('host-1');
@@ -24,8 +20,7 @@ it('does not wait for a device that hangs', async () => {
 });
 
 it('serves no disk any more of a guest whose other disks it was still opening', async () => {
-  const cluster = new Cluster({ hosts: 3 });
-  await cluster.start();
+  const cluster = await Cluster.started({ hosts: 3 });
   const policy = { failuresToTolerate: 1, stripes: 1 };
   await cluster.runWeb({ disks: [{ sizeBytes: 8 * MiB }, { sizeBytes: 8 * MiB }], policy });
   const { virtual } = cluster.machine('host-1');

@@ -4,17 +4,15 @@ import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 import { HoldfastError } from '../../../../src/model/errors.ts';
 import { hostId } from '../../../../src/model/ids.ts';
 import { GuestHandle } from '../../../../src/simulator/world/guest/guest-handle.ts';
-import { Cluster } from '../../../support/cluster.ts';
+import { Cluster, MiB } from '../../../support/cluster.ts';
 import { mustBeCalled } from '../../../support/must-happen.ts';
 
-const MiB = 2 ** 20;
 const hosts = ['host-1', 'host-2', 'host-3'];
 const unended = new HoldfastError('timeout', 'processes of VM web do not end');
 let cluster: Cluster;
 
 beforeEach(async () => {
-  cluster = new Cluster({ hosts: 3 });
-  await cluster.start();
+  cluster = await Cluster.started({ hosts: 3 });
   const { manager } = cluster.machine('host-1');
   const disks = [{ sizeBytes: 4 * MiB }];
   const vm = { name: 'web', memoryBytes: 96 * MiB, disks, hosts: hosts.map(hostId) };

@@ -5,17 +5,15 @@
 import { beforeEach, expect, it } from 'vitest';
 import type { VmRequest } from '../../../../src/manager/api.ts';
 import { hostId } from '../../../../src/model/ids.ts';
-import { Cluster, type Machine } from '../../../support/cluster.ts';
+import { Cluster, type Machine, MiB } from '../../../support/cluster.ts';
 
-const MiB = 2 ** 20;
 let cluster: Cluster;
 let one: Machine;
 let two: Machine;
 let three: Machine;
 
 beforeEach(async () => {
-  cluster = new Cluster({ hosts: 3 });
-  await cluster.start();
+  cluster = await Cluster.started({ hosts: 3 });
   one = cluster.machine('host-1');
   two = cluster.machine('host-2');
   three = cluster.machine('host-3');
@@ -51,7 +49,6 @@ it('a VM that has gone on is not removed', async () => {
   await cluster.wait(three.manager.startVm('web', { on: three.name }));
   await cluster.run(5000);
   expect(cluster.running('web')).toEqual(['host-3']);
-  cluster.assertSafe();
 });
 
 it('a VM that has gone on is protected still', async () => {
@@ -59,5 +56,4 @@ it('a VM that has gone on is protected still', async () => {
   await giveUp({ affinity }, () => two.manager.stopVm('web', { force: true }));
   await one.boot();
   await cluster.until(() => cluster.running('web').length === 1, 60_000);
-  cluster.assertSafe();
 });

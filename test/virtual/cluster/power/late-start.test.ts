@@ -24,8 +24,7 @@ it.each([
   { when: 'after a stall', cut: freeze, pathLookMs: 500, endsDuringCut: false },
   { when: 'after a stall', cut: freeze, pathLookMs: 2000, endsDuringCut: false },
 ])('a start is dropped if its path checks ($pathLookMs ms each) end $when', async (test) => {
-  const cluster = new Cluster({ hosts: 4 });
-  await cluster.start();
+  const cluster = await Cluster.started({ hosts: 4 });
   await cluster.makeWeb({ disks: [{ path: '/mnt/nfs/web.img' }, { path: '/mnt/nfs/data.img' }] });
   const { manager } = cluster.machine('host-1');
   const target = cluster.machine('host-4');

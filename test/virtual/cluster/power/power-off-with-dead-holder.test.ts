@@ -3,13 +3,10 @@
 import { expect, it } from 'vitest';
 import { protectionOf } from '../../../../src/model/ha/protection.ts';
 import { hostId } from '../../../../src/model/ids.ts';
-import { Cluster } from '../../../support/cluster.ts';
-
-const MiB = 2 ** 20;
+import { Cluster, MiB } from '../../../support/cluster.ts';
 
 it('the VM is repaired, like any other that is off', async () => {
-  const cluster = new Cluster({ hosts: 7, timings: { repairDelayMs: 30_000 } });
-  await cluster.start();
+  const cluster = await Cluster.started({ hosts: 7, timings: { repairDelayMs: 30_000 } });
   await cluster.runWeb({
     disks: [{ sizeBytes: MiB }],
     affinity: { hosts: [hostId('host-1')], required: true }, // so HA leaves it

@@ -6,10 +6,9 @@ import { HoldfastError } from '../../../../src/model/errors.ts';
 import { hostId } from '../../../../src/model/ids.ts';
 import { timings } from '../../../../src/model/limits.ts';
 import { GuestHandle } from '../../../../src/simulator/world/guest/guest-handle.ts';
-import { Cluster } from '../../../support/cluster.ts';
+import { Cluster, MiB } from '../../../support/cluster.ts';
 import { mustBeCalled } from '../../../support/must-happen.ts';
 
-const MiB = 2 ** 20;
 afterEach(() => void vi.restoreAllMocks());
 const broken = new HoldfastError('guest-failed', 'its definition is broken');
 
@@ -19,8 +18,7 @@ async function clusterWithGuest(
   on: string,
   more: Partial<VmRequest> = {},
 ): Promise<Cluster> {
-  const cluster = new Cluster({ hosts });
-  await cluster.start();
+  const cluster = await Cluster.started({ hosts });
   const { manager } = cluster.machine('host-1');
   const disks = [{ sizeBytes: 4 * MiB }];
   const three = ['host-1', 'host-2', 'host-3'].map(hostId);

@@ -3,16 +3,14 @@
 import { afterEach, expect, it, vi } from 'vitest';
 import { HoldfastError } from '../../../../src/model/errors.ts';
 import { GuestHandle } from '../../../../src/simulator/world/guest/guest-handle.ts';
-import { Cluster } from '../../../support/cluster.ts';
+import { Cluster, MiB } from '../../../support/cluster.ts';
 
-const MiB = 2 ** 20;
 afterEach(() => void vi.restoreAllMocks());
 
 it.each([false, true])(
   'a guest that stood while its daemon was away goes on (refused once: %s)',
   async (isRefused) => {
-    const cluster = new Cluster({ hosts: 3 });
-    await cluster.start();
+    const cluster = await Cluster.started({ hosts: 3 });
     await cluster.runWeb({ disks: [{ sizeBytes: 4 * MiB }] });
     const { manager } = cluster.machine('host-1');
     await cluster.until(() => manager.vm('web').protection.status === 'protected', 10_000);

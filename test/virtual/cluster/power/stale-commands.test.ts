@@ -10,8 +10,7 @@ const disks = [{ sizeBytes: 4 * 2 ** 20 }];
 it.each([0, 100, 1000])(
   'a VM that was started anew is not stopped by who stood still while stopping it (%d ms after)',
   async (ms) => {
-    const cluster = new Cluster({ hosts: 5 });
-    await cluster.start();
+    const cluster = await Cluster.started({ hosts: 5 });
     await cluster.runWeb({ disks });
     const two = cluster.machine('host-2');
     const four = cluster.machine('host-4');
@@ -34,8 +33,7 @@ it.each([0, 100, 1000])(
 it.each([0.1, 0.3])(
   'a host that is back is not removed by who stood still while removing it (%d ms after)',
   async (ms) => {
-    const cluster = new Cluster({ hosts: 4 });
-    await cluster.start();
+    const cluster = await Cluster.started({ hosts: 4 });
     await cluster.makeWeb({ disks, protected: false });
     const three = cluster.machine('host-3');
     const four = cluster.machine('host-4');

@@ -5,8 +5,7 @@ import { hostId } from '../../../../src/model/ids.ts';
 import { Cluster } from '../../../support/cluster.ts';
 
 it('a disk keeps the copy whose daemon is being restarted while its VM is started', async () => {
-  const cluster = new Cluster({ hosts: 3 });
-  await cluster.start();
+  const cluster = await Cluster.started({ hosts: 3 });
   await cluster.makeWeb({ disks: [{ sizeBytes: 2 ** 22 }] });
   const { manager } = cluster.machine('host-1');
   const other = manager.object('web/disk0').components.find(({ host }) => host !== 'host-1');

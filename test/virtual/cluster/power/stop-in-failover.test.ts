@@ -14,8 +14,7 @@ async function clusterWithWeb(
   count: number,
   disks: readonly DiskRequest[] = usual,
 ): Promise<Cluster> {
-  const cluster = new Cluster({ hosts: count });
-  await cluster.start();
+  const cluster = await Cluster.started({ hosts: count });
   const { manager } = cluster.machine('host-1');
   const hosts = ['host-1', 'host-2', 'host-3'].map(hostId);
   const web = { name: 'web', memoryBytes: 96 * 2 ** 20, disks, hosts };
@@ -125,8 +124,7 @@ it('which HA tries in vain to start, and the host that was asked fails in the mi
 it.each([5000, 30_000])(
   'stays off though its host dies while the guest shuts down (%i ms)',
   async (ms) => {
-    const cluster = new Cluster({ hosts: 4 });
-    await cluster.start();
+    const cluster = await Cluster.started({ hosts: 4 });
     await cluster.runWeb({ disks: [{ sizeBytes: 4 * 2 ** 20 }] });
     const host = cluster.running('web')[0] ?? '';
     const other = cluster.machines.find(({ name }) => name !== host)?.name ?? '';

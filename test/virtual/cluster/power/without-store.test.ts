@@ -6,17 +6,15 @@ import type { VmRequest } from '../../../../src/manager/api.ts';
 import { hostId } from '../../../../src/model/ids.ts';
 import { DiskError } from '../../../../src/ports/disk.ts';
 import type { DiskOperation } from '../../../../src/simulator/world/disk/attached-disk.ts';
-import { Cluster } from '../../../support/cluster.ts';
+import { Cluster, MiB } from '../../../support/cluster.ts';
 
-const MiB = 2 ** 20;
 const home = 'host-4';
 
 /** `web` runs on a host that has none of its objects. */
 async function running(more: Partial<VmRequest> = {}): Promise<Cluster> {
-  const cluster = new Cluster({ hosts: 4 });
-  await cluster.start();
+  const cluster = await Cluster.started({ hosts: 4 });
   await cluster.makeWeb({ disks: [{ sizeBytes: 4 * MiB }], ...more });
-  await cluster.wait(cluster.machine(home).manager.startVm('web', { on: hostId(home) }));
+  await cluster.machine(home).startVm('web');
   await cluster.run(3000);
   expect(cluster.running('web')).toEqual([home]);
   return cluster;
@@ -41,7 +39,6 @@ describe('a guest of a host that starts without a store', () => {
     expect(more).toEqual([]);
     expect(now).toMatch(/^host-[123]$/);
     expect(cluster.machine(home).virtual.guest('web')).toBe(null);
-    cluster.assertSafe();
   });
 
   it('is ended if it was restarted elsewhere before', async () => {
@@ -51,7 +48,6 @@ describe('a guest of a host that starts without a store', () => {
     await cluster.run(3000);
     expect(cluster.running('web')[0]).toMatch(/^host-[123]$/);
     expect(cluster.machine(home).virtual.guest('web')).toBe(null);
-    cluster.assertSafe();
   });
 
   it('goes on as it was when there is a store again and nobody else could have it', async () => {
@@ -67,7 +63,6 @@ describe('a guest of a host that starts without a store', () => {
     await cluster.run(2000);
     expect(guest.state).toBe('running');
     expect(cluster.boots('web')).toBe(1);
-    cluster.assertSafe();
   });
 });
 
@@ -104,8 +99,7 @@ describe('a host without a store', () => {
   }
 
   it('keeps nobody from replacing it as a voter of a VM that is off', async () => {
-    const cluster = new Cluster({ hosts: 5, timings: { repairDelayMs: 20_000 } });
-    await cluster.start();
+    const cluster = await Cluster.started({ hosts: 5, timings: { repairDelayMs: 20_000 } });
     await cluster.makeWeb({ disks: [{ sizeBytes: 4 * MiB }] });
     const { manager } = cluster.machine('host-4');
     const voters = () => manager.vm('web').objects.flatMap((object) => object.voters);
@@ -115,8 +109,7 @@ describe('a host without a store', () => {
   });
 
   it('nor from removing a VM that was left half-removed', async () => {
-    const cluster = new Cluster({ hosts: 4 });
-    await cluster.start();
+    const cluster = await Cluster.started({ hosts: 4 });
     await cluster.makeWeb({ disks: [{ sizeBytes: 4 * MiB }] });
     const [object] = cluster.machine('host-4').manager.vm('web').objects;
     const [first = '', second = ''] = object?.voters ?? [];
@@ -139,8 +132,7 @@ describe('a host without a store', () => {
   });
 
   it('is not chosen to start a VM', async () => {
-    const cluster = new Cluster({ hosts: 4 });
-    await cluster.start();
+    const cluster = await Cluster.started({ hosts: 4 });
     await cluster.makeWeb({ disks: [{ sizeBytes: 4 * MiB }] });
     await loseStore(cluster, 'host-1');
     await cluster.run(10_000);

@@ -4,8 +4,7 @@ import { expect, it } from 'vitest';
 import { Cluster } from '../../../support/cluster.ts';
 
 it('a witness refuses a start, and leaves the lock alone', async () => {
-  const cluster = new Cluster({ hosts: 3, witnesses: ['host-3'] });
-  await cluster.start();
+  const cluster = await Cluster.started({ hosts: 3, witnesses: ['host-3'] });
   await cluster.makeWeb({ disks: [{ sizeBytes: 2 ** 20 }] });
   const { manager } = cluster.machine('host-1');
   const { epoch } = manager.vm('web');

@@ -2,9 +2,8 @@
 
 import { it } from 'vitest';
 import { hostId } from '../../../../src/model/ids.ts';
-import { Cluster } from '../../../support/cluster.ts';
+import { Cluster, MiB } from '../../../support/cluster.ts';
 
-const MiB = 2 ** 20;
 const devices = [{ name: 'nvme', class: 'fast', diskBytes: 100 * MiB }] as const;
 const policy = { failuresToTolerate: 0, stripes: 1, thick: true, deviceClass: 'fast' } as const;
 

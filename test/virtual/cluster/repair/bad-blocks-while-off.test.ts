@@ -2,13 +2,10 @@
 // then. The repair waits for that, and does not begin anew each time.
 
 import { expect, it } from 'vitest';
-import { Cluster } from '../../../support/cluster.ts';
-
-const MiB = 2 ** 20;
+import { Cluster, MiB } from '../../../support/cluster.ts';
 
 it('its other copy comes up to date', async () => {
-  const cluster = new Cluster({ hosts: 3, timings: { repairIntervalMs: 500 } });
-  await cluster.start();
+  const cluster = await Cluster.started({ hosts: 3, timings: { repairIntervalMs: 500 } });
   await cluster.runWeb({ disks: [{ sizeBytes: 8 * MiB }] });
   cluster.machine('host-2').crash();
   await cluster.run(5000);

@@ -2,15 +2,13 @@
 
 import { expect, it } from 'vitest';
 import { hostId } from '../../../../src/model/ids.ts';
-import { Cluster } from '../../../support/cluster.ts';
+import { Cluster, MiB } from '../../../support/cluster.ts';
 
-const MiB = 2 ** 20;
 const repairDelayMs = 20_000;
 const on = (...numbers: number[]) => numbers.map((number) => hostId(`host-${number}`));
 
 it('repairs a disk beside others that lost most of their voters while they were being repaired', async () => {
-  const cluster = new Cluster({ hosts: 6, timings: { repairDelayMs } });
-  await cluster.start();
+  const cluster = await Cluster.started({ hosts: 6, timings: { repairDelayMs } });
   const { manager } = cluster.machine('host-1');
   const disk = { sizeBytes: 2 * MiB };
   const [disk0, disk1, disk2, disk3, namespace] = [...Array(4).fill(on(1, 2, 3)), on(1, 4, 5)];
@@ -30,12 +28,10 @@ it('repairs a disk beside others that lost most of their voters while they were 
   cluster.machine('host-3').crash();
   await cluster.run(100_000);
   expect(manager.object('web/disk0').problems).toEqual([]);
-  cluster.assertSafe();
 });
 
 it('replaces the votes of the host on which a VM ran that HA can not start', async () => {
-  const cluster = new Cluster({ hosts: 5, timings: { repairDelayMs } });
-  await cluster.start();
+  const cluster = await Cluster.started({ hosts: 5, timings: { repairDelayMs } });
   const affinity = { hosts: on(1), required: true };
   // Its data is elsewhere.
   await cluster.runWeb({ disks: [{ sizeBytes: 2 * MiB }], affinity, hosts: on(2, 3, 1) });
@@ -47,7 +43,6 @@ it('replaces the votes of the host on which a VM ran that HA can not start', asy
   cluster.machine('host-2').crash();
   await cluster.run(repairDelayMs + 100_000);
   expect(manager.object('web/disk0').problems).toEqual([]);
-  cluster.assertSafe();
 });
 
 it('goes on with the copy of a VM that HA can not start after the repairing daemon was restarted', async () => {
@@ -70,13 +65,11 @@ it('goes on with the copy of a VM that HA can not start after the repairing daem
   for (const host of ['host-3', 'host-4', 'host-5']) cluster.machine(host).disk.slowerByMs = 0;
   await cluster.run(100_000);
   expect(disk().problems).toEqual([]);
-  cluster.assertSafe();
 });
 
 it('makes a copy anew at another site than that of the other copy', async () => {
   const sites = ['a', 'a', 'a', 'b', 'b', 'b'];
-  const cluster = new Cluster({ hosts: 6, sites, timings: { repairDelayMs } });
-  await cluster.start();
+  const cluster = await Cluster.started({ hosts: 6, sites, timings: { repairDelayMs } });
   const { manager } = cluster.machine('host-1');
   const names = ['v1', 'v2', 'v3', 'v4', 'v5', 'v6'];
   const sitesOf = (name: string) =>
@@ -97,7 +90,6 @@ it('makes a copy anew at another site than that of the other copy', async () => 
   await cluster.run(repairDelayMs + 100_000);
   expect(names.flatMap((name) => manager.object(`${name}/disk0`).problems)).toEqual([]);
   expect(names.map(sitesOf)).toEqual(names.map(() => 'ab'));
-  cluster.assertSafe();
 });
 
 it('replaces the vote of a host that is gone while its thick copy is being made, however long that takes', async () => {
@@ -121,7 +113,6 @@ it('replaces the vote of a host that is gone while its thick copy is being made,
   for (const one of slow) one.slowerByMs = 0;
   await cluster.run(repairDelayMs + 100_000);
   expect(manager.object('web/disk0').problems).toEqual([]);
-  cluster.assertSafe();
 });
 
 it('repairs a thin disk beside thick ones whose copies take hours to make', async () => {
@@ -144,7 +135,6 @@ it('repairs a thin disk beside thick ones whose copies take hours to make', asyn
   cluster.machine('host-2').crash();
   await cluster.run(repairDelayMs + 60_000);
   expect(manager.object('web/disk0').problems).toEqual([]);
-  cluster.assertSafe();
 });
 
 it('does not go on to fill what is removed when a disk that gets thick is opened anew', async () => {
@@ -169,5 +159,4 @@ it('does not go on to fill what is removed when a disk that gets thick is opened
   await cluster.run(60_000);
   // One piece may have been under way.
   expect(vainBytes).toBeLessThanOrEqual(4 * MiB);
-  cluster.assertSafe();
 });

@@ -1,13 +1,12 @@
 // A disk that its running guest asks for nothing.
-import { expect, it } from 'vitest';
-import { Cluster } from '../../../support/cluster.ts';
 
-const MiB = 2 ** 20;
+import { expect, it } from 'vitest';
+import { Cluster, MiB } from '../../../support/cluster.ts';
+
 const repairDelayMs = 20_000;
 
 it('makes the copy of an idle disk of a running VM anew, and replaces its vote', async () => {
-  const cluster = new Cluster({ hosts: 5, timings: { repairDelayMs } });
-  await cluster.start();
+  const cluster = await Cluster.started({ hosts: 5, timings: { repairDelayMs } });
   await cluster.runWeb({ disks: [{ sizeBytes: 2 * MiB }] });
   cluster.workload.blocks = 0; // from now on it lives, and neither reads nor writes
   await cluster.run(15_000);
@@ -17,5 +16,4 @@ it('makes the copy of an idle disk of a running VM anew, and replaces its vote',
   cluster.machine('host-2').crash();
   await cluster.run(repairDelayMs + 600_000);
   expect(disk().problems).toEqual([]);
-  cluster.assertSafe();
 });

@@ -1,9 +1,7 @@
 // A storage network that was away for longer than `repairDelay` comes back host by host: nobody was gone for that.
 
 import { expect, it } from 'vitest';
-import { Cluster } from '../../../support/cluster.ts';
-
-const MiB = 2 ** 20;
+import { Cluster, MiB } from '../../../support/cluster.ts';
 
 it.each([
   ['running', 'host-2'],
@@ -11,8 +9,7 @@ it.each([
   ['off', 'host-2'],
   ['off', 'host-3'],
 ])('nothing of a VM that is %s is replaced where %s is the last', async (power, name) => {
-  const cluster = new Cluster({ hosts: 5, timings: { repairDelayMs: 60_000 } });
-  await cluster.start();
+  const cluster = await Cluster.started({ hosts: 5, timings: { repairDelayMs: 60_000 } });
   await cluster.runWeb({ disks: [{ sizeBytes: 4 * MiB }] });
   const { manager } = cluster.machine('host-1');
   if (power === 'off') await cluster.wait(manager.stopVm('web', { force: true }));
@@ -32,5 +29,4 @@ it.each([
   const text = cluster.machines.flatMap(({ events }) => events.map((event) => event.text));
   expect(text.filter((line) => line.includes(' is gone'))).toEqual([]);
   expect(manager.object('web/disk0').components).toEqual(before.components);
-  cluster.assertSafe();
 });

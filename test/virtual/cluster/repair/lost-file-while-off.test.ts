@@ -2,13 +2,10 @@
 
 import { expect, it } from 'vitest';
 import { hostId } from '../../../../src/model/ids.ts';
-import { Cluster } from '../../../support/cluster.ts';
-
-const MiB = 2 ** 20;
+import { Cluster, MiB } from '../../../support/cluster.ts';
 
 it('makes the copy anew', async () => {
-  const cluster = new Cluster({ hosts: 5, timings: { repairDelayMs: 20_000 } });
-  await cluster.start();
+  const cluster = await Cluster.started({ hosts: 5, timings: { repairDelayMs: 20_000 } });
   await cluster.runWeb({ disks: [{ sizeBytes: 8 * MiB }] });
   const { manager } = cluster.machine('host-1');
   await cluster.wait(manager.stopVm('web', { force: true }));
@@ -27,5 +24,4 @@ it('makes the copy anew', async () => {
   await cluster.wait(manager.stopVm('web', { force: true }));
   expect(manager.object('web/disk0').problems).not.toEqual([]);
   await cluster.until(() => manager.object('web/disk0').problems.length === 0, 600_000);
-  cluster.assertSafe();
 });

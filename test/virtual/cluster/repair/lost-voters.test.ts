@@ -2,13 +2,10 @@
 
 import { expect, it } from 'vitest';
 import { hostId } from '../../../../src/model/ids.ts';
-import { Cluster } from '../../../support/cluster.ts';
-
-const MiB = 2 ** 20;
+import { Cluster, MiB } from '../../../support/cluster.ts';
 
 it('a VM of a host whose disk was replaced can be removed, and its name used again', async () => {
-  const cluster = new Cluster({ hosts: 2 });
-  await cluster.start();
+  const cluster = await Cluster.started({ hosts: 2 });
   const request = {
     name: 'web',
     memoryBytes: 96 * 2 ** 20,
@@ -23,12 +20,10 @@ it('a VM of a host whose disk was replaced can be removed, and its name used aga
   await cluster.wait(manager.removeVm('web'));
   await cluster.run(1000);
   await cluster.wait(manager.createVm(request));
-  cluster.assertSafe();
 });
 
 it('a VM that was removed so does not come back with the disk, whoever was restarted meanwhile', async () => {
-  const cluster = new Cluster({ hosts: 2 });
-  await cluster.start();
+  const cluster = await Cluster.started({ hosts: 2 });
   const disks = [{ sizeBytes: MiB, policy: 'single' }];
   const { manager } = cluster.machine('host-1');
   await cluster.wait(
@@ -53,8 +48,7 @@ it.each([
   ['both disks were replaced', false],
   ['one disk was replaced, and the other host removed', true],
 ])('a VM that is lost for good can be removed where %s', async (_, isRemoved) => {
-  const cluster = new Cluster({ hosts: 5, timings: { repairDelayMs: 20_000 } });
-  await cluster.start();
+  const cluster = await Cluster.started({ hosts: 5, timings: { repairDelayMs: 20_000 } });
   await cluster.makeWeb({ disks: [{ sizeBytes: 4 * MiB }] });
   const { manager } = cluster.machine('host-4');
   const [second, third] = ['host-2', 'host-3'].map((name) => cluster.machine(name));
@@ -77,12 +71,10 @@ it.each([
   await cluster.wait(manager.removeVm('web'));
   await cluster.run(20_000);
   expect(manager.vms()).toEqual([]);
-  cluster.assertSafe();
 });
 
 it('a removed VM leaves nothing of a disk whose hosts were removed from the cluster', async () => {
-  const cluster = new Cluster({ hosts: 6 });
-  await cluster.start();
+  const cluster = await Cluster.started({ hosts: 6 });
   const disks = [
     { sizeBytes: 4 * MiB, policy: 'mirror' },
     { sizeBytes: 4 * MiB, policy: 'mirror-3' },
@@ -105,5 +97,4 @@ it('a removed VM leaves nothing of a disk whose hosts were removed from the clus
   await cluster.run(60_000);
   const files = [...left.disk.files.keys()].filter((file) => file.startsWith('components'));
   expect(files).toEqual([]);
-  cluster.assertSafe();
 });

@@ -1,11 +1,8 @@
 import { expect, it } from 'vitest';
-import { Cluster } from '../../../support/cluster.ts';
-
-const MiB = 2 ** 20;
+import { Cluster, MiB } from '../../../support/cluster.ts';
 
 it('rot on the disk of a VM that was switched off is reported', async () => {
-  const cluster = new Cluster({ hosts: 3, timings: { scrubIntervalMs: 60_000 } });
-  await cluster.start();
+  const cluster = await Cluster.started({ hosts: 3, timings: { scrubIntervalMs: 60_000 } });
   await cluster.runWeb({ disks: [{ sizeBytes: 4 * MiB }] });
   const { manager } = cluster.machine('host-1');
   await cluster.wait(manager.stopVm('web', { force: true }));

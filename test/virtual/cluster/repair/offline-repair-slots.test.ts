@@ -3,15 +3,13 @@
 
 import { expect, it } from 'vitest';
 import { hostId } from '../../../../src/model/ids.ts';
-import { Cluster } from '../../../support/cluster.ts';
+import { Cluster, MiB } from '../../../support/cluster.ts';
 
-const MiB = 2 ** 20;
 const ids = (...n: number[]) => n.map((i) => hostId(`host-${i}`));
 it.each([false, true])(
   'a VM that is off is repaired beside two others (which are lost meanwhile: %s)',
   async (strikes) => {
-    const cluster = new Cluster({ hosts: 9 });
-    await cluster.start();
+    const cluster = await Cluster.started({ hosts: 9 });
     const { manager } = cluster.machine('host-1');
     const disks = [{ sizeBytes: 4 * MiB }];
     const make = (name: string, on: ReturnType<typeof ids>) =>

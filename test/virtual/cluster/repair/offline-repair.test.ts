@@ -5,9 +5,8 @@ import type { ObjectInfo } from '../../../../src/manager/api.ts';
 import { hostId } from '../../../../src/model/ids.ts';
 import { timings } from '../../../../src/model/limits.ts';
 import type { DeviceSize } from '../../../../src/simulator/world/disk/devices.ts';
-import { Cluster } from '../../../support/cluster.ts';
+import { Cluster, MiB } from '../../../support/cluster.ts';
 
-const MiB = 2 ** 20;
 let cluster: Cluster;
 
 const manager = (host = 'host-1') => cluster.machine(host).manager;
@@ -17,8 +16,7 @@ const isBeingRepaired = () => /is resyncing its disks/.test(holder());
 
 /** Switched off, and the copy on host-2 has missed something. */
 beforeEach(async () => {
-  cluster = new Cluster({ hosts: 5 });
-  await cluster.start();
+  cluster = await Cluster.started({ hosts: 5 });
   await cluster.runWeb({ disks: [{ sizeBytes: 8 * MiB }] });
   cluster.machine('host-2').crash();
   await cluster.run(5000);
@@ -39,7 +37,6 @@ describe('a VM that is switched off', () => {
     await cluster.until(() => disk().problems.length === 0, 30_000);
     await cluster.until(() => !isBeingRepaired(), 30_000);
     expect(manager().vm('web').note).toBeNull();
-    cluster.assertSafe();
   });
 
   it('gets a copy anew that nobody has missed, where its disk was replaced', async () => {
@@ -52,7 +49,6 @@ describe('a VM that is switched off', () => {
     await cluster.until(() => disk().problems.length === 0 && !isBeingRepaired(), 40_000);
     expect(disk().components.map(({ host }) => host)).toEqual(['host-1', 'host-2']);
     expect(disk().components.map(({ component }) => component)).not.toEqual(before);
-    cluster.assertSafe();
   });
 
   it('gets what another policy asks for', async () => {
@@ -70,7 +66,6 @@ describe('a VM that is switched off', () => {
     await cluster.wait(manager('host-4').startVm('web', {}));
     await cluster.run(3000);
     expect(cluster.running('web')).toHaveLength(1);
-    cluster.assertSafe();
   });
 
   it('is started at once while it is being repaired, wherever', async () => {
@@ -89,7 +84,6 @@ describe('a VM that is switched off', () => {
       await cluster.wait(manager('host-3').stopVm('web', { force: true }));
       await cluster.run(1000);
     }
-    cluster.assertSafe();
   });
 
   it('waits for no more than a lease for a host that died while it repaired', async () => {
@@ -119,7 +113,6 @@ describe('a VM that is switched off', () => {
     await cluster.wait(manager('host-4').startVm('db', { on: hostId('host-4') }));
     expect(cluster.running('db')).toEqual(['host-4']);
     expect(cluster.now() - askedAtMs).toBeLessThan(timings.leaseDurationMs + 4000);
-    cluster.assertSafe();
   });
 });
 
@@ -127,8 +120,7 @@ describe('a VM that is off, one of whose hosts is gone', () => {
   const repairDelayMs = 20_000;
 
   async function start(devices: readonly DeviceSize[] = []): Promise<void> {
-    cluster = new Cluster({ hosts: 5, devices, timings: { repairDelayMs } });
-    await cluster.start();
+    cluster = await Cluster.started({ hosts: 5, devices, timings: { repairDelayMs } });
   }
 
   it('gets a thick copy anew however long it takes to make', async () => {
@@ -144,7 +136,6 @@ describe('a VM that is off, one of whose hosts is gone', () => {
     await cluster.until(() => disk().components.every(({ host }) => host !== 'host-2'), 60_000);
     for (const one of slow) one.slowerByMs = 0;
     await cluster.until(() => disk().problems.length === 0, 60_000);
-    cluster.assertSafe();
   });
 
   it('gets its copies anew but that of a disk that is lost, and that it can do without', async () => {
@@ -160,7 +151,6 @@ describe('a VM that is off, one of whose hosts is gone', () => {
     cluster.machine('host-2').crash();
     await cluster.run(repairDelayMs);
     await cluster.until(() => disk().problems.length === 0, 60_000);
-    cluster.assertSafe();
   });
 
   it('gets its copy anew though it is protected, where HA can not start it', async () => {
@@ -173,7 +163,6 @@ describe('a VM that is off, one of whose hosts is gone', () => {
     expect(cluster.running('web')).toEqual([]);
     await cluster.machine('host-1').boot();
     await cluster.until(() => cluster.running('web').length === 1, 20_000);
-    cluster.assertSafe();
   });
 
   it('gets its copy anew where it ran on that host, once that is removed from the cluster', async () => {
@@ -190,6 +179,5 @@ describe('a VM that is off, one of whose hosts is gone', () => {
     const stopped = cluster.wait(manager('host-2').stopVm('web', { force: true }));
     await expect(stopped).rejects.toMatchObject({ code: 'not-running' });
     await cluster.until(() => disk('host-2').problems.length === 0, 60_000);
-    cluster.assertSafe();
   });
 });

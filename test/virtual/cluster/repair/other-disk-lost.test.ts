@@ -2,9 +2,8 @@
 
 import { expect, it } from 'vitest';
 import { hostId } from '../../../../src/model/ids.ts';
-import { Cluster } from '../../../support/cluster.ts';
+import { Cluster, MiB } from '../../../support/cluster.ts';
 
-const MiB = 2 ** 20;
 const repairDelayMs = 20_000;
 const hosts = (...numbers: number[]) => numbers.map((number) => hostId(`host-${number}`));
 
@@ -17,8 +16,7 @@ const objectHosts = { namespace: hosts(1, 3, 4), disk0: hosts(1, 2, 3), disk1: h
 it.each(['off', 'running there'])(
   'makes the copies of the other disks anew (the VM is %s)',
   async (power) => {
-    const cluster = new Cluster({ hosts: 5, timings: { repairDelayMs } });
-    await cluster.start();
+    const cluster = await Cluster.started({ hosts: 5, timings: { repairDelayMs } });
     await cluster.makeWeb({ disks, objectHosts });
     const { manager } = cluster.machine('host-1');
     if (power !== 'off') {
@@ -28,13 +26,11 @@ it.each(['off', 'running there'])(
     cluster.machine('host-2').crash();
     await cluster.run(repairDelayMs + 600_000);
     expect(manager.object('web/disk0').problems).toEqual([]);
-    cluster.assertSafe();
   },
 );
 
 it('a guest that hangs is restarted though its disk was away when its daemon was restarted', async () => {
-  const cluster = new Cluster({ hosts: 4, timings: { repairDelayMs } });
-  await cluster.start();
+  const cluster = await Cluster.started({ hosts: 4, timings: { repairDelayMs } });
   const policy = { failuresToTolerate: 0, stripes: 1 };
   await cluster.runWeb({
     disks: [{ sizeBytes: 2 * MiB, policy }],
@@ -50,12 +46,10 @@ it('a guest that hangs is restarted though its disk was away when its daemon was
   if (guest !== undefined) guest.isHung = true;
   await cluster.run(600_000);
   expect(cluster.boots('web')).toBe(2);
-  cluster.assertSafe();
 });
 
 it('makes them anew though the daemon of the running VM was restarted meanwhile', async () => {
-  const cluster = new Cluster({ hosts: 5, timings: { repairDelayMs } });
-  await cluster.start();
+  const cluster = await Cluster.started({ hosts: 5, timings: { repairDelayMs } });
   await cluster.runWeb({ disks, objectHosts });
   cluster.machine('host-2').crash();
   await cluster.run(5000);
@@ -69,5 +63,4 @@ it('makes them anew though the daemon of the running VM was restarted meanwhile'
   await cluster.machine('host-2').boot();
   await cluster.run(10_000);
   expect(cluster.writes('web')).toBeGreaterThan(before + 10);
-  cluster.assertSafe();
 });

@@ -6,8 +6,7 @@ import { type HostId, hostId } from '../../../../src/model/ids.ts';
 import { Cluster } from '../../../support/cluster.ts';
 
 it('a VM with five voters is to be had with three of them', async () => {
-  const cluster = new Cluster({ hosts: 6 });
-  await cluster.start();
+  const cluster = await Cluster.started({ hosts: 6 });
   const { world } = cluster;
   let hasMissed = false;
   let voters: readonly HostId[] = [];

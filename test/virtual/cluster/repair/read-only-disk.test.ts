@@ -1,23 +1,18 @@
 // A disk that is only read: who has its other copy is asked for nothing, and may be gone for long.
 
 import { expect, it } from 'vitest';
-import { hostId } from '../../../../src/model/ids.ts';
-import { Cluster } from '../../../support/cluster.ts';
-
-const MiB = 2 ** 20;
+import { Cluster, fastPolicy, MiB } from '../../../support/cluster.ts';
 
 it.each(['host-1', 'host-4'])(
   'does not give up the only copy that is there because its device stands still for a moment (on %s)',
   async (on) => {
     const devices = [{ name: 'nvme', class: 'fast', diskBytes: 2 ** 30 }] as const;
-    const cluster = new Cluster({ hosts: 4, devices });
-    await cluster.start();
-    const policy = { failuresToTolerate: 1, stripes: 1, deviceClass: 'fast' } as const;
-    await cluster.makeWeb({ disks: [{ sizeBytes: 4 * MiB }], policy });
+    const cluster = await Cluster.started({ hosts: 4, devices });
+    await cluster.makeWeb({ disks: [{ sizeBytes: 4 * MiB }], policy: fastPolicy });
     cluster.workload.blocks = 1000; // it reads all of them before it writes
     const { disk } = cluster.machine('host-1').virtual.device('nvme');
     disk.slowerByMs = 30;
-    await cluster.wait(cluster.machine('host-3').manager.startVm('web', { on: hostId(on) }));
+    await cluster.machine('host-3').startVm('web', on);
     await cluster.run(3000);
     cluster.machine('host-2').crash(); // for good
     await cluster.run(15_000);
@@ -28,6 +23,5 @@ it.each(['host-1', 'host-4'])(
     await cluster.run(10_000);
     const told = cluster.machine(on).events.map(({ text }) => text);
     expect(told).not.toContain('The replica of web/disk0 on host-1 is out of sync');
-    cluster.assertSafe();
   },
 );

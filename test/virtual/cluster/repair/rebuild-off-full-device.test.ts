@@ -3,20 +3,20 @@
 import { expect, it } from 'vitest';
 import { hostId } from '../../../../src/model/ids.ts';
 import { DiskError } from '../../../../src/ports/disk.ts';
-import { Cluster } from '../../../support/cluster.ts';
+import { Cluster, fastDevices, fastPolicy, MiB } from '../../../support/cluster.ts';
 import { mustFire } from '../../../support/must-happen.ts';
 
-const MiB = 2 ** 20;
 const repairDelayMs = 20_000;
 
 it.each(['running', 'off'])(
   'makes a copy anew elsewhere where its device has no space left, of a VM that is %s',
   async (power) => {
-    const devices = [{ name: 'nvme', class: 'fast', diskBytes: 1000 * MiB }] as const;
-    const cluster = new Cluster({ hosts: 5, devices, timings: { repairDelayMs } });
-    await cluster.start();
-    const policy = { failuresToTolerate: 1, stripes: 1, deviceClass: 'fast' } as const;
-    await cluster.makeWeb({ disks: [{ sizeBytes: 8 * MiB }], policy });
+    const cluster = await Cluster.started({
+      hosts: 5,
+      devices: fastDevices,
+      timings: { repairDelayMs },
+    });
+    await cluster.makeWeb({ disks: [{ sizeBytes: 8 * MiB }], policy: fastPolicy });
     const { manager } = cluster.machine('host-1');
     const disk = () => manager.object('web/disk0');
     cluster.machine('host-2').virtual.device('nvme').disk.isFull = true;
@@ -26,16 +26,12 @@ it.each(['running', 'off'])(
     await cluster.run(repairDelayMs + 3_600_000 / 4);
     expect(disk().components.map(({ host }) => host)).not.toContain(hostId('host-2'));
     expect(disk().problems).toEqual([]);
-    cluster.assertSafe();
   },
 );
 
 it('does not copy the same data again and again to a device on which it has no room', async () => {
-  const devices = [{ name: 'nvme', class: 'fast', diskBytes: 1000 * MiB }] as const;
-  const cluster = new Cluster({ hosts: 5, devices });
-  await cluster.start();
-  const policy = { failuresToTolerate: 1, stripes: 1, deviceClass: 'fast' } as const;
-  await cluster.makeWeb({ disks: [{ sizeBytes: 8 * MiB }], policy });
+  const cluster = await Cluster.started({ hosts: 5, devices: fastDevices });
+  await cluster.makeWeb({ disks: [{ sizeBytes: 8 * MiB }], policy: fastPolicy });
   const { manager } = cluster.machine('host-1');
   const { disk: nvme } = cluster.machine('host-2').virtual.device('nvme');
   await cluster.wait(manager.startVm('web', { on: hostId('host-1') }));
@@ -52,13 +48,10 @@ it('does not copy the same data again and again to a device on which it has no r
   };
   await cluster.run(600_000);
   expect(bytes).toBeLessThan(10 * nvme.capacityBytes);
-  cluster.assertSafe();
 });
 
 it('starts a VM whose disk has all of its space though the devices got full before its first start', async () => {
-  const devices = [{ name: 'nvme', class: 'fast', diskBytes: 1000 * MiB }] as const;
-  const cluster = new Cluster({ hosts: 3, devices });
-  await cluster.start();
+  const cluster = await Cluster.started({ hosts: 3, devices: fastDevices });
   const policy = { failuresToTolerate: 1, stripes: 1, deviceClass: 'fast', thick: true } as const;
   await cluster.makeWeb({ disks: [{ sizeBytes: 8 * MiB }], policy });
   for (const { virtual } of cluster.machines) virtual.device('nvme').disk.isFull = true;
@@ -66,13 +59,10 @@ it('starts a VM whose disk has all of its space though the devices got full befo
   await cluster.wait(manager.startVm('web', { on: hostId('host-1') }));
   await cluster.until(() => cluster.writes('web') > 10, 20_000);
   expect(manager.object('web/disk0').problems).toEqual([]);
-  cluster.assertSafe();
 });
 
 it('moves a disk whose only device is full to another one while its guest waits for space', async () => {
-  const devices = [{ name: 'nvme', class: 'fast', diskBytes: 1000 * MiB }] as const;
-  const cluster = new Cluster({ hosts: 3, devices });
-  await cluster.start();
+  const cluster = await Cluster.started({ hosts: 3, devices: fastDevices });
   const policy = { failuresToTolerate: 0, stripes: 1, deviceClass: 'fast' } as const;
   const hosts = [hostId('host-1')];
   await cluster.makeWeb({ disks: [{ sizeBytes: 8 * MiB }], policy, hosts });
@@ -84,15 +74,15 @@ it('moves a disk whose only device is full to another one while its guest waits 
   await cluster.wait(manager.setDiskPolicy('web', 'disk0', { ...policy, deviceClass: 'large' }));
   await cluster.until(() => cluster.writes('web') > 10, 60_000);
   expect(cluster.boots('web')).toBe(1);
-  cluster.assertSafe();
 });
 
 it('makes a copy anew elsewhere where its device works and does not take it, and does not try without pause', async () => {
-  const devices = [{ name: 'nvme', class: 'fast', diskBytes: 1000 * MiB }] as const;
-  const cluster = new Cluster({ hosts: 5, devices, timings: { repairDelayMs: 100_000 } });
-  await cluster.start();
-  const policy = { failuresToTolerate: 1, stripes: 1, deviceClass: 'fast' } as const;
-  await cluster.runWeb({ disks: [{ sizeBytes: 8 * MiB }], policy });
+  const cluster = await Cluster.started({
+    hosts: 5,
+    devices: fastDevices,
+    timings: { repairDelayMs: 100_000 },
+  });
+  await cluster.runWeb({ disks: [{ sizeBytes: 8 * MiB }], policy: fastPolicy });
   const { manager, events } = cluster.machine('host-1');
   cluster.machine('host-2').virtual.device('nvme').disk.fault = mustFire(({ kind, file }) =>
     kind === 'write' && file.endsWith('.data') ? new DiskError('failed', 'no') : null,
@@ -100,5 +90,4 @@ it('makes a copy anew elsewhere where its device works and does not take it, and
   await cluster.run(90_000);
   expect(events.filter(({ text }) => text.startsWith('Resyncing')).length).toBeLessThan(5);
   await cluster.until(() => manager.object('web/disk0').problems.length === 0, 120_000);
-  cluster.assertSafe();
 });

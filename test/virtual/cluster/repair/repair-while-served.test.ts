@@ -1,13 +1,12 @@
 // A disk of a VM that is off is served, and a host is gone for good: what the VM has there is made anew all the same.
-import { expect, it } from 'vitest';
-import { Cluster } from '../../../support/cluster.ts';
 
-const MiB = 2 ** 20;
+import { expect, it } from 'vitest';
+import { Cluster, MiB } from '../../../support/cluster.ts';
+
 const repairDelayMs = 60_000;
 
 async function serve(by: string) {
-  const cluster = new Cluster({ hosts: 6, timings: { repairDelayMs } });
-  await cluster.start();
+  const cluster = await Cluster.started({ hosts: 6, timings: { repairDelayMs } });
   await cluster.makeWeb({ disks: [{ sizeBytes: 4 * MiB }, { sizeBytes: 4 * MiB }] });
   await cluster.wait(cluster.machine(by).virtual.useDisk('web', 'disk0', 400_000));
   await cluster.run(10_000);

@@ -2,10 +2,8 @@
 
 import { expect, it } from 'vitest';
 import { hostId } from '../../../../src/model/ids.ts';
-import { Cluster } from '../../../support/cluster.ts';
+import { Cluster, fastDevices, fastPolicy, GiB, MiB } from '../../../support/cluster.ts';
 
-const MiB = 2 ** 20;
-const GiB = 2 ** 30;
 const repairDelayMs = 20_000;
 
 /** Each of its stripes fills more than half of a device. */
@@ -14,8 +12,7 @@ async function webOnTwoDevices(): Promise<Cluster> {
     { name: 'nvme', class: 'fast', diskBytes: 60 * MiB },
     { name: 'nvme2', class: 'fast', diskBytes: 60 * MiB },
   ] as const;
-  const cluster = new Cluster({ hosts: 4, devices, timings: { repairDelayMs } });
-  await cluster.start();
+  const cluster = await Cluster.started({ hosts: 4, devices, timings: { repairDelayMs } });
   const policy = { failuresToTolerate: 1, stripes: 2, thick: true, deviceClass: 'fast' } as const;
   await cluster.runWeb({ disks: [{ sizeBytes: 80 * MiB }], policy });
   return cluster;
@@ -23,10 +20,8 @@ async function webOnTwoDevices(): Promise<Cluster> {
 
 it('names a new voter by the main device of its host, also where that was away just then', async () => {
   const devices = [{ name: 'nvme', class: 'fast', diskBytes: 8 * GiB }] as const;
-  const cluster = new Cluster({ hosts: 5, devices, timings: { repairDelayMs: 60_000 } });
-  await cluster.start();
-  const policy = { failuresToTolerate: 1, stripes: 1, deviceClass: 'fast' } as const;
-  await cluster.runWeb({ disks: [{ sizeBytes: 8 * MiB }], policy });
+  const cluster = await Cluster.started({ hosts: 5, devices, timings: { repairDelayMs: 60_000 } });
+  await cluster.runWeb({ disks: [{ sizeBytes: 8 * MiB }], policy: fastPolicy });
   const { manager } = cluster.machine('host-1');
   const disk = () => manager.object('web/disk0');
   const copies = () => disk().components.map(({ host }) => host);
@@ -43,23 +38,19 @@ it('names a new voter by the main device of its host, also where that was away j
   await cluster.run(5000);
   // A change of the disk's record needs two of the three voters.
   await cluster.wait(manager.setDiskPolicy('web', 'disk0', { failuresToTolerate: 1, stripes: 1 }));
-  cluster.assertSafe();
 });
 
 it('makes a copy of a VM that is off anew on a host that only votes where there is no other', async () => {
-  const cluster = new Cluster({ hosts: 4, timings: { repairDelayMs } });
-  await cluster.start();
+  const cluster = await Cluster.started({ hosts: 4, timings: { repairDelayMs } });
   await cluster.makeWeb({ disks: [{ sizeBytes: 2 * MiB }] });
   const { manager } = cluster.machine('host-1');
   cluster.machine('host-2').crash();
   await cluster.run(repairDelayMs);
   await cluster.until(() => manager.object('web/disk0').problems.length === 0, 90_000);
-  cluster.assertSafe();
 });
 
 it('replaces a vote also where there is no room for the copy that went with it', async () => {
-  const cluster = new Cluster({ hosts: 5, timings: { repairDelayMs } });
-  await cluster.start();
+  const cluster = await Cluster.started({ hosts: 5, timings: { repairDelayMs } });
   await cluster.runWeb({ disks: [{ sizeBytes: 512 * MiB }] });
   for (const host of ['host-3', 'host-4', 'host-5']) {
     cluster.machine(host).disk.capacityBytes = 300 * MiB;
@@ -71,7 +62,6 @@ it('replaces a vote also where there is no room for the copy that went with it',
   cluster.machine('host-3').crash();
   await cluster.run(20_000);
   expect(cluster.running('web')).toEqual(['host-1']);
-  cluster.assertSafe();
 });
 
 /** Has disks on all hosts: with host-5 gone there is no place for them. */
@@ -87,8 +77,7 @@ async function makeHopeless(cluster: Cluster, name: string): Promise<void> {
 it.each(['running', 'off'])(
   'repairs a VM that is %s beside many that can not be',
   async (power) => {
-    const cluster = new Cluster({ hosts: 5, timings: { repairDelayMs } });
-    await cluster.start();
+    const cluster = await Cluster.started({ hosts: 5, timings: { repairDelayMs } });
     const { manager } = cluster.machine('host-1');
     for (let index = 0; index < 5; index += 1) {
       await makeHopeless(cluster, `hopeless-${index}`);
@@ -104,13 +93,11 @@ it.each(['running', 'off'])(
     cluster.machine('host-5').crash();
     await cluster.run(repairDelayMs);
     await cluster.until(() => manager.object('web/disk0').problems.length === 0, 90_000);
-    cluster.assertSafe();
   },
 );
 
 it('does not make more copies on a host at once than it has room for', async () => {
-  const cluster = new Cluster({ hosts: 5, timings: { repairDelayMs } });
-  await cluster.start();
+  const cluster = await Cluster.started({ hosts: 5, timings: { repairDelayMs } });
   const { manager } = cluster.machine('host-1');
   const names = ['a', 'b', 'c', 'd', 'e', 'f'];
   const disks = [{ sizeBytes: 200 * MiB }];
@@ -136,7 +123,6 @@ it('does not make more copies on a host at once than it has room for', async () 
   await cluster.run(repairDelayMs / 2);
   await cluster.until(areAllRepaired, 120_000);
   expect(most).toBe(1);
-  cluster.assertSafe();
 });
 
 it.each([
@@ -145,8 +131,7 @@ it.each([
 ])(
   'makes a copy of %i stripes anew where all of it has room, not where its first stripe has',
   async (stripes, diskMiB, roomMiB) => {
-    const cluster = new Cluster({ hosts: 4, timings: { repairDelayMs } });
-    await cluster.start();
+    const cluster = await Cluster.started({ hosts: 4, timings: { repairDelayMs } });
     const policy = { failuresToTolerate: 1, stripes, thick: true };
     await cluster.runWeb({ disks: [{ sizeBytes: diskMiB * MiB }], policy });
     const { manager } = cluster.machine('host-1');
@@ -157,14 +142,12 @@ it.each([
     await cluster.run(120_000);
     const disk = manager.object('web/disk0');
     expect(disk.components.every(({ state }) => state === 'active')).toBe(true);
-    cluster.assertSafe();
   },
 );
 
 it('makes a thick striped copy anew on the one host that has room for it, slow as that is', async () => {
   const devices = [{ name: 'nvme', class: 'fast', diskBytes: 100 * MiB }] as const;
-  const cluster = new Cluster({ hosts: 4, devices, timings: { repairDelayMs } });
-  await cluster.start();
+  const cluster = await Cluster.started({ hosts: 4, devices, timings: { repairDelayMs } });
   const policy = { failuresToTolerate: 1, stripes: 2, thick: true, deviceClass: 'fast' } as const;
   await cluster.runWeb({ disks: [{ sizeBytes: 80 * MiB }], policy });
   const { manager } = cluster.machine('host-1');
@@ -172,7 +155,6 @@ it('makes a thick striped copy anew on the one host that has room for it, slow a
   cluster.machine('host-2').crash();
   await cluster.run(repairDelayMs);
   await cluster.until(() => manager.object('web/disk0').problems.length === 0, 120_000);
-  cluster.assertSafe();
 });
 
 it('makes a copy anew on another host where one of its two devices failed and the other has no room', async () => {
@@ -183,13 +165,11 @@ it('makes a copy anew on another host where one of its two devices failed and th
   await cluster.run(120_000);
   const disk = manager.object('web/disk0');
   expect(disk.components.every(({ state }) => state === 'active')).toBe(true);
-  cluster.assertSafe();
 });
 
 it('gives back the space of a copy that was being made when the lost one came back', async () => {
   const devices = [{ name: 'nvme', class: 'fast', diskBytes: 100 * MiB }] as const;
-  const cluster = new Cluster({ hosts: 4, devices, timings: { repairDelayMs } });
-  await cluster.start();
+  const cluster = await Cluster.started({ hosts: 4, devices, timings: { repairDelayMs } });
   const policy = { failuresToTolerate: 1, stripes: 1, thick: true, deviceClass: 'fast' } as const;
   await cluster.runWeb({ disks: [{ sizeBytes: 32 * MiB }], policy });
   const { manager } = cluster.machine('host-1');
@@ -227,12 +207,10 @@ it('gives back the space of a copy that was being made when the lost one came ba
   await cluster.run(repairDelayMs + 120_000);
   const db = manager.object('db/disk0');
   expect(db.problems).toEqual([]);
-  cluster.assertSafe();
 });
 
 it('makes a copy anew also where the answer of its first attempt was lost', async () => {
-  const cluster = new Cluster({ hosts: 4, timings: { repairDelayMs } });
-  await cluster.start();
+  const cluster = await Cluster.started({ hosts: 4, timings: { repairDelayMs } });
   await cluster.runWeb({ disks: [{ sizeBytes: 200 * MiB }] });
   const { manager } = cluster.machine('host-1');
   const { disk: target } = cluster.machine('host-4');
@@ -254,13 +232,11 @@ it('makes a copy anew also where the answer of its first attempt was lost', asyn
   await cluster.run(120_000);
   const web = manager.object('web/disk0');
   expect(web.problems).toEqual([]);
-  cluster.assertSafe();
 });
 
 it('repairs a disk beside others that shall be moved and whose only copy does not answer', async () => {
   const devices = [{ name: 'nvme', class: 'fast', diskBytes: GiB }] as const;
-  const cluster = new Cluster({ hosts: 5, devices, timings: { repairDelayMs } });
-  await cluster.start();
+  const cluster = await Cluster.started({ hosts: 5, devices, timings: { repairDelayMs } });
   const { manager } = cluster.machine('host-1');
   const disks = [{ sizeBytes: 2 * MiB }];
   const names = ['a', 'b', 'c', 'd'];
@@ -283,17 +259,17 @@ it('repairs a disk beside others that shall be moved and whose only copy does no
   await cluster.run(repairDelayMs + 120_000);
   const web = manager.object('web/disk0');
   expect(web.problems).toEqual([]);
-  cluster.assertSafe();
 });
 
 it.each(['host', 'device'])(
   'gives back the space of copies that were made anew elsewhere, once their %s is back, while the guest runs',
   async (what) => {
-    const devices = [{ name: 'nvme', class: 'fast', diskBytes: 1000 * MiB }] as const;
-    const cluster = new Cluster({ hosts: 5, devices, timings: { repairDelayMs } });
-    await cluster.start();
-    const policy = { failuresToTolerate: 1, stripes: 1, deviceClass: 'fast' } as const;
-    await cluster.runWeb({ disks: [{ sizeBytes: 8 * MiB }], policy });
+    const cluster = await Cluster.started({
+      hosts: 5,
+      devices: fastDevices,
+      timings: { repairDelayMs },
+    });
+    await cluster.runWeb({ disks: [{ sizeBytes: 8 * MiB }], policy: fastPolicy });
     const { manager } = cluster.machine('host-1');
     const disk = () => manager.object('web/disk0');
     const other = () => disk().components.find(({ host }) => host !== 'host-1')?.host as string;
@@ -313,7 +289,6 @@ it.each(['host', 'device'])(
     );
     expect(cluster.boots('web')).toBe(1);
     expect(lying.length).toBe(2);
-    cluster.assertSafe();
   },
 );
 
@@ -340,12 +315,10 @@ it('does not leave all copies of a stripe on one host when it makes a copy whole
   cluster.machine('host-1').crash();
   await cluster.run(60_000);
   expect(cluster.running('web')).toHaveLength(1);
-  cluster.assertSafe();
 });
 
 it('gives back the space of a copy that was taken away while its host was away', async () => {
-  const cluster = new Cluster({ hosts: 6, timings: { repairDelayMs: 600_000 } });
-  await cluster.start();
+  const cluster = await Cluster.started({ hosts: 6, timings: { repairDelayMs: 600_000 } });
   await cluster.runWeb({ disks: [{ sizeBytes: 8 * MiB }] });
   const { manager } = cluster.machine('host-1');
   const disk = () => manager.object('web/disk0');
@@ -363,5 +336,4 @@ it('gives back the space of a copy that was taken away while its host was away',
   await cluster.run(120_000);
   const { files } = cluster.machine(added).disk;
   expect([...files.keys()].filter((file) => file.endsWith('.data'))).toEqual([]);
-  cluster.assertSafe();
 });

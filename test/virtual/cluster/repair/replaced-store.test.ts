@@ -2,21 +2,17 @@
 // like any other again, although the numbers by which others know its starts begin anew.
 
 import { describe, expect, it } from 'vitest';
-import { hostId } from '../../../../src/model/ids.ts';
 import { DiskError } from '../../../../src/ports/disk.ts';
-import { Cluster } from '../../../support/cluster.ts';
-
-const MiB = 2 ** 20;
+import { Cluster, MiB } from '../../../support/cluster.ts';
 
 async function running(): Promise<Cluster> {
-  const cluster = new Cluster({ hosts: 4 });
-  await cluster.start();
+  const cluster = await Cluster.started({ hosts: 4 });
   await cluster.makeWeb({ disks: [{ sizeBytes: 4 * MiB }] });
   return cluster;
 }
 
 async function runsOn(cluster: Cluster, host: string): Promise<void> {
-  await cluster.wait(cluster.machine(host).manager.startVm('web', { on: hostId(host) }));
+  await cluster.machine(host).startVm('web');
   await cluster.run(20_000);
   expect(cluster.running('web')).toEqual([host]);
   cluster.assertSafe();

@@ -2,21 +2,19 @@
 
 import { expect, it } from 'vitest';
 import { hostId } from '../../../../src/model/ids.ts';
-import { Cluster } from '../../../support/cluster.ts';
+import { Cluster, MiB } from '../../../support/cluster.ts';
 
-const MiB = 2 ** 20;
 const repairDelayMs = 20_000;
 const sites = ['a', 'a', 'b', 'b', 'c'];
 const siteOf = (host: string) => sites[Number(host.slice(5)) - 1] as string;
 
 it('has copies and votes at different sites again, once the other site is back', async () => {
-  const cluster = new Cluster({
+  const cluster = await Cluster.started({
     hosts: 5,
     sites,
     witnesses: ['host-5'],
     timings: { repairDelayMs },
   });
-  await cluster.start();
   await cluster.runWeb({
     disks: [{ sizeBytes: 4 * MiB }],
     hosts: ['host-1', 'host-3', 'host-5'].map(hostId),
@@ -36,12 +34,10 @@ it('has copies and votes at different sites again, once the other site is back',
     const { voters, problems } = manager.object(object);
     expect([object, new Set(voters.map(siteOf)).size, problems]).toEqual([object, 3, []]);
   }
-  cluster.assertSafe();
 });
 
 it('stays at the sites that its maker has chosen', async () => {
-  const cluster = new Cluster({ hosts: 5, sites, timings: { repairDelayMs } });
-  await cluster.start();
+  const cluster = await Cluster.started({ hosts: 5, sites, timings: { repairDelayMs } });
   await cluster.run(60_000);
   const hosts = ['host-1', 'host-2', 'host-5'].map(hostId);
   await cluster.runWeb({ disks: [{ sizeBytes: 4 * MiB }], hosts });
@@ -52,5 +48,4 @@ it('stays at the sites that its maker has chosen', async () => {
     expect([voters, problems]).toEqual([hosts, []]);
   }
   expect(manager.object('web/disk0').components.map(({ host }) => host)).toEqual(hosts.slice(0, 2));
-  cluster.assertSafe();
 });

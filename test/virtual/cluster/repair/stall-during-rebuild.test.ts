@@ -2,19 +2,19 @@
 
 import { expect, it } from 'vitest';
 import { hostId } from '../../../../src/model/ids.ts';
-import { Cluster } from '../../../support/cluster.ts';
-
-const MiB = 2 ** 20;
+import { Cluster, fastDevices, fastPolicy, MiB } from '../../../support/cluster.ts';
 
 it.each([[[30_000, 160_000]]])(
   'is filled to its end where its device stands still for 3 s after %j ms',
   async (stallsAtMs) => {
-    const devices = [{ name: 'nvme', class: 'fast', diskBytes: 1000 * MiB }] as const;
-    const cluster = new Cluster({ hosts: 5, devices, timings: { repairDelayMs: 100_000 } });
+    const cluster = new Cluster({
+      hosts: 5,
+      devices: fastDevices,
+      timings: { repairDelayMs: 100_000 },
+    });
     cluster.hideHoles();
     await cluster.start();
-    const policy = { failuresToTolerate: 1, stripes: 1, deviceClass: 'fast' } as const;
-    await cluster.runWeb({ disks: [{ sizeBytes: 300 * MiB }], policy });
+    await cluster.runWeb({ disks: [{ sizeBytes: 300 * MiB }], policy: fastPolicy });
     const { manager } = cluster.machine('host-1');
     const holders = () => manager.object('web/disk0').components.map(({ host }) => host);
     const inSync = () => manager.object('web/disk0').inSync.length;

@@ -1,18 +1,16 @@
 // Of three copies two are lost. For the first there is no place, the host of the second is back with an empty disk.
 
 import { expect, it } from 'vitest';
-import { Cluster } from '../../../support/cluster.ts';
+import { Cluster, MiB } from '../../../support/cluster.ts';
 
-const MiB = 2 ** 20;
 const repairDelayMs = 20_000;
 
 it.each(['running', 'off'])('makes the one anew that can be (the VM is %s)', async (power) => {
-  const cluster = new Cluster({
+  const cluster = await Cluster.started({
     hosts: 5,
     witnesses: ['host-4', 'host-5'],
     timings: { repairDelayMs },
   });
-  await cluster.start();
   const web = {
     disks: [{ sizeBytes: 2 * MiB }],
     policy: 'mirror-3',
@@ -28,5 +26,4 @@ it.each(['running', 'off'])('makes the one anew that can be (the VM is %s)', asy
     .object('web/disk0')
     .components.map(({ host, state }) => `${host} ${state}`);
   expect(states).toContain('host-3 active');
-  cluster.assertSafe();
 });

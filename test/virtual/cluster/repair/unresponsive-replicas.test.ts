@@ -6,8 +6,7 @@ import { Cluster, type Machine } from '../../../support/cluster.ts';
 const disks = [{ sizeBytes: 4 * 2 ** 20 }];
 
 async function started(seed = 1): Promise<Cluster> {
-  const cluster = new Cluster({ hosts: 3, seed });
-  await cluster.start();
+  const cluster = await Cluster.started({ hosts: 3, seed });
   return cluster;
 }
 

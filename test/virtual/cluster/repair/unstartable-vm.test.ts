@@ -1,17 +1,16 @@
 // A protected VM that no host can start at present, and one of whose copies is gone: it shall not lose its last one.
+
 import { expect, it } from 'vitest';
 import { HoldfastError } from '../../../../src/model/errors.ts';
-import { Cluster } from '../../../support/cluster.ts';
+import { Cluster, MiB } from '../../../support/cluster.ts';
 
-const MiB = 2 ** 20;
 const repairDelayMs = 60_000;
 
 it.each([false, true])(
   'gets its copy anew (a long delay: %s)',
   async (isLong) => {
     const delay = isLong ? 3_600_000 : repairDelayMs;
-    const cluster = new Cluster({ hosts: 5, timings: { repairDelayMs: delay } });
-    await cluster.start();
+    const cluster = await Cluster.started({ hosts: 5, timings: { repairDelayMs: delay } });
     await cluster.runWeb({ disks: [{ sizeBytes: 4 * MiB }] });
     await cluster.run(5000);
     for (const { name, virtual } of cluster.machines) {

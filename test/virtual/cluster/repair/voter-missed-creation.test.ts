@@ -6,8 +6,7 @@ import { hostId } from '../../../../src/model/ids.ts';
 import { Cluster } from '../../../support/cluster.ts';
 
 it('a VM is not lost with its maker while its voters are being changed', async () => {
-  const cluster = new Cluster({ hosts: 4, timings: { repairDelayMs: 20_000 } });
-  await cluster.start();
+  const cluster = await Cluster.started({ hosts: 4, timings: { repairDelayMs: 20_000 } });
   const { world } = cluster;
   let hasMissed = false;
   let isJoint = false;

@@ -2,9 +2,7 @@
 
 import type { VmRequest } from '../../../../src/manager/api.ts';
 import { hostId } from '../../../../src/model/ids.ts';
-import { Cluster } from '../../../support/cluster.ts';
-
-const MiB = 2 ** 20;
+import { Cluster, MiB } from '../../../support/cluster.ts';
 
 export function definition(name: string, rules: Partial<VmRequest> = {}): VmRequest {
   return { name, memoryBytes: 96 * MiB, disks: [{ sizeBytes: MiB }], ...rules };
@@ -12,9 +10,7 @@ export function definition(name: string, rules: Partial<VmRequest> = {}): VmRequ
 
 /** Three hosts, and these VMs powered off. Their guests hardly write. */
 export async function clusterWith(vms: Record<string, Partial<VmRequest>>): Promise<Cluster> {
-  const cluster = new Cluster({ hosts: 3 });
-  cluster.workload.intervalMs = 10_000;
-  await cluster.start();
+  const cluster = await Cluster.started({ hosts: 3, writeIntervalMs: 10_000 });
   const { manager } = cluster.machine('host-1');
   for (const [name, rules] of Object.entries(vms)) {
     await cluster.wait(manager.createVm(definition(name, rules)));

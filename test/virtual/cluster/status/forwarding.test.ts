@@ -2,16 +2,14 @@
 
 import { expect, it } from 'vitest';
 import { hostId } from '../../../../src/model/ids.ts';
-import { Cluster } from '../../../support/cluster.ts';
+import { Cluster, MiB } from '../../../support/cluster.ts';
 
-const MiB = 2 ** 20;
 const disks = [{ sizeBytes: 4 * MiB }];
 const far = ['host-1', 'host-2', 'host-3'];
 
 /** `web` is on the first three hosts, and the user is on host-4, which reaches only itself on the storage network. */
 async function split() {
-  const cluster = new Cluster({ hosts: 4 });
-  await cluster.start();
+  const cluster = await Cluster.started({ hosts: 4 });
   await cluster.makeWeb({ disks });
   cluster.world.isolate('storage', 'host-4');
   await cluster.run(4000);

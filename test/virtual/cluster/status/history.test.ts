@@ -10,11 +10,11 @@ import {
   type TimelineEntry,
 } from '../../../../src/model/monitoring/history.ts';
 import { VirtualHistoryFiles } from '../../../../src/simulator/world/disk/history-files.ts';
-import { Cluster } from '../../../support/cluster.ts';
+import { Cluster, type ClusterOptions } from '../../../support/cluster.ts';
 
 const disks = [{ sizeBytes: 2 ** 22 }];
 
-async function started(options: ConstructorParameters<typeof Cluster>[0]) {
+async function started(options: ClusterOptions) {
   const cluster = new Cluster(options);
   cluster.workload.intervalMs = 2000;
   const files = cluster.machines.map(({ virtual }) => {

@@ -5,8 +5,7 @@ import type { Observation } from '../../../../src/manager/monitoring/api.ts';
 import { Cluster } from '../../../support/cluster.ts';
 
 it('measures a guest on its own host, and observes its migration and failover once', async () => {
-  const cluster = new Cluster({ hosts: 3 });
-  await cluster.start();
+  const cluster = await Cluster.started({ hosts: 3 });
   const observed: Observation[] = [];
   for (const { manager } of cluster.machines)
     manager.monitoring.onObservation((one) => observed.push(one));

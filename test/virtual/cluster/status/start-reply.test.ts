@@ -5,8 +5,7 @@ import { hostId } from '../../../../src/model/ids.ts';
 import { Cluster } from '../../../support/cluster.ts';
 
 it('says that a VM started on another host runs there', async () => {
-  const cluster = new Cluster({ hosts: 3 });
-  await cluster.start();
+  const cluster = await Cluster.started({ hosts: 3 });
   await cluster.makeWeb({ disks: [{ sizeBytes: 2 ** 22 }] });
   const { manager } = cluster.machine('host-1');
   const start = manager.startVm('web', { on: hostId('host-2') });

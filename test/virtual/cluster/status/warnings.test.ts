@@ -5,14 +5,12 @@ import { expect, it } from 'vitest';
 import { maxVmsPerCode } from '../../../../src/manager/warnings/vms.ts';
 import { hostId } from '../../../../src/model/ids.ts';
 import { warningCodes } from '../../../../src/model/warnings.ts';
-import { Cluster } from '../../../support/cluster.ts';
+import { Cluster, MiB } from '../../../support/cluster.ts';
 
-const MiB = 2 ** 20;
 const disk = { sizeBytes: 4 * MiB };
 
 async function clusterOf(hosts: number): Promise<Cluster> {
-  const cluster = new Cluster({ hosts });
-  await cluster.start();
+  const cluster = await Cluster.started({ hosts });
   return cluster;
 }
 

@@ -113,5 +113,4 @@ it.each(Array.from({ length: seeds }, (_, index) => index + 1))('seed %d', async
   expect(levelsOf(cluster).slice(0, members.length)).toEqual(
     members.map(() => thisBuild.supportedLevel),
   );
-  cluster.assertSafe();
 });

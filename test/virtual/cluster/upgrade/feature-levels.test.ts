@@ -3,10 +3,9 @@
 import { describe, expect, it } from 'vitest';
 import { HoldfastError } from '../../../../src/model/errors.ts';
 import { firstRelease, supportedLevel, thisBuild } from '../../../../src/model/feature-level.ts';
-import { Cluster } from '../../../support/cluster.ts';
+import { Cluster, MiB } from '../../../support/cluster.ts';
 import { install, levelsOf, upgradedCluster, withLateHost } from '../../../support/upgrades.ts';
 
-const MiB = 2 ** 20;
 const allNewest = [supportedLevel, supportedLevel, supportedLevel];
 
 const finish = (cluster: Cluster, on = 'host-1') =>
@@ -28,8 +27,7 @@ async function rollBack(cluster: Cluster, name: string, build = firstRelease): P
 
 describe('a new cluster', () => {
   it('is at the newest level without a step, also on a lone host whose store is emptied', async () => {
-    const cluster = new Cluster({ hosts: 3 });
-    await cluster.start();
+    const cluster = await Cluster.started({ hosts: 3 });
     expect(levelsOf(cluster)).toEqual(allNewest);
     expect(await finish(cluster)).toMatchObject({ state: 'complete', nextStep: null });
     cluster.world.isolate('both', 'host-2');
@@ -42,8 +40,7 @@ describe('a new cluster', () => {
 
 describe('before finish', () => {
   it('features are refused with the hosts to upgrade, and rollback works', async () => {
-    const cluster = new Cluster({ hosts: 3, isFirstRelease: true });
-    await cluster.start();
+    const cluster = await Cluster.started({ hosts: 3, isFirstRelease: true });
     await cluster.runWeb({ disks: [{ sizeBytes: 4 * MiB }] });
     await install(cluster, 'host-1', thisBuild);
     const { manager } = cluster.machine('host-1');
@@ -69,7 +66,6 @@ describe('before finish', () => {
     expect(() => manager.upgrade.require('A network card')).toThrow('is not finished');
     for (const { name } of cluster.machines) expect(await rollBack(cluster, name)).toBe(true);
     expect(cluster.boots('web')).toBe(1);
-    cluster.assertSafe();
   });
 
   it('a cluster whose stores are all replaced does not become a new one', async () => {

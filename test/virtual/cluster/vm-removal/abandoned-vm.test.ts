@@ -2,16 +2,14 @@
 
 import { expect, it } from 'vitest';
 import { hostId } from '../../../../src/model/ids.ts';
-import { Cluster } from '../../../support/cluster.ts';
+import { Cluster, MiB } from '../../../support/cluster.ts';
 
-const MiB = 2 ** 20;
 const disks = [{ sizeBytes: 4 * MiB }];
 
 it.each(['host-1', 'host-4'])(
   'a VM that ran on %s goes with its hosts, and another one has its name',
   async (runsOn) => {
-    const cluster = new Cluster({ hosts: 5 });
-    await cluster.start();
+    const cluster = await Cluster.started({ hosts: 5 });
     await cluster.makeWeb({ disks });
     const { manager } = cluster.machine('host-4');
     await cluster.wait(manager.startVm('web', { on: hostId(runsOn) }));
@@ -44,13 +42,11 @@ it.each(['host-1', 'host-4'])(
       ).toEqual([]);
     }
     await cluster.wait(manager.createVm({ name: 'web', memoryBytes: 96 * MiB, disks }));
-    cluster.assertSafe();
   },
 );
 
 it('a host that is cut off does not remove those that go on without it', async () => {
-  const cluster = new Cluster({ hosts: 5 });
-  await cluster.start();
+  const cluster = await Cluster.started({ hosts: 5 });
   const most = cluster.machines.slice(0, 4).map(({ name }) => name);
   for (const network of ['storage', 'ha'] as const) {
     cluster.world.partition(network, [most, ['host-5']]);
@@ -65,8 +61,7 @@ it('a host that is cut off does not remove those that go on without it', async (
 });
 
 it('a VM that has other voters by now is not taken for lost by who was cut off', async () => {
-  const cluster = new Cluster({ hosts: 7 });
-  await cluster.start();
+  const cluster = await Cluster.started({ hosts: 7 });
   await cluster.makeWeb({ disks });
   const { manager } = cluster.machine('host-7');
   // One after the other is replaced, and `host-7` does not hear of it; its user removes them there, too.
@@ -81,19 +76,17 @@ it('a VM that has other voters by now is not taken for lost by who was cut off',
     await cluster.run(60_000);
     await cluster.wait(manager.removeHost(name, { force: true }));
   }
-  await cluster.wait(cluster.machine('host-6').manager.startVm('web', { on: hostId('host-6') }));
+  await cluster.machine('host-6').startVm('web');
   await expect(cluster.wait(manager.removeVm('web'))).rejects.toThrow('cannot be reached');
   for (const network of ['storage', 'ha'] as const) cluster.world.heal(network);
   await cluster.run(20_000);
   expect(cluster.running('web')).toEqual(['host-6']);
-  cluster.assertSafe();
 });
 
 it.each([300, 500, 700])(
   'a VM whose hosts were lost goes only where its user wants it: one host knows it as half-made (%i)',
   async (ms) => {
-    const cluster = new Cluster({ hosts: 5 });
-    await cluster.start();
+    const cluster = await Cluster.started({ hosts: 5 });
     const { manager } = cluster.machine('host-1');
     const late = cluster.machine('host-3');
     const others = cluster.machines.map(({ name }) => name).filter((name) => name !== late.name);

@@ -3,15 +3,12 @@
 import { expect, it } from 'vitest';
 import { hostId } from '../../../../src/model/ids.ts';
 import { DiskError } from '../../../../src/ports/disk.ts';
-import { Cluster } from '../../../support/cluster.ts';
-
-const MiB = 2 ** 20;
+import { Cluster, fastDevices, MiB } from '../../../support/cluster.ts';
 
 it.each(['head', 'data'])(
   'gives back the space of a removed VM though its %s could not be removed at once',
   async (part) => {
-    const cluster = new Cluster({ hosts: 3 });
-    await cluster.start();
+    const cluster = await Cluster.started({ hosts: 3 });
     const policy = { failuresToTolerate: 1, stripes: 1, thick: true } as const;
     await cluster.makeWeb({ disks: [{ sizeBytes: 256 * MiB }], policy });
     const { disk } = cluster.machine('host-2').virtual;
@@ -35,9 +32,7 @@ it.each(['head', 'data'])(
 );
 
 it('gives back the space of a copy that a further device did not take', async () => {
-  const devices = [{ name: 'nvme', class: 'fast', diskBytes: 1000 * MiB }] as const;
-  const cluster = new Cluster({ hosts: 3, devices });
-  await cluster.start();
+  const cluster = await Cluster.started({ hosts: 3, devices: fastDevices });
   const policy = { failuresToTolerate: 0, stripes: 1 } as const;
   await cluster.runWeb({ disks: [{ sizeBytes: 8 * MiB }], policy, hosts: [hostId('host-1')] });
   const all = cluster.machines.map(({ virtual }) => virtual.device('nvme').disk);

@@ -5,8 +5,7 @@ import { hostId } from '../../../../src/model/ids.ts';
 import { Cluster } from '../../../support/cluster.ts';
 
 it('a VM that HA is about to restart is not removed with its disks; one that was stopped since is', async () => {
-  const cluster = new Cluster({ hosts: 4 });
-  await cluster.start();
+  const cluster = await Cluster.started({ hosts: 4 });
   await cluster.runWeb({ disks: [{ sizeBytes: 4 * 2 ** 20 }] });
   const { manager } = cluster.machine('host-2');
   await cluster.until(() => manager.vm('web').protection.status === 'protected', 10_000);
@@ -22,8 +21,7 @@ it('a VM that HA is about to restart is not removed with its disks; one that was
 });
 
 it('nor is one that waits for the host with the only copy of its disk', async () => {
-  const cluster = new Cluster({ hosts: 4 });
-  await cluster.start();
+  const cluster = await Cluster.started({ hosts: 4 });
   await cluster.runWeb({
     disks: [{ sizeBytes: 4 * 2 ** 20, policy: 'single' }],
     objectHosts: { disk0: [hostId('host-1')] },

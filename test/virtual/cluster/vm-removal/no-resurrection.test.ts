@@ -10,8 +10,7 @@ const isJoint = ({ record }: { readonly record: ObjectRecord }) => record.nextVo
 
 it('a removed VM does not run again when a disk is put back', async () => {
   const timings = { repairDelayMs: 20_000, tombstoneAgeMs: 15_000, tombstoneIntervalMs: 5000 };
-  const cluster = new Cluster({ hosts: 6, timings });
-  await cluster.start();
+  const cluster = await Cluster.started({ hosts: 6, timings });
   const { world } = cluster;
   await cluster.makeWeb({ disks: [{ path: '/mnt/nfs/web.img' }] });
   const { manager } = cluster.machine('host-1');

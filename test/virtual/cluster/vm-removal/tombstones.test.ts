@@ -6,8 +6,7 @@ import { Cluster } from '../../../support/cluster.ts';
 
 it('no host remembers where a VM ran that is removed, master or not', async () => {
   const lists = vi.spyOn(VmLocations.prototype, 'update');
-  const cluster = new Cluster({ hosts: 3 });
-  await cluster.start();
+  const cluster = await Cluster.started({ hosts: 3 });
   await cluster.runWeb({ disks: [{ sizeBytes: 2 ** 20 }] });
   const { manager } = cluster.machine('host-1');
   const { id } = manager.vm('web');

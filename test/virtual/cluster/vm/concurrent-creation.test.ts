@@ -2,8 +2,7 @@ import { expect, it } from 'vitest';
 import { Cluster } from '../../../support/cluster.ts';
 
 it('VMs that are made at once are spread over all hosts', async () => {
-  const cluster = new Cluster({ hosts: 6 });
-  await cluster.start();
+  const cluster = await Cluster.started({ hosts: 6 });
   const { manager } = cluster.machine('host-1');
   const disks = [{ sizeBytes: 4 * 2 ** 20 }];
   const make = (_: unknown, index: number) =>

@@ -3,13 +3,10 @@
 
 import { expect, it } from 'vitest';
 import { hostId } from '../../../../src/model/ids.ts';
-import { Cluster } from '../../../support/cluster.ts';
-
-const MiB = 2 ** 20;
+import { Cluster, MiB } from '../../../support/cluster.ts';
 
 it('a VM that ran and is off is not removed by a host that missed that it is made', async () => {
-  const cluster = new Cluster({ hosts: 4 });
-  await cluster.start();
+  const cluster = await Cluster.started({ hosts: 4 });
   let isCut = false;
   cluster.world.observe({
     reached(_, point) {
@@ -41,5 +38,4 @@ it('a VM that ran and is off is not removed by a host that missed that it is mad
   await cluster.wait(manager.startVm('web', {}));
   await cluster.run(3000);
   expect(cluster.running('web')).toHaveLength(1);
-  cluster.assertSafe();
 });

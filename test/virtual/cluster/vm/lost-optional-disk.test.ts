@@ -1,10 +1,9 @@
 // The only host of an optional disk is lost permanently while the guest waits for that disk. After a restart, the guest
 // would run without it.
+
 import { expect, it } from 'vitest';
 import { hostId } from '../../../../src/model/ids.ts';
-import { Cluster } from '../../../support/cluster.ts';
-
-const MiB = 2 ** 20;
+import { Cluster, MiB } from '../../../support/cluster.ts';
 
 it.each([
   [true, false],
@@ -13,8 +12,7 @@ it.each([
 ])(
   'a guest that hangs on it is started without it (daemon restarted: %s, told so only then: %s)',
   async (isRestarted, isToldLate) => {
-    const cluster = new Cluster({ hosts: 4, timings: { repairDelayMs: 60_000 } });
-    await cluster.start();
+    const cluster = await Cluster.started({ hosts: 4, timings: { repairDelayMs: 60_000 } });
     const policy = { failuresToTolerate: 0, stripes: 1 };
     await cluster.runWeb({
       disks: [{ sizeBytes: 4 * MiB }, { sizeBytes: 4 * MiB, required: isToldLate, policy }],
@@ -29,6 +27,5 @@ it.each([
     }
     await cluster.run(1_200_000);
     expect(cluster.boots('web')).toBe(2);
-    cluster.assertSafe();
   },
 );

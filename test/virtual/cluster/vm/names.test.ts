@@ -2,13 +2,10 @@
 
 import { expect, it } from 'vitest';
 import type { HoldfastError } from '../../../../src/model/errors.ts';
-import { Cluster } from '../../../support/cluster.ts';
-
-const MiB = 2 ** 20;
+import { Cluster, MiB } from '../../../support/cluster.ts';
 
 it('a host whose daemon was started anew does not give a name that is in use', async () => {
-  const cluster = new Cluster({ hosts: 4 });
-  await cluster.start();
+  const cluster = await Cluster.started({ hosts: 4 });
   const disks = [{ sizeBytes: 4 * MiB }];
   await cluster.makeWeb({ disks });
   const four = cluster.machine('host-4');
@@ -30,8 +27,7 @@ it('a host whose daemon was started anew does not give a name that is in use', a
 });
 
 it('names keep their case, and two VMs cannot differ in case alone', async () => {
-  const cluster = new Cluster({ hosts: 3 });
-  await cluster.start();
+  const cluster = await Cluster.started({ hosts: 3 });
   const disks = [{ sizeBytes: MiB }];
   await cluster.makeWeb({ name: 'Web_01.example.com', disks });
   await cluster.makeWeb({ name: 'app', disks, after: ['Web_01.example.com'] });

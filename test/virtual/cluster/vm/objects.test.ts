@@ -3,9 +3,8 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import type { ObjectInfo } from '../../../../src/manager/api.ts';
 import { hostId } from '../../../../src/model/ids.ts';
-import { Cluster } from '../../../support/cluster.ts';
+import { Cluster, MiB } from '../../../support/cluster.ts';
 
-const MiB = 2 ** 20;
 let cluster: Cluster;
 
 const manager = () => cluster.machine('host-1').manager;
@@ -14,8 +13,7 @@ const object = (name: string): ObjectInfo => manager().object(name);
 const dataHosts = (one: ObjectInfo) => [...new Set(one.components.map((part) => part.host))];
 
 beforeEach(async () => {
-  cluster = new Cluster({ hosts: 6, sites: ['a', 'a', 'b', 'b', 'c', 'c'] });
-  await cluster.start();
+  cluster = await Cluster.started({ hosts: 6, sites: ['a', 'a', 'b', 'b', 'c', 'c'] });
   await cluster.run(2000);
 });
 
@@ -109,7 +107,6 @@ describe('objects', () => {
     await cluster.machine('host-3').boot();
     await cluster.until(() => problems().length === 0, 30_000);
     expect(states('web/disk0')).toEqual(['active', 'active']);
-    cluster.assertSafe();
   });
 
   it('say which copy is degraded: its host answers, and with another store', async () => {

@@ -3,18 +3,16 @@
 
 import { describe, expect, it } from 'vitest';
 import { hostId } from '../../../../src/model/ids.ts';
-import { Cluster } from '../../../support/cluster.ts';
+import { Cluster, type ClusterOptions, MiB } from '../../../support/cluster.ts';
 
-const MiB = 2 ** 20;
 const near = ['host-1', 'host-2', 'host-3'];
 
 /** The VM runs on host 1, and has the disk on these hosts. */
 async function clusterWithDiskOn(
   hosts: readonly string[],
-  options: Partial<ConstructorParameters<typeof Cluster>[0]> = {},
+  options: Partial<ClusterOptions> = {},
 ): Promise<Cluster> {
-  const cluster = new Cluster({ hosts: near.length + hosts.length, ...options });
-  await cluster.start();
+  const cluster = await Cluster.started({ hosts: near.length + hosts.length, ...options });
   const policy = { failuresToTolerate: (hosts.length - 1) / 2, stripes: 1 };
   await cluster.runWeb({
     disks: [{ sizeBytes: 4 * MiB }, { sizeBytes: 4 * MiB, required: false, policy }],
@@ -43,12 +41,10 @@ describe('the daemon is started anew, and learns of the disk only after it has o
     cluster.world.heal('storage');
     await cluster.run(30_000);
     expect(cluster.boots('web')).toBe(1);
-    cluster.assertSafe();
   });
 
   it('also where the disks are placed as usual, by different policies', async () => {
-    const cluster = new Cluster({ hosts: 6 });
-    await cluster.start();
+    const cluster = await Cluster.started({ hosts: 6 });
     const { manager } = cluster.machine('host-1');
     const mirror = { failuresToTolerate: 1, stripes: 1 };
     const disks = [
@@ -83,7 +79,6 @@ describe('the only host of the disk is away', () => {
       await cluster.run(30_000);
       expect(cluster.writes('web')).toBeGreaterThan(before + 10);
       expect(cluster.boots('web')).toBe(1);
-      cluster.assertSafe();
     },
   );
 

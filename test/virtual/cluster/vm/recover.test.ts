@@ -185,8 +185,7 @@ it('fails and leaves nothing if the original is used during the copy', async () 
 });
 
 it('prefers a complete, stale replica to one whose rebuild was interrupted after a checkpoint', async () => {
-  const cluster = new Cluster({ hosts: 6, timings: { repairDelayMs: 10_000 } });
-  await cluster.start();
+  const cluster = await Cluster.started({ hosts: 6, timings: { repairDelayMs: 10_000 } });
   await cluster.run(1000);
   const [one, two, three, ...others] = cluster.machines as [
     Machine,

@@ -3,9 +3,8 @@
 
 import { beforeEach, describe, expect, it } from 'vitest';
 import { hostId } from '../../../../src/model/ids.ts';
-import { Cluster } from '../../../support/cluster.ts';
+import { Cluster, MiB } from '../../../support/cluster.ts';
 
-const MiB = 2 ** 20;
 let cluster: Cluster;
 
 const manager = (host = 'host-3') => cluster.machine(host).manager;
@@ -17,8 +16,7 @@ const told = (host: string) => cluster.machine(host).events.map((event) => event
 
 /** disk0 on the hosts 1 to 3, disk1 on the other three. */
 beforeEach(async () => {
-  cluster = new Cluster({ hosts: 6 });
-  await cluster.start();
+  cluster = await Cluster.started({ hosts: 6 });
   await cluster.makeWeb({
     disks: [{ sizeBytes: 4 * MiB }, { sizeBytes: 4 * MiB, required: false }],
     objectHosts: { disk1: others.map(hostId) },
@@ -83,7 +81,6 @@ describe('a disk that is not required', () => {
     expect(told(host)).toContain('Attached disk1 to VM web');
     await writesToBoth();
     expect(cluster.boots('web')).toBe(2);
-    cluster.assertSafe();
   });
 
   it('is there as any other at the next start of a guest that got it while it ran', async () => {
@@ -97,7 +94,6 @@ describe('a disk that is not required', () => {
     await start('host-2');
     expect(disksOf('host-2')).toEqual(['disk0', 'disk1']);
     await writesToBoth();
-    cluster.assertSafe();
   });
 
   it('is plugged in once, whenever the daemon is killed meanwhile', async () => {
@@ -116,7 +112,6 @@ describe('a disk that is not required', () => {
     await writesToBoth();
     expect(cluster.boots('web')).toBe(1);
     expect(events.filter((event) => event.text.startsWith('Attached ')).length).toBeLessThan(2);
-    cluster.assertSafe();
   });
 
   it('is not plugged in while the guest is paused, and is when it goes on', async () => {
@@ -132,7 +127,6 @@ describe('a disk that is not required', () => {
     cluster.world.heal('storage');
     await hasBoth('host-1');
     await writesToBoth();
-    cluster.assertSafe();
   });
 
   it('that the guest got while it ran does not hold up its end, gone again or not', async () => {
@@ -144,7 +138,6 @@ describe('a disk that is not required', () => {
     await cluster.wait(manager('host-1').stopVm('web', { force: true }));
     await cluster.until(() => web().power === 'off', 20_000);
     expect(cluster.running('web')).toEqual([]);
-    cluster.assertSafe();
   });
 
   it('comes back to a guest that has it, although the daemon found it missing', async () => {
@@ -162,7 +155,6 @@ describe('a disk that is not required', () => {
     // Half of the guest's writes go to the disk that was away, so it would not get far without.
     expect(cluster.writes('web')).toBeGreaterThan(before + 10);
     expect(cluster.boots('web')).toBe(1);
-    cluster.assertSafe();
   });
 
   it('may be required later, and the other way round; others are named', async () => {
@@ -193,6 +185,5 @@ describe('a disk that is not required', () => {
     expect(cluster.running('web')).toEqual([]);
     await cluster.wait(manager().setRequired('web', 'disk1', false));
     await cluster.until(() => cluster.running('web').length === 1, 10_000);
-    cluster.assertSafe();
   });
 });

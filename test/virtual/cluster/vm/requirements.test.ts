@@ -84,8 +84,7 @@ it.each([
 });
 
 it('gives cards no queues below feature level 3', async () => {
-  cluster = new Cluster({ hosts: 3, seed: 1, isFirstRelease: true });
-  await cluster.start();
+  cluster = await Cluster.started({ hosts: 3, seed: 1, isFirstRelease: true });
   for (const { name } of cluster.machines)
     await install(cluster, name, { ...thisBuild, supportedLevel: 2 });
   const { manager } = cluster.machine('host-1');

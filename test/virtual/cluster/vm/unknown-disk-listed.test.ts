@@ -5,8 +5,7 @@ import { hostId } from '../../../../src/model/ids.ts';
 import { Cluster } from '../../../support/cluster.ts';
 
 it('a disk of which nobody knows more than its name is told of as a problem', async () => {
-  const cluster = new Cluster({ hosts: 4 });
-  await cluster.start();
+  const cluster = await Cluster.started({ hosts: 4 });
   const others = ['host-1', 'host-2', 'host-3'];
   const disks = [{ sizeBytes: 4 * 2 ** 20, policy: { failuresToTolerate: 0, stripes: 1 } }];
   const objectHosts = { disk0: [hostId('host-4')], namespace: others.map(hostId) };

@@ -12,7 +12,7 @@ import {
   VmExplanationSchema,
 } from '../../../../src/schema/monitoring/why.ts';
 import { compileCheck } from '../../../../src/schema/problems.ts';
-import { Cluster } from '../../../support/cluster.ts';
+import { Cluster, type ClusterOptions } from '../../../support/cluster.ts';
 
 export const MiB = 2 ** 20;
 export const GiB = 2 ** 30;
@@ -72,7 +72,7 @@ export class WhyCluster extends Cluster {
   /** The number of the host that is asked, unless a call names another. */
   via = 2;
 
-  static async started(options: ConstructorParameters<typeof Cluster>[0]): Promise<WhyCluster> {
+  static override async started(options: ClusterOptions): Promise<WhyCluster> {
     const cluster = new WhyCluster(options);
     cluster.workload.intervalMs = 5000;
     await cluster.start();

@@ -3,9 +3,7 @@
 import { expect, it } from 'vitest';
 import { hostId, objectId } from '../../../../src/model/ids.ts';
 import { shardOf } from '../../../../src/storage/workers/shards.ts';
-import { Cluster } from '../../../support/cluster.ts';
-
-const MiB = 2 ** 20;
+import { Cluster, MiB } from '../../../support/cluster.ts';
 
 /** `web` runs on host-1, and has replicas there and on host-2. */
 async function running(workers: readonly number[], before?: (cluster: Cluster) => void) {
@@ -72,8 +70,7 @@ it('relays while workers cannot connect, and changes paths without an eviction',
 });
 
 it('waits for a worker that starts slowly', async () => {
-  const cluster = new Cluster({ hosts: 3, workers: [1, 1, 1] });
-  await cluster.start();
+  const cluster = await Cluster.started({ hosts: 3, workers: [1, 1, 1] });
   await cluster.makeWeb({ disks: [{ sizeBytes: MiB }] });
   const { manager, name } = cluster.machine('host-1');
   const { virtual } = cluster.machine('host-2');

@@ -12,16 +12,13 @@ it.each([false, true])(
     const disk = await DiskInHand.open({}, 3);
     await disk.world.clock.until(() => disk.opened !== null, 5000);
     const [one, two] = [disk.host(1), disk.host(2)];
-    await disk.done(
-      () => disk.write(7, 0, { length: 6 * block }),
-      () => disk.flush(),
-    );
+    await disk.writeAndFlush(7, 0, { length: 6 * block });
     disk.world.crash(two, true);
-    await disk.done(() => disk.write(7, 0, { length: block }));
+    await disk.wait(disk.write(7, 0, { length: block }));
     const end = disk.unreadable(one, [at]);
-    await disk.done(() => disk.write(9, at + 512));
+    await disk.wait(disk.write(9, at + 512));
     end();
-    await disk.done(() => disk.flush());
+    await disk.wait(disk.flush());
     expect(await disk.wait(disk.read(at))).toBe('bad-block');
     const device = disk.world.disk(one);
     const { latencyMs } = device;

@@ -9,10 +9,7 @@ const at = 2 * block;
 it('a read of a bad block ends though the other copy came back while the first one was asked', async () => {
   const disk = await DiskInHand.open({}, 1);
   const [one, two] = [disk.host(1), disk.host(2)];
-  await disk.done(
-    () => disk.write(7, 0, { length: 6 * block }),
-    () => disk.flush(),
-  );
+  await disk.writeAndFlush(7, 0, { length: 6 * block });
   disk.unreadable(one, [at], 800);
   const found: unknown[] = [];
   void disk.read(at).then((value) => found.push(value));

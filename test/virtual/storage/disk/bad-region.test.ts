@@ -12,18 +12,12 @@ it('an old copy is not served in the place of what is lost', async () => {
   const { world } = disk;
   const at = mib;
   const whole = { length: 4096 };
-  await disk.done(
-    () => disk.write(1, at, whole),
-    () => disk.flush(),
-  );
+  await disk.writeAndFlush(1, at, whole);
   await disk.run(2000); // its bit is cleared, and durably so with the next one that is set
-  await disk.done(() => disk.write(1, 0));
+  await disk.wait(disk.write(1, 0));
   await disk.run(2000);
   for (const number of [2, 3]) world.crash(disk.host(number), false);
-  await disk.done(
-    () => disk.write(2, at, whole),
-    () => disk.flush(),
-  );
+  await disk.writeAndFlush(2, at, whole);
   expect(world.record.inSync).toEqual(['disk.m0.s0']);
   disk.unreadable(disk.host(1), [at]);
   world.startHost(disk.host(2));
@@ -31,7 +25,7 @@ it('an old copy is not served in the place of what is lost', async () => {
   expect(world.record.inSync).toContain('disk.m1.s0');
   expect(await disk.wait(disk.read(at))).toBe('bad-block');
   world.crash(disk.host(1), true); // for good
-  await disk.done(() => disk.write(3, 0));
+  await disk.wait(disk.write(3, 0));
   expect(world.record.inSync).toEqual(['disk.m1.s0']);
   world.open(disk.host(4));
   await disk.run(2000);

@@ -8,16 +8,13 @@ const block = 4096;
 
 async function flushed() {
   const disk = await DiskInHand.open();
-  await disk.done(
-    () => disk.write(7, 0, { length: 4 * block }),
-    () => disk.flush(),
-  );
+  await disk.writeAndFlush(7, 0, { length: 4 * block });
   return { disk, one: disk.host(1), two: disk.host(2) };
 }
 
 it('serves a rotten block as the copy has it that is back a little later', async () => {
   const { disk, one, two } = await flushed();
-  await disk.done(() => disk.write(8, 0, { length: block }));
+  await disk.wait(disk.write(8, 0, { length: block }));
   disk.world.disk(one).damage('components/disk.m0.s0.data', 2 * block, 1);
   disk.world.crash(one, false);
   disk.world.crash(two, false);

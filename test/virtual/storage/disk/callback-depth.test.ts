@@ -8,7 +8,7 @@ const block = { length: 4096 };
 
 it('a disk is closed while many overlapping writes wait for space', async () => {
   const disk = await DiskInHand.open({ copies: 1 });
-  await disk.done(() => disk.write(1, 0, block));
+  await disk.wait(disk.write(1, 0, block));
   disk.world.disk(disk.host(1)).fault = ({ kind, file }) =>
     kind === 'write' && file.endsWith('.data') ? new DiskError('full', 'ENOSPC') : null;
   const writes = [disk.write(2, 0, block)];

@@ -11,10 +11,7 @@ describe('a disk whose only copy had everything flushed when its power failed', 
   /** A disk whose data is flushed, and whose bits are cleared. */
   async function flushed(): Promise<DiskInHand> {
     const disk = await DiskInHand.open({ copies: 1 });
-    await disk.done(
-      () => disk.write(1),
-      () => disk.flush(),
-    );
+    await disk.writeAndFlush(1);
     await disk.run(2000);
     return disk;
   }
@@ -32,7 +29,7 @@ describe('a disk whose only copy had everything flushed when its power failed', 
   it('loses nothing when the network fails for a moment after that', async () => {
     const disk = await loseNothing();
     const { network } = disk.world;
-    await disk.done(() => disk.write(2));
+    await disk.wait(disk.write(2));
     network.cutBothWays(disk.host(1), disk.host(3));
     await disk.run(200);
     network.healBothWays(disk.host(1), disk.host(3));
@@ -71,11 +68,8 @@ describe('both copies out of reach, one of which loses power', () => {
     const { world } = disk;
     const [one, two, three] = [disk.host(1), disk.host(2), disk.host(3)];
     await world.clock.until(() => disk.opened !== null, 5000);
-    await disk.done(
-      () => disk.write(1),
-      () => disk.flush(),
-      () => disk.write(2),
-    );
+    await disk.writeAndFlush(1);
+    await disk.wait(disk.write(2));
     for (const host of [one, two]) world.network.cutBothWays(three, host);
     void disk.write(3, 8192);
     world.crash(one, true);
@@ -97,19 +91,19 @@ describe('a block that can not be read, of which a part is written', () => {
     async (how) => {
       const disk = await DiskInHand.open({ copies: 1 });
       const one = disk.host(1);
-      for (let at = 4096; at < 8192; at += 512) await disk.done(() => disk.write(1, at));
-      await disk.done(() => disk.flush());
+      for (let at = 4096; at < 8192; at += 512) await disk.wait(disk.write(1, at));
+      await disk.wait(disk.flush());
       // One bad place, at offset 4096; all else works.
       const device = disk.world.disk(one);
       device.fault = ({ kind, file, offset, bytes }) =>
         kind === 'read' && file.endsWith('.data') && offset < 8192 && offset + bytes > 4096
           ? new DiskError('failed', 'bad sector')
           : null;
-      await disk.done(() => disk.write(2, 4096));
+      await disk.wait(disk.write(2, 4096));
       device.fault = () => null; // it was written anew, and can be read again
       const readRest = () => disk.wait(disk.read(4608));
       expect(await readRest()).toBe('bad-block');
-      if (how === 'killed after a flush') await disk.done(() => disk.flush());
+      if (how === 'killed after a flush') await disk.wait(disk.flush());
       disk.world.crash(one, false);
       await disk.run(300);
       disk.world.startHost(one);
@@ -121,11 +115,8 @@ describe('a block that can not be read, of which a part is written', () => {
 describe('a device that does not take what is written to one place of the last copy', () => {
   it.each([false, true])('loses nothing else (FUA: %s)', async (fua) => {
     const disk = await DiskInHand.open({ copies: 1 });
-    await disk.done(
-      () => disk.write(1),
-      () => disk.flush(),
-      () => disk.write(5, 8192),
-    );
+    await disk.writeAndFlush(1);
+    await disk.wait(disk.write(5, 8192));
     disk.world.disk(disk.host(1)).fault = ({ kind, file, offset }) =>
       kind === 'write' && file.endsWith('.data') && offset < 4096
         ? new DiskError('failed', 'no')
@@ -146,9 +137,9 @@ describe('a take-over while one of three copies has been away for long', () => {
       const four = disk.host(4);
       world.crash(disk.host(3), true);
       for (let region = 0; region < regions; region += 1) {
-        await disk.done(() => disk.write(1, region * 4096));
+        await disk.wait(disk.write(1, region * 4096));
       }
-      await disk.done(() => disk.flush());
+      await disk.wait(disk.flush());
       await disk.run(60_000); // all is durable on both copies, and quiet
       for (const host of [disk.host(1), disk.host(2)]) {
         world.disk(host).latencyMs = ({ kind }) => (kind === 'sync' ? 5 : 1);

@@ -14,12 +14,9 @@ const isData = (file: string) => file.endsWith('.data');
 /** Two copies: one block is flushed, another one is written. */
 async function inUse(isAllFlushed: boolean): Promise<DiskInHand> {
   const disk = await DiskInHand.open();
-  await disk.done(
-    () => disk.write(1, 0, block),
-    () => disk.flush(),
-    () => disk.write(2, 4096, block),
-  );
-  if (isAllFlushed) await disk.done(() => disk.flush());
+  await disk.writeAndFlush(1, 0, block);
+  await disk.wait(disk.write(2, 4096, block));
+  if (isAllFlushed) await disk.wait(disk.flush());
   return disk;
 }
 
@@ -112,10 +109,7 @@ describe('one device is full, and the host of the other copy is gone for good', 
   ])('that copy leaves the record, so that it is made anew (%s, seed %i)', async (what, seed) => {
     const disk = await DiskInHand.open({ seed });
     const { world } = disk;
-    await disk.done(
-      () => disk.write(1, 0, block),
-      () => disk.flush(),
-    );
+    await disk.writeAndFlush(1, 0, block);
     await disk.run(2000);
     world.disk(disk.host(1)).fault = ({ kind, file }) =>
       kind === 'write' && isData(file) ? new DiskError('full', 'ENOSPC') : null;
@@ -136,7 +130,7 @@ describe('a disk that is only read, one of whose copies is long gone', () => {
     async (writtenAfterMs) => {
       const disk = await DiskInHand.open();
       const { world } = disk;
-      await disk.done(() => disk.write(1));
+      await disk.wait(disk.write(1));
       await disk.run(2000);
       expect(disk.opened?.isDirty).toBe(false);
       world.crash(disk.host(2), true); // for good, and nobody writes
@@ -165,10 +159,7 @@ describe('the device of the only copy', () => {
       const disk = await DiskInHand.open({ copies: 1 });
       const { world } = disk;
       const one = disk.host(1);
-      await disk.done(
-        () => disk.write(1, 0, block),
-        () => disk.flush(),
-      );
+      await disk.writeAndFlush(1, 0, block);
       await disk.run(2000);
       let asked = 0;
       const failing = how === 'syncs fail' ? 'sync' : 'write';
@@ -199,19 +190,14 @@ describe('the device of the only copy', () => {
     async (kind) => {
       const disk = await DiskInHand.open({ copies: 1 });
       const device = disk.world.disk(disk.host(1));
-      await disk.done(
-        () => disk.write(1, 4096, block),
-        () => disk.flush(),
-      );
+      await disk.writeAndFlush(1, 4096, block);
       device.fault = ({ kind, file, offset, bytes }) =>
         kind === 'read' && isData(file) && offset < 8192 && offset + bytes > 4096
           ? new DiskError('failed', 'bad sector')
           : null;
-      await disk.done(
-        () => disk.write(2, 4096),
-        () => disk.flush(),
-        () => disk.write(7, 0, block), // acknowledged, not flushed
-      );
+      await disk.wait(disk.write(2, 4096));
+      await disk.wait(disk.flush());
+      await disk.wait(disk.write(7, 0, block)); // acknowledged, not flushed
       const { sizeBytes } = disk.world.record;
       device.fault = (asked) =>
         asked.kind === 'write' && isData(asked.file) && asked.offset >= sizeBytes
@@ -236,10 +222,7 @@ describe('the device of the only copy', () => {
         world.open(one);
         await disk.run(1000);
       };
-      await disk.done(
-        () => disk.write(1, 0, block),
-        () => disk.flush(),
-      );
+      await disk.writeAndFlush(1, 0, block);
       await disk.run(3000);
       await restart(); // nothing of the table is in memory
       world.disk(one).fault = ({ kind, file, offset }) =>
@@ -250,7 +233,7 @@ describe('the device of the only copy', () => {
           : null;
       void disk.write(2, 4096, { length: what === 'read' ? 512 : 4096 });
       await disk.run(1000);
-      await disk.done(() => disk.flush());
+      await disk.wait(disk.flush());
       await disk.run(700);
       expect(disk.hasLostWrites).toBe(false);
       await restart();
@@ -270,11 +253,9 @@ describe('the device of the only copy', () => {
         new Promise((resolve) => {
           disk.opened?.zero(0, 4096, { fua: false, unmap: true }, resolve);
         });
-      await disk.done(
-        () => disk.write(1),
-        () => disk.flush(),
-        () => (what === 'write' ? disk.write(2) : zero()), // acknowledged
-      );
+      await disk.wait(disk.write(1));
+      await disk.wait(disk.flush());
+      await disk.wait(what === 'write' ? disk.write(2) : zero()); // acknowledged
       const device = world.disk(one);
       device.fault = ({ kind }) => (kind === 'read' ? null : new DiskError('failed', 'read-only'));
       void disk.flush();

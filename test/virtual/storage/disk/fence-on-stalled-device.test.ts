@@ -46,11 +46,8 @@ it('has lost nothing when its daemon is restarted later', async () => {
   await disk.run(60_000);
   const losses = () => disk.world.trace.filter((line) => line.includes('writes lost')).length;
   const before = losses();
-  await disk.done(
-    () => disk.write(2),
-    () => disk.flush(),
-    () => disk.write(3),
-  );
+  await disk.writeAndFlush(2);
+  await disk.wait(disk.write(3));
   await restart(disk);
   expect(losses()).toBe(before);
 });

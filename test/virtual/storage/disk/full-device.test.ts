@@ -13,11 +13,9 @@ const MiB = 1024 * 1024;
 async function full(isAsked: boolean) {
   const disk = await DiskInHand.open({ copies: 1, sizeBytes: 8 * MiB }, 3);
   const { world } = disk;
-  await disk.done(
-    () => disk.write(1, 0, block),
-    () => disk.flush(),
-    () => disk.write(2, 0, block), // acknowledged
-  );
+  await disk.wait(disk.write(1, 0, block));
+  await disk.wait(disk.flush());
+  await disk.wait(disk.write(2, 0, block)); // acknowledged
   // Writes succeed where there is space already: in the first blocks, and in the first page of the table.
   world.disk(disk.host(1)).fault = ({ kind, file, offset, bytes }) =>
     kind === 'write' &&
@@ -35,7 +33,7 @@ describe('the device of the only copy is full', () => {
     'what was written is flushed (a write waits for space: %s)',
     async (isAsked) => {
       const disk = await full(isAsked);
-      await disk.done(() => disk.write(4, 0, block));
+      await disk.wait(disk.write(4, 0, block));
       expect(await disk.wait(disk.flush(), 60_000)).toBe(null);
     },
   );

@@ -65,12 +65,9 @@ function interceptQueries(
 }
 
 it('a resync copies the data, zeroes what is stale in the target, and touches nothing else', async () => {
-  await disk.done(
-    () => disk.write(5, 20 * region),
-    () => disk.flush(),
-  );
+  await disk.writeAndFlush(5, 20 * region);
   await missEverything();
-  await disk.done(() => disk.write(6, 9 * region));
+  await disk.wait(disk.write(6, 9 * region));
   seen = [];
   disk.world.startHost(two);
   await whole();
@@ -90,16 +87,13 @@ it.each([
   ['on the device', true],
 ])('a hole with the checksum of data %s is lost data', async (_where, isRestarted) => {
   await open({ copies: 1 });
-  await disk.done(() => disk.write(5, 7 * region, { fua: true }));
+  await disk.wait(disk.write(5, 7 * region, { fua: true }));
   if (isRestarted) {
     await disk.run(2000);
-    await disk.done(
-      () => disk.write(1, 31 * region),
-      () => disk.flush(),
-    );
+    await disk.writeAndFlush(1, 31 * region);
     disk.world.crash(one, false);
     disk.world.startHost(one);
-    await disk.done(() => disk.read());
+    await disk.wait(disk.read());
   }
   for (let at = 0; at < 512; at += 1) disk.world.disk(one).damage(file(one), 7 * region + at, 5);
   expect(await emptyBytes()).toBe(7 * region);
@@ -108,10 +102,7 @@ it.each([
 
 it('a resync passes lost data on as a bad block, not as zeros', async () => {
   await missEverything();
-  await disk.done(
-    () => disk.write(5, 7 * region),
-    () => disk.flush(),
-  );
+  await disk.writeAndFlush(5, 7 * region);
   for (let at = 0; at < 512; at += 1) disk.world.disk(one).damage(file(one), 7 * region + at, 5);
   disk.world.startHost(two);
   await whole();
@@ -140,10 +131,7 @@ it('a resync does not skip a write that began before the target was opened, and 
 
 it('a resync does not rely on a hole that a power loss takes back', async () => {
   const { world } = disk;
-  await disk.done(
-    () => disk.write(5, 6 * region, { length: 2 * region }),
-    () => disk.flush(),
-  );
+  await disk.writeAndFlush(5, 6 * region, { length: 2 * region });
   // The target carries out a discard, and is evicted before it acknowledges or syncs it.
   const device = world.disk(two);
   device.latencyMs = ({ kind }) => (kind === 'discard' ? 10_000 : 0.1);
@@ -173,7 +161,7 @@ it('a replica on an older release gets every region, and stays in sync through a
     if (to === two) refusals += 1;
     request(to, to === two ? 'component.unknown' : type, ...rest);
   });
-  await disk.done(() => disk.write(5, 20 * region));
+  await disk.wait(disk.write(5, 20 * region));
   await missEverything();
   seen = [];
   disk.world.startHost(two);
@@ -181,31 +169,24 @@ it('a replica on an older release gets every region, and stays in sync through a
   expect(regionsOf(two, 'discard')).toHaveLength(32);
   expect(refusals).toBeGreaterThan(0);
   expect(refusals).toBeLessThan(8);
-  await disk.done(
-    () => disk.write(5, 20 * region),
-    () => zero(0, sizeBytes, true),
-  );
+  await disk.wait(disk.write(5, 20 * region));
+  await disk.wait(zero(0, sizeBytes, true));
   expect(disk.world.isWhole()).toBe(true);
   expect(await disk.wait(disk.read(20 * region))).toBe(0);
   expect(disk.world.difference()).toBeNull();
 });
 
 it('a TRIM of unwritten space writes nothing, not even checksums', async () => {
-  await disk.done(() => zero(0, sizeBytes, true));
+  await disk.wait(zero(0, sizeBytes, true));
   expect(opened().isDirty).toBe(false);
-  await disk.done(
-    () => zero(4096, 4096, true),
-    () => disk.flush(),
-  );
+  await disk.wait(zero(4096, 4096, true));
+  await disk.wait(disk.flush());
   expect(seen.filter(({ kind }) => kind === 'write')).toEqual([]);
 });
 
 it('a TRIM with FUA makes the holes durable that it skips', async () => {
-  await disk.done(
-    () => disk.write(5, 7 * region),
-    () => disk.flush(),
-    () => zero(7 * region, region, true),
-  );
+  await disk.writeAndFlush(5, 7 * region);
+  await disk.wait(zero(7 * region, region, true));
   seen = [];
   await disk.wait(zero(0, sizeBytes, true, true));
   expect(seen.filter(({ kind }) => kind === 'discard')).toEqual([]);
@@ -219,7 +200,7 @@ it('the empty start of a striped disk ends at the first data in any stripe', asy
   await open({ stripes: 4 });
   expect(await emptyBytes()).toBe(sizeBytes);
   for (const block of [61, 42, 39, 12]) {
-    await disk.done(() => disk.write(5, block * 4096));
+    await disk.wait(disk.write(5, block * 4096));
     expect(await emptyBytes(4096 + 512)).toBe(block * 4096 - 4096 - 512);
   }
 });

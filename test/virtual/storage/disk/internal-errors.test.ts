@@ -26,7 +26,7 @@ it('drops the replica from the in-sync set, and the guest continues', async () =
 it('records the failed resyncs, so that repair rebuilds the replica elsewhere', async () => {
   const disk = await DiskInHand.open();
   breakWrites(disk, disk.host(1));
-  await disk.done(() => disk.write(7, 0, block));
+  await disk.wait(disk.write(7, 0, block));
   await disk.run(150_000);
   expect(disk.world.record.inSync).toEqual(['disk.m1.s0']);
   expect(disk.world.refusals.hasFailedFor(componentId('disk.m0.s0'), 60_000)).toBe(true);
@@ -34,10 +34,7 @@ it('records the failed resyncs, so that repair rebuilds the replica elsewhere', 
 
 it('keeps reading from the last replica while a write to it is blocked', async () => {
   const disk = await DiskInHand.open({ copies: 1 });
-  await disk.done(
-    () => disk.write(7, 0, block),
-    () => disk.flush(),
-  );
+  await disk.writeAndFlush(7, 0, block);
   breakWrites(disk, disk.host(1));
   void disk.write(9, block.length, block);
   await disk.run(1100);

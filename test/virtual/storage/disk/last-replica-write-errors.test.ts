@@ -36,10 +36,7 @@ function refuses(disk: DiskInHand, host: HostId, refusal: Refusal): Promise<void
 /** A disk with copies on hosts 1 and 2, and sevens in its first blocks. */
 async function inUse(by: number): Promise<DiskInHand> {
   const disk = await DiskInHand.open({}, by);
-  await disk.done(
-    () => disk.write(7, 0, { length: 6 * block }),
-    () => disk.flush(),
-  );
+  await disk.writeAndFlush(7, 0, { length: 6 * block });
   return disk;
 }
 
@@ -47,7 +44,7 @@ it.each([10, 3000])('which is full, and needs %i ms to say so', async (takesMs) 
   const disk = await inUse(1);
   const two = disk.host(2);
   disk.world.crash(two, true);
-  await disk.done(() => disk.write(7, 0, { length: block }));
+  await disk.wait(disk.write(7, 0, { length: block }));
   const isTried = refuses(disk, disk.host(1), { kind: 'full', takesMs });
   const written = disk.write(9, place, { length: block });
   await isTried;
@@ -80,12 +77,9 @@ it.each([
 it('which does not take some of its checksums, also after its writer was started anew', async () => {
   const disk = await inUse(3);
   disk.world.crash(disk.host(2), false);
-  await disk.done(
-    () => disk.write(8, 0, { length: block }),
-    () => disk.flush(),
-  );
+  await disk.writeAndFlush(8, 0, { length: block });
   const isTried = refuses(disk, disk.host(1), { isIt: (offset) => offset >= 6 * block });
-  await disk.done(() => disk.write(9, 0, { length: block }));
+  await disk.wait(disk.write(9, 0, { length: block }));
   void disk.flush();
   await isTried;
   disk.world.open(disk.host(3), false, false);

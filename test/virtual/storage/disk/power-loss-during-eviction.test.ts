@@ -9,11 +9,8 @@ it('a copy that was to be removed stays where the other one has lost writes', as
   const disk = await DiskInHand.open();
   const { world } = disk;
   const [one, two] = [disk.host(1), disk.host(2)];
-  await disk.done(
-    () => disk.write(1),
-    () => disk.flush(),
-    () => disk.write(2),
-  );
+  await disk.writeAndFlush(1);
+  await disk.wait(disk.write(2));
   const device = world.disk(one);
   device.fault = ({ kind, file }) =>
     kind === 'write' && file.endsWith('.data') ? new DiskError('failed', 'injected') : null;

@@ -6,10 +6,7 @@ import { DiskInHand } from '../../../support/disk-in-hand.ts';
 
 async function flushed() {
   const disk = await DiskInHand.open();
-  await disk.done(
-    () => disk.write(1),
-    () => disk.flush(),
-  );
+  await disk.writeAndFlush(1);
   return { disk, world: disk.world, one: disk.host(1), two: disk.host(2), three: disk.host(3) };
 }
 
@@ -32,7 +29,7 @@ it('keeps the disk where the only copy that answered is gone before the other is
 
 it('keeps it also if the copy that answered may have lost writes', async () => {
   const { disk, world, one, two, three } = await flushed();
-  await disk.done(() => disk.write(2, 4096));
+  await disk.wait(disk.write(2, 4096));
   world.endSession(); // its host was switched off
   for (const host of [one, two]) {
     world.crash(host, true);
@@ -55,7 +52,7 @@ it('keeps it also if the copy that answered may have lost writes', async () => {
 
 it('keeps a copy that may have lost writes where the other one is gone before it is given up', async () => {
   const { disk, world, one, two, three } = await flushed();
-  await disk.done(() => disk.write(2, 4096));
+  await disk.wait(disk.write(2, 4096));
   world.endSession(); // its host was switched off
   world.crash(two, true);
   world.disk(two).latencyMs = ({ file }) => (file.endsWith('.head') ? 40 : 0.1);

@@ -11,10 +11,7 @@ it.each([1, 2])(
   async (rotten) => {
     const disk = await DiskInHand.open();
     const { world } = disk;
-    await disk.done(
-      () => disk.write(7, 0, { length: 4 * block }),
-      () => disk.flush(),
-    );
+    await disk.writeAndFlush(7, 0, { length: 4 * block });
     world.endSession(); // its bits are still set
     const other = disk.host(3 - rotten);
     world.crash(other, true);

@@ -101,10 +101,7 @@ async function live(seed: number): Promise<string | null> {
   const disk = await DiskInHand.open({ sizeBytes: 4 * 2 ** 20, seed }, 3);
   const { world } = disk;
   await world.clock.until(() => disk.opened !== null, 50_000);
-  await disk.done(
-    () => disk.write(7, 0, { length: blocks * blockBytes }),
-    () => disk.flush(),
-  );
+  await disk.writeAndFlush(7, 0, { length: blocks * blockBytes });
   const user = new User(disk, random);
   const ends = new Map<number, () => void>();
   const restart = async (number: number, hasPower: boolean) => {

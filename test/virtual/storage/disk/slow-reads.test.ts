@@ -16,10 +16,7 @@ let one: HostId;
 beforeEach(async () => {
   disk = await DiskInHand.open({ sizeBytes: length }, 2);
   one = disk.host(1);
-  await disk.done(
-    () => disk.write(7, 0, { length }),
-    () => disk.flush(),
-  );
+  await disk.writeAndFlush(7, 0, { length });
 });
 
 /** The scrub of the first host comes to the bad blocks. */

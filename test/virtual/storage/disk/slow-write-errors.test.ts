@@ -13,7 +13,7 @@ const MiB = 2 ** 20;
 /** A disk with copies on hosts 1 and 2, opened by host 1, with sevens in its first `bytes`. */
 async function inUse(bytes = 6 * block): Promise<DiskInHand> {
   const disk = await DiskInHand.open({ sizeBytes: 4 * MiB }, 1);
-  await disk.done(() => disk.write(7, 0, { length: bytes }));
+  await disk.wait(disk.write(7, 0, { length: bytes }));
   return disk;
 }
 
@@ -52,7 +52,7 @@ const cases = [
 async function expectWriteToEnd(takesMs: number, hasFlush: boolean): Promise<void> {
   const disk = await inUse();
   disk.world.crash(disk.host(2), true);
-  await disk.done(() => disk.write(7, 0, { length: block }));
+  await disk.wait(disk.write(7, 0, { length: block }));
   refuses(disk, disk.host(1), 2 * block, takesMs);
   const ended: string[] = [];
   void disk.write(9, 2 * block, { length: block }).then(() => ended.push('write'));
@@ -81,7 +81,7 @@ it.each(cases)(
     const disk = await inUse();
     const two = disk.host(2);
     disk.world.crash(two, true);
-    await disk.done(() => disk.write(7, 0, { length: 4 * MiB }));
+    await disk.wait(disk.write(7, 0, { length: 4 * MiB }));
     refuses(disk, two, 3 * MiB + 2 * block, takesMs, 300);
     disk.world.startHost(two);
     const { id } = disk.world.record.blueprint.mirrors
@@ -113,7 +113,7 @@ it('a copy in good health is not given up a day later for what its device failed
   const lost = () => disk.world.trace.filter((line) => line.includes('copyLost')).length;
   const before = lost();
   for (const at of places) {
-    await disk.done(() => disk.write(9, at, { length: block }));
+    await disk.wait(disk.write(9, at, { length: block }));
     await disk.run(120_000);
   }
   expect(lost()).toBe(before);

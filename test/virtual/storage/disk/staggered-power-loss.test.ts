@@ -6,10 +6,7 @@ import { DiskInHand } from '../../../support/disk-in-hand.ts';
 it('keeps the copy that was silent first though the other one has answered since', async () => {
   const disk = await DiskInHand.open();
   const { world } = disk;
-  await disk.done(
-    () => disk.write(1),
-    () => disk.flush(),
-  );
+  await disk.writeAndFlush(1);
   world.crash(disk.host(1), true);
   const writing = disk.write(2, 0, { fua: true }); // the other copy does it at once
   await disk.run(100);

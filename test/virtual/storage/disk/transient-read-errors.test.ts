@@ -17,12 +17,9 @@ let two: typeof one;
 beforeEach(async () => {
   disk = await DiskInHand.open({}, 1);
   [one, two] = [disk.host(1), disk.host(2)];
-  await disk.done(
-    () => disk.write(7, 0, { length: 6 * block }),
-    () => disk.flush(),
-  );
+  await disk.writeAndFlush(7, 0, { length: 6 * block });
   disk.world.crash(two, true);
-  await disk.done(() => disk.write(7, 0, { length: block }));
+  await disk.wait(disk.write(7, 0, { length: block }));
   const end = disk.unreadable(one, lost);
   expect(await all()).toEqual(lost.map(() => 'bad-block'));
   end();
@@ -59,7 +56,7 @@ describe.each([false, true])('the device is busy: %s', (busy) => {
   it('the guest reads them', expectAll);
 
   it('a write to a part of one leaves the rest', async () => {
-    await disk.done(() => disk.write(9, 512, { length: 512 }));
+    await disk.wait(disk.write(9, 512, { length: 512 }));
     ends();
     await disk.run(60_000);
     await expectAll();
@@ -71,7 +68,7 @@ describe.each([false, true])('the device is busy: %s', (busy) => {
     ends();
     await disk.run(60_000);
     expect(disk.world.record.inSync).toHaveLength(2);
-    await disk.done(() => disk.flush());
+    await disk.wait(disk.flush());
     disk.world.crash(one, true); // for good
     disk.world.open(two);
     await disk.world.clock.until(() => disk.world.session?.disk != null, 50_000);

@@ -12,12 +12,9 @@ let one: ReturnType<DiskInHand['host']>;
 beforeEach(async () => {
   disk = await DiskInHand.open({}, 1);
   one = disk.host(1);
-  await disk.done(
-    () => disk.write(7, 0, { length: 6 * block }),
-    () => disk.flush(),
-  );
+  await disk.writeAndFlush(7, 0, { length: 6 * block });
   disk.world.crash(disk.host(2), true);
-  await disk.done(() => disk.write(7, 0, { length: block }));
+  await disk.wait(disk.write(7, 0, { length: block }));
   const end = disk.unreadable(one, [at], 800);
   expect(await disk.wait(disk.read(at))).toBe('bad-block');
   end();
@@ -35,7 +32,7 @@ it('a single error that passes does not cost the rest of a block that is written
     left -= 1;
     return new DiskError('failed', 'injected');
   };
-  await disk.done(() => disk.write(9, at + 512, { length: 512 }));
+  await disk.wait(disk.write(9, at + 512, { length: 512 }));
   await disk.run(60_000);
   expect(left).toBe(0);
   expect(await disk.wait(disk.read(at))).toBe(7);

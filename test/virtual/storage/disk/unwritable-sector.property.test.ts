@@ -42,10 +42,7 @@ async function live(seed: number): Promise<string> {
   const disk = await DiskInHand.open({ seed, hosts: 4, copies }, random.pick([1, copies + 1]));
   const { world } = disk;
   await world.clock.until(() => disk.opened !== null, 20_000);
-  await disk.done(
-    () => disk.write(7, 0, { length: blocks * block }),
-    () => disk.flush(),
-  );
+  await disk.writeAndFlush(7, 0, { length: blocks * block });
   spoil(disk, 1 + random.below(copies), random);
   const anywhere = () => random.below(blocks) * block;
   for (let step = 0; step < 12; step += 1) {
