@@ -78,7 +78,7 @@ add_manual() {
     cp -a README.md docs "$doc"
     cp CHANGELOG.md "$doc/NEWS"
     mkdir "$doc/examples"
-    cp scenarios/*.yaml "$doc/examples"
+    cp scenarios/*/*.yaml "$doc/examples"
     typescript packaging/man-pages.ts "$tree/usr/share/man/man1"
 }
 

@@ -10,7 +10,7 @@ const traceOn = (node, scenario) =>
     .split('\n')
     .filter((line) => /^\s*\d+\.\d+s /.test(line));
 
-test.each(['3-failover-a-host-dies', '4-1-ha-splits-then-a-host-dies'])(
+test.each(['failover/3-failover-a-host-dies', 'partitions/4-1-ha-splits-then-a-host-dies'])(
   '%s has the same trace on this Node as on Node 24',
   (scenario) => {
     const trace = traceOn(process.execPath, scenario);

@@ -11,7 +11,7 @@ export function labCommands(session: Session): Command {
     .description(
       'Run test clusters of real daemons and guests in network namespaces on this machine (needs root)',
     )
-    .examples('holdfast lab run scenarios/3-failover-a-host-dies.yaml');
+    .examples('holdfast lab run scenarios/failover/3-failover-a-host-dies.yaml');
   addRun(lab, session);
   addUp(lab, session);
   addStatus(lab, session);

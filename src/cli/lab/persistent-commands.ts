@@ -25,7 +25,7 @@ export function addUp(command: Command, session: Session): void {
       millisecondsUpTo(3_600_000),
     )
     .option('--ui', 'Turn remote access on, and relay a loopback port to each host')
-    .examples('holdfast lab up scenarios/3-failover-a-host-dies.yaml')
+    .examples('holdfast lab up scenarios/failover/3-failover-a-host-dies.yaml')
     .action(async (file, options) => {
       const { io } = session;
       const scenario = await readLabScenario(io, file);

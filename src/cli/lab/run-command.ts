@@ -37,7 +37,7 @@ export function addRun(lab: Command, session: Session): void {
     )
     .addOption(new Option('--ends-well').hideHelp())
     .option('--logs <dir>', 'Copy host and guest logs to this directory before the lab is removed')
-    .examples('holdfast lab run scenarios/3-failover-a-host-dies.yaml --logs lab-logs')
+    .examples('holdfast lab run scenarios/failover/3-failover-a-host-dies.yaml --logs lab-logs')
     .action(async (file, options) => {
       const json = session.json || options.json === true;
       const { io } = session;

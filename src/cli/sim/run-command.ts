@@ -27,8 +27,8 @@ export function addRun(sim: Command, session: Session): void {
     .addOption(noTraceAlias())
     .option('--json', 'Print the result as one line of JSON')
     .examples(
-      'holdfast sim run scenarios/3-failover-a-host-dies.yaml',
-      'holdfast sim run scenarios/clock-drift.yaml --seed 7 --no-trace',
+      'holdfast sim run scenarios/failover/3-failover-a-host-dies.yaml',
+      'holdfast sim run scenarios/locks/clock-drift.yaml --seed 7 --no-trace',
     )
     .action(async (file, options) => {
       const json = session.json || options.json === true;

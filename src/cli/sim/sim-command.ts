@@ -9,7 +9,7 @@ import { addRun } from './run-command.ts';
 export function simCommands(session: Session): Command {
   const sim = new Command('sim')
     .description('Simulate whole clusters on virtual time, running the production code')
-    .examples('holdfast sim run scenarios/3-failover-a-host-dies.yaml');
+    .examples('holdfast sim run scenarios/failover/3-failover-a-host-dies.yaml');
   addRun(sim, session);
   addCompare(sim, session);
   addExplore(sim, session);

@@ -1,5 +1,5 @@
 // Tests what a master does through its agents while the storage network is split and the HA network is not, in whole
-// clusters of HA modules. (With the real object store: scenarios/4-2-*.)
+// clusters of HA modules. (With the real object store: scenarios/partitions/4-2-*.)
 
 import { expect, test } from 'vitest';
 import { HaCluster } from '../../../test/support/ha-cluster.ts';

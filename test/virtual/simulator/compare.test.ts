@@ -12,14 +12,14 @@ import { scenarioFiles } from './scenario-files.ts';
 const isFull = process.env['COMPARE'] === 'all';
 /** `make test-long` runs all the patent's scenarios; the default is those in which the strategies differ most. */
 const selected = isFull
-  ? /^(?:[234]-|compare\/|power-off-during)/
-  : /^(?:2-protection-(?:central|new)|3-failover-(?:namespace|accessible)|compare\/)/;
+  ? /(?:^|\/)(?:[234]-|compare\/|power-off-during)/
+  : /(?:^|\/)(?:2-protection-(?:central|new)|3-failover-(?:namespace|accessible)|compare\/)/;
 
 /** An attempt fails, and is meant to: two masters reach for one lock; the storage goes in the middle. */
 const failsByIntent = new Set([
-  '4-1-ha-splits-then-a-host-dies',
-  '4-4-both-split-differently-no-master-can',
-  '3-failover-inaccessible-while-starting',
+  'partitions/4-1-ha-splits-then-a-host-dies',
+  'partitions/4-4-both-split-differently-no-master-can',
+  'failover/3-failover-inaccessible-while-starting',
 ]);
 
 const scenarios = scenarioFiles()
@@ -30,11 +30,11 @@ const scenarios = scenarioFiles()
 /** By default a strategy runs only on the scenarios that show its weakness. */
 const showsWeakness = {
   product: /./,
-  'central file': /^2-protection|many-vms/,
+  'central file': /2-protection|many-vms/,
   'file per VM': /many-vms/,
   'one writer by witness': /central-file|both-sides/,
   'file in segments': /both-sides/,
-  'conventional failover': /^3-failover/,
+  'conventional failover': /3-failover/,
   'namespace access only': /namespace-without-disk/,
   'notified per object': /vm-by-vm/,
   'notified on an interval': /namespace-without-disk/,
@@ -91,7 +91,7 @@ describe.each(scenarios.map(({ name }) => name))('%s', (name) => {
 });
 
 describe('known weaknesses', () => {
-  const fiveHosts = '2-protection-central-file-on-the-wrong-side';
+  const fiveHosts = 'protection/2-protection-central-file-on-the-wrong-side';
 
   test('central file: on the wrong side its master does not know, and restarts nothing', () => {
     const central = row(fiveHosts, 'central file');
@@ -103,8 +103,10 @@ describe('known weaknesses', () => {
   });
 
   test('central file: with another object than the VM, updates are refused', () => {
-    expect(row('2-protection-new-master', 'central file').updatesRefused).toBeGreaterThan(0);
-    expect(product('2-protection-new-master').updatesRefused).toBe(0);
+    expect(
+      row('protection/2-protection-new-master', 'central file').updatesRefused,
+    ).toBeGreaterThan(0);
+    expect(product('protection/2-protection-new-master').updatesRefused).toBe(0);
   });
 
   test('file per VM: a new master has much to read, and knows late', () => {
@@ -129,7 +131,10 @@ describe('known weaknesses', () => {
   });
 
   test('conventional failover: it tries what must fail, again and again', () => {
-    for (const name of ['3-failover-namespace-without-disk', '3-failover-accessible-vm-by-vm']) {
+    for (const name of [
+      'failover/3-failover-namespace-without-disk',
+      'failover/3-failover-accessible-vm-by-vm',
+    ]) {
       const conventional = row(name, 'conventional failover');
       expect(conventional.attemptsFailed).toBeGreaterThan(3);
       // One VM of three may be tried again, by chance, just when it can be started.
@@ -138,20 +143,20 @@ describe('known weaknesses', () => {
   });
 
   test('namespace access only: it tries although a disk is missing', () => {
-    const name = '3-failover-namespace-without-disk';
+    const name = 'failover/3-failover-namespace-without-disk';
     const coarse = row(name, 'namespace access only');
     expect(coarse.attemptsFailed).toBeGreaterThan(3);
     expect(coarse.worstMs).toBeGreaterThan(product(name).worstMs as number);
   });
 
   test('notified per object: the whole list is asked for again each time', () => {
-    const name = '3-failover-accessible-vm-by-vm';
+    const name = 'failover/3-failover-accessible-vm-by-vm';
     const perObject = row(name, 'notified per object').counters.accessibilityQueries;
     expect(perObject).toBeGreaterThan(product(name).counters.accessibilityQueries);
   });
 
   test('notified on an interval: the restart waits for the next notice', () => {
-    const name = '3-failover-namespace-without-disk';
+    const name = 'failover/3-failover-namespace-without-disk';
     const late = row(name, 'notified on an interval').worstMs as number;
     expect(late).toBeGreaterThan((product(name).worstMs as number) + 5000);
   });

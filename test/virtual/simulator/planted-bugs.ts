@@ -308,7 +308,7 @@ const protectionOf = (record) => recorded(record) && { ...recorded(record), prot
     find: "if (state !== 'idle') return true;",
     replace: "if (state !== 'idle') return false;",
     foundBy: lateWrites,
-    scenario: 'ceph-frozen-host-wakes-up.yaml',
+    scenario: 'ceph/ceph-frozen-host-wakes-up.yaml',
   },
   {
     name: 'Ceph take-over does not wait for its fence',
@@ -317,7 +317,7 @@ const protectionOf = (record) => recorded(record) && { ...recorded(record), prot
     find: 'await Promise.all(\n      names.map(',
     replace: 'void Promise.allSettled(\n      names.map(',
     foundBy: lateWrites,
-    scenario: 'ceph-late-write.yaml',
+    scenario: 'ceph/ceph-late-write.yaml',
   },
   {
     name: 'Ceph client is recorded after its guest runs',
@@ -326,7 +326,7 @@ const protectionOf = (record) => recorded(record) && { ...recorded(record), prot
     find: 'await writers.listOpened(',
     replace: 'await guest.begin?.();\n    await writers.listOpened(',
     foundBy: lateWrites,
-    scenario: 'ceph-unrecorded-client.yaml',
+    scenario: 'ceph/ceph-unrecorded-client.yaml',
   },
   {
     name: 'revert keeps the layer of its snapshot',
@@ -335,7 +335,7 @@ const protectionOf = (record) => recorded(record) && { ...recorded(record), prot
     find: 'await objects.overwrite(layer, header);',
     replace: 'void header;',
     foundBy: ['no-lost-write'],
-    scenario: 'snapshots-through-failovers.yaml',
+    scenario: 'vm-operations/snapshots-through-failovers.yaml',
   },
   {
     name: 'layer is dropped without a merge',
@@ -344,7 +344,7 @@ const protectionOf = (record) => recorded(record) && { ...recorded(record), prot
     find: 'await merge.run(this.#chains);',
     replace: '',
     foundBy: ['no-lost-write'],
-    scenario: 'snapshots-through-failovers.yaml',
+    scenario: 'vm-operations/snapshots-through-failovers.yaml',
   },
   {
     name: 'view ignores the preserved data',
@@ -353,7 +353,7 @@ const protectionOf = (record) => recorded(record) && { ...recorded(record), prot
     find: 'if (run.isSet) await file.read(',
     replace: 'if (run.length < 0) await file.read(',
     foundBy: ['copy-is-one-instant'],
-    scenario: 'mixed-operations.yaml',
+    scenario: 'vm-operations/mixed-operations.yaml',
   },
   {
     name: 'backup skips a dirty chunk',

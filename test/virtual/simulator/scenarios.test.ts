@@ -56,7 +56,7 @@ test.each(scenarioFiles())('%s', async (_name, file) => {
 });
 
 test('the same seed gives the same trace, times included, also when played in turns', async () => {
-  const text = readFileSync('scenarios/3-failover-a-host-dies.yaml', 'utf8');
+  const text = readFileSync('scenarios/failover/3-failover-a-host-dies.yaml', 'utf8');
   const first = await simulate(text);
   const trace: string[] = [];
   const script = scenarioScript(readScenario(text), {
