@@ -35,7 +35,8 @@ for (const name of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.once(name, () => pro
 
 /** Returns the function that gives paths in a new folder. `parent` chooses the device that is measured. */
 export function makeFolder(parent = tmpdir()): (...names: string[]) => string {
-  const folder = mkdtempSync(resolve(parent, 'holdfast-bench-'));
+  // Short, because the paths of Unix sockets begin with it.
+  const folder = mkdtempSync(resolve(parent, 'hfb-'));
   process.once('exit', () => {
     for (const child of children) child.kill('SIGKILL');
     // A guest outlives its daemon.
