@@ -5,6 +5,7 @@ import { errorsPage, eventsPage } from './catalogues.ts';
 import { cliPage } from './cli.ts';
 import { configurationPage } from './configuration.ts';
 import { operationsPage } from './operations.ts';
+import { sizesPage } from './sizes.ts';
 import { vmFilePage } from './vm-file.ts';
 
 export const referencePages: Readonly<Record<string, () => string>> = {
@@ -15,4 +16,5 @@ export const referencePages: Readonly<Record<string, () => string>> = {
   'events.md': eventsPage,
   'errors.md': errorsPage,
   'operations.md': operationsPage,
+  'sizes.md': sizesPage,
 };

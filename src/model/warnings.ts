@@ -1,5 +1,5 @@
 // The warnings of the cluster status: conditions that last, and that need an administrator's attention. Scripts branch
-// on a warning's `code`; people read its text and its fix. docs/operating/monitoring.md explains each code.
+// on a warning's `code`; people read its text and its fix. docs/reference/states.md explains each code.
 
 export const warningCodes = [
   'ha-disarmed',

@@ -1,5 +1,5 @@
 // The answers of `vm why` and `host why`. Programs branch on the codes and fields; people read the sentences.
-// docs/operating/why.md explains each code.
+// docs/reference/states.md explains each code.
 
 import type { ProtectionStatus } from '../ha/protection.ts';
 import type { HostId, VmId } from '../ids.ts';

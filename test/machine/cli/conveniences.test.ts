@@ -2,7 +2,6 @@
 
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { readFileSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
@@ -11,7 +10,6 @@ import { describe, expect, it, onTestFinished } from 'vitest';
 import { parse, parseAllDocuments } from 'yaml';
 import { commandsOf, fullName, silentProgram } from '../../../scripts/reference/command-tree.ts';
 import { argumentKind } from '../../../src/cli/completion/value-kinds.ts';
-import { scanLine } from '../../../src/cli/syntax/scan-line.ts';
 import { compareNames } from '../../../src/manager/name-order.ts';
 import { runCaptured } from './run-cli.ts';
 import { type Served, served, webVm } from './served-cluster.ts';
@@ -243,21 +241,4 @@ describe('completion', () => {
     bash.stdin.end((await cli(call)).out);
     expect(await text(bash.stdout)).toBe(`${expected}\n`);
   });
-});
-
-it('the page for users of other tools names only commands and options that exist', () => {
-  const page = readFileSync(
-    join(import.meta.dirname, '../../../docs/operating/other-tools.md'),
-    'utf8',
-  );
-  const lines = [...page.matchAll(/`holdfast ([^`]+)`/g)].map(([, line = '']) => line);
-  expect(lines).toContain('vm list');
-  const program = silentProgram();
-  const wrong = lines.filter((line) => {
-    const { command, tokens } = scanLine(program, line.split(' '));
-    return (
-      command.commands.length > 0 || tokens.some((one) => one.kind === 'option' && !one.option)
-    );
-  });
-  expect(wrong).toEqual([]);
 });

@@ -1,11 +1,13 @@
-// The generated pages of docs/reference match the code, and their examples are valid.
+// The generated pages of docs/reference match the code, and the examples in the docs are valid.
 
-import { readFileSync, writeFileSync } from 'node:fs';
+import { globSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
+import { silentProgram } from '../../../scripts/reference/command-tree.ts';
 import { exampleConfiguration } from '../../../scripts/reference/configuration.ts';
 import { referencePages } from '../../../scripts/reference/pages.ts';
 import { exampleVmFile } from '../../../scripts/reference/vm-file.ts';
+import { scanLine } from '../../../src/cli/syntax/scan-line.ts';
 import { readVmFiles } from '../../../src/cli/vm/vm-file.ts';
 import { parseConfig } from '../../../src/daemon/config.ts';
 import { testFolder } from './run-cli.ts';
@@ -26,4 +28,22 @@ it('the example of a VM file is valid', async () => {
   writeFileSync(join(folder, 'web.yaml'), exampleVmFile);
   const [vm] = await readVmFiles([join(folder, 'web.yaml')]);
   expect(vm).toMatchObject({ name: 'web', separate: 'frontend', readyWhen: 'heard' });
+});
+
+it('the manual names only commands and options that exist', () => {
+  const root = join(import.meta.dirname, '../../..');
+  const pages = ['README.md', 'docs/*.md', 'docs/operating/*.md', 'docs/reference/equivalents.md'];
+  const lines = globSync(pages, { cwd: root })
+    .map((page) => readFileSync(join(root, page), 'utf8').replaceAll('\\\n', ''))
+    .flatMap((text) => text.match(/(?<=(?:^ *|`|[$|] )holdfast )[^`\n#|;&>]+/gm) ?? []);
+  expect(lines).toContain('vm list');
+  const program = silentProgram();
+  const wrong = lines.filter((line) => {
+    const { command, tokens } = scanLine(program, line.trim().split(/ +/));
+    const isGroup = command.commands.length > 0;
+    return tokens.some((one) =>
+      one.kind === 'option' ? !one.option : isGroup && one.kind === 'operand',
+    );
+  });
+  expect(wrong).toEqual([]);
 });

@@ -1,5 +1,5 @@
 // The metrics that are read from a snapshot at each scrape. Every value of a state label is present, with 0 if need be,
-// so that queries and alerts never meet a missing series. docs/operating/monitoring.md lists them.
+// so that queries and alerts never meet a missing series. docs/reference/metrics.md lists them.
 
 import type { HostInfo, Snapshot } from '../../../manager/api.ts';
 import type { ScheduleInfo } from '../../../manager/backup/schedules/api.ts';

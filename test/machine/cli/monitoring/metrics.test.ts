@@ -104,10 +104,7 @@ it('has rules and a dashboard that name only metrics and label values that exist
   });
   expect(unmatched.map(([selector]) => selector)).toEqual([]);
 
-  const documented = captures(
-    read('docs/operating/monitoring.md'),
-    /`((?:holdfast|process)_\w+)`/g,
-  );
+  const documented = captures(read('docs/reference/metrics.md'), /`((?:holdfast|process)_\w+)`/g);
   expect(new Set(documented)).toEqual(new Set(captures(text, /^# TYPE (\w+)/gm)));
 });
 

@@ -279,7 +279,10 @@ it('explains an import, a served disk, a migration and a broken rule', async () 
 });
 
 it('has every code in the manual', () => {
-  const page = readFileSync(new URL('../../../../docs/operating/why.md', import.meta.url), 'utf8');
+  const page = readFileSync(
+    new URL('../../../../docs/reference/states.md', import.meta.url),
+    'utf8',
+  );
   const codes = [...vmReasons, ...hostReasons];
   expect(codes.filter((code) => !page.includes(`\`${code}\``))).toEqual([]);
 });

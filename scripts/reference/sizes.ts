@@ -1,0 +1,38 @@
+// docs/reference/sizes.md.
+
+import { haLimits } from '../../src/ha/limits.ts';
+import { limits } from '../../src/model/limits.ts';
+import { formatSize } from '../../src/model/quantities.ts';
+import { maxSnapshots } from '../../src/model/snapshots/snapshot.ts';
+import { maxTags } from '../../src/model/vm/machine-settings.ts';
+import { maxNics } from '../../src/model/vm/nic.ts';
+import { page, table } from './markdown.ts';
+
+const sizes = {
+  'Data devices of a host': limits.maxDevices,
+  'Concurrent starts on a host in a failover': `${haLimits.startsAtFirst} at first, then ${haLimits.startsAtLeast} to ${haLimits.startsAtMost}`,
+  'Memory of a VM': `${formatSize(limits.minMemoryBytes)} to ${formatSize(limits.maxMemoryBytes)}`,
+  'CPUs of a VM': `${limits.maxCpus}, and no more than its host has`,
+  'Disks of a VM': limits.maxDisks,
+  'Size of a disk': `${formatSize(limits.minDiskBytes)} to ${formatSize(limits.maxDiskBytes)}`,
+  'Snapshots of a VM': maxSnapshots,
+  'Network cards of a VM': maxNics,
+  'Tags of a VM': maxTags,
+  'Failures to tolerate': limits.maxFailuresToTolerate,
+  Stripes: limits.maxStripes,
+  'Policy names, including removed ones': limits.maxPolicies,
+  'VMs that one VM starts after': limits.maxDependencies,
+  'One value of metadata': formatSize(limits.maxMetadataValueBytes),
+  'All metadata of a VM': formatSize(limits.maxMetadataBytes),
+  'Characters in a name': limits.maxNameLength,
+};
+
+export function sizesPage(): string {
+  return page('Sizes', 'src/model/limits.ts', [
+    table(
+      ['Item', 'Limit'],
+      Object.entries(sizes).map(([item, limit]) => [item, String(limit)]),
+    ),
+    'Names of VMs and hosts have letters, digits, hyphens, dots and underscores, with a letter or digit at each end. They are case-sensitive, and two cannot differ in case alone. Names of clusters, sites and policies have lower-case letters, digits and hyphens.',
+  ]);
+}
