@@ -116,7 +116,7 @@ it('lists only the first of many degraded VMs', async () => {
 
 it('explains every code in the manual', () => {
   const page = readFileSync(
-    new URL('../../../../docs/operating/monitoring.md', import.meta.url),
+    new URL('../../../../docs/reference/states.md', import.meta.url),
     'utf8',
   );
   expect(warningCodes.filter((code) => !page.includes(`| \`${code}\` |`))).toEqual([]);
