@@ -134,7 +134,7 @@ export const errorCatalogue = {
   },
   'storage-unavailable': {
     meaning: "A host cannot use a Ceph storage now, or cannot fence a VM's former client.",
-    todo: 'Run `holdfast status` to see what the hosts find, and check Ceph with `ceph status`.',
+    todo: 'Run `holdfast cluster status` to see what the hosts find, and check Ceph with `ceph status`.',
   },
   'repository-unusable': {
     meaning: 'A backup repository is missing, is not the expected one, or returned an I/O error.',
