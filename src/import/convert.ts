@@ -16,15 +16,15 @@ import {
 } from '../model/vm/machine-settings.ts';
 import { maxNics, type NicModel, nicModels } from '../model/vm/nic.ts';
 import type { BootDevice } from '../model/vm/vm.ts';
+import type { NeededFile, NetworkUse, Omission } from '../schema/vm/conversion.ts';
 import { cpuOf, type Destination } from './cpu.ts';
-import { type ConvertedDisk, type DriveOptions, Drives, type NeededFile } from './drives.ts';
+import { type ConvertedDisk, type DriveOptions, Drives } from './drives.ts';
 import {
   type BootEntry,
   type DefinitionFormat,
   type ForeignNic,
   type ForeignVm,
   invalid,
-  type Omission,
   Omissions,
 } from './foreign-vm.ts';
 import { readLibvirt } from './libvirt/domain.ts';
@@ -62,14 +62,6 @@ export interface ConvertedVm extends MachineSettings, VmLabels, FirmwareSettings
   readonly bootOrder?: readonly BootDevice[];
   readonly disks: readonly ConvertedDisk[];
   readonly nics: readonly ConvertedNic[];
-}
-
-interface NetworkUse {
-  readonly nic: string;
-  readonly label: string;
-  readonly network: string;
-  /** False: the card has neither a bridge nor `user`, and needs a mapping. */
-  readonly attached: boolean;
 }
 
 export interface Conversion {

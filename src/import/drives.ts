@@ -14,6 +14,7 @@ import {
 import { efivarsName, tpmName } from '../model/vm/firmware.ts';
 import { type DiskFormat, diskFormats } from '../model/vm/path-disk.ts';
 import { type BootDevice, cdromNames } from '../model/vm/vm.ts';
+import type { NeededFile } from '../schema/vm/conversion.ts';
 import {
   type Content,
   type ForeignDisk,
@@ -30,25 +31,6 @@ export interface ConvertedDisk extends DiskSettings {
   readonly format?: DiskFormat;
   readonly storage?: string;
   readonly image?: string;
-}
-
-/** Content that has to be copied into the new VM. */
-export interface NeededFile {
-  /** `disk0`, `cdrom`, `efivars`, `tpm` and so on. */
-  readonly disk: string;
-  readonly label: string;
-  /** As the definition names it. */
-  readonly source: string;
-  /** After the mappings; null if it needs one. */
-  readonly path: string | null;
-  /** `path` is a file of the OVF package. */
-  readonly inPackage: boolean;
-  readonly gzip: boolean;
-  readonly format: string | null;
-  readonly sizeBytes: number | null;
-  readonly backingFiles: readonly string[];
-  /** If it does not exist, the VM can be imported without it. */
-  readonly optional: boolean;
 }
 
 export interface DriveOptions {

@@ -4,6 +4,7 @@ import { HoldfastError } from '../model/errors.ts';
 import { printable } from '../model/text/printable.ts';
 import type { DiskLimits } from '../model/vm/disk-settings.ts';
 import type { GuestSystem, Topology } from '../model/vm/machine-settings.ts';
+import type { Omission } from '../schema/vm/conversion.ts';
 
 export type DefinitionFormat = 'libvirt' | 'proxmox' | 'ovf';
 
@@ -84,14 +85,6 @@ export interface ForeignVm {
   readonly cdroms: readonly Content[];
   readonly nics: readonly ForeignNic[];
   readonly bootOrder: readonly BootEntry[];
-}
-
-/** Something of the definition that the imported VM lacks, or has in another form. */
-export interface Omission {
-  readonly item: string;
-  readonly reason: string;
-  /** The guest may not start, or may lack data or a device that it works with. */
-  readonly essential: boolean;
 }
 
 export class Omissions {

@@ -100,17 +100,3 @@ export interface MetadataRequest {
   /** Set only if the VM's namespace record has this revision. */
   readonly revision?: number;
 }
-
-export interface DiskMoveRequest {
-  /** `builtin`, the name of a storage, or the path of a file to create. */
-  readonly to: string;
-  readonly policy?: string;
-}
-
-export interface RecoveryRequest {
-  /** Of the new VM. */
-  readonly name: string;
-  readonly acceptDataLoss: boolean;
-  /** Absent: each disk keeps its policy. */
-  readonly policy?: VmRequest['policy'];
-}

@@ -11,12 +11,15 @@ import type { OperationKind } from '../model/operations/conflicts.ts';
 import type { Control } from '../model/operations/control.ts';
 import type { SnapshotRequest } from '../model/snapshots/edits.ts';
 import type { MoveDestination } from '../model/storage/disk-move.ts';
-import type { DiskResized, SizeChange } from '../model/storage/disk-resize.ts';
+import type { SizeChange } from '../model/storage/disk-resize.ts';
 import type { Offer } from '../model/vm/capabilities.ts';
 import type { Boot, DiskSpec, GuestState, ObjectDisk, VmSnapshot, VmSpec } from '../model/vm/vm.ts';
 import type { DiskProvider } from '../ports/disk-provider.ts';
 import type { Guest, ServedDisk } from '../ports/guests.ts';
 import type { GuestUsage } from '../ports/hypervisor/migration.ts';
+import type { RestartPreparationReply } from '../schema/cluster/restart.ts';
+import type { AddedDisk } from '../schema/storage/disk.ts';
+import type { DiskResized } from '../schema/storage/disk-resize.ts';
 import type { ReadChain } from '../storage/api/salvage.ts';
 import type { CephPools } from './ceph/ceph-pools.ts';
 import type { ImageWriters } from './ceph/image-writers.ts';
@@ -92,12 +95,6 @@ export interface DiskMover {
 
 /** Writes the content of a new disk, and then calls `flush`. By rejecting it cancels the addition. */
 export type FillDisk = (served: ServedDisk, flush: () => Promise<void>) => Promise<void>;
-
-export type AddedDisk = {
-  readonly disk: string;
-  /** False: the VM is off, or its guest gets the disk as soon as it can. */
-  readonly isAttached: boolean;
-};
 
 /** For a VM that runs on this host, or is off. After any error but `outcome-unknown` it has the disks that it had.
  * `check` runs under the VM's lock, after any wait, and refuses the change by throwing. */
@@ -199,20 +196,6 @@ export interface GuestControl {
 /** Asks other hosts to record a power-off. Resolves with whether it is recorded. */
 export type RecordElsewhere = (vm: VmId, epoch: Epoch) => Promise<boolean>;
 
-export interface RestartPreparation {
-  readonly host: HostId;
-  /** How long the guests may run without a daemon. */
-  readonly forMs: number;
-  /** How long the voters protect this host's locks, whatever happens to it. */
-  readonly leaseMs: number;
-  /** `problem`: why the VM has only its usual lease; null if it has the longer one. */
-  readonly vms: readonly {
-    readonly vm: VmId;
-    readonly name: string;
-    readonly problem: string | null;
-  }[];
-}
-
 export interface FirmwareEdit {
   /** The objects to create, each in the place of a former one of its name. It is called once, and may refuse. */
   readonly objects: (current: VmSpec) => readonly ObjectDisk[];
@@ -244,7 +227,7 @@ export interface Runner extends VmRunner, GuestControl {
   /** Adopts the guests that an earlier daemon left. */
   adoptGuests(): Promise<void>;
   /** Lets the guests run for `forMs` from now even if this daemon ends. */
-  prepareRestart(forMs: number): Promise<RestartPreparation>;
+  prepareRestart(forMs: number): Promise<RestartPreparationReply>;
   /** Powers a VM off, whether it runs here or HA is trying to start it. Its protection ends in the same change of the
    * record that releases its lock. */
   stopVm(vm: VmId, options: { readonly force: boolean }): Promise<void>;

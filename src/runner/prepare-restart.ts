@@ -2,7 +2,7 @@
 
 import { asHoldfastError } from '../model/errors.ts';
 import type { VmId } from '../model/ids.ts';
-import type { RestartPreparation } from './api.ts';
+import type { RestartPreparationReply } from '../schema/cluster/restart.ts';
 import type { RunnerContext } from './context.ts';
 import type { LocalVm, LocalVms } from './local-vms.ts';
 
@@ -10,7 +10,7 @@ export async function prepareRestart(
   { self, storage, emit }: RunnerContext,
   vms: LocalVms,
   forMs: number,
-): Promise<RestartPreparation> {
+): Promise<RestartPreparationReply> {
   const hasGuest = (entry: LocalVm) => !entry.isLost && entry.guest?.state !== 'exited';
   const asked = [...vms.all()].filter((entry) => hasGuest(entry) && entry.guest !== null);
   const passed = new Map<VmId, Promise<string | null>>();

@@ -5,11 +5,12 @@
 
 import { type Static, type TObject, type TProperties, type TSchema, Type } from 'typebox';
 import { deviceClasses } from '../model/device.ts';
+import type { HostId, VmId } from '../model/ids.ts';
 import { hostNameRule, labelRule, type NameRule, vmNameRule } from '../model/names.ts';
 
 export type DeepReadonly<T> = T extends readonly (infer Item)[]
   ? readonly DeepReadonly<Item>[]
-  : T extends object
+  : T extends Record<string, unknown>
     ? { readonly [Key in keyof T]: DeepReadonly<T[Key]> }
     : T;
 
@@ -70,6 +71,10 @@ export const texts = (meaning: string) => field(Type.Array(Type.String()), meani
 export const integer = (meaning: string) => field(Type.Integer(), meaning);
 export const number = (meaning: string) => field(Type.Number(), meaning);
 export const boolean = (meaning: string) => field(Type.Boolean(), meaning);
+
+/** Strings in JSON, and branded in the core, for the fields of replies that it acts on. */
+export const VmIdText = Type.Unsafe<VmId>(Type.String());
+export const HostIdText = Type.Unsafe<HostId>(Type.String());
 
 export const between = (minimum: number, maximum: number, what = 'a whole number') =>
   Type.Integer({ minimum, maximum, description: `${what} from ${minimum} to ${maximum}` });

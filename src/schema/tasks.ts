@@ -1,6 +1,7 @@
 // Schemas of tasks: long operations with their progress and result.
 
 import { Type } from 'typebox';
+import type { HostId, VmId } from '../model/ids.ts';
 import { taskStates } from '../model/operations/task.ts';
 import {
   closed,
@@ -81,3 +82,11 @@ export interface TaskReply<Result = unknown> extends Infer<typeof TaskSchema> {
   readonly result: Result | null;
 }
 export type TaskPageReply = Infer<typeof TaskPageSchema>;
+export type TaskProgress = TaskReply['progress'];
+export type MissingHost = TaskPageReply['missing'][number];
+
+/** As hosts keep and exchange it. It only reports on its operation: no decision depends on one. */
+export interface Task<Result = unknown> extends TaskReply<Result> {
+  readonly host: HostId;
+  readonly vm: VmId | null;
+}

@@ -34,9 +34,7 @@ type Handler<Key extends RouteKey> = (
 /** A handler sends a stream, and what is not JSON, by itself. */
 type Returned<Key extends RouteKey> = Routes[Key] extends { reply: string } | { stream: string }
   ? unknown
-  : Routes[Key] extends { taskResult: object }
-    ? TaskReply
-    : (unknown extends ReplyOf<Key> ? void : ReplyOf<Key>) | EarlyReply<Routes[Key]>;
+  : (unknown extends ReplyOf<Key> ? void : ReplyOf<Key>) | EarlyReply<Routes[Key]>;
 
 type EarlyReply<Definition> = Definition extends { supports: readonly (infer Supported)[] }
   ? 'respond-async' extends Supported

@@ -8,11 +8,11 @@ import {
   convertDefinition,
   maxDefinitionBytes,
 } from '../../import/convert.ts';
-import type { NeededFile } from '../../import/drives.ts';
 import { Mapper } from '../../import/mappings.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import { roundSize } from '../../model/quantities.ts';
 import { tpmName } from '../../model/vm/firmware.ts';
+import type { NeededFile } from '../../schema/vm/conversion.ts';
 import { fileLabel } from '../../yaml/problems.ts';
 import { readText } from '../../yaml/text-file.ts';
 import type { DiskSource, ImportPlan, VmSource } from '../images/import.ts';

@@ -3,9 +3,9 @@
 // No move gives a reason for its reversal: a move for load must lower the higher of its two hosts, and no move may bring
 // its target near an overload in any other respect.
 
-import type { BalancePlan, BalancingMove, HostLoad } from '../../model/ha/capacity.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
 import { affinityScore } from '../../model/vm/vm.ts';
+import type { BalancePlanReply, BalancingMove, HostLoad } from '../../schema/cluster/capacity.ts';
 import { compareByRules, isSuited, type Target } from '../placement/placement.ts';
 import { FailureModel } from './failure-model.ts';
 import type { Work } from './slices.ts';
@@ -58,7 +58,7 @@ interface Candidate {
   readonly score: number;
 }
 
-export function* planBalance(input: BalanceInput): Work<Omit<BalancePlan, 'isAutomatic'>> {
+export function* planBalance(input: BalanceInput): Work<Omit<BalancePlanReply, 'isAutomatic'>> {
   const balancer = new Balancer(input, yield* FailureModel.of(input.snapshot));
   const before = balancer.percentages();
   const moves: BalancingMove[] = [];

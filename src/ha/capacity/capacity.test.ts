@@ -2,8 +2,8 @@
 
 import { describe, expect, test } from 'vitest';
 import { SeededRandom } from '../../../test/support/seeded-random.ts';
-import type { HostLoad } from '../../model/ha/capacity.ts';
 import { type HostId, hostId, vmId } from '../../model/ids.ts';
+import type { HostLoad } from '../../schema/cluster/capacity.ts';
 import { targetOf } from '../placement/placement.ts';
 import { type BalanceInput, planBalance } from './balance.ts';
 import { FailureModel } from './failure-model.ts';

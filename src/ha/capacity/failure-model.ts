@@ -1,11 +1,12 @@
 // Predicts what the simultaneous failure of some hosts would cost. Storage comes first: a VM whose objects lose a quorum
 // is down wherever it runs. The failover planner then places the other protected VMs of these hosts.
 
-import type { LossCause, LostVm } from '../../model/ha/capacity.ts';
+import type { LossCause } from '../../model/ha/capacity.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
 import type { Quorum } from '../../model/redundancy.ts';
 import { noAccessText } from '../../model/storage/problem.ts';
 import { separateLabels } from '../../model/vm/vm.ts';
+import type { LostVm } from '../../schema/cluster/capacity.ts';
 import { isSuited, type Target } from '../placement/placement.ts';
 import { type Refusal, refusedRestarts } from '../placement/restarts.ts';
 import { RuleCheck, type RuledVm } from '../placement/rule-check.ts';

@@ -1,8 +1,8 @@
 // How many simultaneous host failures the cluster tolerates, and whether it has the memory for a given number. The
 // number of combinations grows quickly, so a proof that all fit is tried first, and the search has a budget.
 
-import type { LostVm, Tolerance } from '../../model/ha/capacity.ts';
 import type { HostId } from '../../model/ids.ts';
+import type { LostVm, Tolerance } from '../../schema/cluster/capacity.ts';
 import { type FailureModel, lostQuorumText } from './failure-model.ts';
 import { protectedBytes, provesFit } from './fit-proof.ts';
 import type { Work } from './slices.ts';

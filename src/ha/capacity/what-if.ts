@@ -1,8 +1,8 @@
 // The outcomes of the failures that a user asks about.
 
 import { HoldfastError } from '../../model/errors.ts';
-import type { FailureOutcome, LostVm, WhatIfRequest } from '../../model/ha/capacity.ts';
 import type { HostId } from '../../model/ids.ts';
+import type { FailureOutcome, LostVm, WhatIfBody } from '../../schema/cluster/capacity.ts';
 import { FailureModel } from './failure-model.ts';
 import type { Work } from './slices.ts';
 import { type SnapshotSource, takeSnapshot } from './snapshot.ts';
@@ -22,7 +22,7 @@ export interface Member {
 export function* whatIf(
   source: SnapshotSource,
   members: readonly Member[],
-  request: WhatIfRequest,
+  request: WhatIfBody,
 ): Work<FailureOutcome[]> {
   const named = namedFailure(members, request);
   const failures = named === null ? survey(members, request.pairs === true) : [named];
@@ -43,7 +43,7 @@ function protectedFirst(a: LostVm, b: LostVm): number {
   return Number(b.isProtected) - Number(a.isProtected) || (a.name < b.name ? -1 : 1);
 }
 
-function namedFailure(members: readonly Member[], request: WhatIfRequest): Failure | null {
+function namedFailure(members: readonly Member[], request: WhatIfBody): Failure | null {
   const { hosts = [], sites = [], pairs } = request;
   if (hosts.length + sites.length === 0) return null;
   if (pairs === true) {

@@ -9,6 +9,7 @@ import {
   type StoredToken,
 } from '../../model/settings/access.ts';
 import type { SettingWrite } from '../../model/settings/settings.ts';
+import type { TokenRequestBody } from '../../schema/access/access.ts';
 import { type AccessContext, assertIntact, assertWritable, newId } from './context.ts';
 import { RateLimit } from './rate-limit.ts';
 import type { User, Users } from './users.ts';
@@ -29,13 +30,6 @@ export type IssuedToken = TokenInfo & SettingWrite & { readonly token: string };
 
 /** Who makes a request: the holder of a token, or with null the owner of the host's socket. */
 export type Caller = TokenInfo | null;
-
-interface TokenRequest {
-  readonly name: string;
-  readonly user?: string | undefined;
-  readonly role?: Role | undefined;
-  readonly lifetimeMs?: number | undefined;
-}
 
 const prefix = 'holdfast-api-v1';
 const isAdmin = (caller: Caller): boolean => caller === null || caller.role === 'admin';
@@ -85,7 +79,7 @@ export class Tokens {
       .sort((a, b) => a.createdAt - b.createdAt);
   }
 
-  async create(caller: Caller, request: TokenRequest): Promise<IssuedToken> {
+  async create(caller: Caller, request: TokenRequestBody): Promise<IssuedToken> {
     const { name, role = null, lifetimeMs = accessLimits.defaultTokenLifetimeMs } = request;
     assertWritable(this.#context);
     const user = this.ownerFor(caller, request.user);

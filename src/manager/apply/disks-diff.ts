@@ -19,11 +19,11 @@ import {
   type ObjectDisk,
   type VmSpec,
 } from '../../model/vm/vm.ts';
+import type { Difference, DiskChange } from '../../schema/vm/plan.ts';
 import type { ObjectView } from '../../storage/api/storage.ts';
 import type { Policies } from '../policy/api.ts';
 import type { DiskRequest, VmRequest } from '../requests.ts';
 import { isSame } from './settings-diff.ts';
-import type { Difference, DiskChange } from './vm-plan.ts';
 
 export interface DisksDiff {
   readonly differences: Difference[];

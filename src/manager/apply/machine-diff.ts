@@ -5,9 +5,9 @@ import { type JsonValue, sameJson } from '../../model/json.ts';
 import { type DiskSettings, diskSettingsOf, limitKeys } from '../../model/vm/disk-settings.ts';
 import { labelsOf, machineSettingsOf } from '../../model/vm/machine-settings.ts';
 import { hardDisks, type VmSpec } from '../../model/vm/vm.ts';
+import type { Difference } from '../../schema/vm/plan.ts';
 import type { VmChange, VmRequest } from '../requests.ts';
 import type { DiskSettingsChange } from '../vm/devices/machine.ts';
-import type { Difference } from './vm-plan.ts';
 
 type Values = Readonly<Record<string, JsonValue>>;
 

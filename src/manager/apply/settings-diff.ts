@@ -6,12 +6,12 @@ import { autoCpuModel } from '../../model/cpu/cpu.ts';
 import { canonicalFlags } from '../../model/cpu/flags.ts';
 import { type JsonValue, sameJson } from '../../model/json.ts';
 import { cpusOf } from '../../model/vm/machine-settings.ts';
+import type { Difference } from '../../schema/vm/plan.ts';
 import type { VmView } from '../../storage/api/storage.ts';
 import type { VmChange, VmRequest } from '../requests.ts';
 import { changedNics, type NicRequest, nicNames } from '../vm/nics.ts';
 import { normalised } from '../vm/placement-rules.ts';
 import { diffMachine } from './machine-diff.ts';
-import type { Difference } from './vm-plan.ts';
 
 export interface SettingsDiff {
   readonly differences: readonly Difference[];

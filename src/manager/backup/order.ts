@@ -1,7 +1,7 @@
 // One backup of one VM, as `backup create` and schedules order it.
 
-import type { ConsistencyReport } from '../../model/capture/capture.ts';
 import type { VmId } from '../../model/ids.ts';
+import type { CreatedBackupReply } from '../../schema/backup/create.ts';
 import type { StartedTask } from '../tasks/registry.ts';
 
 export interface BackupRequest {
@@ -21,20 +21,5 @@ export type BackupOrder = {
   readonly user: string | null;
 };
 
-/** The result of the task. */
-export type CreatedBackup = ConsistencyReport & {
-  readonly id: string;
-  readonly vm: VmId;
-  readonly vmName: string;
-  readonly directory: string;
-  /** Only changed blocks were read. */
-  readonly incremental: boolean;
-  readonly sizeBytes: number;
-  readonly readBytes: number;
-  readonly storedBytes: number;
-  /** Optional disks that were not accessible. */
-  readonly missingDisks: readonly string[];
-};
-
 /** Backs up a VM that runs on this host or is off, as a task. It emits `backup.created` or `backup.failed`. */
-export type RunBackup = (order: BackupOrder) => StartedTask<CreatedBackup>;
+export type RunBackup = (order: BackupOrder) => StartedTask<CreatedBackupReply>;

@@ -6,8 +6,9 @@ import { inSlices, type Work } from '../../ha/capacity/slices.ts';
 import { takeSnapshot } from '../../ha/capacity/snapshot.ts';
 import { reserveProblem } from '../../ha/capacity/tolerance.ts';
 import { HoldfastError } from '../../model/errors.ts';
-import { type AdmissionStatus, type Reserve, reserveText } from '../../model/ha/capacity.ts';
+import { type Reserve, reserveText } from '../../model/ha/capacity.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
+import type { AdmissionReply } from '../../schema/cluster/capacity.ts';
 import type { VmView } from '../../storage/api/storage.ts';
 import type { VmContext } from '../context/vm.ts';
 import { snapshotSource } from './snapshot-source.ts';
@@ -51,13 +52,13 @@ export class AdmissionControl {
     this.#context = context;
   }
 
-  async status(): Promise<AdmissionStatus> {
+  async status(): Promise<AdmissionReply> {
     const reserve = this.#context.settings.get('admission');
     if (reserve === null) return { reserve, problem: null };
     return { reserve, problem: await inSlices(this.#context.clock, this.#problem(reserve)) };
   }
 
-  async set(change: Partial<Reserve>): Promise<AdmissionStatus> {
+  async set(change: Partial<Reserve>): Promise<AdmissionReply> {
     const { settings, upgrade, ha, emit } = this.#context;
     upgrade.require('Admission control');
     const before = settings.get('admission');

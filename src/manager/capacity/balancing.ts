@@ -13,10 +13,10 @@ import { inSlices, type Work } from '../../ha/capacity/slices.ts';
 import { relocated, takeSnapshot } from '../../ha/capacity/snapshot.ts';
 import { reserveProblem } from '../../ha/capacity/tolerance.ts';
 import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
-import type { BalancePlan } from '../../model/ha/capacity.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
 import { isDisarmed } from '../../model/settings/settings.ts';
 import type { Timer } from '../../ports/clock.ts';
+import type { BalancePlanReply } from '../../schema/cluster/capacity.ts';
 import type { VmContext } from '../context/vm.ts';
 import type { Loads } from './loads.ts';
 import { snapshotSource } from './snapshot-source.ts';
@@ -48,7 +48,7 @@ export class Balancing {
     });
   }
 
-  async plan(): Promise<BalancePlan> {
+  async plan(): Promise<BalancePlanReply> {
     const { clock, settings, upgrade } = this.#context;
     upgrade.require('Balancing');
     const plan = await inSlices(clock, planBalance((await this.#input()).input));

@@ -2,8 +2,8 @@
 
 import { inSlices } from '../../ha/capacity/slices.ts';
 import { whatIf } from '../../ha/capacity/what-if.ts';
-import type { WhatIf, WhatIfRequest } from '../../model/ha/capacity.ts';
 import { isDisarmed } from '../../model/settings/settings.ts';
+import type { WhatIfBody, WhatIfReply } from '../../schema/cluster/capacity.ts';
 import type { ManagerContext } from '../context/manager.ts';
 import { isOnline } from '../vm/views.ts';
 import { Balancing } from './balancing.ts';
@@ -24,7 +24,7 @@ export function createCapacity(context: ManagerContext) {
     forecast: () => forecaster.forecast(),
     loads: () => loads.ofHosts(),
     /** Rejects with `unknown-host`, and with `bad-request` for an unknown site. */
-    async whatIf(request: WhatIfRequest): Promise<WhatIf> {
+    async whatIf(request: WhatIfBody): Promise<WhatIfReply> {
       const sites = new Map(storage.hosts().map(({ host, site }) => [host, site]));
       const members = ha
         .hosts()

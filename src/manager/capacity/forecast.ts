@@ -5,9 +5,10 @@ import { FailureModel } from '../../ha/capacity/failure-model.ts';
 import { inSlices, type Work } from '../../ha/capacity/slices.ts';
 import { fingerprint, takeSnapshot } from '../../ha/capacity/snapshot.ts';
 import { reserveProblem, toleranceOf } from '../../ha/capacity/tolerance.ts';
-import { reserveText, type Tolerance } from '../../model/ha/capacity.ts';
+import { reserveText } from '../../model/ha/capacity.ts';
 import { isDisarmed } from '../../model/settings/settings.ts';
 import type { Warning } from '../../model/warnings.ts';
+import type { Tolerance } from '../../schema/cluster/capacity.ts';
 import type { VmContext } from '../context/vm.ts';
 import { snapshotSource } from './snapshot-source.ts';
 

@@ -1,8 +1,8 @@
 // Collects the measured load of all hosts, and answers the same question of the others.
 
-import type { HostLoad } from '../../model/ha/capacity.ts';
 import type { HostId } from '../../model/ids.ts';
 import { type TypedPeer, typedPeer } from '../../peer/typed-peer.ts';
+import type { HostLoad } from '../../schema/cluster/capacity.ts';
 import type { VmContext } from '../context/vm.ts';
 import { LoadMeter } from './load-meter.ts';
 import type { LoadMessages, VmLoad } from './messages.ts';

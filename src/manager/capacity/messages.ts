@@ -1,8 +1,8 @@
 // The load protocol, on the HA network. Load is sent only on request, so it costs nothing while nobody looks.
 
-import type { HostLoad } from '../../model/ha/capacity.ts';
 import type { VmId } from '../../model/ids.ts';
 import type { Message } from '../../peer/typed-peer.ts';
+import type { HostLoad } from '../../schema/cluster/capacity.ts';
 
 export interface LoadMessages {
   'capacity.load': Message<null, readonly VmLoad[]>;

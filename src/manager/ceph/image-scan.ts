@@ -11,7 +11,7 @@ import {
 } from '../../model/storage/image-metadata.ts';
 import { type DiskSpec, isPathDisk, isRbdDisk } from '../../model/vm/vm.ts';
 import type { CephPools } from '../../runner/ceph/ceph-pools.ts';
-import type { StorageRecovery } from './api.ts';
+import type { StorageRecoveryReply } from '../../schema/storage/ceph.ts';
 import { type DefinitionCopy, parseCopy } from './definition-copy.ts';
 
 const parallelCalls = 8;
@@ -48,7 +48,7 @@ export async function inParallel<Item, Result>(
 }
 
 export class ImageScan {
-  readonly skipped: StorageRecovery['skipped'][number][] = [];
+  readonly skipped: StorageRecoveryReply['skipped'][number][] = [];
   readonly #cephPools: CephPools;
   readonly #exists: (vm: VmId) => boolean;
   readonly #images = new Map<string, ImageMetadata>();

@@ -7,10 +7,15 @@ import { ownerLabel } from '../../model/storage/image-metadata.ts';
 import { builtInStorage } from '../../model/storage/storage.ts';
 import { efivarsName } from '../../model/vm/firmware.ts';
 import { cdromName, isRbdDisk, restartPriorities } from '../../model/vm/vm.ts';
+import type {
+  FoundVm,
+  StorageRecoveryBody,
+  StorageRecoveryReply,
+} from '../../schema/storage/ceph.ts';
 import type { ManagerContext } from '../context/manager.ts';
 import type { VmRequest } from '../requests.ts';
 import { refused } from '../vm/refused.ts';
-import type { FoundVm, RequestCheck, StorageRecovery, StorageRecoveryRequest } from './api.ts';
+import type { RequestCheck } from './api.ts';
 import {
   ImageScan,
   inParallel,
@@ -27,9 +32,9 @@ type Draft = { -readonly [Key in keyof FoundVm]: FoundVm[Key] };
 export async function recoverVms(
   context: ManagerContext,
   from: string,
-  request: StorageRecoveryRequest,
+  request: StorageRecoveryBody,
   check: RequestCheck,
-): Promise<StorageRecovery> {
+): Promise<StorageRecoveryReply> {
   if (from === builtInStorage) throw refused(from, 'only RBD images have VM definitions');
   const { storage, runner } = context;
   await storage.caughtUp();
@@ -59,7 +64,7 @@ function select(
 
 interface Run {
   readonly from: string;
-  readonly request: StorageRecoveryRequest;
+  readonly request: StorageRecoveryBody;
   readonly check: RequestCheck;
   readonly scan: ImageScan;
   readonly chosen: readonly ScannedVm[];

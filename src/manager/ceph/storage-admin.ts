@@ -12,9 +12,14 @@ import {
 import { builtInStorage, type StorageDefinition } from '../../model/storage/storage.ts';
 import { within } from '../../ports/clock.ts';
 import type { PoolUsage } from '../../ports/disk-provider.ts';
+import type {
+  StorageChangeBody,
+  StorageReply,
+  StorageRequestBody,
+  StorageSavedReply,
+} from '../../schema/storage/ceph.ts';
 import type { ManagerContext } from '../context/manager.ts';
 import { refused } from '../vm/refused.ts';
-import type { SavedStorage, StorageChange, StorageInfo, StorageRequest } from './api.ts';
 import { vmsWithRelays, vmsWithSpareImages } from './disk-move-users.ts';
 import { agreedFsid, HostCheck } from './host-check.ts';
 import { builtInInfo, cephInfo, type StorageFacts, stateOf } from './storage-views.ts';
@@ -34,7 +39,7 @@ export class NamedStorages {
     this.#check = new HostCheck(context);
   }
 
-  async list(): Promise<StorageInfo[]> {
+  async list(): Promise<StorageReply[]> {
     const facts = this.#facts();
     const pools = [...this.#context.settings.all('storage')].map(async ([name, definition]) =>
       cephInfo(name, definition, await this.#usage(name), facts),
@@ -42,13 +47,13 @@ export class NamedStorages {
     return [builtInInfo(facts), ...(await Promise.all(pools))];
   }
 
-  async show(name: string): Promise<StorageInfo> {
+  async show(name: string): Promise<StorageReply> {
     if (name === builtInStorage) return builtInInfo(this.#facts());
     return cephInfo(name, this.#definition(name), await this.#usage(name), this.#facts());
   }
 
   /** Rejects with `storage-refused` if a host fails the check, and stores nothing then. */
-  async add(request: StorageRequest): Promise<SavedStorage> {
+  async add(request: StorageRequestBody): Promise<StorageSavedReply> {
     const { settings, upgrade, clock, emit } = this.#context;
     const { name, force = false } = request;
     upgrade.require('A Ceph storage');
@@ -72,7 +77,10 @@ export class NamedStorages {
     return saved;
   }
 
-  async change(name: string, { force = false, ...change }: StorageChange): Promise<SavedStorage> {
+  async change(
+    name: string,
+    { force = false, ...change }: StorageChangeBody,
+  ): Promise<StorageSavedReply> {
     const current = this.#definition(name);
     const fields = Object.keys(change).join(', ');
     if (fields === '') throw refused('The request', 'expected conf, user or key');
@@ -127,7 +135,7 @@ export class NamedStorages {
     wanted: Omit<StorageDefinition, 'type'>,
     options: Parameters<typeof agreedFsid>[2],
     assertAllowed: (definition: StorageDefinition) => void,
-  ): Promise<SavedStorage> {
+  ): Promise<StorageSavedReply> {
     const { candidate, ignoredOptions } = validated(wanted);
     const names = this.#facts().hosts.map((host) => host.name);
     const results = await this.#check.run(name, candidate, names);

@@ -4,9 +4,9 @@ import { isNotProbed, problemText } from '../../model/storage/problem.ts';
 import { builtInStorage, type StorageDefinition } from '../../model/storage/storage.ts';
 import { isPathDisk, isRbdDisk } from '../../model/vm/vm.ts';
 import type { PoolUsage } from '../../ports/disk-provider.ts';
+import type { HostAccess, StorageReply } from '../../schema/storage/ceph.ts';
 import type { VmView } from '../../storage/api/storage.ts';
 import type { HostInfo } from '../replies.ts';
-import type { HostAccess, StorageInfo } from './api.ts';
 
 export interface StorageFacts {
   readonly defaultStorage: string;
@@ -15,7 +15,7 @@ export interface StorageFacts {
   readonly vms: readonly VmView[];
 }
 
-export function builtInInfo(facts: StorageFacts): StorageInfo {
+export function builtInInfo(facts: StorageFacts): StorageReply {
   const hosts = facts.hosts.map(({ name, storage, problem }): HostAccess => {
     const state = ({ reachable: 'ok', unreachable: 'unknown', failed: 'failed' } as const)[storage];
     return { host: name, state, problem: state === 'failed' ? problem : null };
@@ -39,7 +39,7 @@ export function cephInfo(
   { pool, user, fsid, conf }: StorageDefinition,
   usage: PoolUsage | null,
   facts: StorageFacts,
-): StorageInfo {
+): StorageReply {
   return {
     name,
     type: 'ceph',
@@ -69,7 +69,7 @@ export function hostAccess(storage: string, hosts: readonly HostInfo[]): HostAcc
   });
 }
 
-export function stateOf(hosts: readonly HostAccess[]): StorageInfo['state'] {
+export function stateOf(hosts: readonly HostAccess[]): StorageReply['state'] {
   if (!hosts.some(({ state }) => state === 'failed')) return 'ok';
   return hosts.some(({ state }) => state === 'ok') ? 'degraded' : 'unavailable';
 }

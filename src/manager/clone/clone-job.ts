@@ -3,32 +3,24 @@
 
 import type { VmCapture } from '../../model/capture/capture.ts';
 import { HoldfastError, reworded } from '../../model/errors.ts';
-import type { HostId, VmId } from '../../model/ids.ts';
 import { roundSize } from '../../model/quantities.ts';
+import type { CloneRequestBody, CloneResult } from '../../schema/vm/clone.ts';
 import type { VmView } from '../../storage/api/storage.ts';
 import type { ManagerContext } from '../context/manager.ts';
 import { cancellableFill } from '../tasks/cancellable-fill.ts';
 import type { TaskControl } from '../tasks/registry.ts';
 import type { VmImport } from '../vm/import.ts';
 import { isCopied, planClone } from './clone-plan.ts';
-import type { CloneRequest } from './request.ts';
 import { createCopy } from './vm-copy.ts';
-
-export interface CloneResult {
-  readonly vm: VmId;
-  readonly name: string;
-  readonly host: HostId | null;
-  readonly notes: readonly string[];
-}
 
 type Work = Omit<VmImport, 'finish'>;
 
 export class CloneJob {
   readonly #context: ManagerContext;
-  readonly #request: CloneRequest;
+  readonly #request: CloneRequestBody;
   readonly #task: TaskControl;
 
-  constructor(context: ManagerContext, request: CloneRequest, task: TaskControl) {
+  constructor(context: ManagerContext, request: CloneRequestBody, task: TaskControl) {
     this.#context = context;
     this.#request = request;
     this.#task = task;

@@ -4,11 +4,11 @@ import { builtInStorage } from '../../model/storage/storage.ts';
 import { isFirmwareState, tpmName } from '../../model/vm/firmware.ts';
 import { isBridged } from '../../model/vm/nic.ts';
 import type { VmSpec } from '../../model/vm/vm.ts';
+import type { CloneRequestBody } from '../../schema/vm/clone.ts';
 import { refused } from '../vm/refused.ts';
-import type { CloneRequest } from './request.ts';
 import { type CopySource, planCopy, type VmCopy } from './vm-copy.ts';
 
-export function planClone(source: CopySource, wanted: CloneRequest): VmCopy {
+export function planClone(source: CopySource, wanted: CloneRequestBody): VmCopy {
   const { name, storage, policy, template = false, tags, description } = wanted;
   if (template && wanted.start === true) throw refused('start', 'a template cannot be started');
   if (policy !== undefined && (storage ?? builtInStorage) !== builtInStorage) {
@@ -35,7 +35,7 @@ export function planClone(source: CopySource, wanted: CloneRequest): VmCopy {
 }
 
 /** Whether the clone gets the content of this disk. The state of a removed TPM or firmware is not copied. */
-export function isCopied(spec: VmSpec, name: string, { keepTpm }: CloneRequest): boolean {
+export function isCopied(spec: VmSpec, name: string, { keepTpm }: CloneRequestBody): boolean {
   if (!isFirmwareState({ name })) return true;
   return name === tpmName ? spec.tpm === true && keepTpm === true : spec.firmware === 'uefi';
 }
@@ -49,7 +49,7 @@ function withoutGroups(spec: VmSpec, notes: string[]): VmSpec {
 }
 
 /** Leaves out the addresses that the user replaces. */
-function withCloudInit(spec: VmSpec, { cloudInit }: CloneRequest): VmSpec {
+function withCloudInit(spec: VmSpec, { cloudInit }: CloneRequestBody): VmSpec {
   if (cloudInit === undefined) return spec;
   const kept = Object.entries(spec.cloudInit?.ip ?? {}).filter(([nic]) => !cloudInit.ip?.[nic]);
   return { ...spec, cloudInit: { ...spec.cloudInit, ...cloudInit, ip: Object.fromEntries(kept) } };

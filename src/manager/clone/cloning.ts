@@ -4,15 +4,15 @@ import { HoldfastError } from '../../model/errors.ts';
 import { limits } from '../../model/limits.ts';
 import { deviceDisks, readySnapshot } from '../../model/snapshots/chain.ts';
 import { definitionAt } from '../../model/snapshots/disk-history.ts';
+import type { CloneRequestBody, CloneResult } from '../../schema/vm/clone.ts';
 import type { VmView } from '../../storage/api/storage.ts';
 import type { ManagerContext } from '../context/manager.ts';
 import { assertAccessible } from '../vm/in-use.ts';
-import { CloneJob, type CloneResult } from './clone-job.ts';
+import { CloneJob } from './clone-job.ts';
 import { planClone } from './clone-plan.ts';
-import type { CloneRequest } from './request.ts';
 
 export function createCloning(context: ManagerContext) {
-  const clone = context.dispatcher.define<{ request: CloneRequest }, CloneResult>({
+  const clone = context.dispatcher.define<{ request: CloneRequestBody }, CloneResult>({
     kind: 'vm.clone',
     addsObjectsTo: (_source, { vm }) => vm,
     feature: 'Cloning a VM',
@@ -23,7 +23,7 @@ export function createCloning(context: ManagerContext) {
     check: (view, { request }) => check(context, view, request),
     work: (view, { request }, task) => new CloneJob(context, request, task).run(view),
   });
-  return (nameOrId: string, request: CloneRequest, user: string | null) =>
+  return (nameOrId: string, request: CloneRequestBody, user: string | null) =>
     clone.request(nameOrId, user, () => ({ request }));
 }
 
@@ -31,7 +31,7 @@ export function createCloning(context: ManagerContext) {
 async function check(
   { storage, creation }: ManagerContext,
   view: VmView,
-  request: CloneRequest,
+  request: CloneRequestBody,
 ): Promise<void> {
   if (view.lifecycle !== 'ready') {
     throw new HoldfastError('conflict', `VM ${view.name} is being created or removed`);

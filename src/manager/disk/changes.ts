@@ -10,7 +10,8 @@ import {
   isRemovedDisk,
   type VmSpec,
 } from '../../model/vm/vm.ts';
-import type { AddedDisk, FillDisk } from '../../runner/api.ts';
+import type { FillDisk } from '../../runner/api.ts';
+import type { AddedDisk } from '../../schema/storage/disk.ts';
 import type { VmView } from '../../storage/api/storage.ts';
 import type { ManagerContext } from '../context/manager.ts';
 import type { DiskRequest } from '../requests.ts';

@@ -3,9 +3,9 @@
 import { destinationText, type MoveDestination } from '../../model/storage/disk-move.ts';
 import { builtInStorage } from '../../model/storage/storage.ts';
 import { formatOf, isPlainPath } from '../../model/vm/path-disk.ts';
+import type { DiskMoveRequestBody } from '../../schema/storage/disk-move.ts';
 import type { ManagerContext } from '../context/manager.ts';
 import type { Policies } from '../policy/api.ts';
-import type { DiskMoveRequest } from '../requests.ts';
 import { refused } from '../vm/refused.ts';
 import { createSharedPathCheck } from './shared-path.ts';
 
@@ -33,7 +33,7 @@ export function createDiskMoving(context: ManagerContext) {
       return { disk, to: destinationText(to) };
     },
   });
-  return (nameOrId: string, disk: string, request: DiskMoveRequest, user: string | null) =>
+  return (nameOrId: string, disk: string, request: DiskMoveRequestBody, user: string | null) =>
     move.request(nameOrId, user, async () => ({
       disk,
       to: await destinationOf(request, policies),
@@ -41,7 +41,7 @@ export function createDiskMoving(context: ManagerContext) {
 }
 
 async function destinationOf(
-  { to, policy }: DiskMoveRequest,
+  { to, policy }: DiskMoveRequestBody,
   policies: Policies,
 ): Promise<MoveDestination> {
   if (to === builtInStorage) return { policy: await policies.resolve('policy', policy) };

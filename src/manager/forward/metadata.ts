@@ -2,8 +2,8 @@
 
 import { asHoldfastError } from '../../model/errors.ts';
 import type { HostId } from '../../model/ids.ts';
+import type { MetadataOutcomeReply, MetadataValuesReply } from '../../schema/storage/storage.ts';
 import type { ManagerContext } from '../context/manager.ts';
-import type { MetadataOutcome, MetadataReply } from '../replies.ts';
 import type { MetadataRequest } from '../requests.ts';
 import { createVmMetadata } from '../vm/metadata.ts';
 import type { Remote } from './forwarding.ts';
@@ -65,7 +65,7 @@ async function readRouted(
   service: string,
   key: string,
   names: readonly string[],
-): Promise<MetadataReply> {
+): Promise<MetadataValuesReply> {
   const all = names.map((name) => routes(name));
   const own = all.filter(({ host }) => host === null).map(({ vm }) => vm);
   const replies = [local.metadata(service, key, own)];
@@ -90,9 +90,9 @@ async function readRouted(
 async function setRouted(
   { local, remote, routes }: Routing<Local['setMetadata']>,
   changes: readonly MetadataRequest[],
-): Promise<MetadataOutcome[]> {
-  const outcomes: MetadataOutcome[] = [];
-  const failure = (error: unknown): Omit<MetadataOutcome, 'vm'> => {
+): Promise<MetadataOutcomeReply[]> {
+  const outcomes: MetadataOutcomeReply[] = [];
+  const failure = (error: unknown): Omit<MetadataOutcomeReply, 'vm'> => {
     const { code, message } = asHoldfastError(error);
     return { done: false, code, message };
   };
@@ -106,7 +106,7 @@ async function setRouted(
   });
   const byId = (sent: typeof all): MetadataRequest[] =>
     sent.map(({ change, vm }) => ({ ...change, vm }));
-  const record = (sent: typeof all, results: readonly Omit<MetadataOutcome, 'vm'>[]): void => {
+  const record = (sent: typeof all, results: readonly Omit<MetadataOutcomeReply, 'vm'>[]): void => {
     for (const [at, { change, index }] of sent.entries()) {
       const result = results[at];
       if (result !== undefined) outcomes[index] = { ...result, vm: change.vm };

@@ -3,7 +3,7 @@
 
 import { HoldfastError } from '../../model/errors.ts';
 import type { HostId } from '../../model/ids.ts';
-import type { HistoryGap, HistoryPage } from '../../model/monitoring/history.ts';
+import type { HistoryGapReply, HistoryPage } from '../../schema/monitoring/history.ts';
 import type { Found } from './messages.ts';
 import { gapAfter, type HistoryNetwork } from './network.ts';
 import { comparator, formatCursor, merged, type Search } from './selection.ts';
@@ -15,7 +15,7 @@ export async function searchCluster(
   search: Search,
 ): Promise<HistoryPage> {
   const answers = new Map<HostId, Found>();
-  const gaps: HistoryGap[] = [];
+  const gaps: HistoryGapReply[] = [];
   await Promise.all(
     hosts.map(async (host) => {
       try {
@@ -54,7 +54,7 @@ export async function searchCluster(
   };
 }
 
-function withCopies(gap: HistoryGap, answers: ReadonlyMap<HostId, Found>): HistoryGap {
+function withCopies(gap: HistoryGapReply, answers: ReadonlyMap<HostId, Found>): HistoryGapReply {
   const copies = [...answers].flatMap(([holder, { lastAt }]) =>
     lastAt.filter(([of]) => of === gap.host && holder !== of).map(([, at]) => ({ holder, at })),
   );

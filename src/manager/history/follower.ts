@@ -2,8 +2,9 @@
 // serves all listeners on this host, and there is none without a listener. A host that was away is caught up with.
 
 import type { HostId } from '../../model/ids.ts';
-import type { HistoryEvent, HistoryGap } from '../../model/monitoring/history.ts';
+import type { HistoryEvent } from '../../model/monitoring/history.ts';
 import type { Clock, Timer } from '../../ports/clock.ts';
+import type { HistoryGapReply } from '../../schema/monitoring/history.ts';
 import { historyLimits } from './limits.ts';
 import type { RunPosition } from './messages.ts';
 import { gapAfter, type HistoryNetwork } from './network.ts';
@@ -11,7 +12,7 @@ import { gapAfter, type HistoryNetwork } from './network.ts';
 export interface HistoryListener {
   event(event: HistoryEvent): void;
   /** Called when the hosts that cannot be followed have changed. */
-  gaps(gaps: readonly HistoryGap[]): void;
+  gaps(gaps: readonly HistoryGapReply[]): void;
 }
 
 interface FollowerOptions {
@@ -23,7 +24,7 @@ interface FollowerOptions {
 interface Source {
   after: RunPosition | null;
   isAsked: boolean;
-  gap: HistoryGap | null;
+  gap: HistoryGapReply | null;
 }
 
 export class Follower {
@@ -60,7 +61,7 @@ export class Follower {
     this.#sources.clear();
   }
 
-  #gaps(): HistoryGap[] {
+  #gaps(): HistoryGapReply[] {
     return [...this.#sources.values()].flatMap(({ gap }) => gap ?? []);
   }
 
@@ -98,7 +99,7 @@ export class Follower {
     source.isAsked = false;
   }
 
-  #setGap(source: Source, gap: HistoryGap | null): void {
+  #setGap(source: Source, gap: HistoryGapReply | null): void {
     if (source.gap?.reason === gap?.reason) return;
     source.gap = gap;
     for (const listener of this.#listeners) listener.gaps(this.#gaps());

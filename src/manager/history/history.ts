@@ -7,12 +7,11 @@ import {
   defaultPageEvents,
   type EventFilter,
   type HistoryEvent,
-  type HistoryPage,
   isOfType,
   maxPageEvents,
-  type VmTimeline,
 } from '../../model/monitoring/history.ts';
 import type { Peer } from '../../peer/peer.ts';
+import type { HistoryPage, VmTimelineReply } from '../../schema/monitoring/history.ts';
 import type { VmInfo } from '../vm/info.ts';
 import { searchCluster } from './cluster-search.ts';
 import { Follower, type HistoryListener } from './follower.ts';
@@ -87,7 +86,7 @@ export class ClusterHistory {
   }
 
   /** Also finds a VM that was removed. Rejects with `unknown-vm`. */
-  async timeline(nameOrId: string): Promise<VmTimeline> {
+  async timeline(nameOrId: string): Promise<VmTimelineReply> {
     const { clock } = this.#options;
     const known = this.#known(nameOrId);
     const query = {

@@ -2,10 +2,10 @@
 
 import { HoldfastError, isError } from '../../model/errors.ts';
 import type { HostId } from '../../model/ids.ts';
-import type { HistoryGap } from '../../model/monitoring/history.ts';
 import { isFromOlderRelease } from '../../model/older-releases.ts';
 import { AnyNetwork } from '../../peer/any-network.ts';
 import type { Peer } from '../../peer/peer.ts';
+import type { HistoryGapReply } from '../../schema/monitoring/history.ts';
 import { historyLimits } from './limits.ts';
 import type { HistoryMessages } from './messages.ts';
 
@@ -30,7 +30,7 @@ export class HistoryNetwork extends AnyNetwork<HistoryMessages> {
 }
 
 /** The gap that a failed request leaves, before copies are considered. */
-export function gapAfter(host: HostId, error: unknown): HistoryGap {
+export function gapAfter(host: HostId, error: unknown): HistoryGapReply {
   const gap = { host, copiesOn: [], copiedUntil: null };
   if (isError(error, 'upgrade-required')) {
     const text = `${host} was not asked: the history of other hosts needs \`holdfast cluster upgrade finish\`.`;

@@ -7,9 +7,10 @@ import { HoldfastError } from '../../model/errors.ts';
 import type { DrainReason } from '../../model/ha/drain.ts';
 import type { SettingValues } from '../../model/settings/settings.ts';
 import { pause } from '../../ports/clock.ts';
+import type { ClusterShutdownReply } from '../../schema/cluster/maintenance.ts';
 import type { HostContext } from '../context/host.ts';
 import { isOnHaNetwork } from '../vm/views.ts';
-import type { ClusterShutdownStatus, ShutdownRequest } from './api.ts';
+import type { ShutdownRequest } from './api.ts';
 import { OrderedStop } from './ordered-stop.ts';
 import { pollIntervalMs } from './poller.ts';
 import type { TemporaryProtection } from './temporary-protection.ts';
@@ -80,7 +81,7 @@ export class ClusterShutdown {
     return true;
   }
 
-  async begin({ timeoutMs = defaultTimeoutMs }: ShutdownRequest): Promise<ClusterShutdownStatus> {
+  async begin({ timeoutMs = defaultTimeoutMs }: ShutdownRequest): Promise<ClusterShutdownReply> {
     const { self, settings, upgrade, clock } = this.#context;
     upgrade.require('A cluster shutdown');
     // Each order is a new one, also during another: hosts that have restarted since that one must not end this one.
@@ -101,13 +102,13 @@ export class ClusterShutdown {
     }
   }
 
-  async cancel(): Promise<ClusterShutdownStatus> {
+  async cancel(): Promise<ClusterShutdownReply> {
     const { settings } = this.#context;
     if (settings.get('shutdown') !== null) await settings.set('shutdown', null);
     return this.status();
   }
 
-  status(): ClusterShutdownStatus {
+  status(): ClusterShutdownReply {
     const { settings, ha } = this.#context;
     const order = settings.get('shutdown');
     if (order === null) return { phase: 'none', since: null, vms: [], unconfirmed: [] };

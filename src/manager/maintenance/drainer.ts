@@ -4,8 +4,8 @@
 import { hasEnded, type Migration } from '../../model/ha/migration.ts';
 import type { VmId } from '../../model/ids.ts';
 import type { RunningVm } from '../../runner/api.ts';
+import type { RemainingVm } from '../../schema/cluster/maintenance.ts';
 import type { HostContext } from '../context/host.ts';
-import type { RemainingVm } from './api.ts';
 import { keepsFailing, MoveAttempts } from './move-attempts.ts';
 import type { LeaveReason, Origins } from './origins.ts';
 

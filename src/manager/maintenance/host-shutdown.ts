@@ -3,9 +3,10 @@
 
 import { HoldfastError } from '../../model/errors.ts';
 import type { VmId } from '../../model/ids.ts';
+import type { HostShutdownReply } from '../../schema/cluster/maintenance.ts';
 import type { HostContext } from '../context/host.ts';
 import { isOnHaNetwork } from '../vm/views.ts';
-import type { HostShutdownStatus, ShutdownRequest } from './api.ts';
+import type { ShutdownRequest } from './api.ts';
 import type { Drainer } from './drainer.ts';
 import { OrderedStop } from './ordered-stop.ts';
 import { stopBlockers } from './stop-check.ts';
@@ -38,7 +39,7 @@ interface Run {
   readonly problems: Map<VmId, string>;
   readonly migrated: Set<VmId>;
   readonly callers: {
-    resolve(status: HostShutdownStatus): void;
+    resolve(status: HostShutdownReply): void;
     reject(error: HoldfastError): void;
   }[];
 }
@@ -55,12 +56,12 @@ export class HostShutdown {
     this.#protection = protection;
   }
 
-  get phase(): HostShutdownStatus['phase'] {
+  get phase(): HostShutdownReply['phase'] {
     return this.#run?.phase.name ?? 'none';
   }
 
   /** Begins the shutdown or joins it. `advance` does the work. */
-  async begin({ timeoutMs = defaultMigrateMs }: ShutdownRequest): Promise<HostShutdownStatus> {
+  async begin({ timeoutMs = defaultMigrateMs }: ShutdownRequest): Promise<HostShutdownReply> {
     const { self, upgrade, runner, clock, emit } = this.#context;
     upgrade.require('A clean shutdown');
     if (this.phase === 'done') return this.status();
@@ -88,7 +89,7 @@ export class HostShutdown {
     if (this.#run?.guests.has(vm) === true) this.#run.migrated.add(vm);
   }
 
-  status(): HostShutdownStatus {
+  status(): HostShutdownReply {
     const host = this.#context.self;
     const run = this.#run;
     if (run === null) return { host, phase: 'none', vms: [], migrated: [], stopped: [] };

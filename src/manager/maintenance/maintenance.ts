@@ -4,8 +4,9 @@
 import { HoldfastError } from '../../model/errors.ts';
 import type { HostId } from '../../model/ids.ts';
 import { typedPeer } from '../../peer/typed-peer.ts';
+import type { MaintenanceReply, MaintenanceRequestBody } from '../../schema/cluster/maintenance.ts';
 import type { HostContext } from '../context/host.ts';
-import type { Maintenance, MaintenanceRequest, MaintenanceStatus } from './api.ts';
+import type { Maintenance } from './api.ts';
 import type { MaintenanceMessages } from './messages.ts';
 import type { Origins } from './origins.ts';
 import { evacuationBlockers, findHost, stopBlockers } from './stop-check.ts';
@@ -17,7 +18,7 @@ export function createMaintenance(context: HostContext, origins: Origins): Maint
   const { storage, ha, settings, upgrade, clock, timings } = context;
   const peer = typedPeer<MaintenanceMessages>(context.peer);
 
-  async function status(host: HostId): Promise<MaintenanceStatus> {
+  async function status(host: HostId): Promise<MaintenanceReply> {
     const report = await peer
       .ask(host, 'maintenance.report', null, timings.failAfterMs)
       .catch(() => null);
@@ -58,7 +59,7 @@ export function createMaintenance(context: HostContext, origins: Origins): Maint
     return new HoldfastError('conflict', text, { todo: `${advice} --force skips this check.` });
   }
 
-  async function turnOn(host: HostId, request: MaintenanceRequest): Promise<void> {
+  async function turnOn(host: HostId, request: MaintenanceRequestBody): Promise<void> {
     const before = settings.get('maintenance', host);
     const { force = false, evacuateData = before?.evacuateData ?? false } = request;
     // A repeated order is not checked again. Its new time gives failed migrations new attempts.

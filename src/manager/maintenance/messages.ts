@@ -1,7 +1,7 @@
 // The maintenance protocol. It travels over the HA network.
 
 import type { Message } from '../../peer/typed-peer.ts';
-import type { RemainingVm } from './api.ts';
+import type { RemainingVm } from '../../schema/cluster/maintenance.ts';
 
 export interface MaintenanceMessages {
   /** Asks a host about its own maintenance. */

@@ -3,9 +3,9 @@
 import { HoldfastError } from '../../model/errors.ts';
 import { drainText } from '../../model/ha/drain.ts';
 import type { HostId } from '../../model/ids.ts';
+import type { StopBlocker } from '../../schema/cluster/maintenance.ts';
 import type { ObjectView } from '../../storage/api/storage.ts';
 import type { HostContext } from '../context/host.ts';
-import type { StopBlocker } from './api.ts';
 import { type AbsentHosts, evacuationBlocker, stopBlocker } from './stop-impact.ts';
 
 export function findHost({ ha }: HostContext, name: string): HostId {

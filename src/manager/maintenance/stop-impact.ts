@@ -2,8 +2,8 @@
 
 import type { HostId } from '../../model/ids.ts';
 import { majority } from '../../model/record.ts';
+import type { StopBlocker } from '../../schema/cluster/maintenance.ts';
 import type { ObjectView } from '../../storage/api/storage.ts';
-import type { StopBlocker } from './api.ts';
 
 type StoredObject = Pick<ObjectView, 'voters' | 'nextVoters' | 'votes' | 'components' | 'inSync'>;
 

@@ -3,34 +3,17 @@
 
 import { HoldfastError } from '../../model/errors.ts';
 import type { ClusterEvent } from '../../model/events.ts';
-import type { HostId } from '../../model/ids.ts';
 import { assertSelectors, maxWebhooks, selects } from '../../model/monitoring/webhook.ts';
 import type { SettingValues, SettingWrite } from '../../model/settings/settings.ts';
+import type {
+  WebhookReply,
+  WebhookRequestBody,
+  WebhookTestReply,
+} from '../../schema/monitoring/webhooks.ts';
 import type { HostContext } from '../context/host.ts';
 import { type Attempt, DeliveryQueue, type DeliveryStatus } from './delivery-queue.ts';
 
 type Webhook = SettingValues['webhook'];
-
-export interface WebhookRequest {
-  readonly name: string;
-  readonly url: string;
-  readonly events: readonly string[];
-}
-
-/** Without the URL, whose path or user part is usually a secret. The delivery status is that of this host. */
-export interface WebhookInfo extends DeliveryStatus {
-  readonly name: string;
-  /** Scheme, host and port. */
-  readonly origin: string;
-  readonly events: readonly string[];
-  readonly createdAt: number;
-}
-
-export interface WebhookTest {
-  readonly from: HostId;
-  readonly delivered: boolean;
-  readonly error: string | null;
-}
 
 const idle: DeliveryStatus = { queued: 0, delivered: 0, failed: 0, dropped: 0, lastError: null };
 
@@ -54,13 +37,13 @@ export class Webhooks {
     });
   }
 
-  list(): WebhookInfo[] {
+  list(): WebhookReply[] {
     const all = [...this.#context.settings.all('webhook')];
     return all.sort(([a], [b]) => (a < b ? -1 : 1)).map(([name, one]) => this.#info(name, one));
   }
 
   /** `url` must be normalised. Rejects with `name-in-use`, `bad-request`. */
-  async create({ name, url, events }: WebhookRequest): Promise<WebhookInfo & SettingWrite> {
+  async create({ name, url, events }: WebhookRequestBody): Promise<WebhookReply & SettingWrite> {
     const { settings, upgrade, clock } = this.#context;
     upgrade.require('A webhook');
     assertSelectors(events);
@@ -89,7 +72,7 @@ export class Webhooks {
   }
 
   /** Posts a test message once, ahead of the queue. */
-  async test(name: string): Promise<WebhookTest> {
+  async test(name: string): Promise<WebhookTestReply> {
     const { self, clock } = this.#context;
     const { url } = this.#find(name);
     const text = `This is a test of webhook ${name} from ${self}`;
@@ -106,7 +89,7 @@ export class Webhooks {
     });
   }
 
-  #info(name: string, { url, events, createdAt }: Webhook): WebhookInfo {
+  #info(name: string, { url, events, createdAt }: Webhook): WebhookReply {
     const [, scheme = '', host = ''] = /^(\w+:\/\/)(?:[^/]*@)?([^/]*)/.exec(url) ?? [];
     const status = this.#queues.get(name)?.queue.status() ?? idle;
     return { name, origin: scheme + host, events, createdAt, ...status };

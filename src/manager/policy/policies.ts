@@ -15,8 +15,9 @@ import {
   type StoragePolicy,
 } from '../../model/policy.ts';
 import type { Log } from '../../ports/log.ts';
+import type { PolicyReply } from '../../schema/storage/storage.ts';
 import { compareNames } from '../name-order.ts';
-import type { Policies, PolicyInfo } from './api.ts';
+import type { Policies } from './api.ts';
 import {
   chosenDefault,
   defaultKey,
@@ -43,17 +44,17 @@ class NamedPolicies implements Policies {
     this.#log = log;
   }
 
-  async list(): Promise<PolicyInfo[]> {
+  async list(): Promise<PolicyReply[]> {
     await this.#replica.loaded();
     return this.#names().map((name) => this.#info(name));
   }
 
-  async get(name: string): Promise<PolicyInfo> {
+  async get(name: string): Promise<PolicyReply> {
     await this.#replica.loaded();
     return this.#info(name === defaultPolicyName ? this.#defaultName() : name);
   }
 
-  async create(name: string, policy: StoragePolicy): Promise<PolicyInfo> {
+  async create(name: string, policy: StoragePolicy): Promise<PolicyReply> {
     assertNotBuiltIn(name);
     assertValid(policy);
     await this.#replica.change((map) => {
@@ -68,7 +69,7 @@ class NamedPolicies implements Policies {
     return this.#info(name);
   }
 
-  async setDefault(name: string): Promise<PolicyInfo> {
+  async setDefault(name: string): Promise<PolicyReply> {
     await this.#replica.change((map) => {
       this.#info(name); // throws if there is no such policy
       return newEntry(map, defaultKey, name, this.#replica.self);
@@ -133,7 +134,7 @@ class NamedPolicies implements Policies {
     );
   }
 
-  #info(name: string): PolicyInfo {
+  #info(name: string): PolicyReply {
     const policy = this.#supported(name);
     if (policy === null) {
       const text = `There is no storage policy "${name}" on ${this.#replica.self}`;

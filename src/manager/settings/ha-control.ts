@@ -1,32 +1,20 @@
 // `holdfast ha status|disarm|arm|timing`: reads and writes the settings `disarmed` and `timingProfile`. Each host acts
 // on them by itself.
 
-import type { Waiting } from '../../ha/api.ts';
-import type { HostId } from '../../model/ids.ts';
 import {
   isDisarmed,
   type SettingValues,
   type SettingWrite,
 } from '../../model/settings/settings.ts';
 import { type TimingProfile, timingProfileOf } from '../../model/settings/timing-profile.ts';
+import type { HaStatusReply } from '../../schema/cluster/ha.ts';
 import type { HostContext } from '../context/host.ts';
-
-export interface HaStatus {
-  readonly armed: boolean;
-  /** Milliseconds since 1970; null while HA is armed. */
-  readonly disarmedSince: number | null;
-  /** Null if there is no expiry. */
-  readonly disarmedUntil: number | null;
-  readonly timingProfile: TimingProfile;
-  readonly master: HostId | null;
-  readonly waiting: readonly Waiting[];
-}
 
 export function createHaControl(context: HostContext) {
   const { ha, settings, upgrade, clock } = context;
   const inForce = () => (isDisarmed(settings, clock.wallTime()) ? settings.get('disarmed') : null);
 
-  function status(): HaStatus {
+  function status(): HaStatusReply {
     const disarmed = inForce();
     return {
       armed: disarmed === null,
@@ -39,7 +27,9 @@ export function createHaControl(context: HostContext) {
     };
   }
 
-  async function write(value: SettingValues['disarmed'] | null): Promise<HaStatus & SettingWrite> {
+  async function write(
+    value: SettingValues['disarmed'] | null,
+  ): Promise<HaStatusReply & SettingWrite> {
     upgrade.require('Disarming HA');
     const written = await settings.set('disarmed', value);
     return { ...status(), ...written };

@@ -3,30 +3,8 @@
 import { HoldfastError } from '../../model/errors.ts';
 import type { Build, Levels } from '../../model/feature-level.ts';
 import type { HostId } from '../../model/ids.ts';
+import type { UpgradeHost, UpgradeReply } from '../../schema/cluster/upgrade.ts';
 import type { LevelReport } from './level-report.ts';
-
-export interface UpgradeHost {
-  readonly name: HostId;
-  readonly reachable: boolean;
-  /** This and the next two are as last reported; null if the host has not reported. */
-  readonly version: string | null;
-  readonly supportedLevel: number | null;
-  readonly level: number | null;
-  /** Why this host holds up the upgrade, or null. */
-  readonly blocker: string | null;
-}
-
-export interface UpgradeStatus {
-  /** `waiting`: some host has a blocker. `ready`: `finish` can be run. `finishing`: it was run, older builds are being
-   * locked out, and the level rises when every host has done so. `complete`: the cluster is at `supportedLevel`. */
-  readonly state: 'waiting' | 'ready' | 'finishing' | 'complete';
-  readonly level: number;
-  /** The highest level that the answering host supports. */
-  readonly supportedLevel: number;
-  readonly hosts: readonly UpgradeHost[];
-  /** What the operator should do; null if nothing is left. */
-  readonly nextStep: string | null;
-}
 
 /** What is known of one member. */
 export interface MemberView {
@@ -43,7 +21,7 @@ export function upgradeStatus(
   levels: Levels,
   build: Build,
   members: readonly MemberView[],
-): UpgradeStatus {
+): UpgradeReply {
   const target = build.supportedLevel;
   const isComplete = levels.level >= target;
   const hosts = members.map((member) => ({
@@ -64,7 +42,7 @@ function pendingState(
   { floor }: Levels,
   target: number,
   hosts: readonly UpgradeHost[],
-): UpgradeStatus['state'] {
+): UpgradeReply['state'] {
   if (floor >= target) return 'finishing';
   return hosts.some(({ blocker }) => blocker !== null) ? 'waiting' : 'ready';
 }
@@ -110,7 +88,7 @@ function nextStep(levels: Levels, build: Build, members: readonly MemberView[]):
 }
 
 /** The error of a `finish` that cannot raise the level. */
-export function notFinished({ state, hosts, nextStep: todo }: UpgradeStatus): HoldfastError {
+export function notFinished({ state, hosts, nextStep: todo }: UpgradeReply): HoldfastError {
   const blockers = hosts.flatMap(({ name, blocker }) =>
     blocker === null ? [] : [`${name} ${blocker}`],
   );

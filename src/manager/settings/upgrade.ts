@@ -11,16 +11,11 @@ import { type Feature, featureLevels, isFromOlderRelease } from '../../model/old
 import { AnyNetwork } from '../../peer/any-network.ts';
 import type { Peer } from '../../peer/peer.ts';
 import { pause } from '../../ports/clock.ts';
+import type { UpgradeReply } from '../../schema/cluster/upgrade.ts';
 import { firstReleaseReport, type LevelReport, readReport } from './level-report.ts';
 import { LevelSetting, type LevelSettingOptions } from './level-setting.ts';
 import type { UpgradeMessages } from './messages.ts';
-import {
-  type MemberView,
-  notFinished,
-  type UpgradeStatus,
-  upgradeRequired,
-  upgradeStatus,
-} from './upgrade-status.ts';
+import { type MemberView, notFinished, upgradeRequired, upgradeStatus } from './upgrade-status.ts';
 
 const probeTimeoutMs = 2000;
 /** How long `finish` waits for the hosts to save the new level. The upgrade continues after that. */
@@ -120,14 +115,14 @@ export class Upgrade {
   }
 
   /** Asks every member for its build and level. */
-  async status(): Promise<UpgradeStatus> {
+  async status(): Promise<UpgradeReply> {
     const members = await Promise.all(this.#options.members().map((name) => this.#probe(name)));
     return upgradeStatus(this.levels, this.#options.build, members);
   }
 
   /** Raises the cluster to the level that this build supports. Rejects with `conflict`, naming the hosts that hold it
    * up. If they do so from the start, nothing is changed. */
-  async finish(): Promise<UpgradeStatus> {
+  async finish(): Promise<UpgradeReply> {
     const { self, build } = this.#options;
     if (!this.#isMember()) {
       const todo = 'Run the command on a member of the cluster.';

@@ -2,7 +2,6 @@
 
 import { HoldfastError } from '../../model/errors.ts';
 import { vmNameRule } from '../../model/names.ts';
-import type { Task } from '../../model/operations/task.ts';
 import { snapshotNamed } from '../../model/snapshots/chain.ts';
 import {
   assertMayRevert,
@@ -11,18 +10,21 @@ import {
 } from '../../model/snapshots/edits.ts';
 import { maxDescriptionLength } from '../../model/snapshots/snapshot.ts';
 import type { VmSnapshot } from '../../model/vm/vm.ts';
+import type { Task } from '../../schema/tasks.ts';
 import type { ManagerContext } from '../context/manager.ts';
 import { IdentityInUse, identityOf } from '../identity/identity.ts';
 import type { TaskDefinition } from '../tasks/definition.ts';
 import { refused } from '../vm/refused.ts';
 
+type Begun = Promise<Task<{ snapshot: string }>>;
+
 export interface VmSnapshots {
   /** The oldest first. */
   list(vm: string): Promise<readonly VmSnapshot[]>;
-  create(vm: string, request: SnapshotRequest, user: string | null): Promise<Task>;
-  revert(vm: string, name: string, removeLater: boolean, user: string | null): Promise<Task>;
+  create(vm: string, request: SnapshotRequest, user: string | null): Begun;
+  revert(vm: string, name: string, removeLater: boolean, user: string | null): Begun;
   /** The task ends when the snapshot is gone. Cancelling it stops the removal, and another call resumes that. */
-  remove(vm: string, name: string, user: string | null): Promise<Task>;
+  remove(vm: string, name: string, user: string | null): Begun;
 }
 
 type SnapshotTask<Change> = TaskDefinition<{ readonly change: Change }, { snapshot: string }>;

@@ -1,14 +1,14 @@
 // The long operations on hosts and on the whole cluster, as tasks.
 
 import { HoldfastError } from '../../model/errors.ts';
+import type {
+  ClusterShutdownReply,
+  HostShutdownReply,
+  MaintenanceReply,
+} from '../../schema/cluster/maintenance.ts';
 import type { Manager } from '../api.ts';
 import type { DiskBalanceStatus } from '../disk/disk-balancing.ts';
-import type {
-  ClusterShutdownStatus,
-  HostShutdownStatus,
-  MaintenanceStatus,
-  ShutdownRequest,
-} from '../maintenance/api.ts';
+import type { ShutdownRequest } from '../maintenance/api.ts';
 import type { StartedTask, TaskControl } from './registry.ts';
 
 type User = string | null;
@@ -25,11 +25,11 @@ function countdown(total: number): (task: TaskControl, left: number, text: strin
   };
 }
 
-function dataLeft({ evacuateData, replicas, votes }: MaintenanceStatus): number {
+function dataLeft({ evacuateData, replicas, votes }: MaintenanceReply): number {
   return evacuateData ? replicas + votes : 0;
 }
 
-function maintenanceText(status: MaintenanceStatus): string {
+function maintenanceText(status: MaintenanceReply): string {
   const { host, confirmed, vms, replicas, votes, dataProblem } = status;
   if (!confirmed) return `Waiting for ${host} to answer`;
   const blocked = vms.find(({ state }) => state === 'blocked');
@@ -42,7 +42,7 @@ function maintenanceText(status: MaintenanceStatus): string {
 export function maintenanceTask(
   { tasks, maintenance }: Manager,
   user: User,
-  first: MaintenanceStatus,
+  first: MaintenanceReply,
 ): StartedTask<object> {
   const { host } = first;
   const show = countdown(first.vms.length + dataLeft(first));
@@ -101,7 +101,7 @@ export function hostShutdownTask(
   { tasks, shutdown }: Manager,
   user: User,
   request: ShutdownRequest,
-): StartedTask<HostShutdownStatus> {
+): StartedTask<HostShutdownReply> {
   const show = countdown(0);
   const title = `Prepare ${tasks.host} for its shutdown`;
   return tasks.start(
@@ -120,7 +120,7 @@ export function clusterShutdownTask(
   { tasks, shutdown }: Manager,
   user: User,
   request: ShutdownRequest,
-): StartedTask<ClusterShutdownStatus> {
+): StartedTask<ClusterShutdownReply> {
   const show = countdown(0);
   const cancel = () => shutdown.cancelCluster();
   return tasks.start(

@@ -3,7 +3,7 @@
 import type { HoldfastError } from '../../model/errors.ts';
 import type { VmId } from '../../model/ids.ts';
 import type { Feature } from '../../model/older-releases.ts';
-import type { Task } from '../../model/operations/task.ts';
+import type { Task } from '../../schema/tasks.ts';
 import type { VmView } from '../../storage/api/storage.ts';
 import type { StartedTask, TaskControl, TaskSpec } from './registry.ts';
 
@@ -48,7 +48,7 @@ export interface DefinedTask<Order, Result> {
     nameOrId: string,
     user: string | null,
     prepare: (view: VmView) => Order | Promise<Order>,
-  ): Promise<Task>;
+  ): Promise<Task<Result>>;
   /** Begins it on this host, for a VM that runs here or is off. `done` follows it if it moves. */
   startHere(vm: VmId, order: Order): StartedTask<Result>;
 }

@@ -6,8 +6,8 @@ import { asHoldfastError, HoldfastError, isError } from '../../model/errors.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
 import type { Feature } from '../../model/older-releases.ts';
 import { hasVmMoved } from '../../model/operations/control.ts';
-import type { Task } from '../../model/operations/task.ts';
 import { type Message, type TypedPeer, typedPeer } from '../../peer/typed-peer.ts';
+import type { Task } from '../../schema/tasks.ts';
 import type { VmView } from '../../storage/api/storage.ts';
 import type { VmContext } from '../context/vm.ts';
 import type { VmAction } from '../messages.ts';
@@ -59,7 +59,8 @@ export class TaskDispatcher {
         const view = await this.find(definition.feature, nameOrId);
         const job = { definition, vm: view.vm, order: await prepare(view), user };
         const host = await this.#place(job);
-        return host === this.#peer.self ? this.#begin(job) : this.#send(host, job);
+        const begun = host === this.#peer.self ? this.#begin(job) : this.#send(host, job);
+        return begun as Promise<Task<Result>>;
       },
       startHere: (vm, order) => this.#start({ definition, vm, order, user: null }),
     };

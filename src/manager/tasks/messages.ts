@@ -1,7 +1,7 @@
 // The task protocol. Its requests travel on the HA network, or else on the storage network. All may be repeated.
 
-import type { Task } from '../../model/operations/task.ts';
 import type { Message } from '../../peer/typed-peer.ts';
+import type { Task } from '../../schema/tasks.ts';
 
 export interface TaskMessages {
   /** The receiver's own tasks. */

@@ -1,7 +1,8 @@
 // A live migration as a task. HA's master keeps the migrations, so their tasks outlive the host that was asked.
 
 import { hasEnded, type Migration, type MigrationPhase } from '../../model/ha/migration.ts';
-import type { Task, TaskProgress, TaskState } from '../../model/operations/task.ts';
+import type { TaskState } from '../../model/operations/task.ts';
+import type { Task, TaskProgress } from '../../schema/tasks.ts';
 
 const phases: Readonly<Record<MigrationPhase, readonly [TaskState, string]>> = {
   queued: ['queued', 'Waiting for its turn'],

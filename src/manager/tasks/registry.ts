@@ -11,9 +11,10 @@ import type { HostId, VmId } from '../../model/ids.ts';
 import type { JsonValue } from '../../model/json.ts';
 import type { Rank } from '../../model/operations/conflicts.ts';
 import { Control } from '../../model/operations/control.ts';
-import { hasTaskEnded, type Task, taskLimits } from '../../model/operations/task.ts';
+import { hasTaskEnded, taskLimits } from '../../model/operations/task.ts';
 import { roundSize } from '../../model/quantities.ts';
 import type { Clock } from '../../ports/clock.ts';
+import type { Task } from '../../schema/tasks.ts';
 
 export interface TaskVm {
   /** Null while the VM does not exist. */

@@ -2,14 +2,10 @@
 
 import { asHoldfastError, errorFrom, HoldfastError, isError } from '../../model/errors.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
-import {
-  hasTaskEnded,
-  type MissingHost,
-  type Task,
-  taskLimits,
-} from '../../model/operations/task.ts';
+import { hasTaskEnded, taskLimits } from '../../model/operations/task.ts';
 import { AnyNetwork } from '../../peer/any-network.ts';
 import { pause } from '../../ports/clock.ts';
+import type { MissingHost, Task } from '../../schema/tasks.ts';
 import type { HostContext } from '../context/host.ts';
 import type { TaskMessages } from './messages.ts';
 import { migrationTask } from './migration-task.ts';
@@ -77,6 +73,11 @@ export class Tasks {
     return this.#context.ha.migrations.get(id).then(migrationTask, (error: unknown) => {
       throw isError(error, 'unknown-object') ? unknownTask(id) : error;
     });
+  }
+
+  /** `get`, with the type of the task's result. */
+  stateOf<Result>({ id }: StartedTask<Result>): Promise<Task<Result>> {
+    return this.get(id) as Promise<Task<Result>>;
   }
 
   /** Rejects with `conflict` if the task has ended or cannot be cancelled. It may run on while it cleans up. */

@@ -3,14 +3,8 @@
 import { HoldfastError } from '../../model/errors.ts';
 import { policyText } from '../../model/policy.ts';
 import { roundSize } from '../../model/quantities.ts';
-import type {
-  Manager,
-  ObjectInfo,
-  RecoveredVm,
-  RecoveryRequest,
-  VmInfo,
-  VmRequest,
-} from '../api.ts';
+import type { RecoveryRequestBody } from '../../schema/vm/recover.ts';
+import type { Manager, ObjectInfo, RecoveredVm, VmInfo, VmRequest } from '../api.ts';
 import type { VmImport } from '../vm/import.ts';
 import type { StartedTask, TaskControl, TaskVm } from './registry.ts';
 
@@ -79,7 +73,7 @@ export function recoverVmTask(
   manager: Manager,
   user: User,
   original: string,
-  request: RecoveryRequest,
+  request: RecoveryRequestBody,
 ): StartedTask<RecoveredVm> {
   const vm = named(manager, original);
   return manager.tasks.start(

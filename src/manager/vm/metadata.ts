@@ -7,6 +7,7 @@ import { haService } from '../../model/ha/protection.ts';
 import type { VmId } from '../../model/ids.ts';
 import { limits } from '../../model/limits.ts';
 import { runnerService } from '../../model/vm/vm.ts';
+import type { MetadataOutcomeReply, MetadataValuesReply } from '../../schema/storage/storage.ts';
 import type {
   MetadataChange,
   SetCondition,
@@ -15,7 +16,6 @@ import type {
   VmView,
 } from '../../storage/api/storage.ts';
 import { serveService } from '../disk/export.ts';
-import type { MetadataOutcome, MetadataReply } from '../replies.ts';
 import type { MetadataRequest } from '../requests.ts';
 
 const ownServices: readonly string[] = [haService, runnerService, serveService, scheduleService];
@@ -25,7 +25,7 @@ export function createVmMetadata(
   find: (nameOrId: string) => VmView,
 ) {
   /** For the VMs named, or for all that are accessible. Throws `unknown-vm`. */
-  function metadata(service: string, key: string, names?: readonly string[]): MetadataReply {
+  function metadata(service: string, key: string, names?: readonly string[]): MetadataValuesReply {
     // Each VM once: a value may be large, and a short query can name its VM thousands of times.
     const unique = new Map([...new Set(names)].map(find).map((view) => [view.vm, view]));
     const named = names && [...unique.values()];
@@ -53,7 +53,7 @@ export function createVmMetadata(
   }
 
   /** Applies each change independently of the others. The outcomes are in the order of the requests. */
-  async function setMetadata(changes: readonly MetadataRequest[]): Promise<MetadataOutcome[]> {
+  async function setMetadata(changes: readonly MetadataRequest[]): Promise<MetadataOutcomeReply[]> {
     const outcomes = changes.map(({ vm }) => done(vm));
     const possible: { readonly at: number; readonly change: MetadataChange }[] = [];
     for (const [at, request] of changes.entries()) {
@@ -91,9 +91,9 @@ function changeOf(vm: VmId, request: MetadataRequest): MetadataChange {
   return { vm, service, key, value, condition };
 }
 
-const done = (vm: string): MetadataOutcome => ({ vm, done: true, code: null, message: null });
+const done = (vm: string): MetadataOutcomeReply => ({ vm, done: true, code: null, message: null });
 
-const failed = (vm: string, { code, message }: HoldfastError): MetadataOutcome => ({
+const failed = (vm: string, { code, message }: HoldfastError): MetadataOutcomeReply => ({
   vm,
   done: false,
   code,

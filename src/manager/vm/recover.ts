@@ -20,10 +20,11 @@ import {
   type VmSpec,
 } from '../../model/vm/vm.ts';
 import type { ServedDisk } from '../../ports/guests.ts';
+import type { RecoveryRequestBody, SurvivorsReply } from '../../schema/vm/recover.ts';
 import type { SalvagedDisk, VmSurvey, VmView } from '../../storage/api/storage.ts';
 import type { ManagerContext } from '../context/manager.ts';
-import type { RecoveredVm, VmSurvivors } from '../replies.ts';
-import type { RecoveryRequest, VmRequest } from '../requests.ts';
+import type { RecoveredVm } from '../replies.ts';
+import type { VmRequest } from '../requests.ts';
 import { cancellableFill } from '../tasks/cancellable-fill.ts';
 import { renumberedBootOrder } from './devices/machine.ts';
 
@@ -53,7 +54,9 @@ export function createVmRecoverer(context: ManagerContext) {
     return `No reachable host has any data of VM ${name}`;
   }
 
-  async function examine(nameOrId: string): Promise<{ survivors: VmSurvivors; survey: VmSurvey }> {
+  async function examine(
+    nameOrId: string,
+  ): Promise<{ survivors: SurvivorsReply; survey: VmSurvey }> {
     await storage.caughtUp();
     const { vm } = views.find(nameOrId);
     const survey = await storage.surveyDisks(vm);
@@ -71,7 +74,7 @@ export function createVmRecoverer(context: ManagerContext) {
 
   async function recoverVm(
     nameOrId: string,
-    wanted: RecoveryRequest,
+    wanted: RecoveryRequestBody,
     control = new Control(),
   ): Promise<RecoveredVm> {
     const { survivors, survey } = await examine(nameOrId);
@@ -110,7 +113,11 @@ export function createVmRecoverer(context: ManagerContext) {
 }
 
 /** The network cards get new MAC addresses and the VM a new UUID, because the original still has its own. */
-function requestLike(spec: VmSpec, survey: VmSurvey, { name, policy }: RecoveryRequest): VmRequest {
+function requestLike(
+  spec: VmSpec,
+  survey: VmSurvey,
+  { name, policy }: RecoveryRequestBody,
+): VmRequest {
   const { cpus, memoryBytes, boot, nics = [], hardware, cloudInit } = spec;
   const { uuid: _uuid, ...machine } = machineSettingsOf(spec);
   const cdrom2 = cdromOf(spec, 'cdrom2');

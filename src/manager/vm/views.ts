@@ -10,10 +10,11 @@ import { type JsonValue, sameJson } from '../../model/json.ts';
 import type { Timings } from '../../model/limits.ts';
 import { savedMemoryOf } from '../../model/snapshots/saved-memory.ts';
 import { type PowerState, startFields } from '../../model/vm/vm.ts';
+import type { PendingChange } from '../../schema/vm/vm.ts';
 import type { Accessibility, VmView } from '../../storage/api/storage.ts';
 import type { HostContext } from '../context/host.ts';
 import type { DiskServices } from '../disk/export.ts';
-import type { PendingChange, VmInfo } from './info.ts';
+import type { VmInfo } from './info.ts';
 
 /** Where a VM runs. */
 export interface Place {

@@ -1,6 +1,5 @@
 // What the hosts' probes of Ceph mean for a VM or a host.
 
-import type { Advice } from '../../model/monitoring/explanation.ts';
 import {
   imageProblem,
   isNotProbed,
@@ -9,6 +8,7 @@ import {
   type StorageProblem,
 } from '../../model/storage/problem.ts';
 import { remedyOf } from '../../model/storage/remedy.ts';
+import type { Advice } from '../../schema/monitoring/why.ts';
 import { byHand, finding, type Obstacle, run, sentence } from './finding.ts';
 import type { Condition, HostFacts } from './host-facts.ts';
 import type { VmFacts } from './vm-facts.ts';

@@ -1,7 +1,7 @@
 // `host why`: a pure function from the facts about a host to the words that the CLI, the API and every other client show.
 
 import { type Intake, intakes } from '../../model/monitoring/explanation.ts';
-import type { HostExplanation } from './api.ts';
+import type { HostExplanationReply } from '../../schema/monitoring/why.ts';
 import { storages } from './ceph-obstacles.ts';
 import { finding } from './finding.ts';
 import { abilities, devices, downtime, failures, faultyLink } from './host-conditions.ts';
@@ -9,7 +9,7 @@ import type { Condition, HostFacts } from './host-facts.ts';
 import { absence, contactsOf, partitions } from './host-networks.ts';
 import { viewpointOf } from './survey.ts';
 
-export function explainHost(facts: HostFacts): HostExplanation {
+export function explainHost(facts: HostFacts): HostExplanationReply {
   const { host, survey, report, at } = facts;
   const conditions = conditionsOf(facts);
   const takesVms = worst(conditions.map(({ vms }) => vms));

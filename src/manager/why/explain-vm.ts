@@ -1,7 +1,7 @@
 // `vm why`: a pure function from the facts about a VM to the words that the CLI, the API and every other client show.
 
 import type { HostId } from '../../model/ids.ts';
-import type { VmExplanation } from '../../model/monitoring/explanation.ts';
+import type { VmExplanationReply } from '../../schema/monitoring/why.ts';
 import { finding, run } from './finding.ts';
 import { viewpointOf } from './survey.ts';
 import type { VmFacts } from './vm-facts.ts';
@@ -9,7 +9,7 @@ import { risksOf } from './vm-risks.ts';
 import { guestVerdict, type Verdict } from './vm-with-guest.ts';
 import { guestlessVerdict } from './vm-without-guest.ts';
 
-export function explainVm(facts: VmFacts): VmExplanation {
+export function explainVm(facts: VmFacts): VmExplanationReply {
   const { view, info, place, survey, at } = facts;
   const { state, main, wouldStartOn = null } = verdictOf(facts);
   const risks = view.lifecycle === 'ready' ? risksOf(facts) : [];

@@ -4,9 +4,12 @@
 
 import { HoldfastError, isError } from '../../model/errors.ts';
 import type { VmId } from '../../model/ids.ts';
-import type { VmExplanation } from '../../model/monitoring/explanation.ts';
+import type {
+  ClusterNetworksReply,
+  HostExplanationReply,
+  VmExplanationReply,
+} from '../../schema/monitoring/why.ts';
 import type { ManagerContext } from '../context/manager.ts';
-import type { ClusterNetworks, HostExplanation } from './api.ts';
 import { explainHost } from './explain-host.ts';
 import { explainVm } from './explain-vm.ts';
 import type { Observation } from './messages.ts';
@@ -21,7 +24,7 @@ export function createExplainer(context: ManagerContext) {
   const { views, ha, storage, settings, clock, timings } = context;
   const surveyor = new Surveyor(context);
 
-  async function explainHere(vm: VmId): Promise<VmExplanation> {
+  async function explainHere(vm: VmId): Promise<VmExplanationReply> {
     const survey = await surveyor.survey({ vm });
     return explainVm(await vmFacts(context, views.find(vm), survey));
   }
@@ -38,7 +41,7 @@ export function createExplainer(context: ManagerContext) {
     }
   }
 
-  async function vm(nameOrId: string): Promise<VmExplanation> {
+  async function vm(nameOrId: string): Promise<VmExplanationReply> {
     const subject = idOrName(nameOrId);
     const survey = await surveyor.survey({ vm: subject });
     const { own } = survey;
@@ -69,7 +72,7 @@ export function createExplainer(context: ManagerContext) {
     throw new HoldfastError('unknown-host', `The cluster has no host ${name}`);
   }
 
-  async function host(wanted: string): Promise<HostExplanation> {
+  async function host(wanted: string): Promise<HostExplanationReply> {
     const { name } = member(wanted);
     const survey = await surveyor.survey({ host: name });
     const report = survey.all.find(({ by }) => by === name) ?? null;
@@ -90,8 +93,8 @@ export function createExplainer(context: ManagerContext) {
   }
 
   // Every open page of the web UI asks, so callers share the survey that is under way.
-  let surveying: Promise<ClusterNetworks> | null = null;
-  function networks(): Promise<ClusterNetworks> {
+  let surveying: Promise<ClusterNetworksReply> | null = null;
+  function networks(): Promise<ClusterNetworksReply> {
     surveying ??= surveyor
       .survey({ host: context.peer.self })
       .then((survey) => networksOf(survey, context.isWitness))

@@ -1,6 +1,7 @@
 // Builders for the findings of an explanation.
 
-import type { Advice, Finding, VmReason } from '../../model/monitoring/explanation.ts';
+import type { VmReason } from '../../model/monitoring/explanation.ts';
+import type { Advice, Finding } from '../../schema/monitoring/why.ts';
 
 /** One failed host can affect hundreds of others or of VMs, so lists and advice name only the first few. */
 const maxNamed = 5;

@@ -1,8 +1,9 @@
 // All that the explanation of a host rests on, and the form of what is found.
 
 import type { Timings } from '../../model/limits.ts';
-import type { Finding, HostReason, Intake } from '../../model/monitoring/explanation.ts';
+import type { HostReason, Intake } from '../../model/monitoring/explanation.ts';
 import type { SettingValues } from '../../model/settings/settings.ts';
+import type { Finding } from '../../schema/monitoring/why.ts';
 import type { HostInfo } from '../replies.ts';
 import type { Observation } from './messages.ts';
 import type { Survey } from './survey.ts';

@@ -1,8 +1,8 @@
 // Who is in contact with a host on each network, and what follows from that: it is down, isolated or partitioned.
 
 import type { HostId } from '../../model/ids.ts';
-import type { Contacts } from '../../model/monitoring/explanation.ts';
 import { roughDuration } from '../../model/text/rough-duration.ts';
+import type { Contacts } from '../../schema/monitoring/why.ts';
 import { byHand, finding, inspectHosts, named, run } from './finding.ts';
 import type { Condition, HostFacts } from './host-facts.ts';
 

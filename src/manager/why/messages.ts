@@ -3,15 +3,15 @@
 import type { FailoverProgress } from '../../ha/api.ts';
 import type { EventType } from '../../model/events.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
-import type { VmExplanation } from '../../model/monitoring/explanation.ts';
 import type { Message } from '../../peer/typed-peer.ts';
+import type { VmExplanationReply } from '../../schema/monitoring/why.ts';
 import type { HostInfo } from '../replies.ts';
 
 export interface WhyMessages {
   /** Asks what the receiver sees of the cluster, and of one VM or host. */
   'why.observe': Message<Subject, Observation>;
   /** Has a host that sees more of a VM explain it. */
-  'why.explainVm': Message<{ readonly vm: VmId }, VmExplanation>;
+  'why.explainVm': Message<{ readonly vm: VmId }, VmExplanationReply>;
 }
 
 export type Subject = { readonly vm: string } | { readonly host: HostId };

@@ -2,11 +2,14 @@
 
 import { partitionsOf } from '../../model/ha/partitions.ts';
 import type { HostId } from '../../model/ids.ts';
+import type { ClusterNetworksReply } from '../../schema/monitoring/why.ts';
 import { byName } from '../name-order.ts';
-import type { ClusterNetworks } from './api.ts';
 import { type Survey, viewpointOf } from './survey.ts';
 
-export function networksOf(survey: Survey, isWitness: (host: HostId) => boolean): ClusterNetworks {
+export function networksOf(
+  survey: Survey,
+  isWitness: (host: HostId) => boolean,
+): ClusterNetworksReply {
   const members = survey.members.map((name) => ({ name })).sort(byName);
   const names = members.map(({ name }) => name);
   const of = (network: 'ha' | 'storage') =>

@@ -4,8 +4,8 @@
 import { HoldfastError } from '../../model/errors.ts';
 import type { ClusterEvent } from '../../model/events.ts';
 import type { HostId } from '../../model/ids.ts';
-import type { Viewpoint } from '../../model/monitoring/explanation.ts';
 import { type TypedPeer, typedPeer } from '../../peer/typed-peer.ts';
+import type { Viewpoint } from '../../schema/monitoring/why.ts';
 import type { VmView } from '../../storage/api/storage.ts';
 import type { ManagerContext } from '../context/manager.ts';
 import { isOnHaNetwork } from '../vm/views.ts';

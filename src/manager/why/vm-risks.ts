@@ -2,8 +2,9 @@
 
 import { disarmedText } from '../../model/ha/disarm.ts';
 import { drainText } from '../../model/ha/drain.ts';
-import type { Finding, VmReason } from '../../model/monitoring/explanation.ts';
+import type { VmReason } from '../../model/monitoring/explanation.ts';
 import { roughDuration } from '../../model/text/rough-duration.ts';
+import type { Finding } from '../../schema/monitoring/why.ts';
 import { finding, inspectHosts, run, sentence } from './finding.ts';
 import type { VmFacts } from './vm-facts.ts';
 import { ruleChanges } from './vm-obstacles.ts';

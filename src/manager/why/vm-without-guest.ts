@@ -1,9 +1,10 @@
 // Explains a VM that no host of this partition lists: HA is to restart it, or it is off, or its state is unknown.
 
 import type { HostId } from '../../model/ids.ts';
-import type { Advice, Finding, VmReason } from '../../model/monitoring/explanation.ts';
+import type { VmReason } from '../../model/monitoring/explanation.ts';
 import { savedMemoryOf } from '../../model/snapshots/saved-memory.ts';
 import { roughDuration } from '../../model/text/rough-duration.ts';
+import type { Advice, Finding } from '../../schema/monitoring/why.ts';
 import { cephObstacle } from './ceph-obstacles.ts';
 import { byHand, finding, inspectHosts, named, type Obstacle, run, sentence } from './finding.ts';
 import type { Failover, VmFacts } from './vm-facts.ts';

@@ -1,8 +1,7 @@
 // The history of a cluster: the events of all hosts, and the timelines of VMs that are derived from them.
 
 import type { ClusterEvent } from '../events.ts';
-import type { RestartReason } from '../ha/restart.ts';
-import type { HostId, VmId } from '../ids.ts';
+import type { HostId } from '../ids.ts';
 
 export const maxPageEvents = 1000;
 export const defaultPageEvents = 100;
@@ -37,24 +36,6 @@ export function isOfType(type: string, typeOrGroup: string): boolean {
 
 export const gapReasons = ['unreachable', 'olderRelease', 'upgradePending', 'incomplete'] as const;
 
-/** A host whose events may be missing from an answer. */
-export interface HistoryGap {
-  readonly host: HostId;
-  readonly reason: (typeof gapReasons)[number];
-  /** The hosts whose copies of its events were searched. */
-  readonly copiesOn: readonly HostId[];
-  /** The time of the last event in those copies. */
-  readonly copiedUntil: number | null;
-  readonly text: string;
-}
-
-export interface HistoryPage {
-  readonly events: readonly HistoryEvent[];
-  /** The cursor of the next page; null on the last. */
-  readonly next: string | null;
-  readonly gaps: readonly HistoryGap[];
-}
-
 export const timelinePartNames = [
   'detection',
   'election',
@@ -75,16 +56,6 @@ export const timelinePartNames = [
 ] as const;
 export type TimelinePartName = (typeof timelinePartNames)[number];
 
-export interface TimelinePart {
-  readonly name: TimelinePartName;
-  /** From the start of the entry. Each part begins where the one before ends. */
-  readonly offsetMs: number;
-  /** Null if its end is not known. */
-  readonly durationMs: number | null;
-  /** What was waited for, or what failed. */
-  readonly note: string | null;
-}
-
 export const timelineOutcomes = [
   'ongoing',
   'restarted',
@@ -97,31 +68,6 @@ export const timelineOutcomes = [
   'lost',
   'unknown',
 ] as const;
-
-export interface TimelineEntry {
-  readonly kind: 'outage' | 'migration';
-  readonly outcome: (typeof timelineOutcomes)[number];
-  readonly startedAt: number;
-  /** The sum of the parts; null if the end is not known. */
-  readonly durationMs: number | null;
-  /** From `startedAt` until the guest ran again, or its pause in a migration. */
-  readonly downtimeMs: number | null;
-  readonly from: HostId | null;
-  readonly to: HostId | null;
-  readonly text: string;
-  readonly parts: readonly TimelinePart[];
-  readonly restart: RestartReason | null;
-}
-
-export interface VmTimeline {
-  readonly vm: VmId;
-  readonly name: string;
-  /** Oldest first. */
-  readonly entries: readonly TimelineEntry[];
-  /** The VM has older events than were read. */
-  readonly truncated: boolean;
-  readonly gaps: readonly HistoryGap[];
-}
 
 // The `details` of the events that timelines are derived from. Times are by the clock of the event's host.
 

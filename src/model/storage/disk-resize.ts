@@ -8,14 +8,6 @@ export const diskResizeKey = 'diskResize';
 /** The new size, or what to add to the present one. */
 export type SizeChange = { readonly sizeBytes: number } | { readonly addBytes: number };
 
-export type DiskResized = {
-  readonly disk: string;
-  readonly fromBytes: number;
-  readonly sizeBytes: number;
-  /** The running guest could not be told. */
-  readonly needsRestart: boolean;
-};
-
 /** This disk may be larger than the VM's definition says, and than its guest knows. */
 export type PendingResize = {
   readonly disk: string;

@@ -18,8 +18,9 @@ import {
 } from '../../model/vm/vm.ts';
 import { pause } from '../../ports/clock.ts';
 import type { DiskHotplug } from '../../ports/hypervisor/disk-hotplug.ts';
+import type { AddedDisk } from '../../schema/storage/disk.ts';
 import type { VmView } from '../../storage/api/storage.ts';
-import type { AddedDisk, DiskChanger, FillDisk } from '../api.ts';
+import type { DiskChanger, FillDisk } from '../api.ts';
 import type { ImageWriters } from '../ceph/image-writers.ts';
 import type { RunnerContext } from '../context.ts';
 import type { GuestDisks } from '../guest-disks.ts';

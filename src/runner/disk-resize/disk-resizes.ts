@@ -3,23 +3,20 @@
 import { HoldfastError } from '../../model/errors.ts';
 import type { VmId } from '../../model/ids.ts';
 import type { Control } from '../../model/operations/control.ts';
-import {
-  type DiskResized,
-  diskResizeKey,
-  type SizeChange,
-} from '../../model/storage/disk-resize.ts';
+import { diskResizeKey, type SizeChange } from '../../model/storage/disk-resize.ts';
 import { isRbdDisk } from '../../model/vm/vm.ts';
+import type { DiskResized } from '../../schema/storage/disk-resize.ts';
 import type { GrowableDisk } from '../../storage/api/disk-sizes.ts';
 import type { OpenDisks } from '../../storage/api/storage.ts';
 import type { ImageWriters } from '../ceph/image-writers.ts';
 import type { RunnerContext } from '../context.ts';
-import { type DiskSets } from '../disk-changes/disk-set.ts';
+import type { DiskSets } from '../disk-changes/disk-set.ts';
 import { explained } from '../operations/explained.ts';
 import type { Operation, RunningGuest } from '../operations/held.ts';
 import type { Operations } from '../operations/operations.ts';
 import type { Sweepable } from '../operations/sweep.ts';
 import { VmObjects } from '../snapshots/objects.ts';
-import { type SnapshotVm } from '../snapshots/participant.ts';
+import type { SnapshotVm } from '../snapshots/participant.ts';
 import { ImageGrowth } from './image-growth.ts';
 import { pendingResize, Resizer } from './resizer.ts';
 

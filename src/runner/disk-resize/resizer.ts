@@ -9,7 +9,6 @@ import { assertNotReverting, layersOf } from '../../model/snapshots/chain.ts';
 import { withDisksNoted } from '../../model/snapshots/disk-history.ts';
 import { withSize } from '../../model/snapshots/edits.ts';
 import {
-  type DiskResized,
   diskResizeKey,
   type PendingResize,
   readPendingResize,
@@ -24,10 +23,11 @@ import {
   runnerService,
 } from '../../model/vm/vm.ts';
 import type { Guest } from '../../ports/guests.ts';
+import type { DiskResized } from '../../schema/storage/disk-resize.ts';
 import type { GrowableDisk, SettledSize } from '../../storage/api/disk-sizes.ts';
 import type { RunnerContext, RunnerStorage } from '../context.ts';
 import { growChain, prepareChainGrowth } from '../snapshots/growth.ts';
-import { type SnapshotVm } from '../snapshots/participant.ts';
+import type { SnapshotVm } from '../snapshots/participant.ts';
 import type { ImageGrowth } from './image-growth.ts';
 
 export interface Holder {

@@ -8,6 +8,7 @@ import {
   closed,
   Flag,
   field,
+  HostIdText,
   HostName,
   type Infer,
   integer,
@@ -17,6 +18,7 @@ import {
   text,
   textOrNull,
   texts,
+  VmIdText,
   VmNameOrId,
 } from '../common.ts';
 
@@ -33,7 +35,7 @@ export const WhatIfRequestSchema = closed({
 });
 
 const LostVm = closed({
-  vm: text('Id of the VM.'),
+  vm: field(VmIdText, 'Id of the VM.'),
   name: text('Name of the VM.'),
   host: textOrNull('Where it runs now. A VM on a surviving host can lose its storage.'),
   isProtected: boolean('Whether HA would try to restart it.'),
@@ -46,7 +48,7 @@ export const WhatIfSchema = closed({
   failures: field(
     Type.Array(
       closed({
-        hosts: texts('The hosts that fail at once.'),
+        hosts: field(Type.Array(HostIdText), 'The hosts that fail at once.'),
         site: textOrNull('The site that they make up, if they were chosen by it.'),
         restarted: integer('Number of VMs that HA would restart.'),
         lostCount: integer('Number of VMs that would be down.'),
@@ -112,11 +114,11 @@ export const BalancePlanSchema = closed({
   moves: field(
     Type.Array(
       closed({
-        vm: text('Id of the VM.'),
+        vm: field(VmIdText, 'Id of the VM.'),
         name: text('Name of the VM.'),
         companions: texts('Names of the VMs that move together with it.'),
         from: text('Its host.'),
-        to: text('The better host.'),
+        to: field(HostIdText, 'The better host.'),
         reason: field(Type.Enum(['cpu', 'memory', 'locality']), 'What the move improves.'),
         text: text('The same as a sentence.'),
       }),
@@ -141,3 +143,8 @@ export type AdmissionBody = Infer<typeof AdmissionRequestSchema>;
 export type AdmissionReply = Infer<typeof AdmissionSchema>;
 export type BalancePlanReply = Infer<typeof BalancePlanSchema>;
 export type AutoBalancingReply = Infer<typeof AutoBalancingSchema>;
+export type LostVm = Infer<typeof LostVm>;
+export type FailureOutcome = WhatIfReply['failures'][number];
+export type Tolerance = Infer<typeof ToleranceSchema>;
+export type HostLoad = Infer<typeof HostLoadSchema>;
+export type BalancingMove = BalancePlanReply['moves'][number];

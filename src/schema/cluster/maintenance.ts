@@ -14,13 +14,14 @@ import {
   text,
   textOrNull,
   texts,
+  VmIdText,
 } from '../common.ts';
 
 export const shutdownTimeoutRange = { minMs: 1000, maxMs: 3_600_000 } as const;
 
 const RemainingVms = Type.Array(
   closed({
-    vm: text('Id of the VM.'),
+    vm: field(VmIdText, 'Id of the VM.'),
     name: text('Name of the VM.'),
     state: field(
       Type.Enum(['pending', 'migrating', 'blocked', 'stopping']),
@@ -120,3 +121,5 @@ export const ClusterShutdownSchema = closed({
   unconfirmed: texts('Hosts that have not confirmed it. Guests may still run there.'),
 });
 export type ClusterShutdownReply = Infer<typeof ClusterShutdownSchema>;
+export type StopBlocker = StopVerdictReply['blockers'][number];
+export type RemainingVm = Infer<typeof RemainingVms>[number];

@@ -36,3 +36,4 @@ export const UpgradeStatusSchema = closed({
 });
 
 export type UpgradeReply = Infer<typeof UpgradeStatusSchema>;
+export type UpgradeHost = UpgradeReply['hosts'][number];

@@ -4,6 +4,7 @@ import { Type } from 'typebox';
 import {
   defaultPageEvents,
   gapReasons,
+  type HistoryEvent,
   maxPageEvents,
   timelineOutcomes,
   timelinePartNames,
@@ -124,3 +125,8 @@ export type HistoryGapReply = Infer<typeof Gap>;
 export type HistoryPageReply = Infer<typeof HistoryPageSchema>;
 export type TimelineEntryReply = Infer<typeof Entry>;
 export type VmTimelineReply = Infer<typeof VmTimelineSchema>;
+export type TimelinePart = Infer<typeof Part>;
+
+export interface HistoryPage extends HistoryPageReply {
+  readonly events: readonly HistoryEvent[];
+}

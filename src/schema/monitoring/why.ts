@@ -7,6 +7,7 @@ import {
   boolean,
   closed,
   field,
+  HostIdText,
   type Infer,
   nullable,
   number,
@@ -29,8 +30,8 @@ const Viewpoint = closed({
   limitation: textOrNull('What the answer could not see; null if it saw the whole cluster.'),
 });
 
-function explanation(reasons: readonly string[]) {
-  const Reason = Type.Enum([...reasons]);
+function explanation<Code extends string>(reasons: readonly Code[]) {
+  const Reason = Type.Unsafe<Code>(Type.Enum([...reasons]));
   const Finding = closed({
     reason: field(Reason, 'Its code. Later releases may add codes.'),
     text: text('One sentence.'),
@@ -62,8 +63,8 @@ export const VmExplanationSchema = closed({
 });
 
 const Contacts = closed({
-  seenBy: texts('Hosts that are in contact with it.'),
-  notSeenBy: texts('Hosts that are up, and are not.'),
+  seenBy: field(Type.Array(HostIdText), 'Hosts that are in contact with it.'),
+  notSeenBy: field(Type.Array(HostIdText), 'Hosts that are up, and are not.'),
 });
 
 const Intake = Type.Enum([...intakes]);
@@ -112,3 +113,10 @@ export const ClusterNetworksSchema = closed({
 export type ClusterNetworksReply = Infer<typeof ClusterNetworksSchema>;
 export type VmExplanationReply = Infer<typeof VmExplanationSchema>;
 export type HostExplanationReply = Infer<typeof HostExplanationSchema>;
+export type Advice = Infer<typeof Advice>;
+export type Viewpoint = Infer<typeof Viewpoint>;
+export type Contacts = Infer<typeof Contacts>;
+export type Finding<Code extends string> = Omit<
+  VmExplanationReply['findings'][number],
+  'reason'
+> & { readonly reason: Code };

@@ -14,6 +14,7 @@ import {
   text,
   textOrNull,
   texts,
+  VmIdText,
   VmName,
 } from '../common.ts';
 
@@ -114,7 +115,7 @@ const FoundVm = closed({
   name: text('Name of the VM.'),
   formerId: text('Its id in the cluster that wrote the metadata.'),
   cluster: text('Name of that cluster.'),
-  id: textOrNull('Its id in this cluster.'),
+  id: field(nullable(VmIdText), 'Its id in this cluster.'),
   outcome: field(
     Type.Enum(['recovered', 'recoverable', 'present', 'refused']),
     '`recoverable`: only in a dry run. `present`: this cluster has the VM already.',
@@ -150,3 +151,6 @@ export type StorageWriteReply = Infer<typeof StorageWriteSchema>;
 export type StorageSavedReply = Infer<typeof StorageSavedSchema>;
 export type StorageRecoveryBody = Infer<typeof StorageRecoveryRequestSchema>;
 export type StorageRecoveryReply = Infer<typeof StorageRecoverySchema>;
+export type HostAccess = Infer<typeof HostAccess>;
+export type FoundVm = Infer<typeof FoundVm>;
+export type FoundDisk = FoundVm['disks'][number];

@@ -23,3 +23,4 @@ export const DiskResizedSchema = closed({
   sizeBytes: integer('Its new size.'),
   needsRestart: boolean('The running guest could not be told.'),
 });
+export type DiskResized = Infer<typeof DiskResizedSchema>;

@@ -1,6 +1,7 @@
 // Schemas of storage policies, object queries and VM metadata.
 
 import { Type } from 'typebox';
+import type { JsonValue } from '../../model/json.ts';
 import { limits } from '../../model/limits.ts';
 import {
   between,
@@ -108,7 +109,7 @@ export const MetadataReplySchema = closed({
       closed({
         vm: text('Id of the VM.'),
         name: text('Name of the VM.'),
-        value: field(Type.Unknown(), 'The value.'),
+        value: field(Type.Unsafe<JsonValue>({}), 'The value.'),
         revision: integer("Revision of the VM's record."),
       }),
     ),

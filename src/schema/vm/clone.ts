@@ -11,6 +11,7 @@ import {
   text,
   textOrNull,
   texts,
+  VmIdText,
   VmName,
 } from '../common.ts';
 import { cloudInit } from './devices.ts';
@@ -52,7 +53,7 @@ export const CloneRequestSchema = closed({
 export type CloneRequestBody = Infer<typeof CloneRequestSchema>;
 
 export const CloneResultSchema = closed({
-  vm: text('Id of the clone.'),
+  vm: field(VmIdText, 'Id of the clone.'),
   name: text('Name of the clone.'),
   host: textOrNull('Where it was started; null if it is off.'),
   notes: texts('What the clone has not got from its source, as sentences without a full stop.'),

@@ -92,3 +92,6 @@ export const ConversionSchema = closed({
   unusedMappings: texts('Keys of `networks` and `disks` that match nothing.'),
 });
 export type ConversionReply = Infer<typeof ConversionSchema>;
+export type NeededFile = Infer<typeof NeededFile>;
+export type Omission = ConversionReply['omissions'][number];
+export type NetworkUse = ConversionReply['networks'][number];

@@ -7,10 +7,11 @@ import {
   Flag,
   field,
   type Infer,
+  nullable,
   optional,
   text,
-  textOrNull,
   texts,
+  VmIdText,
 } from '../common.ts';
 import type { VmChangeSchema } from './vm-change.ts';
 import { StoragePolicySchema, VmRequestSchema } from './vm-request.ts';
@@ -34,7 +35,7 @@ export type PlanRequestBody = Infer<typeof PlanRequestSchema>;
 
 export const VmPlanSchema = closed({
   name: text('Name of the VM.'),
-  id: textOrNull('Its id, if it exists.'),
+  id: field(nullable(VmIdText), 'Its id, if it exists.'),
   etag: optional(Type.String(), 'For `If-Match` in an update: the `ETag` of what was compared.'),
   action: field(Type.Enum(['create', 'update', 'none', 'refuse']), 'What has to be done.'),
   differences: field(
@@ -66,3 +67,5 @@ export const VmPlanSchema = closed({
   refusals: field(Type.Array(ErrorSchema), 'Why the definition cannot be applied.'),
 });
 export type VmPlanReply = Infer<typeof VmPlanSchema>;
+export type Difference = VmPlanReply['differences'][number];
+export type DiskChange = VmPlanReply['disks'][number];

@@ -14,6 +14,7 @@ import {
   text,
   textOrNull,
   texts,
+  VmIdText,
   VmName,
 } from '../common.ts';
 import { VmInfoSchema } from './vm.ts';
@@ -46,7 +47,7 @@ const diskKeys = {
 };
 
 export const VmSurvivorsSchema = closed({
-  vm: text('Id of the VM.'),
+  vm: field(VmIdText, 'Id of the VM.'),
   name: text('Name of the VM.'),
   refusal: textOrNull('Why the VM cannot be recovered, or needs no recovery.'),
   disks: field(Type.Array(closed(diskKeys)), 'Its disk objects.'),

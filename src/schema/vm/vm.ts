@@ -201,3 +201,4 @@ export type VmDetailReply = Infer<typeof VmDetailSchema>;
 
 const { power, host, warning } = VmInfoSchema.properties;
 export const PowerResultSchema = closed({ power, host, warning });
+export type PendingChange = VmReply['pending'][number];

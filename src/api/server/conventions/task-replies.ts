@@ -6,7 +6,8 @@ import type { Manager, VmInfo } from '../../../manager/api.ts';
 import type { StartedTask } from '../../../manager/tasks/registry.ts';
 import { vmActionTask } from '../../../manager/tasks/vm-tasks.ts';
 import { HoldfastError } from '../../../model/errors.ts';
-import { type Task, taskLimits } from '../../../model/operations/task.ts';
+import { taskLimits } from '../../../model/operations/task.ts';
+import type { Task } from '../../../schema/tasks.ts';
 import { prefersAsync } from './headers.ts';
 
 /** Begins an operation as a task of this user. */
@@ -44,17 +45,17 @@ export function replyAfterAction<Result extends VmInfo | undefined>(
 }
 
 /** Replies with status 202 and the task, at once. */
-export function replyWithTask(
+export function replyWithTask<Result>(
   { tasks }: Manager,
   reply: FastifyReply,
-  begin: Begin<{ readonly id: string }>,
-): Promise<Task> {
+  begin: Begin<StartedTask<Result>>,
+): Promise<Task<Result>> {
   // Such a request no longer counts as open, so it needs a limit of its own.
   if (tasks.activeCount() >= taskLimits.maxAsync) {
     const text = `This host has ${taskLimits.maxAsync} tasks in progress`;
     throw new HoldfastError('rate-limited', text, { todo: 'Wait until some have ended.' });
   }
-  const { id } = namingTask(reply, begin);
-  reply.code(202).headers({ location: `/v1/tasks/${id}` });
-  return tasks.get(id);
+  const started = namingTask(reply, begin);
+  reply.code(202).headers({ location: `/v1/tasks/${started.id}` });
+  return tasks.stateOf(started);
 }

@@ -3,21 +3,21 @@
 
 import type { HostInfo, Snapshot } from '../../../manager/api.ts';
 import type { ScheduleInfo } from '../../../manager/backup/schedules/api.ts';
-import type { StorageInfo } from '../../../manager/ceph/api.ts';
 import type { Counts, GuestMeasurement } from '../../../manager/monitoring/api.ts';
-import type { WebhookInfo } from '../../../manager/monitoring/webhooks.ts';
 import { eventTypes } from '../../../model/events.ts';
 import type { DiskIo } from '../../../model/monitoring/disk-io.ts';
 import { redundancyStates } from '../../../model/redundancy.ts';
 import { warningCodes } from '../../../model/warnings.ts';
+import type { WebhookReply } from '../../../schema/monitoring/webhooks.ts';
+import type { StorageReply } from '../../../schema/storage/ceph.ts';
 import type { DeviceView } from '../../../storage/api/storage.ts';
 
 export interface State extends Snapshot {
-  readonly webhooks: readonly WebhookInfo[];
+  readonly webhooks: readonly WebhookReply[];
   /** Only those for which this host is on duty. */
   readonly schedules: readonly ScheduleInfo[];
   /** Only those on Ceph. */
-  readonly storages: readonly StorageInfo[];
+  readonly storages: readonly StorageReply[];
 }
 
 /** Null: unknown, so the series is left out. */
@@ -82,13 +82,13 @@ const perGuest = per<GuestMeasurement>(['vm', 'vm_id'], ({ guests }) =>
 const perDisk = per<DiskIo>(['vm', 'vm_id', 'disk'], ({ guests }) =>
   guests.flatMap(({ name, vm, disks }) => disks.map((it) => [[name, vm, it.disk], it] as const)),
 );
-const perStorage = per<StorageInfo>(['storage'], ({ storages }) =>
+const perStorage = per<StorageReply>(['storage'], ({ storages }) =>
   storages.map((it) => [[it.name], it]),
 );
 const perSchedule = per<ScheduleInfo>(['vm', 'vm_id', 'schedule'], ({ schedules }) =>
   schedules.map((it) => [[it.vmName, it.vm, it.name], it]),
 );
-const perWebhook = per<WebhookInfo>(['webhook'], ({ webhooks }) =>
+const perWebhook = per<WebhookReply>(['webhook'], ({ webhooks }) =>
   webhooks.map((it) => [[it.name], it]),
 );
 

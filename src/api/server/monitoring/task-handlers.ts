@@ -2,9 +2,9 @@
 
 import type { Manager } from '../../../manager/api.ts';
 import { HoldfastError } from '../../../model/errors.ts';
-import { hasTaskEnded, type Task } from '../../../model/operations/task.ts';
+import { hasTaskEnded } from '../../../model/operations/task.ts';
 import { includesRole } from '../../../model/settings/access.ts';
-import type { TaskQuery } from '../../../schema/tasks.ts';
+import type { Task, TaskQuery } from '../../../schema/tasks.ts';
 import type { taskRoutes } from '../../routes/monitoring/tasks.ts';
 import { callerOf } from '../access/callers.ts';
 import { pageOf, timeKey } from '../conventions/paging.ts';

@@ -6,9 +6,10 @@ import { asHoldfastError, HoldfastError, reworded } from '../../../model/errors.
 import type { HostId } from '../../../model/ids.ts';
 import { hardDisks, isScratch } from '../../../model/vm/vm.ts';
 import type { OnProgress, RepositoryJob, SourceDisk } from '../../../ports/backup-repositories.ts';
+import type { CreatedBackupReply } from '../../../schema/backup/create.ts';
 import type { ManagerContext } from '../../context/manager.ts';
 import type { TaskControl } from '../../tasks/registry.ts';
-import type { BackupOrder, CreatedBackup } from '../order.ts';
+import type { BackupOrder } from '../order.ts';
 
 export function requireRepositories<Port>({
   self,
@@ -37,7 +38,7 @@ export class BackupJob {
     this.#writing?.cancel();
   }
 
-  async run(task: TaskControl): Promise<CreatedBackup> {
+  async run(task: TaskControl): Promise<CreatedBackupReply> {
     const { vm, directory, repositoryId: trackFor } = this.#order;
     const { views, captures } = this.#context;
     const { control } = task;

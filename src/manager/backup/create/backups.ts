@@ -1,16 +1,21 @@
 // The task of a backup, for `backup create` and for schedules.
 
-import type { Task } from '../../../model/operations/task.ts';
 import { roundSize } from '../../../model/quantities.ts';
+import type { CreatedBackupReply } from '../../../schema/backup/create.ts';
+import type { Task } from '../../../schema/tasks.ts';
 import type { ManagerContext } from '../../context/manager.ts';
 import type { TaskDefinition } from '../../tasks/definition.ts';
 import { assertAccessible } from '../../vm/in-use.ts';
-import type { BackupOrder, BackupRequest, CreatedBackup, RunBackup } from '../order.ts';
+import type { BackupOrder, BackupRequest, RunBackup } from '../order.ts';
 import { BackupJob, requireRepositories } from './backup-job.ts';
 
 interface Backups {
   /** Creates the repository if it is new. */
-  readonly create: (vm: string, request: BackupRequest, user: string | null) => Promise<Task>;
+  readonly create: (
+    vm: string,
+    request: BackupRequest,
+    user: string | null,
+  ) => Promise<Task<CreatedBackupReply>>;
   readonly run: RunBackup;
 }
 
@@ -32,7 +37,7 @@ export function createBackups(context: ManagerContext): Backups {
 
 function backupTask(
   context: ManagerContext,
-): TaskDefinition<{ order: BackupOrder }, CreatedBackup> {
+): TaskDefinition<{ order: BackupOrder }, CreatedBackupReply> {
   const { emit } = context;
   return {
     kind: 'backup.create',
@@ -61,7 +66,13 @@ function backupTask(
   };
 }
 
-function createdText({ id, vmName, directory, storedBytes, missingDisks }: CreatedBackup): string {
+function createdText({
+  id,
+  vmName,
+  directory,
+  storedBytes,
+  missingDisks,
+}: CreatedBackupReply): string {
   const without = missingDisks.length === 0 ? '' : `, without ${missingDisks.join(', ')}`;
   return `Created backup ${id} of VM ${vmName} in ${directory} (${roundSize(storedBytes)} stored)${without}`;
 }

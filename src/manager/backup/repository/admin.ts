@@ -2,20 +2,24 @@
 
 import type { BackupList, RepositoryAddress, VerifyResult } from '../../../model/backup/backup.ts';
 import { asHoldfastError, HoldfastError } from '../../../model/errors.ts';
-import type { Task } from '../../../model/operations/task.ts';
 import type { BackupRepositories, RepositoryJob } from '../../../ports/backup-repositories.ts';
+import type {
+  PruneRequestBody,
+  RestoreRequestBody,
+  VerifyRequestBody,
+} from '../../../schema/backup/backups.ts';
+import type {
+  PruneTaskResult,
+  RestoreTaskResult,
+  VerifyTaskResult,
+} from '../../../schema/backup/results.ts';
+import type { Task } from '../../../schema/tasks.ts';
 import type { VmCopy } from '../../clone/vm-copy.ts';
 import type { ManagerContext } from '../../context/manager.ts';
 import type { Remote } from '../../forward/forwarding.ts';
 import { warnIfDegraded } from '../../tasks/degraded-warning.ts';
 import type { TaskControl, TaskSpec } from '../../tasks/registry.ts';
-import type {
-  BackupSelection,
-  PruneRequest,
-  RepositoryRequest,
-  RequestCheck,
-  RestoreRequest,
-} from './requests.ts';
+import type { RepositoryRequest, RequestCheck } from './requests.ts';
 import { type RestoreOrder, restoreVm, withFreeIdentity } from './restore-job.ts';
 import { planRestore } from './restore-plan.ts';
 import { assertPruneRequest, backupsOf, selected, toPrune } from './selection.ts';
@@ -27,7 +31,7 @@ const counted = (count: number): string => (count === 1 ? '1 backup' : `${count}
 
 export class RepositoryTasks {
   readonly #context: ManagerContext;
-  readonly #restoreOn: Remote<[order: RestoreOrder, user: string | null], Task>;
+  readonly #restoreOn: Remote<[order: RestoreOrder, user: string | null], Task<RestoreTaskResult>>;
   readonly #jobs = new Set<RepositoryJob<unknown>>();
 
   constructor(context: ManagerContext) {
@@ -39,12 +43,12 @@ export class RepositoryTasks {
     });
   }
 
-  async list(request: BackupSelection): Promise<BackupList> {
+  async list(request: VerifyRequestBody): Promise<BackupList> {
     const list = await this.#repositories.list(addressOf(request));
     return { ...list, backups: backupsOf(list, request.vm) };
   }
 
-  async verify(request: BackupSelection, user: string | null): Promise<Task> {
+  async verify(request: VerifyRequestBody, user: string | null): Promise<Task<VerifyTaskResult>> {
     const list = await this.#repositories.list(addressOf(request));
     const at = { ...addressOf(request), id: list.repository.id };
     const ids = selected(list, request);
@@ -59,7 +63,7 @@ export class RepositoryTasks {
     );
   }
 
-  async prune(request: PruneRequest, user: string | null): Promise<Task> {
+  async prune(request: PruneRequestBody, user: string | null): Promise<Task<PruneTaskResult>> {
     assertPruneRequest(request);
     const { dryRun = false } = request;
     const list = await this.#repositories.list(addressOf(request));
@@ -85,10 +89,10 @@ export class RepositoryTasks {
   /** It is forwarded like a creation. */
   async restore(
     id: string,
-    request: RestoreRequest,
+    request: RestoreRequestBody,
     check: RequestCheck,
     user: string | null,
-  ): Promise<Task> {
+  ): Promise<Task<RestoreTaskResult>> {
     const order = await this.#orderRestore(id, request, check);
     return this.#beginRestore(order, user).catch(async (error: unknown) => {
       const host = await this.#context.forwarding.creatorAfter(error, order.copy.request);
@@ -98,14 +102,14 @@ export class RepositoryTasks {
 
   async #orderRestore(
     id: string,
-    request: RestoreRequest,
+    request: RestoreRequestBody,
     check: RequestCheck,
   ): Promise<RestoreOrder> {
     const { ha, runner } = this.#context;
     const at = addressOf(request);
     const detail = await this.#repositories.read(at, id);
     const hasStorage = (name: string): boolean => !runner.cephPools.isUndefined(name);
-    const plan = (wanted: RestoreRequest) =>
+    const plan = (wanted: RestoreRequestBody) =>
       planRestore(detail, wanted, { hosts: ha.hosts(), hasStorage }, check);
     const copy = plan(request);
     const renewed = request.identity === undefined ? plan({ ...request, identity: 'new' }) : null;
@@ -113,7 +117,7 @@ export class RepositoryTasks {
   }
 
   /** If it rejects, nothing has been created. */
-  async #beginRestore(order: RestoreOrder, user: string | null): Promise<Task> {
+  async #beginRestore(order: RestoreOrder, user: string | null): Promise<Task<RestoreTaskResult>> {
     const { storage, tasks, emit } = this.#context;
     const repositories = this.#repositories;
     await storage.caughtUp();
@@ -138,7 +142,7 @@ export class RepositoryTasks {
         return { vm, name, backup: id, notes: copy.notes };
       }),
     );
-    return tasks.get(started.id);
+    return tasks.stateOf(started);
   }
 
   get #repositories(): BackupRepositories {
@@ -164,7 +168,7 @@ export class RepositoryTasks {
     storage.trialPlacement()(spec, { ...request, toleratesOutage: true }, true);
   }
 
-  #verified({ path }: RepositoryAddress, result: VerifyResult): object {
+  #verified({ path }: RepositoryAddress, result: VerifyResult): VerifyTaskResult {
     const { damaged, problems } = result;
     if (damaged.length > 0) {
       const text = `Found damage in ${counted(damaged.length)} in ${path}: ${problems[0]?.text}`;
@@ -179,19 +183,19 @@ export class RepositoryTasks {
     };
   }
 
-  #start<Result>(
+  #start<Result, Conclusion>(
     spec: TaskSpec,
     begin: (task: TaskControl) => RepositoryJob<Result>,
-    conclude: (result: Result) => object,
-  ): Promise<Task> {
+    conclude: (result: Result) => Conclusion,
+  ): Promise<Task<Conclusion>> {
     const { tasks } = this.#context;
-    const { id } = tasks.start(spec, async (task) => {
+    const started = tasks.start(spec, async (task) => {
       const job = begin(task);
       task.control.onCancel(() => job.cancel());
       this.#jobs.add(job);
       return conclude(await job.done.finally(() => this.#jobs.delete(job)));
     });
-    return tasks.get(id);
+    return tasks.stateOf(started);
   }
 }
 

@@ -7,11 +7,12 @@ import { HoldfastError } from '../../../model/errors.ts';
 import { builtInStorage } from '../../../model/storage/storage.ts';
 import { unmetText } from '../../../model/vm/capabilities.ts';
 import type { VmSpec } from '../../../model/vm/vm.ts';
+import type { RestoreRequestBody } from '../../../schema/backup/backups.ts';
 import { planCopy, type VmCopy } from '../../clone/vm-copy.ts';
 import type { VmRequest } from '../../requests.ts';
 import { withOfferedHardware } from '../../vm/hardware.ts';
 import { refused } from '../../vm/refused.ts';
-import type { RequestCheck, RestoreRequest } from './requests.ts';
+import type { RequestCheck } from './requests.ts';
 
 export interface Destination {
   readonly hosts: readonly Pick<HaHostView, 'host' | 'offer'>[];
@@ -20,7 +21,7 @@ export interface Destination {
 
 export function planRestore(
   { backup, definition }: BackupDetail,
-  wanted: RestoreRequest,
+  wanted: RestoreRequestBody,
   { hosts, hasStorage }: Destination,
   check: RequestCheck,
 ): VmCopy {

@@ -3,15 +3,18 @@
 import type { Backup, BackupList } from '../../../model/backup/backup.ts';
 import { expiredBackups } from '../../../model/backup/retention.ts';
 import { HoldfastError } from '../../../model/errors.ts';
+import type { PruneRequestBody, VerifyRequestBody } from '../../../schema/backup/backups.ts';
 import { refused } from '../../vm/refused.ts';
-import type { BackupSelection, PruneRequest } from './requests.ts';
 
 export function backupsOf({ backups }: BackupList, vm: string | undefined): readonly Backup[] {
   return backups.filter((one) => vm === undefined || one.vm === vm || one.vmName === vm);
 }
 
 /** Without `vm`, it includes the backups that cannot be read. */
-export function selected(list: BackupList, { repository, vm, backups }: BackupSelection): string[] {
+export function selected(
+  list: BackupList,
+  { repository, vm, backups }: VerifyRequestBody,
+): string[] {
   const all = [...backupsOf(list, vm), ...(vm === undefined ? list.unreadable : [])];
   const ids = new Set(all.map(({ id }) => id));
   const owner = vm === undefined ? '' : ` of VM ${vm}`;
@@ -23,7 +26,7 @@ export function selected(list: BackupList, { repository, vm, backups }: BackupSe
   return [...new Set(backups ?? ids)];
 }
 
-export function assertPruneRequest({ vm, keep, backups }: PruneRequest): void {
+export function assertPruneRequest({ vm, keep, backups }: PruneRequestBody): void {
   if (backups !== undefined && (keep ?? vm) !== undefined) {
     throw refused('backups', 'it excludes keep and vm');
   }
@@ -33,7 +36,7 @@ export function assertPruneRequest({ vm, keep, backups }: PruneRequest): void {
 }
 
 /** The retention applies to each VM by its id, so a new VM with an old name displaces nothing. */
-export function toPrune(list: BackupList, request: PruneRequest): string[] {
+export function toPrune(list: BackupList, request: PruneRequestBody): string[] {
   const { vm, keep, backups } = request;
   const ids = selected(list, request);
   if (keep === undefined) return backups === undefined ? [] : ids;

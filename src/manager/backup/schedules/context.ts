@@ -1,10 +1,11 @@
 // What backup schedules get from their host.
 
 import type { BackupRepositories } from '../../../ports/backup-repositories.ts';
+import type { CreatedBackupReply } from '../../../schema/backup/create.ts';
 import type { VmContext } from '../../context/vm.ts';
-import type { BackupOrder, CreatedBackup } from '../order.ts';
+import type { BackupOrder } from '../order.ts';
 
-export type MadeBackup = Pick<CreatedBackup, 'id' | 'missingDisks'>;
+export type MadeBackup = Pick<CreatedBackupReply, 'id' | 'missingDisks'>;
 
 export interface ScheduleBackend {
   /** Absent if the host cannot use repositories. */

@@ -4,11 +4,8 @@
 import type { EventType } from '../../../model/events.ts';
 import { readRestartReason } from '../../../model/ha/restart.ts';
 import { type HostId, hostId } from '../../../model/ids.ts';
-import type {
-  HistoryEvent,
-  TimelineEntry,
-  TimelinePartName,
-} from '../../../model/monitoring/history.ts';
+import type { HistoryEvent, TimelinePartName } from '../../../model/monitoring/history.ts';
+import type { TimelineEntryReply } from '../../../schema/monitoring/history.ts';
 import {
   cancellationOf,
   endsOutage,
@@ -43,7 +40,7 @@ const partOfWait: Readonly<Record<string, TimelinePartName>> = {
   disarmed: 'disarmed',
 };
 
-const outcomeAfter: Partial<Record<EventType, TimelineEntry['outcome']>> = {
+const outcomeAfter: Partial<Record<EventType, TimelineEntryReply['outcome']>> = {
   'failover.started': 'restarted',
   'failover.abandoned': 'abandoned',
   'vm.started': 'restarted',
@@ -55,7 +52,7 @@ const outcomeAfter: Partial<Record<EventType, TimelineEntry['outcome']>> = {
 export function failoverEntries(
   events: readonly HistoryEvent[],
   present: Present,
-): TimelineEntry[] {
+): TimelineEntryReply[] {
   const failures = failuresIn(events);
   return failures.flatMap((failure, index) => {
     const next = failures.slice(index + 1).find(({ reports }) => reports.some(isConfirmed));

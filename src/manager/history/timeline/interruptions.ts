@@ -2,19 +2,16 @@
 // valid again, and one that exited and was not restarted by HA.
 
 import type { HostId } from '../../../model/ids.ts';
-import type {
-  HistoryEvent,
-  MigrationDetails,
-  TimelineEntry,
-} from '../../../model/monitoring/history.ts';
+import type { HistoryEvent, MigrationDetails } from '../../../model/monitoring/history.ts';
+import type { TimelineEntryReply } from '../../../schema/monitoring/history.ts';
 import { endsOutage } from './failures.ts';
 import { type Present, partsOf } from './parts.ts';
 
 export function interruptionEntries(
   events: readonly HistoryEvent[],
   present: Present,
-): TimelineEntry[] {
-  const entries: TimelineEntry[] = [];
+): TimelineEntryReply[] {
+  const entries: TimelineEntryReply[] = [];
   /** A former host reports on its stale guest when it is back, which is no outage. */
   let host: string | null = null;
   let steps: HistoryEvent[] = [];
@@ -37,7 +34,7 @@ function entryOf(
   steps: readonly HistoryEvent[],
   end: HistoryEvent | null,
   present: Present,
-): TimelineEntry[] {
+): TimelineEntryReply[] {
   const [first] = steps;
   if (first === undefined) return [];
   const marks = steps.map(({ type, at }) => ({
@@ -53,7 +50,7 @@ function entryOf(
   return [{ kind: 'outage', outcome, ...span, downtimeMs, from, to, text, restart: null }];
 }
 
-function outcomeOf(end: HistoryEvent | null, present: Present): TimelineEntry['outcome'] {
+function outcomeOf(end: HistoryEvent | null, present: Present): TimelineEntryReply['outcome'] {
   if (end === null) return present.isRunning ? 'unknown' : 'ongoing';
   if (end.type === 'vm.resumed') return 'resumed';
   return end.type === 'vm.started' ? 'restarted' : 'stopped';

@@ -1,10 +1,7 @@
 // The timeline entries of live migrations, from the last event that each source has reported.
 
-import type {
-  HistoryEvent,
-  MigrationDetails,
-  TimelineEntry,
-} from '../../../model/monitoring/history.ts';
+import type { HistoryEvent, MigrationDetails } from '../../../model/monitoring/history.ts';
+import type { TimelineEntryReply } from '../../../schema/monitoring/history.ts';
 import { type Mark, type Present, partsOf } from './parts.ts';
 
 const outcomes = ['completed', 'failed', 'cancelled', 'lost'] as const;
@@ -12,7 +9,7 @@ const outcomes = ['completed', 'failed', 'cancelled', 'lost'] as const;
 export function migrationEntries(
   events: readonly HistoryEvent[],
   present: Present,
-): TimelineEntry[] {
+): TimelineEntryReply[] {
   const latest = new Map<string, HistoryEvent>();
   for (const event of events) {
     const id = event.details?.['migration'];

@@ -1,6 +1,7 @@
 // Turns the moments at which parts begin into the parts of a timeline entry.
 
-import type { TimelineEntry, TimelinePartName } from '../../../model/monitoring/history.ts';
+import type { TimelinePartName } from '../../../model/monitoring/history.ts';
+import type { TimelineEntryReply } from '../../../schema/monitoring/history.ts';
 
 /** What is known about a VM at the time of the query. */
 export interface Present {
@@ -21,7 +22,7 @@ export interface Mark {
 export function partsOf(
   marks: readonly Mark[],
   endAt: number | null,
-): Pick<TimelineEntry, 'startedAt' | 'durationMs' | 'parts'> {
+): Pick<TimelineEntryReply, 'startedAt' | 'durationMs' | 'parts'> {
   const startedAt = marks[0]?.at ?? 0;
   const begins: { name: TimelinePartName; offsetMs: number; note: string | null }[] = [];
   for (const { name, at, note = null } of marks) {

@@ -4,8 +4,9 @@ import { expect, it } from 'vitest';
 import type { Backup } from '../../../../src/model/backup/backup.ts';
 import { HoldfastError } from '../../../../src/model/errors.ts';
 import type { JsonValue } from '../../../../src/model/json.ts';
-import { hasTaskEnded, type Task } from '../../../../src/model/operations/task.ts';
+import { hasTaskEnded } from '../../../../src/model/operations/task.ts';
 import type { BackupRepositories, NbdDisk } from '../../../../src/ports/backup-repositories.ts';
+import type { Task } from '../../../../src/schema/tasks.ts';
 import { Cluster } from '../../../support/cluster.ts';
 import { appOf, settle, webVm } from '../served-cluster.ts';
 

@@ -3,7 +3,8 @@
 
 import { describe, expect, it } from 'vitest';
 import { hostId } from '../../../../src/model/ids.ts';
-import { hasTaskEnded, type Task } from '../../../../src/model/operations/task.ts';
+import { hasTaskEnded } from '../../../../src/model/operations/task.ts';
+import type { Task } from '../../../../src/schema/tasks.ts';
 import { WebOnCeph } from '../ceph/web-on-ceph.ts';
 
 async function copying(kind: string, power: 'running' | 'off', hosts = ['host-1']) {
@@ -22,7 +23,7 @@ async function copying(kind: string, power: 'running' | 'off', hosts = ['host-1'
       kind === 'clone'
         ? via.cloneVm('web', { name }, null)
         : via.createBackup('web', { repository: copies.expectBackup(truth) }, null);
-    tasks.push(await cluster.wait(begun));
+    tasks.push(await cluster.wait<Task>(begun));
   }
   await cluster.run(1000);
   web.ceph.delaysMs.clear();

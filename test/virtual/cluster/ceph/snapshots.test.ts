@@ -5,8 +5,9 @@ import { expect, it } from 'vitest';
 import { parseCopy } from '../../../../src/manager/ceph/definition-copy.ts';
 import type { ScannedVm } from '../../../../src/manager/ceph/image-scan.ts';
 import { rebuiltRequest } from '../../../../src/manager/ceph/rebuilt-request.ts';
-import { hasTaskEnded, type Task } from '../../../../src/model/operations/task.ts';
+import { hasTaskEnded } from '../../../../src/model/operations/task.ts';
 import { keysOf } from '../../../../src/model/storage/image-metadata.ts';
+import type { Task } from '../../../../src/schema/tasks.ts';
 import { MiB, onCeph, storage, WebOnCeph } from './web-on-ceph.ts';
 
 function helpersOf(web: WebOnCeph) {

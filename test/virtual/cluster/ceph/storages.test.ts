@@ -1,8 +1,8 @@
 // Adding and changing storages, adopting images, and recovering VMs from their images' metadata.
 
 import { expect, it } from 'vitest';
-import type { StorageRecoveryRequest } from '../../../../src/manager/ceph/api.ts';
 import { HoldfastError } from '../../../../src/model/errors.ts';
+import type { StorageRecoveryBody } from '../../../../src/schema/storage/ceph.ts';
 import { vmRequestProblem } from '../../../../src/schema/vm/vm-request-check.ts';
 import { cephDefinition } from '../../../../src/simulator/world/ceph/ceph.ts';
 import { Cluster, MiB } from '../../../support/cluster.ts';
@@ -17,7 +17,7 @@ async function started({ hasStorage = true } = {}) {
   const { manager } = cluster.machine('host-2');
   if (hasStorage) await cluster.wait(manager.storages.add(fast));
   await cluster.run(1000);
-  const recover = async (request: StorageRecoveryRequest = {}) =>
+  const recover = async (request: StorageRecoveryBody = {}) =>
     cluster.wait(manager.recoverFromStorage('fast', request, vmRequestProblem));
   return { cluster, manager, ceph: cluster.world.ceph, recover };
 }

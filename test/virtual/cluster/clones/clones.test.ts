@@ -1,8 +1,9 @@
 // Clones and templates. The sources are off; scenarios/mixed-operations.yaml clones a running guest.
 
 import { expect, it } from 'vitest';
-import type { CloneRequest } from '../../../../src/manager/clone/request.ts';
-import { hasTaskEnded, type Task } from '../../../../src/model/operations/task.ts';
+import { hasTaskEnded } from '../../../../src/model/operations/task.ts';
+import type { Task } from '../../../../src/schema/tasks.ts';
+import type { CloneRequestBody } from '../../../../src/schema/vm/clone.ts';
 import { MiB, onCeph, storage, WebOnCeph } from '../ceph/web-on-ceph.ts';
 
 const inStore = { sizeBytes: 4 * MiB };
@@ -18,7 +19,7 @@ async function stopped(disks: Parameters<typeof WebOnCeph.running>[0]) {
       if (hasTaskEnded(task)) return task;
     }
   }
-  const begin = (request: CloneRequest, via = 'host-2', source = 'web') =>
+  const begin = (request: CloneRequestBody, via = 'host-2', source = 'web') =>
     cluster.machine(via).manager.cloneVm(source, request, null);
   const imageOf = (name: string) => web.ceph.image(`holdfast-${manager.vm(name).id}-disk0`);
   const names = () => manager.vms().map(({ name }) => name);

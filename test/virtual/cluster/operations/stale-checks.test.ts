@@ -2,7 +2,7 @@
 
 import { expect, it } from 'vitest';
 import type { DiskRequest } from '../../../../src/manager/api.ts';
-import type { Task } from '../../../../src/model/operations/task.ts';
+import type { Task } from '../../../../src/schema/tasks.ts';
 import { WebOnCeph } from '../ceph/web-on-ceph.ts';
 import { ended, MiB } from '../tasks/support.ts';
 import { busyWeb } from './busy-web.ts';

@@ -2,7 +2,8 @@
 
 import { expect, it } from 'vitest';
 import { hostId } from '../../../../src/model/ids.ts';
-import { hasTaskEnded, type Task } from '../../../../src/model/operations/task.ts';
+import { hasTaskEnded } from '../../../../src/model/operations/task.ts';
+import type { Task } from '../../../../src/schema/tasks.ts';
 import { onCeph, WebOnCeph } from '../ceph/web-on-ceph.ts';
 import { MiB } from '../snapshots/web-with-snapshots.ts';
 import { suspendableWeb } from './suspendable-web.ts';

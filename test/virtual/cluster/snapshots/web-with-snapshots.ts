@@ -3,8 +3,9 @@
 
 import { expect, vi } from 'vitest';
 import type { VmRequest } from '../../../../src/manager/api.ts';
-import { hasTaskEnded, type Task } from '../../../../src/model/operations/task.ts';
+import { hasTaskEnded } from '../../../../src/model/operations/task.ts';
 import { presentSizes } from '../../../../src/model/snapshots/disk-history.ts';
+import type { Task } from '../../../../src/schema/tasks.ts';
 import { Cluster } from '../../../support/cluster.ts';
 
 export const MiB = 2 ** 20;

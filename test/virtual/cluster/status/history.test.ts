@@ -4,11 +4,8 @@ import { expect, it } from 'vitest';
 import type { HistoryQuery } from '../../../../src/manager/history/history.ts';
 import { firstRelease, thisBuild } from '../../../../src/model/feature-level.ts';
 import { hostId } from '../../../../src/model/ids.ts';
-import {
-  eventKey,
-  type HistoryEvent,
-  type TimelineEntry,
-} from '../../../../src/model/monitoring/history.ts';
+import { eventKey, type HistoryEvent } from '../../../../src/model/monitoring/history.ts';
+import type { TimelineEntryReply } from '../../../../src/schema/monitoring/history.ts';
 import { VirtualHistoryFiles } from '../../../../src/simulator/world/disk/history-files.ts';
 import { Cluster, type ClusterOptions } from '../../../support/cluster.ts';
 
@@ -35,7 +32,7 @@ async function started(options: ClusterOptions) {
 
 const masterOf = (cluster: Cluster, via = 'host-1') =>
   cluster.machine(cluster.machine(via).manager.status().master ?? '');
-const namesOf = (entry?: TimelineEntry) => entry?.parts.map(({ name }) => name);
+const namesOf = (entry?: TimelineEntryReply) => entry?.parts.map(({ name }) => name);
 const textsOf = (events: readonly { text: string }[]) => events.map(({ text }) => text);
 
 it("keeps a dead master's events and the timeline, also across a restart of all daemons", async () => {
@@ -74,7 +71,7 @@ it("keeps a dead master's events and the timeline, also across a restart of all 
       restart: { finding: 'hostSilent' },
     },
   ]);
-  const [entry] = entries as [TimelineEntry];
+  const [entry] = entries as [TimelineEntryReply];
   expect(namesOf(entry)).toEqual(
     'detection election lease storage placement start guestReady'.split(' '),
   );

@@ -2,7 +2,7 @@
 
 import { expect, it } from 'vitest';
 import { hostId } from '../../../../src/model/ids.ts';
-import type { Task } from '../../../../src/model/operations/task.ts';
+import type { Task } from '../../../../src/schema/tasks.ts';
 import { busyWeb } from '../operations/busy-web.ts';
 import { clusterWithRepository, ended, MiB, repository } from './support.ts';
 
@@ -19,7 +19,7 @@ it('shows what a task waits for, and cancels it from another host', async () => 
   ];
   const before = manager.vm('web').spec;
   for (const request of requests) {
-    const task = await cluster.wait(request());
+    const task = await cluster.wait<Task>(request());
     expect(await cluster.wait(manager.tasks.get(task.id))).toMatchObject({
       state: 'queued',
       progress: { text: 'Waiting: it is being backed up (task backup)' },

@@ -2,8 +2,9 @@
 
 import type { Manager } from '../../../../src/manager/api.ts';
 import type { BackupDetail } from '../../../../src/model/backup/backup.ts';
-import { hasTaskEnded, type Task } from '../../../../src/model/operations/task.ts';
+import { hasTaskEnded } from '../../../../src/model/operations/task.ts';
 import type { BackupRepositories } from '../../../../src/ports/backup-repositories.ts';
+import type { Task } from '../../../../src/schema/tasks.ts';
 import { Cluster } from '../../../support/cluster.ts';
 
 export const MiB = 2 ** 20;

@@ -2,7 +2,8 @@
 
 import { expect, it } from 'vitest';
 import type { DiskRequest } from '../../../../src/manager/api.ts';
-import { hasTaskEnded, type Task } from '../../../../src/model/operations/task.ts';
+import { hasTaskEnded } from '../../../../src/model/operations/task.ts';
+import type { Task } from '../../../../src/schema/tasks.ts';
 import { MiB, onCeph, WebOnCeph } from '../ceph/web-on-ceph.ts';
 
 const inStore = { sizeBytes: 2 * MiB };

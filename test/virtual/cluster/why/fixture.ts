@@ -5,9 +5,9 @@ import { readFileSync } from 'node:fs';
 import { expect } from 'vitest';
 import type { Manager, VmRequest } from '../../../../src/manager/api.ts';
 import { hostId } from '../../../../src/model/ids.ts';
-import type { Finding } from '../../../../src/model/monitoring/explanation.ts';
 import { parseSize } from '../../../../src/model/quantities.ts';
 import {
+  type Finding,
   HostExplanationSchema,
   VmExplanationSchema,
 } from '../../../../src/schema/monitoring/why.ts';
