@@ -206,8 +206,8 @@ function routeSection(route: Route): string[] {
     `### ${route.key}`,
     `${summary} ${details}`.trim(),
     details.includes('Connection: Upgrade') ? '' : block('sh', example(route)),
-    ...shape('Query', query as Schema | undefined, 'all'),
-    ...shape('Body', body as Schema | undefined, route.method === 'PATCH' ? 'none' : 'all'),
+    ...shape('Query', query, 'all'),
+    ...shape('Body', body, route.method === 'PATCH' ? 'none' : 'all'),
     ...reply(route),
     conventions(route),
   ];

@@ -5,7 +5,7 @@ import { ApiError } from '../../api/client/client.ts';
 import { limits } from '../../model/limits.ts';
 import { formatSize, readSize } from '../../model/quantities.ts';
 import type { SizeChange } from '../../model/storage/disk-resize.ts';
-import type { DiskResized } from '../../schema/storage/disk-resize.ts';
+import type { DiskResized } from '../../schema/storage/disk.ts';
 import { UsageError } from '../shell/failure.ts';
 import type { Session } from '../shell/session.ts';
 import { waitForTask } from '../tasks/wait-for-task.ts';

@@ -9,11 +9,11 @@ import { firmwareSettingsOf } from '../../model/vm/firmware.ts';
 import { labelsOf, machineSettingsOf } from '../../model/vm/machine-settings.ts';
 import { templateMarkOf } from '../../model/vm/template.ts';
 import { cdromName, rulesOf, type VmSpec } from '../../model/vm/vm.ts';
+import type { RequestCheck } from '../../schema/vm/vm-request-check.ts';
 import type { HostInfo } from '../replies.ts';
 import type { VmRequest } from '../requests.ts';
 import { renumberedBootOrder } from '../vm/devices/machine.ts';
 import { withOfferedHardware } from '../vm/hardware.ts';
-import type { RequestCheck } from './api.ts';
 import type { ScannedDisk, ScannedVm } from './image-scan.ts';
 
 export interface RebuiltRequest {

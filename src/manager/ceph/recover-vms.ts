@@ -12,10 +12,10 @@ import type {
   StorageRecoveryBody,
   StorageRecoveryReply,
 } from '../../schema/storage/ceph.ts';
+import type { RequestCheck } from '../../schema/vm/vm-request-check.ts';
 import type { ManagerContext } from '../context/manager.ts';
 import type { VmRequest } from '../requests.ts';
 import { refused } from '../vm/refused.ts';
-import type { RequestCheck } from './api.ts';
 import {
   ImageScan,
   inParallel,

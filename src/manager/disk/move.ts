@@ -3,7 +3,7 @@
 import { destinationText, type MoveDestination } from '../../model/storage/disk-move.ts';
 import { builtInStorage } from '../../model/storage/storage.ts';
 import { formatOf, isPlainPath } from '../../model/vm/path-disk.ts';
-import type { DiskMoveRequestBody } from '../../schema/storage/disk-move.ts';
+import type { DiskMoveRequestBody } from '../../schema/storage/disk.ts';
 import type { ManagerContext } from '../context/manager.ts';
 import type { Policies } from '../policy/api.ts';
 import { refused } from '../vm/refused.ts';

@@ -2,7 +2,7 @@
 
 import { HoldfastError } from '../../model/errors.ts';
 import type { SizeChange } from '../../model/storage/disk-resize.ts';
-import type { DiskResized } from '../../schema/storage/disk-resize.ts';
+import type { DiskResized } from '../../schema/storage/disk.ts';
 import type { VmView } from '../../storage/api/storage.ts';
 import type { ManagerContext } from '../context/manager.ts';
 import { diskNamed } from './disk-named.ts';

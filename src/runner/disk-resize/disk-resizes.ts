@@ -5,7 +5,7 @@ import type { VmId } from '../../model/ids.ts';
 import type { Control } from '../../model/operations/control.ts';
 import { diskResizeKey, type SizeChange } from '../../model/storage/disk-resize.ts';
 import { isRbdDisk } from '../../model/vm/vm.ts';
-import type { DiskResized } from '../../schema/storage/disk-resize.ts';
+import type { DiskResized } from '../../schema/storage/disk.ts';
 import type { GrowableDisk } from '../../storage/api/disk-sizes.ts';
 import type { OpenDisks } from '../../storage/api/storage.ts';
 import type { ImageWriters } from '../ceph/image-writers.ts';

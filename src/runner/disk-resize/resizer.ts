@@ -23,7 +23,7 @@ import {
   runnerService,
 } from '../../model/vm/vm.ts';
 import type { Guest } from '../../ports/guests.ts';
-import type { DiskResized } from '../../schema/storage/disk-resize.ts';
+import type { DiskResized } from '../../schema/storage/disk.ts';
 import type { GrowableDisk, SettledSize } from '../../storage/api/disk-sizes.ts';
 import type { RunnerContext, RunnerStorage } from '../context.ts';
 import { growChain, prepareChainGrowth } from '../snapshots/growth.ts';

@@ -123,11 +123,7 @@ export const AuditSchema = closed({
 });
 
 export type UserReply = Infer<typeof UserSchema>;
-export type UserChangeReply = Infer<typeof UserChangeSchema>;
-export type UserRequestBody = Static<typeof UserRequestSchema>;
 export type ApiTokenReply = Infer<typeof ApiTokenSchema>;
-export type RevokedTokenReply = Infer<typeof RevokedTokenSchema>;
 export type IssuedTokenReply = Infer<typeof IssuedTokenSchema>;
 export type TokenRequestBody = Static<typeof TokenRequestSchema>;
 export type RemoteAccessReply = Infer<typeof RemoteAccessSchema>;
-export type RemoteAccessChangeReply = Infer<typeof RemoteAccessChangeSchema>;

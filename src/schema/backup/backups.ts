@@ -133,7 +133,6 @@ export const RestoreRequestSchema = closed({
 });
 
 export type BackupReply = Infer<typeof BackupSchema>;
-export type BackupQuery = Infer<typeof BackupQuerySchema>;
 export type BackupListReply = Infer<typeof BackupListSchema>;
 export type VerifyRequestBody = Infer<typeof VerifyRequestSchema>;
 export type PruneRequestBody = Infer<typeof PruneRequestSchema>;

@@ -25,5 +25,4 @@ export const CreatedBackupSchema = closed({
   ),
 });
 
-export type BackupRequestBody = Infer<typeof BackupRequestSchema>;
 export type CreatedBackupReply = Infer<typeof CreatedBackupSchema>;

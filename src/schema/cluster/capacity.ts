@@ -139,10 +139,8 @@ export const AutoBalancingSchema = closed({
 
 export type WhatIfBody = Infer<typeof WhatIfRequestSchema>;
 export type WhatIfReply = Infer<typeof WhatIfSchema>;
-export type AdmissionBody = Infer<typeof AdmissionRequestSchema>;
 export type AdmissionReply = Infer<typeof AdmissionSchema>;
 export type BalancePlanReply = Infer<typeof BalancePlanSchema>;
-export type AutoBalancingReply = Infer<typeof AutoBalancingSchema>;
 export type LostVm = Infer<typeof LostVm>;
 export type FailureOutcome = WhatIfReply['failures'][number];
 export type Tolerance = Infer<typeof ToleranceSchema>;

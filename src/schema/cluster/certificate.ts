@@ -1,6 +1,7 @@
-// Schema of the reply to the rotation of a host's certificate.
+// Schemas for the key of the cluster CA, and for a host's certificate.
 
-import { closed, type Infer, text } from '../common.ts';
+import { Type } from 'typebox';
+import { closed, type Infer, optional, text, texts } from '../common.ts';
 
 export const RotatedCertificateSchema = closed({
   host: text('Name of the host.'),
@@ -8,3 +9,18 @@ export const RotatedCertificateSchema = closed({
 });
 
 export type RotatedCertificateReply = Infer<typeof RotatedCertificateSchema>;
+
+export const CaKeyShareRequestSchema = closed({
+  hosts: optional(
+    Type.Array(Type.String({ minLength: 1 }), { minItems: 1, description: 'a list of hosts' }),
+    'Hosts that get the key.',
+    'as many as it takes for three to have it',
+  ),
+});
+
+export const CaKeyShareSchema = closed({
+  added: texts('Hosts that were given the key by this request.'),
+  holders: texts('All hosts that have the key.'),
+});
+
+export type CaKeyShareReply = Infer<typeof CaKeyShareSchema>;

@@ -125,7 +125,6 @@ export type HistoryGapReply = Infer<typeof Gap>;
 export type HistoryPageReply = Infer<typeof HistoryPageSchema>;
 export type TimelineEntryReply = Infer<typeof Entry>;
 export type VmTimelineReply = Infer<typeof VmTimelineSchema>;
-export type TimelinePart = Infer<typeof Part>;
 
 export interface HistoryPage extends HistoryPageReply {
   readonly events: readonly HistoryEvent[];

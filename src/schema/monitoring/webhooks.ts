@@ -62,6 +62,5 @@ export const WebhookTestSchema = closed({
 
 export type WebhookRequestBody = Infer<typeof WebhookRequestSchema>;
 export type WebhookReply = Infer<typeof WebhookSchema>;
-export type WebhookCreationReply = Infer<typeof WebhookCreationSchema>;
 export type WebhookRemovalReply = Infer<typeof WebhookRemovalSchema>;
 export type WebhookTestReply = Infer<typeof WebhookTestSchema>;

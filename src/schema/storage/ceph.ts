@@ -153,4 +153,3 @@ export type StorageRecoveryBody = Infer<typeof StorageRecoveryRequestSchema>;
 export type StorageRecoveryReply = Infer<typeof StorageRecoverySchema>;
 export type HostAccess = Infer<typeof HostAccess>;
 export type FoundVm = Infer<typeof FoundVm>;
-export type FoundDisk = FoundVm['disks'][number];

@@ -38,4 +38,3 @@ export const AutoDiskBalancingSchema = closed({
 });
 
 export type DiskBalanceReply = Infer<typeof DiskBalanceSchema>;
-export type AutoDiskBalancingReply = Infer<typeof AutoDiskBalancingSchema>;

@@ -1,6 +1,7 @@
-// Schemas of requests on one disk: changing its policy, and serving it over NBD.
+// Schemas for one disk of a VM: its policy, serving it, and the tasks that add, move, grow and remove it.
 
 import { Type } from 'typebox';
+import { limits } from '../../model/limits.ts';
 import {
   boolean,
   closed,
@@ -72,3 +73,45 @@ export const AddedDiskSchema = closed({
 export type AddedDisk = Infer<typeof AddedDiskSchema>;
 
 export const RemovedDiskSchema = closed({ disk: text('Name of the disk.') });
+
+export const DiskMoveRequestSchema = closed({
+  to: field(
+    Type.String({
+      minLength: 1,
+      maxLength: limits.maxPathLength,
+      description: 'a storage or a path',
+    }),
+    '`builtin`, the name of a storage, or the absolute path of a raw file to create. A path needs the role admin.',
+  ),
+  policy: optional(
+    Type.String({ minLength: 1, maxLength: 128, description: 'the name of a policy' }),
+    'For `builtin`: the storage policy.',
+    'the default policy',
+  ),
+});
+
+export type DiskMoveRequestBody = Infer<typeof DiskMoveRequestSchema>;
+
+export const MovedDiskSchema = closed({
+  disk: text('Name of the disk.'),
+  to: text('Where it is now.'),
+});
+
+const bytes = Type.Integer({
+  minimum: 1,
+  maximum: limits.maxDiskBytes,
+  description: 'a size in bytes',
+});
+
+export const DiskResizeRequestSchema = closed({
+  sizeBytes: optional(bytes, 'The new size, which is rounded up to 4 KiB.', 'given by `addBytes`'),
+  addBytes: optional(bytes, 'What to add to the present size.', 'given by `sizeBytes`'),
+});
+
+export const DiskResizedSchema = closed({
+  disk: text('Name of the disk.'),
+  fromBytes: integer('Its former size.'),
+  sizeBytes: integer('Its new size.'),
+  needsRestart: boolean('The running guest could not be told.'),
+});
+export type DiskResized = Infer<typeof DiskResizedSchema>;

@@ -127,9 +127,7 @@ export const MetadataOutcomeSchema = closed({
   message: textOrNull('If not: the error message.'),
 });
 
-export type MetadataChangesBody = Infer<typeof MetadataChangesSchema>;
 export type MetadataValuesReply = Infer<typeof MetadataReplySchema>;
 export type MetadataOutcomeReply = Infer<typeof MetadataOutcomeSchema>;
 export type ObjectReply = Infer<typeof ObjectInfoSchema>;
-export type PolicyRequestBody = Infer<typeof PolicyRequestSchema>;
 export type PolicyReply = Infer<typeof PolicyInfoSchema>;

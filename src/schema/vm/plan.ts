@@ -31,7 +31,6 @@ export const PlanRequestSchema = closed({
     'The VMs that will be created by an import, whose disks cannot be overcommitted.',
   ),
 });
-export type PlanRequestBody = Infer<typeof PlanRequestSchema>;
 
 export const VmPlanSchema = closed({
   name: text('Name of the VM.'),

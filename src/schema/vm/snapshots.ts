@@ -1,6 +1,6 @@
 // Schemas of a VM's snapshots.
 
-import { type Static, Type } from 'typebox';
+import { Type } from 'typebox';
 import { vmNameRule } from '../../model/names.ts';
 import { maxDescriptionLength, snapshotStates } from '../../model/snapshots/snapshot.ts';
 import { closed, field, type Infer, integer, number, optional, text } from '../common.ts';
@@ -46,6 +46,5 @@ export const RevertRequestSchema = closed({
 });
 
 export type SnapshotReply = Infer<typeof SnapshotSchema>;
-export type SnapshotRequestBody = Static<typeof SnapshotRequestSchema>;
 
 export const SnapshotResultSchema = closed({ snapshot: text('Name of the snapshot.') });

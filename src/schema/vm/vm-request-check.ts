@@ -3,6 +3,9 @@
 import { type Check, compileCheck, problemsText } from '../problems.ts';
 import { VmRequestSchema } from './vm-request.ts';
 
+/** Says what is wrong with a value as a request for a new VM; null if nothing is. The core is given this. */
+export type RequestCheck = typeof vmRequestProblem;
+
 let checkVmRequest: Check | undefined;
 
 export function vmRequestProblem(request: unknown): string | null {

@@ -1,7 +1,10 @@
 // Routes for the hosts: joining, certificates, restarts and removal.
 
-import { CaKeyShareRequestSchema, CaKeyShareSchema } from '../../../schema/cluster/ca-key.ts';
-import { RotatedCertificateSchema } from '../../../schema/cluster/certificate.ts';
+import {
+  CaKeyShareRequestSchema,
+  CaKeyShareSchema,
+  RotatedCertificateSchema,
+} from '../../../schema/cluster/certificate.ts';
 import {
   HostInfoSchema,
   HostParamsSchema,

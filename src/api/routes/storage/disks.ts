@@ -2,15 +2,17 @@
 
 import {
   AddedDiskSchema,
+  DiskMoveRequestSchema,
   DiskParamsSchema,
   DiskPolicyRequestSchema,
+  DiskResizedSchema,
+  DiskResizeRequestSchema,
+  MovedDiskSchema,
   RemovedDiskSchema,
   ServeEndQuerySchema,
   ServeReplySchema,
   ServeRequestSchema,
 } from '../../../schema/storage/disk.ts';
-import { DiskMoveRequestSchema, MovedDiskSchema } from '../../../schema/storage/disk-move.ts';
-import { DiskResizedSchema, DiskResizeRequestSchema } from '../../../schema/storage/disk-resize.ts';
 import { ObjectInfoSchema } from '../../../schema/storage/object.ts';
 import { DiskRequestSchema, VmParamsSchema } from '../../../schema/vm/vm-request.ts';
 import type { RouteTable } from '../route.ts';

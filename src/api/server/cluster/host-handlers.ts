@@ -3,8 +3,10 @@
 import type { Manager } from '../../../manager/api.ts';
 import { removeHostTask } from '../../../manager/tasks/cluster-tasks.ts';
 import { limits } from '../../../model/limits.ts';
-import type { CaKeyShareReply } from '../../../schema/cluster/ca-key.ts';
-import type { RotatedCertificateReply } from '../../../schema/cluster/certificate.ts';
+import type {
+  CaKeyShareReply,
+  RotatedCertificateReply,
+} from '../../../schema/cluster/certificate.ts';
 import type { hostRoutes } from '../../routes/cluster/hosts.ts';
 import { replyAfterTask } from '../conventions/task-replies.ts';
 import type { Handlers } from '../handlers.ts';

@@ -14,12 +14,13 @@ import type {
   VerifyTaskResult,
 } from '../../../schema/backup/results.ts';
 import type { Task } from '../../../schema/tasks.ts';
+import type { RequestCheck } from '../../../schema/vm/vm-request-check.ts';
 import type { VmCopy } from '../../clone/vm-copy.ts';
 import type { ManagerContext } from '../../context/manager.ts';
 import type { Remote } from '../../forward/forwarding.ts';
 import { warnIfDegraded } from '../../tasks/degraded-warning.ts';
 import type { TaskControl, TaskSpec } from '../../tasks/registry.ts';
-import type { RepositoryRequest, RequestCheck } from './requests.ts';
+import type { RepositoryRequest } from './requests.ts';
 import { type RestoreOrder, restoreVm, withFreeIdentity } from './restore-job.ts';
 import { planRestore } from './restore-plan.ts';
 import { assertPruneRequest, backupsOf, selected, toPrune } from './selection.ts';

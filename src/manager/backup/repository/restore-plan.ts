@@ -8,11 +8,11 @@ import { builtInStorage } from '../../../model/storage/storage.ts';
 import { unmetText } from '../../../model/vm/capabilities.ts';
 import type { VmSpec } from '../../../model/vm/vm.ts';
 import type { RestoreRequestBody } from '../../../schema/backup/backups.ts';
+import type { RequestCheck } from '../../../schema/vm/vm-request-check.ts';
 import { planCopy, type VmCopy } from '../../clone/vm-copy.ts';
 import type { VmRequest } from '../../requests.ts';
 import { withOfferedHardware } from '../../vm/hardware.ts';
 import { refused } from '../../vm/refused.ts';
-import type { RequestCheck } from './requests.ts';
 
 export interface Destination {
   readonly hosts: readonly Pick<HaHostView, 'host' | 'offer'>[];

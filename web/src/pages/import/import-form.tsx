@@ -56,24 +56,16 @@ function Converted({ conversion: { format, vm } }: { conversion: ConversionReply
   );
 }
 
-export function ImportForm(props: {
-  definition: string;
-  first: ConversionReply;
-  onBusy: (isBusy: boolean) => void;
-}) {
-  const { definition, first } = props;
-  const { route } = useLocation();
-  const [name, setName] = useState(first.vm.name);
+/** The user's choices, and the conversion that results from them. */
+function useMappings(
+  definition: string,
+  first: ConversionReply,
+  setError: (error: ApiError | null) => void,
+) {
   const [diskBus, setDiskBus] = useState('');
-  const [placement, setPlacement] = useState(defaultPlacement);
   const [cards, setCards] = useState(cardChoicesOf(first));
   const [files, setFiles] = useState(withFiles([], first.files));
   const [conversion, setConversion] = useState(first);
-  const [error, setError] = useState<ApiError | null>(null);
-  const [upload, setUpload] = useState<AbortController | null>(null);
-  const [uploaded, setUploaded] = useState<Uploaded | null>(null);
-  useEffect(() => () => upload?.abort(), [upload]);
-  useEffect(() => props.onBusy(upload !== null), [upload]);
 
   const mappings = JSON.stringify({
     networks: networkMapping(cards, cardChoicesOf(first)),
@@ -96,6 +88,60 @@ export function ImportForm(props: {
       isLatest = false;
     };
   }, [converted]);
+  return { diskBus, setDiskBus, cards, setCards, files, setFiles, conversion, mappings };
+}
+
+function MappingCards({ cards, setCards, files, setFiles }: ReturnType<typeof useMappings>) {
+  return (
+    <>
+      {cards.length > 0 && (
+        <Card title="Networks">
+          <div class="stack">
+            {cards.map((card, at) => (
+              <CardMapping
+                key={card.label}
+                value={card}
+                onChange={(changed) => setCards(cards.with(at, changed))}
+              />
+            ))}
+          </div>
+        </Card>
+      )}
+      {files.length > 0 && (
+        <Card title="Files to upload">
+          <div class="stack">
+            {files.map((file, at) => (
+              <FileMapping
+                key={file.needed.label}
+                value={file}
+                onChange={(change) =>
+                  setFiles((all) => all.map((one, i) => (i === at ? { ...one, ...change } : one)))
+                }
+              />
+            ))}
+          </div>
+        </Card>
+      )}
+    </>
+  );
+}
+
+export function ImportForm(props: {
+  definition: string;
+  first: ConversionReply;
+  onBusy: (isBusy: boolean) => void;
+}) {
+  const { definition, first } = props;
+  const { route } = useLocation();
+  const [name, setName] = useState(first.vm.name);
+  const [placement, setPlacement] = useState(defaultPlacement);
+  const [error, setError] = useState<ApiError | null>(null);
+  const mapped = useMappings(definition, first, setError);
+  const { diskBus, setDiskBus, cards, files, conversion, mappings } = mapped;
+  const [upload, setUpload] = useState<AbortController | null>(null);
+  const [uploaded, setUploaded] = useState<Uploaded | null>(null);
+  useEffect(() => () => upload?.abort(), [upload]);
+  useEffect(() => props.onBusy(upload !== null), [upload]);
 
   const unmapped = cards.find(({ to }) => to === '');
   const lacking = files.find((file) => !isOmitted(file) && usable(file.image) === null);
@@ -150,34 +196,7 @@ export function ImportForm(props: {
             <Converted conversion={conversion} />
           </div>
         </Card>
-        {cards.length > 0 && (
-          <Card title="Networks">
-            <div class="stack">
-              {cards.map((card, at) => (
-                <CardMapping
-                  key={card.label}
-                  value={card}
-                  onChange={(changed) => setCards(cards.with(at, changed))}
-                />
-              ))}
-            </div>
-          </Card>
-        )}
-        {files.length > 0 && (
-          <Card title="Files to upload">
-            <div class="stack">
-              {files.map((file, at) => (
-                <FileMapping
-                  key={file.needed.label}
-                  value={file}
-                  onChange={(change) =>
-                    setFiles((all) => all.map((one, i) => (i === at ? { ...one, ...change } : one)))
-                  }
-                />
-              ))}
-            </div>
-          </Card>
-        )}
+        <MappingCards {...mapped} />
       </fieldset>
       <Omissions omissions={conversion.omissions} />
       {error && <ErrorState error={error} />}

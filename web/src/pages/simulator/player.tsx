@@ -71,8 +71,7 @@ function Checks({ result }: { result: Recording['result'] }) {
   );
 }
 
-export function Player({ recording: { frames, log, steps, result } }: { recording: Recording }) {
-  const endMs = result.simulatedMs;
+function usePlayback(endMs: number) {
   const [atMs, setAtMs] = useState(0);
   const [speed, setSpeed] = useState(speeds.find((it) => it * playMs >= endMs) ?? 64);
   const [wantsToPlay, setPlaying] = useState(!matchMedia('(prefers-reduced-motion)').matches);
@@ -95,6 +94,28 @@ export function Player({ recording: { frames, log, steps, result } }: { recordin
     if (atMs >= endMs) setAtMs(0);
     setPlaying(!isPlaying);
   };
+  return { atMs, isPlaying, speed, setSpeed, seek, toggle };
+}
+
+function LastSteps({ steps, atMs }: { steps: Recording['steps']; atMs: number }) {
+  const lastStepMs = steps[countUntil(steps, atMs) - 1]?.atMs;
+  const lastSteps = steps.filter((step) => step.atMs === lastStepMs).map(({ text }) => text);
+  return (
+    <p class="sim-step">
+      {lastStepMs === undefined ? (
+        <span class="muted">The cluster is set up.</span>
+      ) : (
+        <>
+          <span class="muted">At {seconds(lastStepMs)}:</span> {lastSteps.join('; ')}
+        </>
+      )}
+    </p>
+  );
+}
+
+export function Player({ recording: { frames, log, steps, result } }: { recording: Recording }) {
+  const endMs = result.simulatedMs;
+  const { atMs, isPlaying, speed, setSpeed, seek, toggle } = usePlayback(endMs);
 
   const minVms = useMemo(
     () =>
@@ -108,8 +129,6 @@ export function Player({ recording: { frames, log, steps, result } }: { recordin
   );
   const frame = frames[countUntil(frames, atMs) - 1];
   const lineCount = countUntil(log, atMs);
-  const lastStepMs = steps[countUntil(steps, atMs) - 1]?.atMs;
-  const lastSteps = steps.filter((step) => step.atMs === lastStepMs).map(({ text }) => text);
   // The clock ticks often, and these change rarely.
   const picture = useMemo(
     () => frame && <ClusterPicture scene={frame.scene} minVms={minVms} />,
@@ -175,15 +194,7 @@ export function Player({ recording: { frames, log, steps, result } }: { recordin
               </option>
             ))}
           </select>
-          <p class="sim-step">
-            {lastStepMs === undefined ? (
-              <span class="muted">The cluster is set up.</span>
-            ) : (
-              <>
-                <span class="muted">At {seconds(lastStepMs)}:</span> {lastSteps.join('; ')}
-              </>
-            )}
-          </p>
+          <LastSteps steps={steps} atMs={atMs} />
         </div>
         {picture}
       </Card>

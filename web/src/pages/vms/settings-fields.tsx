@@ -4,6 +4,7 @@ import type { VmReply } from '../../../../src/schema/vm/vm.ts';
 import { cluster } from '../../api/live.ts';
 import { binder, CheckField, SelectField, TextField } from '../../components/fields.tsx';
 import { type Card, type CloudInitForm, type Rules, userNetwork } from './form-values.ts';
+import { cpusOf, type Machine } from './hardware/machine-values.ts';
 
 export const mebibyte = 2 ** 20;
 const priorities = ['highest', 'high', 'medium', 'low', 'lowest'] as const;
@@ -147,4 +148,10 @@ export function RuleFields({ value, onChange }: Props<Rules>) {
       </div>
     </details>
   );
+}
+
+/** A topology sets the number of vCPUs. */
+export function withMachine<Form extends { settings: Settings }>(form: Form, machine: Machine) {
+  const cpus = `${cpusOf(machine) ?? form.settings.cpus}`;
+  return { ...form, machine, settings: { ...form.settings, cpus } };
 }

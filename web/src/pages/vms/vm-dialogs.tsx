@@ -7,18 +7,12 @@ import type { VmReply } from '../../../../src/schema/vm/vm.ts';
 import { ApiError, call, path, send } from '../../api/client.ts';
 import { cluster } from '../../api/live.ts';
 import { Dialog } from '../../components/dialog.tsx';
-import { CheckField, SelectField } from '../../components/fields.tsx';
+import { binder, CheckField, SelectField } from '../../components/fields.tsx';
 import { toastError } from '../../components/toast.tsx';
 import { reportChange } from './change-report.ts';
 import { type Card, cardChanges, cardsOf, ruleChanges, rulesOf } from './form-values.ts';
 import { LabelFields, MachineFields } from './hardware/machine-fields.tsx';
-import {
-  cpusOf,
-  type Machine,
-  machineChanges,
-  machineOf,
-  replacesVariables,
-} from './hardware/machine-values.ts';
+import { machineChanges, machineOf, replacesVariables } from './hardware/machine-values.ts';
 import {
   CardFields,
   mebibyte,
@@ -26,11 +20,39 @@ import {
   type Settings,
   SettingsFields,
   settingsRequest,
+  withMachine,
 } from './settings-fields.tsx';
 
 interface Props {
   readonly vm: VmReply;
   readonly onClose: () => void;
+}
+
+function formOf(spec: VmReply['spec']) {
+  const settings: Settings = {
+    name: spec.name,
+    priority: spec.priority,
+    protected: spec.protected,
+    cpus: `${spec.cpus}`,
+    memoryMiB: `${spec.memoryBytes / mebibyte}`,
+  };
+  const cards: readonly Card[] = cardsOf(spec.nics ?? []);
+  const isTemplate = spec.template === true;
+  return { settings, cards, rules: rulesOf(spec), machine: machineOf(spec), isTemplate };
+}
+
+function changesOf(spec: VmReply['spec'], form: ReturnType<typeof formOf>) {
+  const { settings, cards, rules, machine, isTemplate } = form;
+  const changes = Object.entries(settingsRequest(settings)).filter(
+    ([key, value]) => spec[key as keyof VmReply['spec']] !== value,
+  );
+  return {
+    ...Object.fromEntries(changes),
+    ...cardChanges(spec.nics ?? [], cards),
+    ...ruleChanges(spec, rules),
+    ...machineChanges(spec, machine),
+    ...(isTemplate === (spec.template === true) ? {} : { template: isTemplate }),
+  };
 }
 
 /** The form starts from a fresh reply, and its ETag keeps it from overwriting another user's change. */
@@ -41,30 +63,16 @@ export function EditDialog({
 }: Props & { showsMachine?: boolean }) {
   const { route } = useLocation();
   const [base, setBase] = useState<{ spec: VmReply['spec']; etag: string | null } | null>(null);
-  const [settings, setSettings] = useState<Settings | null>(null);
-  const [cards, setCards] = useState<readonly Card[]>([]);
-  const [rules, setRules] = useState(rulesOf({}));
-  const [machine, setMachine] = useState(machineOf({}));
-  const [isTemplate, setTemplate] = useState(false);
+  const [form, setForm] = useState(() => formOf(vm.spec));
+  const bind = binder(form, setForm);
   const [mayReset, setMayReset] = useState(false);
-  const needsReset = base !== null && replacesVariables(base.spec, machine);
+  const needsReset = base !== null && replacesVariables(base.spec, form.machine);
 
   async function load(): Promise<void> {
     const response = await send(requestOf('GET /v1/vms/:vm', { vm: vm.id }));
     const { spec } = (await response.json()) as VmReply;
-    const { name, priority, cpus, memoryBytes } = spec;
     setBase({ spec, etag: response.headers.get('etag') });
-    setCards(cardsOf(spec.nics ?? []));
-    setRules(rulesOf(spec));
-    setMachine(machineOf(spec));
-    setTemplate(spec.template === true);
-    setSettings({
-      name,
-      priority,
-      protected: spec.protected,
-      cpus: `${cpus}`,
-      memoryMiB: `${memoryBytes / mebibyte}`,
-    });
+    setForm(formOf(spec));
   }
   useEffect(() => {
     load().catch((error: unknown) => {
@@ -74,16 +82,9 @@ export function EditDialog({
   }, [vm.id]);
 
   async function save(): Promise<void> {
-    if (base === null || settings === null) return;
-    const changes = Object.entries(settingsRequest(settings)).filter(
-      ([key, value]) => base.spec[key as keyof VmReply['spec']] !== value,
-    );
+    if (base === null) return;
     const body = {
-      ...Object.fromEntries(changes),
-      ...cardChanges(base.spec.nics ?? [], cards),
-      ...ruleChanges(base.spec, rules),
-      ...machineChanges(base.spec, machine),
-      ...(isTemplate === (base.spec.template === true) ? {} : { template: isTemplate }),
+      ...changesOf(base.spec, form),
       ...(needsReset && mayReset ? { resetEfivars: true } : {}),
     };
     if (Object.keys(body).length === 0) return;
@@ -100,14 +101,8 @@ export function EditDialog({
     if (name !== vm.name) route(path`/vms/${name}`, true);
   }
 
-  function changeMachine(changed: Machine): void {
-    const cpus = cpusOf(changed);
-    if (cpus !== null && settings !== null) setSettings({ ...settings, cpus: `${cpus}` });
-    setMachine(changed);
-  }
-
   // The dialog opens with its fields, so that the first of them gets the focus.
-  if (settings === null) return null;
+  if (base === null) return null;
   return (
     <Dialog
       title={`Edit ${vm.name}`}
@@ -117,19 +112,18 @@ export function EditDialog({
       onSubmit={save}
       onClose={onClose}
     >
-      <SettingsFields value={settings} onChange={setSettings} />
+      <SettingsFields {...bind('settings')} />
       {vm.power === 'off' && (
         <CheckField
           label="Template"
           hint="A template is only cloned, and cannot be started."
-          value={isTemplate}
-          onChange={setTemplate}
+          {...bind('isTemplate')}
         />
       )}
-      <CardFields value={cards} onChange={setCards} />
+      <CardFields {...bind('cards')} />
       <MachineFields
-        value={machine}
-        onChange={changeMachine}
+        value={form.machine}
+        onChange={(machine) => setForm(withMachine(form, machine))}
         isOpen={showsMachine}
         isRunning={vm.power !== 'off'}
       >
@@ -142,8 +136,8 @@ export function EditDialog({
           />
         )}
       </MachineFields>
-      <LabelFields value={machine} onChange={setMachine} />
-      <RuleFields value={rules} onChange={setRules} />
+      <LabelFields {...bind('machine')} />
+      <RuleFields {...bind('rules')} />
       <p class="muted">
         vCPUs, memory and devices change at the next start or reboot. Network cards are hot-plugged.
       </p>
