@@ -43,7 +43,7 @@ type Query<Text> = {
 
 /** A part without a required key may be left out. */
 type Given<Part extends string, Value> = object extends Value
-  ? Partial<Record<Part, keyof Value extends never ? never : Sendable<Value>>>
+  ? Partial<Record<Part, Sendable<Value>>>
   : [Value] extends [never]
     ? Partial<Record<Part, never>>
     : Record<Part, Sendable<Value>>;

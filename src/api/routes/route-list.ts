@@ -2,8 +2,12 @@
 // read this.
 
 import { type TObject, Type } from 'typebox';
+import { HostParamsSchema } from '../../schema/cluster/cluster.ts';
+import { NothingSchema } from '../../schema/common.ts';
 import { pageQuery } from '../../schema/paging.ts';
+import { DiskParamsSchema } from '../../schema/storage/disk.ts';
 import { TaskSchema } from '../../schema/tasks.ts';
+import { VmParamsSchema } from '../../schema/vm/vm-request.ts';
 import type { Convention, RouteDefinition } from './route.ts';
 import { generalRoutes, type RouteKey, remoteRoutes } from './table.ts';
 
@@ -19,6 +23,12 @@ export interface Route extends RouteDefinition {
   readonly isUpgrade: boolean;
 }
 
+const usualParams: Readonly<Record<string, TObject>> = {
+  ':vm': VmParamsSchema,
+  ':vm:disk': DiskParamsSchema,
+  ':host': HostParamsSchema,
+};
+
 export const routeList: readonly Route[] = Object.entries<RouteDefinition>({
   ...generalRoutes,
   ...remoteRoutes,
@@ -30,7 +40,10 @@ function routeOf(key: RouteKey, declared: RouteDefinition): Route {
     declared.taskResult === undefined ? declared : { ...declared, status: 202, reply: TaskSchema };
   const { summary, status, reply, query } = definition;
   const isPaged = method === 'GET' && Array.isArray(reply);
+  const params = usualParams[url.match(/:\w+/g)?.join('') ?? ''];
   return {
+    ...(params && { params }),
+    ...(method === 'POST' && { body: NothingSchema }),
     ...definition,
     ...(isPaged && { query: withPaging(query) }),
     key,

@@ -20,8 +20,10 @@ export interface RouteDefinition {
   /** For OpenAPI, where the path has no verb, or has it in the middle. */
   readonly operationId?: string;
 
+  /** Only for a path with other parameters than `:vm`, `:disk` and `:host`. */
   readonly params?: TObject;
   readonly query?: TObject;
+  /** Absent: a POST takes only `{}`. */
   readonly body?: TSchema;
   readonly maxBodyBytes?: number;
   /** For a body with a password: what a refusal says is expected. The usual one would quote the value. */

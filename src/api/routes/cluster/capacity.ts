@@ -9,7 +9,6 @@ import {
   WhatIfRequestSchema,
   WhatIfSchema,
 } from '../../../schema/cluster/capacity.ts';
-import { NothingSchema } from '../../../schema/common.ts';
 import {
   AutoDiskBalancingSchema,
   DiskBalanceSchema,
@@ -65,7 +64,6 @@ export const capacityRoutes = {
     role: 'admin',
     summary: 'Begin to carry out these moves, one at a time.',
     operationId: 'balanceDisks',
-    body: NothingSchema,
     reply: DiskBalanceSchema,
     supports: ['task'],
   },

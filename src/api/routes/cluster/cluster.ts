@@ -2,7 +2,6 @@
 
 import { ClusterStatusSchema, VmRecoverySchema } from '../../../schema/cluster/cluster.ts';
 import { UpgradeStatusSchema } from '../../../schema/cluster/upgrade.ts';
-import { NothingSchema } from '../../../schema/common.ts';
 import type { RouteTable } from '../route.ts';
 
 export const clusterRoutes = {
@@ -24,7 +23,6 @@ export const clusterRoutes = {
   'POST /v1/cluster/upgrade/finish': {
     role: 'admin',
     summary: 'Raise the feature level. This cannot be undone.',
-    body: NothingSchema,
     reply: UpgradeStatusSchema,
   },
 } satisfies RouteTable;

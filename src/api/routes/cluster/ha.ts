@@ -6,7 +6,6 @@ import {
   HaStatusSchema,
   TimingRequestSchema,
 } from '../../../schema/cluster/ha.ts';
-import { NothingSchema } from '../../../schema/common.ts';
 import type { RouteTable } from '../route.ts';
 
 export const haRoutes = {
@@ -24,7 +23,6 @@ export const haRoutes = {
   'POST /v1/ha/arm': {
     role: 'admin',
     summary: 'Arm HA. It restarts the protected VMs that have failed meanwhile.',
-    body: NothingSchema,
     reply: HaChangeSchema,
   },
   'PUT /v1/ha/timing': {

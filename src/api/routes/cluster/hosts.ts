@@ -7,13 +7,11 @@ import {
 } from '../../../schema/cluster/certificate.ts';
 import {
   HostInfoSchema,
-  HostParamsSchema,
   HostQuerySchema,
   HostRemovalSchema,
   TokenSchema,
 } from '../../../schema/cluster/cluster.ts';
 import { RestartPreparationSchema, RestartRequestSchema } from '../../../schema/cluster/restart.ts';
-import { NothingSchema } from '../../../schema/common.ts';
 import type { RouteTable } from '../route.ts';
 
 export const hostRoutes = {
@@ -29,7 +27,6 @@ export const hostRoutes = {
     details:
       'The host needs the key of the cluster CA. A token is valid for one join, within an hour.',
     operationId: 'createJoinToken',
-    body: NothingSchema,
     status: 201,
     reply: TokenSchema,
   },
@@ -43,8 +40,6 @@ export const hostRoutes = {
     role: 'admin',
     summary: 'Give a host a new key and certificate.',
     details: 'Open connections stay open. The old certificate is not revoked.',
-    params: HostParamsSchema,
-    body: NothingSchema,
     reply: RotatedCertificateSchema,
   },
   'POST /v1/host/prepare-restart': {
@@ -58,7 +53,6 @@ export const hostRoutes = {
   'DELETE /v1/hosts/:host': {
     role: 'admin',
     summary: 'Remove a host that is down, permanently.',
-    params: HostParamsSchema,
     query: HostRemovalSchema,
     supports: ['task', 'respond-async'],
   },

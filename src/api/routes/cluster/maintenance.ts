@@ -1,6 +1,5 @@
 // Routes for maintenance, and the shutdown of a host or of the cluster.
 
-import { HostParamsSchema } from '../../../schema/cluster/cluster.ts';
 import {
   ClusterShutdownRequestSchema,
   ClusterShutdownSchema,
@@ -19,7 +18,6 @@ export const maintenanceRoutes = {
   'GET /v1/hosts/:host/maintenance': {
     role: 'viewer',
     summary: "Get the state of a host's maintenance.",
-    params: HostParamsSchema,
     reply: MaintenanceStatusSchema,
     settingKeys: maintenanceKeys,
   },
@@ -27,7 +25,6 @@ export const maintenanceRoutes = {
     role: 'admin',
     summary: "Begin or end a host's maintenance.",
     details: 'The VMs move afterwards. It fails with `conflict` if objects depend on the host.',
-    params: HostParamsSchema,
     body: MaintenanceRequestSchema,
     reply: MaintenanceStatusSchema,
     supports: ['task'],

@@ -1,7 +1,6 @@
 // Routes for a host's events, and the history of the whole cluster.
 
 import { ClusterEventSchema } from '../../../schema/cluster/cluster.ts';
-import { closed, VmNameOrId } from '../../../schema/common.ts';
 import {
   HistoryEventSchema,
   HistoryPageSchema,
@@ -39,7 +38,6 @@ export const historyRoutes = {
     role: 'viewer',
     summary: "List a VM's outages and migrations, with their parts.",
     details: 'It also finds a VM that was removed.',
-    params: closed({ vm: VmNameOrId }),
     reply: VmTimelineSchema,
   },
 } satisfies RouteTable;

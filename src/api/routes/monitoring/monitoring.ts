@@ -2,7 +2,6 @@
 // Metrics and probes have their conventional paths, outside `/v1`.
 
 import { VmStatsQuerySchema, VmStatsSchema } from '../../../schema/monitoring/stats.ts';
-import { VmParamsSchema } from '../../../schema/vm/vm-request.ts';
 import type { RouteTable } from '../route.ts';
 
 export const monitoringRoutes = {
@@ -24,7 +23,6 @@ export const monitoringRoutes = {
   'GET /v1/vms/:vm/stats': {
     role: 'viewer',
     summary: 'Get the CPU, disk and network load of a VM in the last 15 minutes.',
-    params: VmParamsSchema,
     query: VmStatsQuerySchema,
     reply: VmStatsSchema,
   },

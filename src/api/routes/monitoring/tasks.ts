@@ -1,6 +1,5 @@
 // Routes for listing and cancelling tasks.
 
-import { NothingSchema } from '../../../schema/common.ts';
 import {
   TaskPageSchema,
   TaskParamsSchema,
@@ -29,7 +28,6 @@ export const taskRoutes = {
     details:
       'This needs the role in its `cancelRole`, and fails with `conflict` if that is null. The task may run on while it cleans up.',
     params: TaskParamsSchema,
-    body: NothingSchema,
     reply: TaskSchema,
   },
 } satisfies RouteTable;

@@ -1,6 +1,5 @@
 // Routes for webhooks.
 
-import { NothingSchema } from '../../../schema/common.ts';
 import {
   WebhookCreationSchema,
   WebhookParamsSchema,
@@ -29,7 +28,6 @@ export const webhookRoutes = {
     role: 'admin',
     summary: 'Post a test message to a webhook from this host.',
     params: WebhookParamsSchema,
-    body: NothingSchema,
     reply: WebhookTestSchema,
   },
   'DELETE /v1/webhooks/:webhook': {

@@ -1,12 +1,10 @@
 // Routes for explanations of the state of a VM, of a host or of the networks.
 
-import { HostParamsSchema } from '../../../schema/cluster/cluster.ts';
 import {
   ClusterNetworksSchema,
   HostExplanationSchema,
   VmExplanationSchema,
 } from '../../../schema/monitoring/why.ts';
-import { VmParamsSchema } from '../../../schema/vm/vm-request.ts';
 import type { RouteTable } from '../route.ts';
 
 export const whyRoutes = {
@@ -14,14 +12,12 @@ export const whyRoutes = {
     role: 'viewer',
     summary: 'Explain whether a VM runs and is protected, what it waits for, and what to do.',
     operationId: 'explainVm',
-    params: VmParamsSchema,
     reply: VmExplanationSchema,
   },
   'GET /v1/hosts/:host/why': {
     role: 'viewer',
     summary: 'Explain who sees a host, whether it takes VMs and data, and what to do.',
     operationId: 'explainHost',
-    params: HostParamsSchema,
     reply: HostExplanationSchema,
   },
   'GET /v1/cluster/networks': {

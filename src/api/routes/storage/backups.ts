@@ -21,8 +21,6 @@ import {
   BackupScheduleRequestSchema,
   BackupScheduleSchema,
 } from '../../../schema/backup/schedules.ts';
-import { NothingSchema } from '../../../schema/common.ts';
-import { VmParamsSchema } from '../../../schema/vm/vm-request.ts';
 import type { RouteTable } from '../route.ts';
 
 const resultKeys = Object.keys(CreatedBackupSchema.properties).join(', ');
@@ -32,7 +30,6 @@ export const backupRoutes = {
     role: 'admin',
     summary: 'Back up a VM, also while it runs.',
     details: `A directory that is new or empty becomes a repository. The reply is the task that does the backup. Its result is \`{${resultKeys}}\`.`,
-    params: VmParamsSchema,
     body: BackupRequestSchema,
     taskResult: CreatedBackupSchema,
   },
@@ -87,7 +84,6 @@ export const backupRoutes = {
     role: 'admin',
     summary: 'Make a run of a backup schedule due now. The reply does not wait for it.',
     params: BackupScheduleParamsSchema,
-    body: NothingSchema,
     reply: BackupScheduleSchema,
   },
   'DELETE /v1/vms/:vm/backup-schedules/:schedule': {

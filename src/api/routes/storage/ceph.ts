@@ -1,6 +1,5 @@
 // Routes for Ceph pools as named storages, and the recovery of VMs from one.
 
-import { NothingSchema } from '../../../schema/common.ts';
 import {
   StorageChangeSchema,
   StorageParamsSchema,
@@ -50,7 +49,6 @@ export const cephRoutes = {
     summary: 'Set the default storage.',
     operationId: 'setDefaultStorage',
     params: StorageParamsSchema,
-    body: NothingSchema,
     reply: StorageWriteSchema,
   },
   'DELETE /v1/storages/:storage': {

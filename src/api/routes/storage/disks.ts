@@ -3,7 +3,6 @@
 import {
   AddedDiskSchema,
   DiskMoveRequestSchema,
-  DiskParamsSchema,
   DiskPolicyRequestSchema,
   DiskResizedSchema,
   DiskResizeRequestSchema,
@@ -14,7 +13,7 @@ import {
   ServeRequestSchema,
 } from '../../../schema/storage/disk.ts';
 import { ObjectInfoSchema } from '../../../schema/storage/object.ts';
-import { DiskRequestSchema, VmParamsSchema } from '../../../schema/vm/vm-request.ts';
+import { DiskRequestSchema } from '../../../schema/vm/vm-request.ts';
 import type { RouteTable } from '../route.ts';
 
 export const diskRoutes = {
@@ -22,7 +21,6 @@ export const diskRoutes = {
     role: 'operator',
     summary: "Change a disk's storage policy. The data moves in the background.",
     operationId: 'setVmDiskPolicy',
-    params: DiskParamsSchema,
     body: DiskPolicyRequestSchema,
     reply: ObjectInfoSchema,
     supports: ['task'],
@@ -31,7 +29,6 @@ export const diskRoutes = {
     role: 'operator',
     summary: 'Move a disk of a VM to other storage.',
     details: 'The reply is the task that does it.',
-    params: DiskParamsSchema,
     body: DiskMoveRequestSchema,
     taskResult: MovedDiskSchema,
   },
@@ -40,7 +37,6 @@ export const diskRoutes = {
     summary: 'Grow a disk, also while its VM runs.',
     details:
       'The reply is the task that does it. Its result has `disk`, `fromBytes`, `sizeBytes` and `needsRestart`.',
-    params: DiskParamsSchema,
     body: DiskResizeRequestSchema,
     taskResult: DiskResizedSchema,
   },
@@ -50,7 +46,6 @@ export const diskRoutes = {
       'Serve a disk of a powered-off VM or of a snapshot over NBD, while this connection is open.',
     details:
       'The reply is lines of JSON; empty lines are keep-alives. The first line says where the disk is served. If the host ends the export, the last line is `{ended: ERROR}`.',
-    params: DiskParamsSchema,
     body: ServeRequestSchema,
     reply: ServeReplySchema,
     stream: 'lines',
@@ -58,7 +53,6 @@ export const diskRoutes = {
   'DELETE /v1/vms/:vm/disks/:disk/serve': {
     role: 'admin',
     summary: 'Stop serving a disk, once all writes to it are durable.',
-    params: DiskParamsSchema,
     query: ServeEndQuerySchema,
   },
   'POST /v1/vms/:vm/disks': {
@@ -66,7 +60,6 @@ export const diskRoutes = {
     summary: 'Add a disk to a VM, and hot-plug it if the VM runs.',
     details:
       "The reply is the task that does it. Its result has the new disk's name, and whether a guest has the disk: `{disk, isAttached}`.",
-    params: VmParamsSchema,
     body: DiskRequestSchema,
     taskResult: AddedDiskSchema,
   },
@@ -75,7 +68,6 @@ export const diskRoutes = {
     summary: 'Remove a disk from a VM, and delete its data.',
     details:
       'The reply is the task that does it. A running guest must release the disk. A file and an adopted image are not deleted.',
-    params: DiskParamsSchema,
     taskResult: RemovedDiskSchema,
   },
 } satisfies RouteTable;

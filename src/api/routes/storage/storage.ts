@@ -1,6 +1,5 @@
 // Routes for storage objects, VM metadata and storage policies.
 
-import { NothingSchema } from '../../../schema/common.ts';
 import { ObjectInfoSchema } from '../../../schema/storage/object.ts';
 import {
   MetadataChangesSchema,
@@ -69,7 +68,6 @@ export const storageRoutes = {
     summary: 'Set the default storage policy.',
     operationId: 'setDefaultPolicy',
     params: PolicyParamsSchema,
-    body: NothingSchema,
     reply: PolicyInfoSchema,
   },
   'DELETE /v1/policies/:policy': {

@@ -9,7 +9,6 @@ import {
   LogQuerySchema,
   LogReplySchema,
 } from '../../../schema/vm/console.ts';
-import { VmParamsSchema } from '../../../schema/vm/vm-request.ts';
 import type { RouteTable } from '../route.ts';
 
 const socketDetails =
@@ -21,7 +20,6 @@ export const consoleRoutes = {
     summary: "Read a page of a VM's log.",
     details:
       'A serial console is a loop over this route with `follow=true` and `cursor`, plus one `console/input` request at a time.',
-    params: VmParamsSchema,
     query: LogQuerySchema,
     reply: LogReplySchema,
   },
@@ -30,7 +28,6 @@ export const consoleRoutes = {
     summary: 'Check that the serial console or the display can be used now.',
     details:
       'The console routes fail with `not-running` (the VM is off, paused or starting, or has no log), `unreachable` (its host is down), `upgrade-required` (its host has no consoles), `conflict` (the guest has no such device), `timeout` (the guest does not read its input) or `no-capacity` (too many open consoles).',
-    params: VmParamsSchema,
     query: ConsoleQuerySchema,
     reply: ConsoleReplySchema,
   },
@@ -39,21 +36,18 @@ export const consoleRoutes = {
     summary: 'Send input to the serial console.',
     details: 'The reply comes when the serial port has received the bytes.',
     operationId: 'sendVmConsoleInput',
-    params: VmParamsSchema,
     body: ConsoleInputSchema,
     audit: 'console',
   },
   'GET /v1/vms/:vm/screenshot': {
     role: 'operator',
     summary: 'Take a screenshot of the display.',
-    params: VmParamsSchema,
     reply: '`image/png`',
   },
   'GET /v1/vms/:vm/vnc': {
     role: 'operator',
     summary: 'Connect to the display.',
     details: 'Send `Connection: Upgrade` and `Upgrade: rfb`.',
-    params: VmParamsSchema,
     reply: 'status 101, then raw RFB in both directions (not WebSocket)',
     audit: 'console',
   },
@@ -61,7 +55,6 @@ export const consoleRoutes = {
     role: 'operator',
     summary: 'Connect a browser to the serial console.',
     details: `It follows the VM through restarts and migrations. ${socketDetails}`,
-    params: VmParamsSchema,
     query: closed({ lines: LogQuerySchema.properties.lines }),
     reply:
       'a WebSocket: output and input as binary messages, and `{host, power, problem}` as a text message whenever that changes',
@@ -71,7 +64,6 @@ export const consoleRoutes = {
     role: 'operator',
     summary: 'Connect a browser to the display.',
     details: socketDetails,
-    params: VmParamsSchema,
     reply: 'a WebSocket with RFB in binary messages',
     audit: 'console',
   },

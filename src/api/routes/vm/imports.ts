@@ -2,15 +2,10 @@
 // Writes are audited, because any operator can write to an import, not only the one who has begun it.
 
 import { Type } from 'typebox';
-import { closed, field, NothingSchema } from '../../../schema/common.ts';
+import { closed, field } from '../../../schema/common.ts';
 import { binaryType } from '../../../schema/protocol.ts';
-import { DiskParamsSchema } from '../../../schema/storage/disk.ts';
 import { ImportBegunSchema } from '../../../schema/vm/vm-change.ts';
-import {
-  DiskRequestSchema,
-  VmParamsSchema,
-  VmRequestSchema,
-} from '../../../schema/vm/vm-request.ts';
+import { DiskRequestSchema, VmRequestSchema } from '../../../schema/vm/vm-request.ts';
 import type { RouteTable } from '../route.ts';
 
 const maxPartBytes = 1024 * 1024;
@@ -34,7 +29,6 @@ export const importRoutes = {
     summary: 'Add a disk to a VM and serve it over NBD, to be filled.',
     details:
       'The reply is lines of JSON, and the import continues like `POST /v1/imports`; `created` is the VM with its new disk. If the connection closes before, the disk is deleted. For a running VM, ask its host.',
-    params: VmParamsSchema,
     body: DiskRequestSchema,
     reply: ImportBegunSchema,
     stream: 'lines',
@@ -42,20 +36,16 @@ export const importRoutes = {
   'POST /v1/imports/:vm/finish': {
     role: 'operator',
     summary: 'Complete an import. `:vm` is its id.',
-    params: VmParamsSchema,
-    body: NothingSchema,
   },
   'DELETE /v1/imports/:vm': {
     role: 'operator',
     summary: 'Cancel an import and remove its VM.',
-    params: VmParamsSchema,
   },
   'GET /v1/imports/:vm/disks/:disk': {
     role: 'operator',
     needs: remoteWrites,
     summary: 'Connect to a disk of an import, from another machine.',
     details: 'Send `Connection: Upgrade` and `Upgrade: nbd`.',
-    params: DiskParamsSchema,
     reply: 'status 101, then raw NBD in both directions',
     audit: 'upload',
   },
@@ -64,7 +54,6 @@ export const importRoutes = {
     needs: remoteWrites,
     summary: 'Write bytes to a disk of an import.',
     details: `The body is 1 byte to 1 MiB of raw disk content, as \`${binaryType}\`. With curl, add \`--data-binary @FILE\` and that type. Parts may come in any order. What is not written reads as zeros.`,
-    params: DiskParamsSchema,
     query: closed({ offset: field(Offset, 'Where on the disk the bytes belong.') }),
     maxBodyBytes: maxPartBytes,
     audit: 'upload',

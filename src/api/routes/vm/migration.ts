@@ -1,12 +1,10 @@
 // Routes for live migrations.
 
-import { NothingSchema } from '../../../schema/common.ts';
 import {
   MigrationParamsSchema,
   MigrationRequestSchema,
   MigrationSchema,
 } from '../../../schema/vm/migration.ts';
-import { VmParamsSchema } from '../../../schema/vm/vm-request.ts';
 import type { RouteTable } from '../route.ts';
 
 export const migrationRoutes = {
@@ -15,7 +13,6 @@ export const migrationRoutes = {
     summary: 'Migrate a running VM to another host.',
     details:
       "The reply comes when the migration is queued. It lists the VM's own migration, and then those of its `together` group.",
-    params: VmParamsSchema,
     body: MigrationRequestSchema,
     status: 202,
     reply: [MigrationSchema],
@@ -26,8 +23,6 @@ export const migrationRoutes = {
     summary: 'Cancel the migration of a VM and of its `together` group.',
     details: 'It fails with `conflict` if there is none, or the target is already taking over.',
     operationId: 'cancelVmMigration',
-    params: VmParamsSchema,
-    body: NothingSchema,
   },
   'GET /v1/migrations': {
     role: 'viewer',

@@ -1,12 +1,7 @@
 // Routes for starting, stopping and suspending VMs.
 
-import { NothingSchema } from '../../../schema/common.ts';
 import { PowerResultSchema, VmInfoSchema } from '../../../schema/vm/vm.ts';
-import {
-  StartRequestSchema,
-  StopRequestSchema,
-  VmParamsSchema,
-} from '../../../schema/vm/vm-request.ts';
+import { StartRequestSchema, StopRequestSchema } from '../../../schema/vm/vm-request.ts';
 import type { RouteTable } from '../route.ts';
 
 export const powerRoutes = {
@@ -15,8 +10,6 @@ export const powerRoutes = {
     summary: "Save a running VM's memory, and power it off.",
     details:
       'The reply is the task that does it. The VM then has `suspended`, and its next start continues from that memory. A stop with `force` discards it.',
-    params: VmParamsSchema,
-    body: NothingSchema,
     taskResult: PowerResultSchema,
   },
   'POST /v1/vms/:vm/resume': {
@@ -24,14 +17,12 @@ export const powerRoutes = {
     summary: 'Let a suspended VM continue from its saved memory.',
     details:
       'The reply is the task that does it, with the result `{power, host}`. Unlike a start, it fails if the VM is not suspended.',
-    params: VmParamsSchema,
     body: StartRequestSchema,
     taskResult: PowerResultSchema,
   },
   'POST /v1/vms/:vm/start': {
     role: 'operator',
     summary: 'Start a VM, or resume a suspended one.',
-    params: VmParamsSchema,
     body: StartRequestSchema,
     reply: VmInfoSchema,
     supports: ['task', 'respond-async'],
@@ -40,7 +31,6 @@ export const powerRoutes = {
     role: 'operator',
     summary: 'Shut a VM down.',
     details: 'With `force`, the saved memory of a suspended VM is discarded.',
-    params: VmParamsSchema,
     body: StopRequestSchema,
     reply: VmInfoSchema,
     supports: ['task', 'respond-async'],
@@ -48,16 +38,12 @@ export const powerRoutes = {
   'POST /v1/vms/:vm/reboot': {
     role: 'operator',
     summary: 'Shut a VM down and start it again, with its pending changes.',
-    params: VmParamsSchema,
-    body: NothingSchema,
     reply: VmInfoSchema,
     supports: ['task', 'respond-async'],
   },
   'POST /v1/vms/:vm/reset': {
     role: 'operator',
     summary: 'Hard-reset the guest.',
-    params: VmParamsSchema,
-    body: NothingSchema,
     reply: VmInfoSchema,
   },
 } satisfies RouteTable;

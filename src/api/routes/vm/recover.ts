@@ -5,14 +5,12 @@ import {
   RecoveryRequestSchema,
   VmSurvivorsSchema,
 } from '../../../schema/vm/recover.ts';
-import { VmParamsSchema } from '../../../schema/vm/vm-request.ts';
 import type { RouteTable } from '../route.ts';
 
 export const recoverRoutes = {
   'GET /v1/vms/:vm/survivors': {
     role: 'viewer',
     summary: "List what survives of a VM's disks.",
-    params: VmParamsSchema,
     reply: VmSurvivorsSchema,
   },
   'POST /v1/vms/:vm/recover': {
@@ -20,7 +18,6 @@ export const recoverRoutes = {
     summary: 'Create a new VM from what survives of an inaccessible one.',
     details:
       'The original and its components are not changed. The reply comes when all data is copied.',
-    params: VmParamsSchema,
     body: RecoveryRequestSchema,
     status: 201,
     reply: RecoveredVmSchema,

@@ -9,7 +9,6 @@ import {
   SnapshotResultSchema,
   SnapshotSchema,
 } from '../../../schema/vm/snapshots.ts';
-import { VmParamsSchema } from '../../../schema/vm/vm-request.ts';
 import type { RouteTable } from '../route.ts';
 
 export const snapshotRoutes = {
@@ -18,21 +17,18 @@ export const snapshotRoutes = {
     summary: 'Create a full copy of a VM, template or snapshot.',
     details:
       'The reply is the task that does it. Its result is `{vm, name, host, notes}`: the id and name of the clone, the host that it was started on, and what it has not got from its source.',
-    params: VmParamsSchema,
     body: CloneRequestSchema,
     taskResult: CloneResultSchema,
   },
   'GET /v1/vms/:vm/snapshots': {
     role: 'viewer',
     summary: "List a VM's snapshots, the oldest first.",
-    params: VmParamsSchema,
     reply: Type.Array(SnapshotSchema),
   },
   'POST /v1/vms/:vm/snapshots': {
     role: 'operator',
     summary: 'Take a snapshot of all disks of a VM, also while it runs.',
     details: 'The reply is the task that does it. Its result has the name: `{snapshot}`.',
-    params: VmParamsSchema,
     body: SnapshotRequestSchema,
     taskResult: SnapshotResultSchema,
   },

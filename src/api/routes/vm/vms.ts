@@ -6,7 +6,6 @@ import { CdromRequestSchema, VmChangeSchema } from '../../../schema/vm/vm-change
 import {
   BootRequestSchema,
   RequiredRequestSchema,
-  VmParamsSchema,
   VmRequestSchema,
 } from '../../../schema/vm/vm-request.ts';
 import type { RouteTable } from '../route.ts';
@@ -21,7 +20,6 @@ export const vmRoutes = {
   'GET /v1/vms/:vm': {
     role: 'viewer',
     summary: 'Get a VM with its objects.',
-    params: VmParamsSchema,
     reply: VmDetailSchema,
     supports: ['etag'],
   },
@@ -37,7 +35,6 @@ export const vmRoutes = {
   'DELETE /v1/vms/:vm': {
     role: 'operator',
     summary: 'Remove a VM that is powered off, and destroy its disk objects.',
-    params: VmParamsSchema,
     supports: ['if-match', 'task', 'respond-async'],
   },
   'PATCH /v1/vms/:vm': {
@@ -45,7 +42,6 @@ export const vmRoutes = {
     summary: "Change a VM's settings.",
     details:
       'Absent fields stay as they are. Memory, CPUs, network cards, hardware and boot settings take effect at the next start; until then the reply lists them in `pending`.',
-    params: VmParamsSchema,
     body: VmChangeSchema,
     reply: VmInfoSchema,
     supports: ['etag', 'if-match'],
@@ -54,7 +50,6 @@ export const vmRoutes = {
     role: 'operator',
     summary: 'Set what a VM boots. This works at every feature level.',
     operationId: 'setVmBoot',
-    params: VmParamsSchema,
     body: BootRequestSchema,
     reply: VmInfoSchema,
     supports: ['etag', 'if-match'],
@@ -63,7 +58,6 @@ export const vmRoutes = {
     role: 'operator',
     summary: 'Make a disk required or optional.',
     operationId: 'setVmDiskRequired',
-    params: VmParamsSchema,
     body: RequiredRequestSchema,
     reply: VmInfoSchema,
     supports: ['etag', 'if-match'],
@@ -72,7 +66,6 @@ export const vmRoutes = {
     role: 'operator',
     summary: 'Eject or insert the CD-ROM.',
     operationId: 'setVmCdrom',
-    params: VmParamsSchema,
     body: CdromRequestSchema,
     reply: VmInfoSchema,
     supports: ['etag', 'if-match'],
