@@ -1,26 +1,8 @@
-// Evaluates a scenario's checks against a lab: guests as the kernel shows them, and hosts through their API. Timing is
-// noisy on real machines, so a restart fails its check only if it takes more than three times its limit.
-
-import type { CheckResult } from '../scenario/scenario.ts';
-import {
-  type CheckOf,
-  counterVerdict,
-  mastersVerdict,
-  type ProtectionSaid,
-  placementVerdict,
-  protectedVerdict,
-  restartVerdict,
-  type Seen,
-  statesVerdict,
-  type Verdict,
-} from '../scenario/verdicts.ts';
+import { type ProtectionSaid, type Seen, type Sight } from '../scenario/verdicts.ts';
 import type { ClusterReply } from '../schema/cluster/cluster.ts';
 import type { VmReply } from '../schema/vm/vm.ts';
 import type { LabHost } from './host.ts';
 import { type Instances, stateOf } from './observe/instances.ts';
-import type { RunRecord } from './observe/record.ts';
-
-const tolerance = 3;
 
 export interface Answer {
   readonly host: string;
@@ -55,35 +37,12 @@ export function vmState(vm: string, instances: Instances, answers: readonly Answ
   return { state: 'off', detail: '' };
 }
 
-/** Evaluates a check of a moment; call it in that moment. */
-export function checkNow(
-  check: CheckOf<'state' | 'apart' | 'together' | 'masters' | 'protected'>,
-  instances: Instances,
-  answers: readonly Answer[],
-): CheckResult {
-  const look = (): Verdict => {
-    switch (check.kind) {
-      case 'state':
-        return statesVerdict(
-          check,
-          check.vms.map((vm) => vmState(vm, instances, answers)),
-        );
-      case 'apart':
-      case 'together':
-        return placementVerdict(
-          check,
-          check.vms.map((vm) => vmState(vm, instances, answers)),
-        );
-      case 'masters':
-        return mastersVerdict(
-          check,
-          answers.flatMap(({ host, status }) => (status.master === host ? [host] : [])),
-        );
-      case 'protected':
-        return protectedVerdict(check, (vm) => protectionSaid(vm, answers));
-    }
+export function sightOf(instances: Instances, answers: readonly Answer[]): Sight {
+  return {
+    stateOf: (vm) => vmState(vm, instances, answers),
+    masters: () => answers.flatMap(({ host, status }) => (status.master === host ? [host] : [])),
+    protectionSaid: (vm) => protectionSaid(vm, answers),
   };
-  return { check: check.text, ...look() };
 }
 
 function protectionSaid(vm: string, answers: readonly Answer[]): ProtectionSaid[] {
@@ -91,16 +50,4 @@ function protectionSaid(vm: string, answers: readonly Answer[]): ProtectionSaid[
     const info = vms.find(({ name }) => name === vm);
     return info?.accessible === true ? [{ host, status: info.protection.status }] : [];
   });
-}
-
-/** Evaluates a check of the whole run, at its end. */
-export function checkRecord(
-  check: CheckOf<'restartedWithin' | 'counter'>,
-  record: RunRecord,
-): CheckResult {
-  const verdict =
-    check.kind === 'restartedWithin'
-      ? restartVerdict(check, record.recoveries, tolerance)
-      : counterVerdict(check, record.counters);
-  return { check: check.text, ...verdict };
 }

@@ -2,7 +2,7 @@
 // The first full host creates the cluster, and the others join with tokens.
 
 import { type ApiClient, createClient } from '../api/client/client.ts';
-import { scenarioCeph } from '../scenario/ceph/step-kinds.ts';
+import { scenarioCeph } from '../scenario/cluster.ts';
 import { defaultHost } from '../scenario/defaults.ts';
 import type { Scenario, ScenarioHost, Step } from '../scenario/scenario.ts';
 import { LabCeph } from './ceph/lab-ceph.ts';

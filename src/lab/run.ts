@@ -3,19 +3,27 @@
 
 import { setTimeout as delay } from 'node:timers/promises';
 import { HoldfastError } from '../model/errors.ts';
-import { affectedHosts } from '../scenario/affected-hosts.ts';
 import type { Check, CheckResult, Scenario, ScenarioResult, Step } from '../scenario/scenario.ts';
-import { type Reply, refusedVerdict } from '../scenario/verdicts.ts';
-import { askAll, checkNow, checkRecord, vmState } from './checks.ts';
+import type { Stage } from '../scenario/steps/stage.ts';
+import { definitionOf, senderOf } from '../scenario/steps/steps.ts';
+import {
+  type CheckOf,
+  checkAtEnd,
+  checkNow,
+  judged,
+  type Reply,
+  replyTo,
+} from '../scenario/verdicts.ts';
+import { askAll, sightOf, vmState } from './checks.ts';
 import { LabCluster } from './cluster.ts';
 import { healthProblems } from './health.ts';
 import type { LabRecord } from './labs.ts';
 import { type Entry, HostLogs, isTraced } from './observe/host-logs.ts';
-import { type RunEvent, type RunRecord, recordOf } from './observe/record.ts';
+import { type RunEvent, recordOf } from './observe/record.ts';
 import { type Violation, Watch } from './observe/watch.ts';
-import { apply, guestsOf } from './steps.ts';
+import { requestsTo } from './requests.ts';
+import { labStage } from './stage.ts';
 import { makeVms, startVms, waitForVms } from './vms.ts';
-import type { World } from './world.ts';
 
 /** Below this rate, too much can happen between two samples of the processes. */
 const leastRateHz = 20;
@@ -49,6 +57,8 @@ const lateMs = 300;
 const calmMs = 5000;
 /** The last seen state of a guest's process may be as old as this. */
 const sightMs = 100;
+/** Timing is noisy on real machines, so a restart fails its check only if it takes this many times its limit. */
+const restartTolerance = 3;
 
 export async function runLab(options: LabOptions): Promise<LabRun> {
   const run = new Run(options);
@@ -148,13 +158,12 @@ class Run {
 
   async #steps(cluster: LabCluster, watch: Watch): Promise<void> {
     const { signal } = this.#options;
-    const world: World = {
+    const stage = labStage({
       cluster,
       signal,
       idOf: (vm) => this.#idOf.get(vm) ?? vm,
       trace: (text) => this.#trace(text),
-      replied: (step, reply) => this.#replies.set(step, reply),
-    };
+    });
     const sampler = setInterval(() => void this.#sample(cluster, watch), sampleMs);
     try {
       let before = 0;
@@ -163,7 +172,7 @@ class Run {
         await delay(Math.max(0, atMs - this.#scheduleMs()), undefined, { signal });
         const cameAt = Date.now();
         await this.#checksOf(atMs, cluster, watch);
-        await this.#stepsOf(atMs, world);
+        await this.#stepsOf(atMs, cluster, stage);
         this.#moments.set(atMs, { cameAt, doneAt: Date.now() });
         before = atMs;
       }
@@ -187,28 +196,35 @@ class Run {
       'atMs' in check && check.atMs === atMs ? [check] : [],
     );
     if (checks.length === 0) return;
-    const answers = await askAll(hosts);
-    for (const check of checks) this.#results.set(check, checkNow(check, instances, answers));
+    const sight = sightOf(instances, await askAll(hosts));
+    for (const check of checks) this.#results.set(check, checkNow(check, sight));
   }
 
-  async #stepsOf(atMs: number, world: World): Promise<void> {
+  async #stepsOf(atMs: number, cluster: LabCluster, stage: Stage): Promise<void> {
     const steps = this.#scenario.steps.filter((step) => step.atMs === atMs);
     if (steps.length === 0) return;
     const late = this.#scheduleMs() - atMs;
     if (late > lateMs) this.#trace(`(${(late / 1000).toFixed(1)} s behind schedule)`);
-    const hostsOfGuest = (vm: string) => guestsOf(vm, world).map(({ host }) => host.name);
-    for (const step of steps) {
-      this.#history.push({
-        what: 'fault',
-        at: Date.now(),
-        hosts: affectedHosts(step, hostsOfGuest),
-      });
-      if (step.kind === 'powerOff') {
-        this.#history.push({ what: 'switchedOff', at: Date.now(), vm: step.vm });
-      }
-      this.#replies.set(step, null);
-      await apply(step, world);
-    }
+    for (const step of steps) await this.#apply(step, cluster, stage);
+  }
+
+  /** Resolves when the step is done. Requests run in the background, as they do in the simulator. */
+  async #apply(step: Step, cluster: LabCluster, stage: Stage): Promise<void> {
+    const definition = definitionOf(step.kind);
+    if (definition.isSimulatorOnly) throw new Error(`${step.kind} is for the simulator only`);
+    const { affects, text, apply, request } = definition;
+    const at = Date.now();
+    this.#history.push({ what: 'fault', at, hosts: affects?.(step, stage) ?? [] });
+    if (step.kind === 'powerOff') this.#history.push({ what: 'switchedOff', at, vm: step.vm });
+    this.#replies.set(step, null);
+    this.#trace(text(step));
+    await apply?.(step, stage);
+    if (request === undefined) return;
+    const { who, via } = senderOf(step);
+    const { client } = via === null ? cluster : cluster.host(via);
+    const call = () => request(step, requestsTo(client), stage);
+    const replied = replyTo(who, call, (line) => this.#trace(line));
+    void replied.then((reply) => this.#replies.set(step, reply));
   }
 
   /** Checks whether a VM waits, or is off, although it never should. Other states are known from the guests'
@@ -242,41 +258,33 @@ class Run {
     const { scenario } = this.#options;
     const { pending } = scenario;
     const record = recordOf(this.#history, this.#zeroAt());
-    const results = [
-      ...this.#runProblems(watch),
-      ...scenario.expect.map((check) => this.#resultOf(check, watch, record)),
-    ].map((one) => (one.ok || pending === null ? one : { ...one, pending }));
+    const results = checkAtEnd(scenario.expect, {
+      record,
+      moments: this.#results,
+      replies: this.#replies,
+      restartTolerance,
+      contradiction: (check) => this.#contradiction(check, watch),
+    });
+    const { checks, isAsExpected } = judged([...this.#runProblems(watch), ...results], pending);
     const invariants = (['single-instance', 'no-lost-write'] as const).map((name) => ({
       name,
       violations: this.#violations.filter(({ invariant }) => invariant === name).length,
     }));
-    const failed = results.some((one) => !one.ok && !('pending' in one));
-    const isNeedlesslyPending = pending !== null && results.every((one) => one.ok);
     return {
       name: scenario.name,
-      ok: !failed && !isNeedlesslyPending && invariants.every((one) => one.violations === 0),
+      ok: isAsExpected && invariants.every((one) => one.violations === 0),
       executor: 'lab',
       seed: scenario.seed,
       simulatedMs: scenario.durationMs,
       wallMs: Date.now() - this.#startedAt,
-      checks: results,
+      checks,
       invariants,
       counters: record.counters,
       recoveries: record.recoveries,
     };
   }
 
-  #resultOf(check: Check, { instances }: Watch, record: RunRecord): CheckResult {
-    if (check.kind === 'restartedWithin' || check.kind === 'counter') {
-      return checkRecord(check, record);
-    }
-    if (check.kind === 'refused') {
-      return { check: check.text, ...refusedVerdict(check, this.#replies) };
-    }
-    if (check.kind !== 'never') {
-      const none = { check: check.text, ok: false, saw: 'the run ended before the check' };
-      return this.#results.get(check) ?? none;
-    }
+  #contradiction(check: CheckOf<'never'>, { instances }: Watch): string | null {
     const { state } = check;
     // The source of a migration may exit a moment before the target runs. The VM is not off meanwhile.
     const first = this.#sightings.find(
@@ -296,7 +304,7 @@ class Run {
         saw ??= `${vm} on ${seen.host} at ${this.#time(seen.at)}`;
       }
     }
-    return { check: check.text, ok: saw === null, saw: saw ?? 'never' };
+    return saw;
   }
 
   /** Problems that make the whole run worthless. They are only listed if there are any. */

@@ -1,7 +1,8 @@
 // Lists what a scenario asks for that the lab does not support, one sentence per key. Running it without those parts
 // would make it pass falsely.
 
-import type { Scenario, ScenarioVm, Step } from '../scenario/scenario.ts';
+import type { Scenario } from '../scenario/scenario.ts';
+import { definitionOf } from '../scenario/steps/steps.ts';
 import { YamlFile } from '../yaml/documents.ts';
 
 /** The built-in guest does not boot with less memory. */
@@ -18,55 +19,15 @@ export function unsupportedFeatures(text: string, scenario: Scenario): string[] 
   if (root.child('cluster').has('drift')) {
     problems.push('cluster.drift: all lab hosts share one clock');
   }
-  for (const vm of vms) problems.push(...ofVm(vm, cluster.guest));
+  for (const { name, memoryBytes } of vms) {
+    if (cluster.guest !== 'qemu' || memoryBytes >= leastQemuMiB * 2 ** 20) continue;
+    problems.push(
+      `vms: ${name}: memory: a QEMU guest needs at least ${leastQemuMiB}MiB; use more, or guest: process`,
+    );
+  }
   for (const step of steps) {
-    const why = ofStep(step, cluster.guest);
+    const why = definitionOf(step.kind).notInLab?.(step, cluster) ?? null;
     if (why !== null) problems.push(`steps: ${step.kind}: ${why}`);
   }
   return [...new Set(problems)];
-}
-
-function ofVm(vm: ScenarioVm, guest: Scenario['cluster']['guest']): string[] {
-  const problems: string[] = [];
-  if (guest === 'qemu' && vm.memoryBytes < leastQemuMiB * 2 ** 20) {
-    problems.push(
-      `memory: a QEMU guest needs at least ${leastQemuMiB}MiB; use more, or guest: process`,
-    );
-  }
-  return problems.map((problem) => `vms: ${vm.name}: ${problem}`);
-}
-
-const onlyWhole = 'lab devices fail only as a whole; use failDisk or pullDisk';
-
-/** Why the step cannot be done; null if it can. */
-function ofStep(step: Step, guest: Scenario['cluster']['guest']): string | null {
-  switch (step.kind) {
-    case 'flakyDisk':
-    case 'corruptDisk':
-      return onlyWhole;
-    case 'removeVm':
-    case 'createVm':
-    case 'serveDisk':
-    case 'removeHost':
-    case 'dropLargeFrames':
-    case 'freezeHost':
-    case 'imageDisk':
-    case 'restoreDisk':
-    case 'backup':
-    case 'clone':
-    case 'suspend':
-    case 'moveDisk':
-    case 'setVm':
-      return 'only the simulator supports this step';
-    case 'revertSnapshot':
-      return 'only the simulator can tell a revert from lost writes';
-    case 'freeze':
-      return step.thread === undefined ? null : 'only the simulator can stall one thread';
-    case 'hangGuest':
-    case 'setLoad':
-    case 'failStart':
-      return guest === 'qemu' ? 'needs guest: process' : null;
-    default:
-      return null;
-  }
 }

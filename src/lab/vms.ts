@@ -2,8 +2,8 @@
 // should be, and have acknowledged some writes: without a write, none could be found lost.
 
 import type { ApiClient } from '../api/client/client.ts';
-import { scenarioCeph } from '../scenario/ceph/step-kinds.ts';
-import { haRulesOf, objectDisksOf, type Scenario, type ScenarioVm } from '../scenario/scenario.ts';
+import { basicRequestOf, ownDisksOf } from '../scenario/cluster.ts';
+import { type Scenario, type ScenarioVm } from '../scenario/scenario.ts';
 import type { VmReply } from '../schema/vm/vm.ts';
 import type { VmRequestBody } from '../schema/vm/vm-request.ts';
 import type { LabCluster } from './cluster.ts';
@@ -25,7 +25,7 @@ export async function makeVms(cluster: LabCluster): Promise<WatchedVm[]> {
     cluster.scenario.vms,
     async (vm, via) => {
       const { id } = await via.call('POST /v1/vms', {
-        body: requestOf(vm, disksOf(vm, cluster.lab.folder)),
+        body: requestOf(vm, cluster.lab.folder),
       });
       made.push({ id, name: vm.name });
     },
@@ -34,32 +34,14 @@ export async function makeVms(cluster: LabCluster): Promise<WatchedVm[]> {
   return made;
 }
 
-type Request = VmRequestBody;
-type Disks = Pick<Request, 'disks' | 'policy'>;
-
-function requestOf(vm: ScenarioVm, disks: Disks): Request {
+function requestOf(vm: ScenarioVm, labFolder: string): VmRequestBody {
   return {
-    name: vm.name,
-    cpus: vm.cpus,
-    memoryBytes: vm.memoryBytes,
-    ...disks,
-    protected: vm.protected,
-    ...haRulesOf(vm),
+    ...basicRequestOf(vm),
+    ...(vm.storage === 'shared' ? { disks: sharedDisks(vm, labFolder) } : ownDisksOf(vm)),
     boot: image,
     ...(vm.components === null ? {} : { hosts: vm.components }),
     ...(Object.keys(vm.objects).length === 0 ? {} : { objectHosts: vm.objects }),
   };
-}
-
-function disksOf(vm: ScenarioVm, labFolder: string): Disks {
-  if (vm.storage === 'shared') return { disks: sharedDisks(vm, labFolder) };
-  const disks = objectDisksOf(vm).map((disk, index) =>
-    vm.cephDisks?.includes(`disk${index}`) === true
-      ? { sizeBytes: disk.sizeBytes, storage: scenarioCeph.storage }
-      : disk,
-  );
-  // A VM whose disks are all on Ceph has no policy.
-  return disks.every((disk) => 'storage' in disk) ? { disks } : { disks, policy: vm.policy };
 }
 
 export async function startVms(cluster: LabCluster): Promise<void> {

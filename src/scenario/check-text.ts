@@ -1,25 +1,8 @@
-// Checks, times and patterns of VMs as text. The text of a check depends on nothing but the check, so it stays the same
+// Checks as text. The text of a check depends on nothing but the check, so it stays the same
 // when a scenario is written to a file and read again.
 
 import type { CheckKind } from './scenario.ts';
-
-/** Uses seconds where possible, as people write scenarios: `60s` and not `1m`. */
-export function timeText(ms: number): string {
-  return ms % 1000 === 0 ? `${ms / 1000}s` : `${ms}ms`;
-}
-
-/** The decimal point is moved in the digits, as the reader does the other way round, so nothing is rounded. */
-export function percentText(fraction: number): string {
-  if (fraction === 0) return '0%';
-  const [mantissa = '', exponent = ''] = Math.abs(fraction).toExponential().split('e');
-  const digits = mantissa.replace('.', '');
-  const whole = Number(exponent) + 3;
-  const padded = digits.padStart(digits.length + Math.max(0, 1 - whole), '0').padEnd(whole, '0');
-  const point = Math.max(1, whole);
-  const decimals = padded.slice(point);
-  const sign = fraction < 0 ? '-' : '';
-  return `${sign}${padded.slice(0, point)}${decimals === '' ? '' : `.${decimals}`}%`;
-}
+import { timeText } from './values.ts';
 
 /** `pattern` stands for the VMs of the check; checks that are not about VMs ignore it. */
 export function checkText(check: CheckKind, pattern: string): string {
@@ -54,22 +37,4 @@ export function checkText(check: CheckKind, pattern: string): string {
       return `counter ${check.counter}${min}${max}`;
     }
   }
-}
-
-/** The names that match a pattern, in their order; `*` stands for any text, even none. */
-export function matching(pattern: string, names: readonly string[]): string[] {
-  const [first = '', ...others] = pattern.split('*');
-  const last = others.pop();
-  if (last === undefined) return names.filter((name) => name === pattern);
-  return names.filter((name) => {
-    if (!name.startsWith(first)) return false;
-    let from = first.length;
-    // The leftmost match of each part leaves the most text for the parts after it.
-    for (const part of others) {
-      const found = name.indexOf(part, from);
-      if (found < 0) return false;
-      from = found + part.length;
-    }
-    return name.length - last.length >= from && name.endsWith(last);
-  });
 }

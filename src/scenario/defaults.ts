@@ -2,7 +2,7 @@
 // here.
 
 import { defaultPolicy } from '../model/policy.ts';
-import type { Check, ScenarioCluster, ScenarioHost, ScenarioVm, Step } from './scenario.ts';
+import type { ScenarioCluster, ScenarioHost, ScenarioVm } from './cluster.ts';
 
 export const mebibyte = 2 ** 20;
 export const gibibyte = 2 ** 30;
@@ -51,12 +51,3 @@ export const defaultVm: Omit<ScenarioVm, 'name'> = {
   whenHung: null,
   powered: true,
 };
-
-/** Ends long enough after the last step or check to see what it leads to. */
-export function defaultDurationMs(steps: readonly Step[], expect: readonly Check[]): number {
-  const times = [
-    ...steps.map((step) => step.atMs),
-    ...expect.map((check) => ('atMs' in check ? check.atMs : 'toMs' in check ? check.toMs : 0)),
-  ];
-  return times.reduce((latest, time) => Math.max(latest, time), 0) + 60_000;
-}

@@ -3,9 +3,8 @@
 
 import { formatDuration } from '../model/quantities.ts';
 import { hint } from '../yaml/nearest.ts';
-import { matching } from './check-text.ts';
+import type { ScenarioHost } from './cluster.ts';
 import { distinct, duration, type Field, line, list, vmName } from './fields.ts';
-import type { ScenarioHost } from './scenario.ts';
 
 /** `disk0`, `disk1`, ... */
 export const diskName: Field<string> = (place) => {
@@ -127,4 +126,22 @@ export function timeBefore(endMs: number | null): Field<number> {
       `${formatDuration(at)} is after the end of the run (duration: ${formatDuration(endMs)})`,
     );
   };
+}
+
+/** The names that match a pattern, in their order; `*` stands for any text, even none. */
+export function matching(pattern: string, names: readonly string[]): string[] {
+  const [first = '', ...others] = pattern.split('*');
+  const last = others.pop();
+  if (last === undefined) return names.filter((name) => name === pattern);
+  return names.filter((name) => {
+    if (!name.startsWith(first)) return false;
+    let from = first.length;
+    // The leftmost match of each part leaves the most text for the parts after it.
+    for (const part of others) {
+      const found = name.indexOf(part, from);
+      if (found < 0) return false;
+      from = found + part.length;
+    }
+    return name.length - last.length >= from && name.endsWith(last);
+  });
 }

@@ -1,7 +1,7 @@
 // Parses the checks of a scenario. Each form is one table row, with its keys and how they become a check.
 
 import type { Place } from '../yaml/place.ts';
-import { checkText, timeText } from './check-text.ts';
+import { checkText } from './check-text.ts';
 import {
   distinctList,
   duration,
@@ -17,8 +17,9 @@ import {
   required,
 } from './fields.ts';
 import type { HostNames, VmNames } from './names.ts';
-import { requestKinds } from './operations/step-kinds.ts';
 import { type Check, type CheckKind, counterNames, type Step } from './scenario.ts';
+import { requestKinds } from './steps/steps.ts';
+import { timeText } from './values.ts';
 
 /** Returns the checks in the order of the file, undefined for bad ones; `time` reads the time of a check. */
 export function readChecks(

@@ -12,7 +12,7 @@ import {
 import { hint } from '../yaml/nearest.ts';
 import type { Place } from '../yaml/place.ts';
 import { diskSizeAt } from '../yaml/scalars.ts';
-import { needsCeph } from './ceph/read.ts';
+import type { ScenarioVm } from './cluster.ts';
 import { defaultVm, gibibyte } from './defaults.ts';
 import {
   boolean,
@@ -31,7 +31,8 @@ import {
   table,
 } from './fields.ts';
 import type { HostNames } from './names.ts';
-import type { ScenarioVm } from './scenario.ts';
+
+export const needsCeph = 'needs backend: ceph under cluster';
 
 const policyKeys = record({
   failuresToTolerate: optional(

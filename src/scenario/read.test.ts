@@ -1,7 +1,8 @@
 import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
+import { ownDisksOf } from './cluster.ts';
 import { readScenario } from './read.ts';
-import { objectDisksOf, productStrategies, type Scenario } from './scenario.ts';
+import { productStrategies, type Scenario } from './scenario.ts';
 import { writeScenario } from './write.ts';
 
 /** Every key of the format; as a whole it makes no sense, and a VM is missing. */
@@ -341,7 +342,7 @@ describe('a VM that is spelled as in a VM file', () => {
 
   it('gives a disk its own policy, also when it is written and read again', () => {
     const scenario = withVm('{name: v, disks: [1G, {size: 1G, policy: single}]}');
-    expect(scenario.vms.flatMap(objectDisksOf)).toEqual([
+    expect(scenario.vms.flatMap((vm) => ownDisksOf(vm).disks)).toEqual([
       { sizeBytes: 2 ** 30 },
       { sizeBytes: 2 ** 30, policy: { failuresToTolerate: 0, stripes: 1 } },
     ]);

@@ -2,9 +2,10 @@
 // keys, unknown hosts and VMs, times after the end. Otherwise a misspelt scenario would run, and pass falsely.
 
 import { YamlFile } from '../yaml/documents.ts';
-import { defaultDurationMs, defaultSeed } from './defaults.ts';
+import { defaultSeed } from './defaults.ts';
 import {
   duration,
+  each,
   integer,
   line,
   oneOf,
@@ -18,9 +19,9 @@ import {
 import { timeBefore } from './names.ts';
 import { readChecks } from './read-checks.ts';
 import { readCluster } from './read-cluster.ts';
-import { readSteps } from './read-steps.ts';
 import { readVms } from './read-vms.ts';
-import { productStrategies, type Scenario } from './scenario.ts';
+import { defaultDurationMs, productStrategies, type Scenario } from './scenario.ts';
+import { stepField } from './steps/steps.ts';
 
 const strategies = record({
   protection: optional(
@@ -60,7 +61,8 @@ export function readScenario(
   const { cluster, names: hosts, hasCeph } = readCluster(top.cluster ?? null);
   const { vms, names } = readVms(top.vms ?? null, hosts, hasCeph);
   const time = timeBefore(top.duration ?? null);
-  const readOrNot = readSteps(top.steps ?? null, time, hosts, names, hasCeph);
+  const field = stepField(time, { ...hosts, ...names }, hasCeph);
+  const readOrNot = (top.steps && each(top.steps, field)) ?? [];
   const steps = readOrNot.filter((step) => step !== undefined);
   const expect = readChecks(top.expect ?? null, time, hosts, names, readOrNot).filter(
     (check) => check !== undefined,

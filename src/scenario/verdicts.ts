@@ -1,9 +1,17 @@
 // Compares observations with a check's expectation, and words the result. The simulator and the lab share these texts.
 
-import type { Check, CounterName, RecoveryResult, Step, VmStateName } from './scenario.ts';
+import type {
+  Check,
+  CheckResult,
+  CounterName,
+  RecoveryResult,
+  ScenarioResult,
+  Step,
+  VmStateName,
+} from './scenario.ts';
 
 export type CheckOf<Kind extends Check['kind']> = Extract<Check, { readonly kind: Kind }>;
-export type Verdict = { readonly ok: boolean; readonly saw: string };
+type Verdict = { readonly ok: boolean; readonly saw: string };
 
 /** What was seen of one VM. */
 export interface Seen {
@@ -12,8 +20,67 @@ export interface Seen {
   readonly detail: string;
 }
 
+/** What can be seen of the cluster at one moment. */
+export interface Sight {
+  stateOf(vm: string): Seen;
+  masters(): readonly string[];
+  protectionSaid(vm: string): readonly ProtectionSaid[];
+}
+
+export type MomentCheck = Extract<Check, { readonly atMs: number }>;
+
+export function checkNow(check: MomentCheck, sight: Sight): CheckResult {
+  return { check: check.text, ...momentVerdict(check, sight) };
+}
+
+function momentVerdict(check: MomentCheck, sight: Sight): Verdict {
+  if (check.kind === 'masters') return mastersVerdict(check, sight.masters());
+  if (check.kind === 'protected') return protectedVerdict(check, (vm) => sight.protectionSaid(vm));
+  const seen = check.vms.map((vm) => sight.stateOf(vm));
+  return check.kind === 'state' ? statesVerdict(check, seen) : placementVerdict(check, seen);
+}
+
+/** What a whole run has shown. */
+interface Findings {
+  readonly record: Pick<ScenarioResult, 'counters' | 'recoveries'>;
+  readonly moments: ReadonlyMap<Check, CheckResult>;
+  readonly replies: ReadonlyMap<Step, Reply | null>;
+  readonly restartTolerance: number;
+  /** The first sighting that contradicts the check. */
+  contradiction(check: CheckOf<'never'>): string | null;
+}
+
+export function checkAtEnd(checks: readonly Check[], findings: Findings): CheckResult[] {
+  return checks.map((check) => ({ check: check.text, ...finalVerdict(check, findings) }));
+}
+
+function finalVerdict(check: Check, findings: Findings): Verdict {
+  switch (check.kind) {
+    case 'refused':
+      return refusedVerdict(check, findings.replies);
+    case 'restartedWithin':
+      return restartVerdict(check, findings.record.recoveries, findings.restartTolerance);
+    case 'counter':
+      return counterVerdict(check, findings.record.counters);
+    case 'never': {
+      const saw = findings.contradiction(check);
+      return { ok: saw === null, saw: saw ?? 'never' };
+    }
+    default:
+      return findings.moments.get(check) ?? { ok: false, saw: 'the run ended before the check' };
+  }
+}
+
+/** A pending scenario must have a check that fails, and any other must have none. */
+export function judged(results: readonly CheckResult[], pending: string | null) {
+  return {
+    checks: results.map((one) => (one.ok || pending === null ? one : { ...one, pending })),
+    isAsExpected: results.every((one) => one.ok) === (pending === null),
+  };
+}
+
 /** `seen` has an entry for each of the check's VMs. */
-export function statesVerdict(check: CheckOf<'state'>, seen: readonly Seen[]): Verdict {
+function statesVerdict(check: CheckOf<'state'>, seen: readonly Seen[]): Verdict {
   const fits = ({ state, detail }: Seen) =>
     state === check.state &&
     (check.on === null || check.on.includes(detail)) &&
@@ -22,10 +89,7 @@ export function statesVerdict(check: CheckOf<'state'>, seen: readonly Seen[]): V
 }
 
 /** `seen` has an entry for each of the check's VMs. */
-export function placementVerdict(
-  check: CheckOf<'apart' | 'together'>,
-  seen: readonly Seen[],
-): Verdict {
+function placementVerdict(check: CheckOf<'apart' | 'together'>, seen: readonly Seen[]): Verdict {
   const hosts = new Set(seen.map(({ detail }) => detail)).size;
   const areRunning = seen.every(({ state }) => state === 'running');
   const wanted = check.kind === 'apart' ? seen.length : 1;
@@ -38,8 +102,25 @@ export interface Reply {
   readonly text: string;
 }
 
+/** Waits for the reply and writes it to the trace. `call` resolves with what `who` sees. Never rejects. */
+export async function replyTo(
+  who: string,
+  call: () => Promise<string>,
+  trace: (text: string) => void,
+): Promise<Reply> {
+  try {
+    const text = await call();
+    trace(`${who} sees: ${text}`);
+    return { isError: false, text };
+  } catch (error) {
+    const text = error instanceof Error ? error.message : String(error);
+    trace(`${who} gets an error: ${text}`);
+    return { isError: true, text };
+  }
+}
+
 /** `replies` has each step that is done, with null unless a host has answered it. */
-export function refusedVerdict(
+function refusedVerdict(
   check: CheckOf<'refused'>,
   replies: ReadonlyMap<Step, Reply | null>,
 ): Verdict {
@@ -55,7 +136,7 @@ export function refusedVerdict(
 }
 
 /** `all`: the hosts that are masters. */
-export function mastersVerdict(check: CheckOf<'masters'>, all: readonly string[]): Verdict {
+function mastersVerdict(check: CheckOf<'masters'>, all: readonly string[]): Verdict {
   const perGroup = check.groups.map((group) => all.filter((host) => group.includes(host)));
   const saw = all.length === 0 ? 'no master' : `masters ${all.join(', ')}`;
   return { ok: perGroup.every((masters) => masters.length === 1), saw };
@@ -67,7 +148,7 @@ export interface ProtectionSaid {
   readonly status: string;
 }
 
-export function protectedVerdict(
+function protectedVerdict(
   check: CheckOf<'protected'>,
   said: (vm: string) => readonly ProtectionSaid[],
 ): Verdict {
@@ -82,10 +163,10 @@ export function protectedVerdict(
 }
 
 /** `tolerance`: the check fails only if a restart takes this many times the bound. */
-export function restartVerdict(
+function restartVerdict(
   check: CheckOf<'restartedWithin'>,
   all: readonly RecoveryResult[],
-  tolerance = 1,
+  tolerance: number,
 ): Verdict {
   const wrong: string[] = [];
   const took: number[] = [];
@@ -105,7 +186,7 @@ export function restartVerdict(
   return { ok: true, saw: `at most ${(most / 1000).toFixed(3)}s${over}` };
 }
 
-export function counterVerdict(
+function counterVerdict(
   check: CheckOf<'counter'>,
   counters: Readonly<Record<CounterName, number>>,
 ): Verdict {

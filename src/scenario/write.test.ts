@@ -2,13 +2,15 @@ import { describe, expect, it } from 'vitest';
 import { fc } from '../../test/support/fast-check.ts';
 import { limits } from '../model/limits.ts';
 import { hostsNeeded, type StoragePolicy } from '../model/policy.ts';
-import { checkText, matching } from './check-text.ts';
-import { defaultDurationMs, numberedHosts } from './defaults.ts';
+import { checkText } from './check-text.ts';
+import { numberedHosts } from './defaults.ts';
+import { matching } from './names.ts';
 import { readScenario } from './read.ts';
 import {
   type Check,
   type CheckKind,
   counterNames,
+  defaultDurationMs,
   productStrategies,
   type Scenario,
   type ScenarioDevice,

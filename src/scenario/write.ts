@@ -3,35 +3,37 @@
 
 import { Document, isCollection, isMap, isSeq } from 'yaml';
 import { formatSize } from '../model/quantities.ts';
-import { isCephStep } from './ceph/step-kinds.ts';
-import { cephKeys } from './ceph/write.ts';
-import { checkText, matching, percentText, timeText } from './check-text.ts';
+import { checkText } from './check-text.ts';
 import {
   defaultCluster,
-  defaultDurationMs,
   defaultHost,
   defaultSeed,
   defaultVm,
   gibibyte,
   numberedHosts,
 } from './defaults.ts';
-import { isOperation } from './operations/step-kinds.ts';
-import { operationKeys } from './operations/write.ts';
+import { matching } from './names.ts';
 import { optionKey } from './option-keys.ts';
 import {
   type Check,
+  defaultDurationMs,
   productStrategies,
   type Scenario,
   type ScenarioCluster,
   type ScenarioDevice,
   type ScenarioHost,
   type ScenarioVm,
-  type Step,
 } from './scenario.ts';
-
-/** Values of YAML; `undefined` leaves a key out. */
-type Plain = string | number | boolean | readonly Plain[] | { readonly [key: string]: PlainOrNot };
-type PlainOrNot = Plain | undefined;
+import { writeStep } from './steps/steps.ts';
+import {
+  changed,
+  changes,
+  type Plain,
+  type PlainOrNot,
+  percentText,
+  timeText,
+  without,
+} from './values.ts';
 
 /**
  * Returns text that `readScenario` reads as the same scenario, with `comment` as lines at its top.
@@ -161,90 +163,7 @@ function writeDisks({ disksBytes, diskPolicies, cephDisks }: ScenarioVm): PlainO
   });
 }
 
-// --- steps and checks ----------------------------------------------------------------------------
-
-function writeStep(step: Step): Plain {
-  const at = timeText(step.atMs);
-  if (isOperation(step)) return without({ at, ...operationKeys(step) });
-  if (isCephStep(step)) return without({ at, ...cephKeys(step) });
-  switch (step.kind) {
-    case 'partition':
-      return { at, partition: step.network, groups: step.groups };
-    case 'block':
-      return { at, block: step.network, from: step.from, to: step.to };
-    case 'isolate':
-      return { at, isolate: step.host, network: step.network };
-    case 'dropLargeFrames':
-      return { at, dropLargeFrames: step.host, network: step.network };
-    case 'heal':
-      return { at, heal: step.network === 'both' ? 'all' : step.network };
-    case 'freeze':
-      return without({ at, freeze: step.host, for: timeText(step.forMs), thread: step.thread });
-    case 'freezeHost':
-      return { at, [step.kind]: step.host, for: timeText(step.forMs) };
-    case 'prepareRestart':
-      return { at, prepareRestart: step.host, for: timeText(step.forMs) };
-    case 'slowDisk':
-      return without({ at, slowDisk: step.host, device: step.device, by: timeText(step.byMs) });
-    case 'flakyDisk':
-      return without({
-        at,
-        flakyDisk: step.host,
-        device: step.device,
-        errors: percentText(step.errorShare),
-      });
-    case 'corruptDisk':
-      return without({
-        at,
-        corruptDisk: step.host,
-        device: step.device,
-        blocks: changed(step.blocks, 1),
-      });
-    case 'restoreDisk':
-      return without({
-        at,
-        restoreDisk: step.host,
-        device: step.device,
-        of: changed(step.of, step.host),
-      });
-    case 'failDisk':
-    case 'repairDisk':
-    case 'fillDisk':
-    case 'freeDisk':
-    case 'imageDisk':
-    case 'pullDisk':
-    case 'plugDisk':
-      return without({ at, [step.kind]: step.host, device: step.device });
-    case 'killGuest':
-    case 'hangGuest':
-      return { at, [step.kind]: step.vm };
-    case 'powerOff':
-    case 'powerOn':
-    case 'removeVm':
-    case 'createVm':
-      return without({ at, [step.kind]: step.vm, via: step.via ?? undefined });
-    case 'removeHost':
-      return without({ at, removeHost: step.host, via: step.via ?? undefined });
-    case 'setPolicy':
-      return without({
-        at,
-        setPolicy: step.vm,
-        disk: changed(step.disk, 'disk0'),
-        policy: changes(step.policy, defaultVm.policy),
-        via: step.via ?? undefined,
-      });
-    case 'serveDisk':
-      return without({
-        at,
-        serveDisk: step.vm,
-        disk: changed(step.disk, 'disk0'),
-        for: timeText(step.forMs),
-        via: step.via ?? undefined,
-      });
-    default:
-      return { at, [step.kind]: step.host };
-  }
-}
+// --- checks --------------------------------------------------------------------------------------
 
 function writeCheck(check: Check, names: readonly string[]): Plain[] {
   switch (check.kind) {
@@ -306,24 +225,10 @@ function same(a: unknown, b: unknown): boolean {
   return JSON.stringify(a) === JSON.stringify(b);
 }
 
-function changed<T extends Plain>(value: T, standard: T): T | undefined {
-  return value === standard ? undefined : value;
-}
-
-/** The values of `all` that differ from those of `standard`. */
-function changes<T extends object>(all: T, standard: { readonly [Key in keyof T]: unknown }) {
-  const pairs = Object.entries(all).filter(([key, value]) => value !== standard[key as keyof T]);
-  return Object.fromEntries(pairs);
-}
-
 function mapped(all: Readonly<Record<string, number>>, text: (value: number) => string) {
   return Object.fromEntries(Object.entries(all).map(([key, value]) => [key, text(value)]));
 }
 
 function unlessEmpty<T extends object>(all: T): T | undefined {
   return Object.keys(all).length === 0 ? undefined : all;
-}
-
-function without(all: Readonly<Record<string, PlainOrNot>>): Plain {
-  return Object.fromEntries(Object.entries(all).filter(([, value]) => value !== undefined));
 }

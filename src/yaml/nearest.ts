@@ -1,6 +1,6 @@
 // "Did you mean": finds the known name closest to a mistyped one.
 
-import { missingColon } from './syntax.ts';
+import { missingColon } from './problems.ts';
 
 /** Comparing with more names than this takes longer than a guess is worth. */
 const maxCandidates = 1000;

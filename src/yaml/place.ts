@@ -1,8 +1,7 @@
 // A place is a value in a file with its position for error messages: the line, and the key path (`steps[3].partition`).
 // Reading continues after a problem, so that all problems are reported at once.
 
-import { type Problem, shortened } from './problems.ts';
-import { missingColon } from './syntax.ts';
+import { missingColon, type Problem, shortened } from './problems.ts';
 import { type Entry, keyPath, nothing, type Plain, type Value } from './tree.ts';
 
 /** What all places of one document share. */

@@ -52,3 +52,12 @@ function visible(text: string): string {
     (character) => `\\u${(character.codePointAt(0) as number).toString(16).padStart(4, '0')}`,
   );
 }
+
+/** Explains a line that was meant as `key: value`; null if it is something else. */
+export function missingColon(line: string): string | null {
+  const [, key, separator] = /^[\s-]*([A-Za-z]\w*)(:(?=\S)|\s*=)/.exec(line) ?? [];
+  if (key === undefined) return null;
+  return separator === ':'
+    ? `a space is missing after "${key}:"`
+    : `write "${key}: VALUE", not "${key}=VALUE"`;
+}

@@ -1,7 +1,7 @@
 // Parses YAML as people type and paste it, and explains a syntax error by its usual cause.
 
 import { CST, type Document, Lexer, LineCounter, parseAllDocuments, type YAMLError } from 'yaml';
-import { type Problem, shortened } from './problems.ts';
+import { missingColon, type Problem, shortened } from './problems.ts';
 
 export interface ParsedYaml {
   /** What the offsets of the documents refer to. It has the same lines as the text that was given. */
@@ -76,15 +76,6 @@ function causeOf(code: YAMLError['code'], line: string): string | null {
       : 'the next line is indented too far';
   }
   return missingColon(line);
-}
-
-/** Explains a line that was meant as `key: value`; null if it is something else. */
-export function missingColon(line: string): string | null {
-  const [, key, separator] = /^[\s-]*([A-Za-z]\w*)(:(?=\S)|\s*=)/.exec(line) ?? [];
-  if (key === undefined) return null;
-  return separator === ':'
-    ? `a space is missing after "${key}:"`
-    : `write "${key}: VALUE", not "${key}=VALUE"`;
 }
 
 /** Empties the lines of a Markdown code fence that was copied with the text. */

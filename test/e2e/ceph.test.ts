@@ -78,7 +78,7 @@ describe('a VM on Ceph', () => {
   it('waits for inactive placement groups after its host has died, and loses no write', async () => {
     const { cluster, ceph, provider, writes, lastWrote } = lab();
     host = await writes(id);
-    await Promise.all([ceph.stopOsd(0), ceph.stopOsd(1)]);
+    await ceph.stopOsds(0, 1);
     await eventually(async () => {
       const { problem } = await provider.probe([], 3000);
       expect(problem).toMatchObject({ kind: 'inactive', osds: [0, 1] });
@@ -94,7 +94,7 @@ describe('a VM on Ceph', () => {
       );
     });
 
-    ceph.startOsd(0);
+    ceph.startOsds(0);
     const next = cluster.host(await writes(id, host));
     const { reads } = await readReports([next.runDir], id);
     expect(reads.at(-1)).toBeGreaterThanOrEqual(acknowledged);

@@ -11,7 +11,7 @@ import { type Timings, timings } from '../../src/model/limits.ts';
 import { isPathDisk } from '../../src/model/vm/vm.ts';
 import { inOwnTurn, settlePromises } from '../../src/platform/promises.ts';
 import type { Point } from '../../src/ports/probe.ts';
-import { scenarioCeph } from '../../src/scenario/ceph/step-kinds.ts';
+import { scenarioCeph } from '../../src/scenario/cluster.ts';
 import { Invariants } from '../../src/simulator/checkers/invariants.ts';
 import type { InvariantName } from '../../src/simulator/checkers/violation.ts';
 import { cephDefinition } from '../../src/simulator/world/ceph/ceph.ts';

@@ -6,7 +6,7 @@ import { availableParallelism } from 'node:os';
 import { join } from 'node:path';
 import type { Command } from '@commander-js/extra-typings';
 import { inOwnTurn, settlePromises } from '../../platform/promises.ts';
-import { stepText } from '../../scenario/step-text.ts';
+import { stepText } from '../../scenario/steps/steps.ts';
 import { faultPointText } from '../../simulator/explore/fault-points.ts';
 import { planOf } from '../../simulator/explore/plan.ts';
 import { wholeNumber } from '../shell/arguments.ts';

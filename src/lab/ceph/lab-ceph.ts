@@ -2,7 +2,7 @@
 // faults of the storage and HA networks do not affect it.
 
 import { join } from 'node:path';
-import { type CephStep, scenarioCeph } from '../../scenario/ceph/step-kinds.ts';
+import { scenarioCeph } from '../../scenario/cluster.ts';
 import { addressOf, besideHosts } from '../infra/namespaces.ts';
 import type { LabRecord } from '../labs.ts';
 import { run } from '../program.ts';
@@ -34,37 +34,14 @@ export class LabCeph extends LocalCeph {
     await super.start();
   }
 
-  async apply(step: CephStep): Promise<void> {
-    switch (step.kind) {
-      case 'stopOsd':
-        return void (await Promise.all(step.osds.map((id) => this.stopOsd(id))));
-      case 'startOsd':
-        for (const id of step.osds) this.startOsd(id);
-        return;
-      case 'freezeOsd':
-        for (const id of step.osds) this.freezeOsd(id);
-        return;
-      case 'thawOsd':
-        for (const id of step.osds) this.thawOsd(id);
-        return;
-      case 'stopMonitors':
-        return this.stopMonitor();
-      case 'startMonitors':
-        return this.startMonitor();
-      case 'fillPool':
-      case 'freePool':
-        return this.setFull(step.kind === 'fillPool');
-      case 'revokeKey':
-        return this.revokeKey();
-      case 'restoreKey':
-        return this.restoreKey();
-      case 'cutFromCeph':
-        this.#cuts.set(step.host, step.only ?? 'all');
-        return this.#filter();
-      case 'reconnectToCeph':
-        this.#cuts.delete(step.host);
-        return this.#filter();
-    }
+  cut(host: string, only?: 'monitors' | 'osds'): Promise<void> {
+    this.#cuts.set(host, only ?? 'all');
+    return this.#filter();
+  }
+
+  reconnect(host: string): Promise<void> {
+    this.#cuts.delete(host);
+    return this.#filter();
   }
 
   /** Drops the packets of cut hosts, in both directions. */

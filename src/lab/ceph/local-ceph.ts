@@ -65,7 +65,7 @@ export class LocalCeph {
       const member = ['--addv', 'a', monitorOf(this.#options)];
       await this.#run('monmaptool', ['--create', '--fsid', this.fsid, ...member, monmap]);
       await this.#run('ceph-mon', ['--mkfs', '-i', 'a', '--monmap', monmap]);
-      this.startMonitor();
+      this.#startDaemon('mon', 'a');
       const groups = pool.placementGroups;
       await this.#script([
         ...uuids.map((uuid, id) => `osd new ${uuid} ${id}`),
@@ -77,7 +77,7 @@ export class LocalCeph {
       this.#run('ceph-osd', ['-i', String(id), '--mkfs', '--osd-uuid', uuid, '--no-mon-config']);
     const made = await Promise.allSettled([monitor(), ...uuids.map(format)]);
     for (const one of made) if (one.status === 'rejected') throw one.reason;
-    for (const id of this.osds) this.startOsd(id);
+    this.startOsds(...this.osds);
     this.#startDaemon('mgr', 'x');
     // A listing asks every placement group, so it returns when all are active.
     await this.#run('rados', ['-p', pool.name, 'ls']);
@@ -118,29 +118,26 @@ export class LocalCeph {
     return [...this.#daemons.values()].flatMap(({ pid }) => pid ?? []);
   }
 
-  startMonitor(): void {
-    this.#startDaemon('mon', 'a');
+  async setMonitors(areUp: boolean): Promise<void> {
+    if (areUp) this.#startDaemon('mon', 'a');
+    else await this.#kill('mon.a');
   }
 
-  stopMonitor(): Promise<void> {
-    return this.#kill('mon.a');
-  }
-
-  startOsd(id: number): void {
-    this.#startDaemon('osd', String(id));
+  startOsds(...ids: number[]): void {
+    for (const id of ids) this.#startDaemon('osd', String(id));
   }
 
   /** With SIGKILL. The other OSDs find its port closed, and report it at once. If none is left, nobody does. */
-  stopOsd(id: number): Promise<void> {
-    return this.#kill(`osd.${id}`);
+  async stopOsds(...ids: number[]): Promise<void> {
+    await Promise.all(ids.map((id) => this.#kill(`osd.${id}`)));
   }
 
-  freezeOsd(id: number): void {
-    this.#daemons.get(`osd.${id}`)?.kill('SIGSTOP');
+  freezeOsds(...ids: number[]): void {
+    for (const id of ids) this.#daemons.get(`osd.${id}`)?.kill('SIGSTOP');
   }
 
-  thawOsd(id: number): void {
-    this.#daemons.get(`osd.${id}`)?.kill('SIGCONT');
+  thawOsds(...ids: number[]): void {
+    for (const id of ids) this.#daemons.get(`osd.${id}`)?.kill('SIGCONT');
   }
 
   /** Lowers the ratio at which OSDs count as full below what they hold, or restores it. They notice within seconds. */
@@ -152,12 +149,9 @@ export class LocalCeph {
     await this.#script(commands);
   }
 
-  async revokeKey(): Promise<void> {
-    await this.ceph('auth', 'rm', `client.${this.user}`);
-  }
-
-  async restoreKey(): Promise<void> {
-    await this.ceph('auth', 'import', '-i', this.keyring);
+  async setKeyRevoked(isRevoked: boolean): Promise<void> {
+    if (isRevoked) await this.ceph('auth', 'rm', `client.${this.user}`);
+    else await this.ceph('auth', 'import', '-i', this.keyring);
   }
 
   /** The daemons have been sent SIGKILL when this returns its promise. */

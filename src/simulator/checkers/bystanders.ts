@@ -2,8 +2,8 @@
 // Ceph's.
 
 import { specOf } from '../../model/vm/vm.ts';
-import { isCephStep } from '../../scenario/ceph/step-kinds.ts';
 import type { StepKind } from '../../scenario/scenario.ts';
+import { needsCephBackend } from '../../scenario/steps/steps.ts';
 import type { VirtualGuest } from '../world/guest/guest.ts';
 import type { Ledger } from './ledger.ts';
 import type { Report } from './violation.ts';
@@ -22,7 +22,7 @@ export class Bystanders {
 
   stepApplied(step: StepKind | null): void {
     if (this.#faults !== 'others')
-      this.#faults = step !== null && isCephStep(step) ? 'ceph' : 'others';
+      this.#faults = step !== null && needsCephBackend(step.kind) ? 'ceph' : 'others';
   }
 
   guestChanged({ vm, name, state, hasImages }: VirtualGuest): void {

@@ -9,9 +9,9 @@ import { Invariants, type Violation } from '../checkers/invariants.ts';
 import { layoutProblems } from '../checkers/layouts.ts';
 import { liveness } from '../checkers/liveness.ts';
 import { canUseCeph } from '../checkers/reachability.ts';
-import { applyToCeph } from '../run/ceph-steps.ts';
 import { play } from '../run/script.ts';
 import { createWorld, setUp } from '../run/set-up.ts';
+import { applyUnannounced } from '../run/steps.ts';
 import type { Machine } from '../world/machine.ts';
 import type { World } from '../world/world.ts';
 import { hasLostData } from './budget.ts';
@@ -221,7 +221,7 @@ function healAll(
   abandoned: readonly string[],
 ): void {
   world.heal('both');
-  for (const step of cephEnds(scenario.cluster, cutFromCeph)) applyToCeph(world.ceph, step);
+  for (const step of cephEnds(scenario.cluster, cutFromCeph)) void applyUnannounced(world, step);
   for (const machine of world.machines) {
     const { disk, devices } = machine;
     for (const one of machine.disks) {

@@ -4,26 +4,22 @@
 import type { Check, CheckResult, Step } from '../../scenario/scenario.ts';
 import {
   type CheckOf,
-  counterVerdict,
-  mastersVerdict,
+  checkAtEnd,
+  checkNow,
+  type MomentCheck,
   type ProtectionSaid,
-  placementVerdict,
-  protectedVerdict,
   type Reply,
-  refusedVerdict,
-  restartVerdict,
   type Seen,
-  statesVerdict,
-  type Verdict,
+  type Sight,
 } from '../../scenario/verdicts.ts';
 import type { VirtualGuest } from '../world/guest/guest.ts';
 import type { Machine } from '../world/machine.ts';
 import type { Observer, World } from '../world/world.ts';
 import type { RunRecord } from './record.ts';
-import type { Request } from './requests.ts';
+import type { Request } from './steps.ts';
 
 /** Collects the results of a run's checks. `now` makes a check of one moment; `results` returns them all at the end. */
-export class Checks implements Observer {
+export class Checks implements Observer, Sight {
   readonly #world: World;
   readonly #record: RunRecord;
   readonly #checks: readonly Check[];
@@ -43,8 +39,8 @@ export class Checks implements Observer {
   }
 
   /** Makes a check of one moment, at that moment. */
-  now(check: Check): void {
-    this.#results.set(check, { check: check.text, ...this.#look(check) });
+  now(check: MomentCheck): void {
+    this.#results.set(check, checkNow(check, this));
   }
 
   applied(step: Step, request: Request): void {
@@ -72,7 +68,7 @@ export class Checks implements Observer {
     for (const check of this.#nevers()) {
       if (check.state !== 'waiting' && check.state !== 'off') continue;
       for (const vm of check.vms) {
-        if (this.#stateOf(vm).state !== check.state) continue;
+        if (this.stateOf(vm).state !== check.state) continue;
         if (check.state === 'waiting') this.#break(check, vm);
         else if (!this.#seenOff.some((one) => one.check === check && one.vm === vm)) {
           this.#seenOff.push({ check, vm, atMs: this.#world.nowMs() });
@@ -89,23 +85,15 @@ export class Checks implements Observer {
     }
   }
 
-  /** Results in the order of the file. `pending`: what is missing for the scenario to hold; failing checks do not count
-   * then. */
-  results(pending: string | null): CheckResult[] {
+  /** Results in the order of the file. */
+  results(): CheckResult[] {
     for (const { check, vm, atMs } of this.#seenOff) this.#break(check, vm, atMs);
-    for (const check of this.#checks) {
-      if (check.kind === 'never') {
-        const saw = this.#broken.get(check);
-        this.#results.set(check, { check: check.text, ok: saw === undefined, saw: saw ?? 'never' });
-      } else if (!('atMs' in check)) this.now(check);
-    }
-    return this.#checks.map((check) => {
-      const result = this.#results.get(check) ?? {
-        check: check.text,
-        ok: false,
-        saw: 'the run ended before the check',
-      };
-      return result.ok || pending === null ? result : { ...result, pending };
+    return checkAtEnd(this.#checks, {
+      record: this.#record,
+      moments: this.#results,
+      replies: this.#replies,
+      restartTolerance: 1,
+      contradiction: (check) => this.#broken.get(check) ?? null,
     });
   }
 
@@ -126,38 +114,11 @@ export class Checks implements Observer {
     this.#broken.set(check, `${who} at ${(atMs / 1000).toFixed(3)}s`);
   }
 
-  #look(check: Check): Verdict {
-    switch (check.kind) {
-      case 'state':
-        return statesVerdict(
-          check,
-          check.vms.map((vm) => this.#stateOf(vm)),
-        );
-      case 'apart':
-      case 'together':
-        return placementVerdict(
-          check,
-          check.vms.map((vm) => this.#stateOf(vm)),
-        );
-      case 'refused':
-        return refusedVerdict(check, this.#replies);
-      case 'masters':
-        return mastersVerdict(
-          check,
-          this.#world.machines.filter(isMaster).map(({ name }) => name),
-        );
-      case 'protected':
-        return protectedVerdict(check, (vm) => this.#protectionSaid(vm));
-      case 'restartedWithin':
-        return restartVerdict(check, this.#record.recoveries);
-      case 'counter':
-        return counterVerdict(check, this.#record.counters);
-      case 'never':
-        throw new Error('a check over a time span cannot be evaluated at one moment');
-    }
+  masters(): string[] {
+    return this.#world.machines.filter(isMaster).map(({ name }) => name);
   }
 
-  #stateOf(vm: string): Seen {
+  stateOf(vm: string): Seen {
     const guests = this.#world.machines.flatMap((machine) => {
       const guest = machine.guest(vm);
       return guest === null || guest.state === 'exited' ? [] : [{ on: machine.name, guest }];
@@ -175,7 +136,7 @@ export class Checks implements Observer {
     return { state: 'off', detail: '' };
   }
 
-  #protectionSaid(vm: string): ProtectionSaid[] {
+  protectionSaid(vm: string): ProtectionSaid[] {
     return this.#world.machines.flatMap(({ name, host, isFrozen }) => {
       const info = isFrozen ? undefined : host?.manager.vms().find((one) => one.name === vm);
       return info?.accessible === true ? [{ host: name, status: info.protection.status }] : [];

@@ -1,8 +1,9 @@
 // Runs a scenario on virtual time: sets the world up for time 0, applies the steps at their times, and evaluates the
 // checks. `runScenario` does it all in one synchronous call, which must be made outside any promise (`inOwnTurn`).
 
-import { affectedHosts } from '../../scenario/affected-hosts.ts';
 import type { CheckResult, Scenario, ScenarioResult } from '../../scenario/scenario.ts';
+import { definitionOf } from '../../scenario/steps/steps.ts';
+import { judged } from '../../scenario/verdicts.ts';
 import { Invariants, type Violation } from '../checkers/invariants.ts';
 import { createShared, type StrategyCounters } from '../strategies/shared.ts';
 import { countingPartsFor, partsFor } from '../strategies/strategies.ts';
@@ -11,6 +12,7 @@ import { Checks } from './checks.ts';
 import { RunRecord } from './record.ts';
 import { play, type Script } from './script.ts';
 import { createWorld, type SetUpOptions, setUp } from './set-up.ts';
+import { simulatedStage } from './stage.ts';
 import { apply } from './steps.ts';
 
 export interface RunOptions extends Omit<SetUpOptions, 'parts'> {
@@ -54,8 +56,7 @@ export function* scenarioScript(scenario: Scenario, options: RunOptions): Script
   record.begin();
   if (options.observer !== undefined) world.observe(options.observer);
 
-  const hostsOfGuest = (vm: string) =>
-    world.machines.filter((one) => one.guest(vm) !== null).map(({ name }) => name);
+  const stage = simulatedStage(world, scenario.vms);
   for (const atMs of moments(scenario, options.camera?.everyMs)) {
     yield { time: world.time, untilMs: zeroMs + atMs };
     if (atMs % sampleMs === 0) checks.sample();
@@ -64,7 +65,7 @@ export function* scenarioScript(scenario: Scenario, options: RunOptions): Script
       if ('atMs' in check && check.atMs === atMs) checks.now(check);
     for (const step of scenario.steps) {
       if (step.atMs !== atMs) continue;
-      record.fault(affectedHosts(step, hostsOfGuest));
+      record.fault(definitionOf(step.kind).affects?.(step, stage) ?? []);
       if (step.kind === 'powerOff') record.switchedOff(step.vm);
       checks.applied(step, apply(world, step, scenario.vms));
     }
@@ -72,14 +73,12 @@ export function* scenarioScript(scenario: Scenario, options: RunOptions): Script
     options.camera?.capture(world, atMs);
   }
   invariants.finish();
-  const results = [...setUpResult(problems, scenario), ...checks.results(scenario.pending)];
+  const results = judged([...setUpResult(problems), ...checks.results()], scenario.pending);
   // That invariant is about the VM's own object, so it does not apply if the protection state is in another file.
   const isOwnObject = scenario.strategies.protection === 'namespace-metadata';
   const isMeant = (name: string) => isOwnObject || name !== 'protection-kept';
   const invariantResults = invariants.results().filter((one) => isMeant(one.name));
   record.counters.metadataSetsRefused += shared.counters.protectionUpdatesRefused;
-  const failed = results.filter((check) => !check.ok && check.pending === undefined);
-  const isPendingInVain = scenario.pending !== null && results.every((check) => check.ok);
   const isSafe = invariantResults.every((one) => one.violations === 0);
   return {
     world,
@@ -87,12 +86,12 @@ export function* scenarioScript(scenario: Scenario, options: RunOptions): Script
     strategyCounters: shared.counters,
     result: {
       name: scenario.name,
-      ok: failed.length === 0 && isSafe && !isPendingInVain,
+      ok: results.isAsExpected && isSafe,
       executor: 'sim',
       seed: world.options.seed,
       simulatedMs: scenario.durationMs,
       wallMs: Math.round(options.realTime() - startedMs),
-      checks: results,
+      checks: results.checks,
       invariants: invariantResults,
       counters: record.counters,
       recoveries: record.recoveries,
@@ -101,14 +100,9 @@ export function* scenarioScript(scenario: Scenario, options: RunOptions): Script
 }
 
 /** Whether time 0 was reached as it should is a check, too, but it is reported only if it failed. */
-function setUpResult(problems: readonly string[], { pending }: Scenario): CheckResult[] {
+function setUpResult(problems: readonly string[]): CheckResult[] {
   if (problems.length === 0) return [];
-  const failed = {
-    check: 'the cluster is set up at 0s',
-    ok: false,
-    saw: problems.join('; '),
-  };
-  return [pending === null ? failed : { ...failed, pending }];
+  return [{ check: 'the cluster is set up at 0s', ok: false, saw: problems.join('; ') }];
 }
 
 /** All times at which something is done or checked, in order and without duplicates. */

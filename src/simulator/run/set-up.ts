@@ -5,13 +5,8 @@ import type { HostParts } from '../../host/options.ts';
 import type { VmRequest } from '../../manager/api.ts';
 import { type HostId, hostId } from '../../model/ids.ts';
 import { type Timings, timings } from '../../model/limits.ts';
-import { scenarioCeph } from '../../scenario/ceph/step-kinds.ts';
-import {
-  haRulesOf,
-  objectDisksOf,
-  type Scenario,
-  type ScenarioVm,
-} from '../../scenario/scenario.ts';
+import { basicRequestOf, isOnlyOnCeph, ownDisksOf, scenarioCeph } from '../../scenario/cluster.ts';
+import { type Scenario, type ScenarioVm } from '../../scenario/scenario.ts';
 import { hiddenVms } from '../strategies/hidden-vms.ts';
 import { cephDefinition } from '../world/ceph/ceph.ts';
 import type { Workload } from '../world/guest/program.ts';
@@ -19,8 +14,6 @@ import type { Machine } from '../world/machine.ts';
 import type { Process } from '../world/process.ts';
 import { World } from '../world/world.ts';
 import { advance, advanceUntil, fulfilled, type Script } from './script.ts';
-
-type OwnDisks = Pick<VmRequest, 'disks' | 'policy'>;
 
 export interface SetUpOptions {
   /** Used in place of the scenario's seed. */
@@ -132,39 +125,19 @@ async function makeVm(world: World, vm: ScenarioVm, via: Machine): Promise<void>
   await via.host?.manager.createVm(requestOf(vm));
 }
 
-function isOnlyOnCeph({ cephDisks, disksBytes }: ScenarioVm): boolean {
-  return cephDisks?.length === disksBytes.length;
-}
-
 export function requestOf(vm: ScenarioVm): VmRequest {
   // Without disk objects, the namespace object always has three voters.
   const hosts = isOnlyOnCeph(vm) && vm.components?.length !== 3 ? null : vm.components;
   const named = Object.entries(vm.objects).map(([object, hosts]) => [object, hosts.map(hostId)]);
+  const shared = vm.disksBytes.map((_, index) => ({ path: `/shared/${vm.name}/disk${index}` }));
   return {
-    name: vm.name,
-    cpus: vm.cpus,
-    memoryBytes: vm.memoryBytes,
-    ...disksOf(vm),
-    protected: vm.protected,
-    ...haRulesOf(vm),
+    ...basicRequestOf(vm),
+    ...(vm.storage === 'shared' ? { disks: shared } : ownDisksOf(vm)),
     ...(hosts === null ? {} : { hosts: hosts.map(hostId) }),
     ...(named.length === 0
       ? {}
       : { objectHosts: Object.fromEntries(named) as Record<string, HostId[]> }),
   };
-}
-
-function disksOf(vm: ScenarioVm): OwnDisks {
-  const { name, storage, disksBytes, policy } = vm;
-  if (storage === 'shared') {
-    return { disks: disksBytes.map((_, index) => ({ path: `/shared/${name}/disk${index}` })) };
-  }
-  const disks = objectDisksOf(vm).map((disk, index) =>
-    vm.cephDisks?.includes(`disk${index}`) === true
-      ? { sizeBytes: disk.sizeBytes, storage: scenarioCeph.storage }
-      : disk,
-  );
-  return isOnlyOnCeph(vm) ? { disks } : { disks, policy };
 }
 
 async function startVm(vm: ScenarioVm, via: Machine): Promise<void> {

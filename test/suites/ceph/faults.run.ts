@@ -35,9 +35,9 @@ describe('QEMU on Ceph', () => {
     );
     expect(await writes(id)).toBe('h2');
 
-    await ceph.apply({ kind: 'cutFromCeph', host: 'h2' });
+    await ceph.cut('h2');
     await writes(id, 'h2');
-    await ceph.apply({ kind: 'reconnectToCeph', host: 'h2' });
+    await ceph.reconnect('h2');
     await cluster.client.call('POST /v1/vms/:vm/stop', { vm: id });
   });
 });
@@ -46,15 +46,15 @@ describe('the provider', () => {
   it('names a frozen OSD', async () => {
     const { ceph, provider } = lab();
     await finds(provider, null);
-    ceph.freezeOsd(1);
-    await finds(provider, { kind: 'unresponsive', osds: [1] }).finally(() => ceph.thawOsd(1));
+    ceph.freezeOsds(1);
+    await finds(provider, { kind: 'unresponsive', osds: [1] }).finally(() => ceph.thawOsds(1));
     await finds(provider, null);
   });
 
   it('reports lost monitors', async () => {
     const { ceph, provider } = lab();
-    await ceph.stopMonitor();
-    await finds(provider, { kind: 'no-monitors' }).finally(() => ceph.startMonitor());
+    await ceph.setMonitors(false);
+    await finds(provider, { kind: 'no-monitors' }).finally(() => void ceph.setMonitors(true));
     await finds(provider, null);
   });
 
@@ -69,9 +69,9 @@ describe('the provider', () => {
 
   it('notices a revoked key although it is connected', async () => {
     const { ceph, provider } = lab();
-    await ceph.revokeKey();
+    await ceph.setKeyRevoked(true);
     await finds(provider, { kind: 'denied' });
-    await ceph.restoreKey();
+    await ceph.setKeyRevoked(false);
     await finds(provider, null);
   });
 

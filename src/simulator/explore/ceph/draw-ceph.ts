@@ -1,6 +1,6 @@
 // Puts VMs on Ceph in a quarter of the plans, and adds Ceph's faults. The other plans are what they would be without this.
 
-import { scenarioCeph } from '../../../scenario/ceph/step-kinds.ts';
+import { scenarioCeph } from '../../../scenario/cluster.ts';
 import type { Scenario, ScenarioVm, Step, StepKind } from '../../../scenario/scenario.ts';
 import type { SeededRandom } from '../../world/random.ts';
 import { drawCephFaultPoints, drawMigrationFaultPoints, type FaultPoint } from '../fault-points.ts';

@@ -1,10 +1,10 @@
 // Ends the faults of Ceph after a run.
 
-import { type CephStep, scenarioCeph } from '../../../scenario/ceph/step-kinds.ts';
-import type { ScenarioCluster } from '../../../scenario/scenario.ts';
+import { scenarioCeph } from '../../../scenario/cluster.ts';
+import type { ScenarioCluster, StepKind } from '../../../scenario/scenario.ts';
 
 /** The host `cut` loses Ceph instead. */
-export function cephEnds({ backend, hosts }: ScenarioCluster, cut?: string): CephStep[] {
+export function cephEnds({ backend, hosts }: ScenarioCluster, cut?: string): StepKind[] {
   if (backend !== 'ceph') return [];
   const osds = Array.from({ length: scenarioCeph.osds }, (_, id) => id);
   return [
@@ -14,7 +14,7 @@ export function cephEnds({ backend, hosts }: ScenarioCluster, cut?: string): Cep
     { kind: 'freePool' },
     { kind: 'restoreKey' },
     ...hosts.map(
-      ({ name: host }): CephStep => ({
+      ({ name: host }): StepKind => ({
         kind: host === cut ? 'cutFromCeph' : 'reconnectToCeph',
         host,
       }),

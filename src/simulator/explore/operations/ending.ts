@@ -4,7 +4,7 @@ import { createHa } from '../../../ha/ha.ts';
 import type { HostParts } from '../../../host/options.ts';
 import { hasEnded } from '../../../model/ha/migration.ts';
 import type { VmRunner } from '../../../runner/api.ts';
-import { ask } from '../../run/requests.ts';
+import { ask } from '../../run/steps.ts';
 import type { Machine } from '../../world/machine.ts';
 import type { World } from '../../world/world.ts';
 

@@ -7,7 +7,7 @@ import { isSuspendedByUser } from '../../../model/snapshots/saved-memory.ts';
 import { specOf } from '../../../model/vm/vm.ts';
 import type { Point } from '../../../ports/probe.ts';
 import type { Ledger } from '../../checkers/ledger.ts';
-import { ask } from '../../run/requests.ts';
+import { ask } from '../../run/steps.ts';
 import type { Machine } from '../../world/machine.ts';
 import type { Observer, World } from '../../world/world.ts';
 

@@ -3,7 +3,7 @@
 
 import { specOf } from '../../../model/vm/vm.ts';
 import type { Ledger } from '../../checkers/ledger.ts';
-import { applyOperation } from '../../run/operations.ts';
+import { applyUnannounced } from '../../run/steps.ts';
 import type { World } from '../../world/world.ts';
 
 export class SnapshotAudit {
@@ -22,7 +22,7 @@ export class SnapshotAudit {
       this.#asked.add(keyOf(next.id));
       world.tell(`a user reverts ${record.name} to snapshot ${next.name}, to check it`);
       const request = { vm: record.vm, snapshot: next.name, via: host.name };
-      void applyOperation(world, { kind: 'revertSnapshot', ...request });
+      void applyUnannounced(world, { kind: 'revertSnapshot', ...request });
     }
     return this.#asked.size > before;
   }

@@ -6,7 +6,7 @@ import type { HostId } from '../../../model/ids.ts';
 import type { StorageProblem } from '../../../model/storage/problem.ts';
 import type { CephAccess, StorageDefinition } from '../../../model/storage/storage.ts';
 import type { StorageCheck } from '../../../ports/disk-provider.ts';
-import { scenarioCeph } from '../../../scenario/ceph/step-kinds.ts';
+import { scenarioCeph } from '../../../scenario/cluster.ts';
 import type { Process } from '../process.ts';
 import type { SeededRandom } from '../random.ts';
 import type { VirtualTime } from '../time.ts';
@@ -45,7 +45,6 @@ export class VirtualCeph {
   /** Each call of a provider, in order. */
   readonly calls: { readonly host: HostId; readonly call: string }[] = [];
   /** Guests that are connected carry on. New connections and the calls of providers are refused. */
-  isKeyRevoked = false;
   denied: StorageCheck['denied'] = [];
   /** Hosts without librados. */
   readonly lacksLibrary = new Set<string>();
@@ -121,7 +120,10 @@ export class VirtualCeph {
     if ((access?.fsid ?? fsid) !== fsid) {
       return { kind: 'bad-config', detail: 'the monitors belong to another cluster' };
     }
-    if (this.isKeyRevoked || (access !== null && (access.user !== user || access.key() !== key))) {
+    if (
+      this.rados.isKeyRevoked ||
+      (access !== null && (access.user !== user || access.key() !== key))
+    ) {
       return { kind: 'denied', detail: 'the monitors reject the key' };
     }
     if (access === null || access.pool === pool) return null;

@@ -45,6 +45,7 @@ const markMs = 1000;
 export class Rados {
   /** The longest time that a new osdmap takes to reach an OSD. */
   mapDelayMs = 200;
+  isKeyRevoked = false;
   readonly #time: VirtualTime;
   readonly #random: SeededRandom;
   readonly #shape: PoolShape;
@@ -91,6 +92,10 @@ export class Rados {
   setMonitors(areUp: boolean): void {
     this.#hasMonitors = areUp;
     this.#changed();
+  }
+
+  setKeyRevoked(isRevoked: boolean): void {
+    this.isKeyRevoked = isRevoked;
   }
 
   setFull(isFull: boolean): void {

@@ -27,7 +27,7 @@ it('a VM waits for inactive placement groups without a failed attempt, and no ot
 
 it.each([
   ['the pool is full', (ceph: VirtualCeph, isSo: boolean) => ceph.rados.setFull(isSo)],
-  ['reject the key', (ceph: VirtualCeph, isSo: boolean) => void (ceph.isKeyRevoked = isSo)],
+  ['reject the key', (ceph: VirtualCeph, isSo: boolean) => ceph.rados.setKeyRevoked(isSo)],
 ])('a start is refused, and a restart waits, while Ceph says: %s', async (text, set) => {
   const web = await WebOnCeph.running();
   const { cluster, ceph, manager } = web;

@@ -3,7 +3,7 @@
 import type { DiskRequest } from '../../../../src/manager/api.ts';
 import type { ClusterEvent, EventType } from '../../../../src/model/events.ts';
 import type { Timings } from '../../../../src/model/limits.ts';
-import { scenarioCeph } from '../../../../src/scenario/ceph/step-kinds.ts';
+import { scenarioCeph } from '../../../../src/scenario/cluster.ts';
 import { Cluster } from '../../../support/cluster.ts';
 
 export const MiB = 2 ** 20;

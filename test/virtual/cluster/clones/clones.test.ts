@@ -1,4 +1,4 @@
-// Clones and templates. The sources are off; scenarios/mixed-operations.yaml clones a running guest.
+// Clones and templates. The sources are off; scenarios/vm-operations/mixed-operations.yaml clones a running guest.
 
 import { expect, it } from 'vitest';
 import { hasTaskEnded } from '../../../../src/model/operations/task.ts';

@@ -4,7 +4,7 @@
 import { partitionsOf } from '../../../../src/model/ha/partitions.ts';
 import { readScenario } from '../../../../src/scenario/read.ts';
 import type { Scenario } from '../../../../src/scenario/scenario.ts';
-import { stepText } from '../../../../src/scenario/step-text.ts';
+import { stepText } from '../../../../src/scenario/steps/steps.ts';
 import { scenarioScript } from '../../../../src/simulator/run/run.ts';
 import { playInTurns } from '../../../../src/simulator/run/script.ts';
 import type { Machine } from '../../../../src/simulator/world/machine.ts';

@@ -1,0 +1,53 @@
+// Sends the requests of a scenario's steps to the API of a lab host.
+
+import type { ApiClient } from '../api/client/client.ts';
+import type { StoragePolicy } from '../model/policy.ts';
+import type { Requests } from '../scenario/steps/stage.ts';
+
+export function requestsTo(client: ApiClient): Requests {
+  return {
+    startVm: (vm) => client.call('POST /v1/vms/:vm/start', { vm }),
+    stopVm: (vm) => client.call('POST /v1/vms/:vm/stop', { vm }),
+    changeVm: (vm, body) => client.call('PATCH /v1/vms/:vm', { vm, body }),
+    async setDiskPolicy(vm, disk, policy) {
+      const name = nameOf(policy);
+      const known = await client.call('GET /v1/policies');
+      if (!known.some((one) => one.name === name)) {
+        await client.call('POST /v1/policies', { body: { name, ...policy } });
+      }
+      const body = { policy: name };
+      return client.call('POST /v1/vms/:vm/disks/:disk/policy', { vm, disk, body });
+    },
+    addDisk: (vm, body) => client.call('POST /v1/vms/:vm/disks', { vm, body }),
+    removeDisk: (vm, disk) => client.call('DELETE /v1/vms/:vm/disks/:disk', { vm, disk }),
+    resizeDisk: (vm, disk, body) =>
+      client.call('POST /v1/vms/:vm/disks/:disk/resize', { vm, disk, body }),
+    prepareRestart: (forMs) => client.call('POST /v1/host/prepare-restart', { body: { forMs } }),
+    snapshots: {
+      create: (vm, body) => client.call('POST /v1/vms/:vm/snapshots', { vm, body }),
+      remove: (vm, snapshot) =>
+        client.call('DELETE /v1/vms/:vm/snapshots/:snapshot', { vm, snapshot }),
+    },
+    migrations: {
+      start: (vm, body) => client.call('POST /v1/vms/:vm/migrate', { vm, body }),
+      cancel: (vm) => client.call('POST /v1/vms/:vm/migrate/cancel', { vm }),
+    },
+    maintenance: {
+      set: (host, body) => client.call('PUT /v1/hosts/:host/maintenance', { host, body }),
+    },
+    ha: {
+      arm: () => client.call('POST /v1/ha/arm'),
+      disarm: (body) => client.call('POST /v1/ha/disarm', { body }),
+      setTimingProfile: (profile) => client.call('PUT /v1/ha/timing', { body: { profile } }),
+    },
+    shutdown: { cluster: () => client.call('POST /v1/cluster/shutdown') },
+  };
+}
+
+/** The name of a policy for the lab, because users give policies to disks by name. */
+function nameOf({ failuresToTolerate, stripes, thick, deviceClass }: StoragePolicy): string {
+  const words = [`lab-f${failuresToTolerate}-s${stripes}`];
+  if (thick === true) words.push('thick');
+  if (deviceClass !== undefined) words.push(deviceClass);
+  return words.join('-');
+}

@@ -1,0 +1,135 @@
+// The cluster and the VMs of a scenario.
+
+import type { DeviceClass } from '../model/device.ts';
+import type { HostKind } from '../model/host.ts';
+import type { StoragePolicy } from '../model/policy.ts';
+import { type HaRules, type HostAffinity, type RestartPriority, rulesOf } from '../model/vm/vm.ts';
+
+export interface ScenarioHost {
+  readonly name: string;
+  readonly kind: HostKind;
+  readonly cpus: number;
+  readonly memoryBytes: number;
+  /** Size of the main device. */
+  readonly diskBytes: number;
+  readonly site: string | null;
+  /** Threads for disk I/O. Absent: the control thread does it. */
+  readonly workers?: number;
+  /** Class of the main device; absent: the default. */
+  readonly diskClass?: DeviceClass;
+  /** Devices beside the main one. */
+  readonly devices?: readonly ScenarioDevice[];
+}
+
+export interface ScenarioDevice {
+  readonly name: string;
+  readonly class: DeviceClass;
+  readonly diskBytes: number;
+}
+
+export type Network = 'storage' | 'ha';
+
+export interface ScenarioCluster {
+  readonly hosts: readonly ScenarioHost[];
+  readonly networks: 'separate' | 'shared';
+  /** Options of the product in milliseconds, by the name in `timings` without its `Ms`. */
+  readonly options: Readonly<Record<string, number>>;
+  /** How much faster each host's clock runs, as a fraction; negative: slower. */
+  readonly drift: Readonly<Record<string, number>>;
+  /** Probability that a frame is lost, per network. */
+  readonly loss: Readonly<Record<Network, number>>;
+  /** `ceph` adds the cluster that `scenarioCeph` describes. */
+  readonly backend: 'builtin' | 'ceph';
+  readonly guest: 'qemu' | 'process';
+}
+
+/** What `backend: ceph` adds. The simulator's model and the lab's real cluster have this same shape.
+ * Ceph has a network of its own: faults of the storage and HA networks do not affect it. */
+export const scenarioCeph = {
+  /** The name under which Holdfast knows it. */
+  storage: 'ceph',
+  pool: 'vms',
+  /** Numbered from 0. */
+  osds: 3,
+  size: 3,
+  minSize: 2,
+} as const;
+
+export interface ScenarioVm {
+  readonly name: string;
+  /** The host on which it runs at time 0; null: the VMs are spread. */
+  readonly on: string | null;
+  readonly cpus: number;
+  readonly memoryBytes: number;
+  readonly disksBytes: readonly number[];
+  readonly policy: StoragePolicy;
+  /** The policies of the disks that have their own, by `disk0`, ... */
+  readonly diskPolicies?: Readonly<Record<string, StoragePolicy>>;
+  /** Hosts of each of its objects: those with data first, then those that only vote; null: the product places them. */
+  readonly components: readonly string[] | null;
+  /** Hosts of single objects, by `namespace`, `disk0`, ...; these take precedence over `components`. */
+  readonly objects: Readonly<Record<string, readonly string[]>>;
+  /** Objects that must be accessible for the VM to be; null: all. */
+  readonly required: readonly string[] | null;
+  readonly storage: 'object' | 'shared';
+  /** The disks that are on Ceph instead of the object store, by `disk0`, ...; absent: none. */
+  readonly cephDisks?: readonly string[];
+  readonly protected: boolean;
+  readonly priority: RestartPriority;
+  /** Names of the VMs that must run first (with `count` expanded). */
+  readonly after: readonly string[];
+  readonly separate: NonNullable<HaRules['separate']> | null;
+  readonly separateRequired?: true;
+  readonly together?: string;
+  readonly maxRestarts?: number;
+  readonly readyWhen: NonNullable<HaRules['readyWhen']> | null;
+  readonly affinity: HostAffinity | null;
+  readonly isolationResponse: NonNullable<HaRules['isolationResponse']> | null;
+  readonly whenHung: NonNullable<HaRules['whenHung']> | null;
+  readonly powered: boolean;
+}
+
+export type NetworkChoice = Network | 'both';
+
+/** The rules that HA follows for the VM, in the form in which a request to make the VM has them. */
+function haRulesOf(vm: ScenarioVm): HaRules {
+  const { priority, after, separate, readyWhen, affinity, isolationResponse, whenHung } = vm;
+  const { separateRequired, together, maxRestarts } = vm;
+  return rulesOf({
+    priority,
+    ...(after.length === 0 ? {} : { after }),
+    ...(separate === null ? {} : { separate }),
+    ...(separateRequired === undefined ? {} : { separateRequired }),
+    ...(together === undefined ? {} : { together }),
+    ...(maxRestarts === undefined ? {} : { maxRestarts }),
+    ...(readyWhen === null ? {} : { readyWhen }),
+    ...(affinity === null ? {} : { affinity }),
+    ...(isolationResponse === null ? {} : { isolationResponse }),
+    ...(whenHung === null ? {} : { whenHung }),
+  });
+}
+
+/** A request to create the VM, without its disks and the hosts of its objects. */
+export function basicRequestOf(vm: ScenarioVm) {
+  const { name, cpus, memoryBytes } = vm;
+  return { name, cpus, memoryBytes, protected: vm.protected, ...haRulesOf(vm) };
+}
+
+export function isOnlyOnCeph({ cephDisks, disksBytes }: ScenarioVm): boolean {
+  return cephDisks?.length === disksBytes.length;
+}
+
+/** The disks and the policy of a VM that is not on shared storage, as a request to create it has them. */
+export function ownDisksOf(vm: ScenarioVm) {
+  const disks = vm.disksBytes.map((sizeBytes, index) => {
+    const name = `disk${index}`;
+    if (vm.cephDisks?.includes(name) === true) return { sizeBytes, storage: scenarioCeph.storage };
+    const policy = vm.diskPolicies?.[name];
+    return {
+      sizeBytes,
+      ...(policy === undefined ? {} : { policy }),
+      ...(vm.required === null || vm.required.includes(name) ? {} : { required: false }),
+    };
+  });
+  return isOnlyOnCeph(vm) ? { disks } : { disks, policy: vm.policy };
+}

@@ -1,0 +1,57 @@
+// Steps that affect Ceph. They need `backend: ceph`.
+
+import { scenarioCeph } from '../cluster.ts';
+import { integer, oneOf, oneOrList } from '../fields.ts';
+import { itsHost, step } from './definition.ts';
+import { host, type Key, key, optional, word } from './keys.ts';
+import type { Done, StageCeph } from './stage.ts';
+
+const osds = key<readonly number[]>(oneOrList(integer(0, scenarioCeph.osds - 1)), (ids) =>
+  ids.length === 1 ? ids[0] : ids,
+);
+
+/** A file names the storage. There is only one, so the step does not keep it. */
+const storage: Key<undefined> = {
+  field: () => (place) => oneOf(scenarioCeph.storage)(place) && null,
+  write: () => scenarioCeph.storage,
+};
+
+const partTexts = { monitors: "Ceph's monitors", osds: "Ceph's OSDs", all: 'Ceph' };
+
+function osdStep(done: string, apply: (ceph: StageCeph, osds: readonly number[]) => Done) {
+  return step({
+    keys: { osds },
+    text: ({ osds }) =>
+      `${osds.map((id) => `osd.${id}`).join(', ')} ${osds.length === 1 ? 'is' : 'are'} ${done}`,
+    apply: ({ osds }, stage) => apply(stage.ceph(), osds),
+  });
+}
+
+function wholeStep(text: string, apply: (ceph: StageCeph) => Done) {
+  return step({ keys: { storage }, text: () => text, apply: (_, stage) => apply(stage.ceph()) });
+}
+
+export const cephSteps = {
+  /** Affects the host's daemon and its guests. */
+  cutFromCeph: step({
+    keys: { host, only: optional(word('monitors', 'osds')) },
+    text: ({ host, only }) => `${host} is cut off from ${partTexts[only ?? 'all']}`,
+    affects: itsHost,
+    apply: ({ host, only }, stage) => stage.ceph().cut(host, only),
+  }),
+  reconnectToCeph: step({
+    keys: { host },
+    text: ({ host }) => `${host} reaches Ceph again`,
+    apply: ({ host }, stage) => stage.ceph().reconnect(host),
+  }),
+  stopOsd: osdStep('killed', (ceph, osds) => ceph.stopOsds(...osds)),
+  startOsd: osdStep('started', (ceph, osds) => ceph.startOsds(...osds)),
+  freezeOsd: osdStep('frozen', (ceph, osds) => ceph.freezeOsds(...osds)),
+  thawOsd: osdStep('thawed', (ceph, osds) => ceph.thawOsds(...osds)),
+  stopMonitors: wholeStep("Ceph's monitors are killed", (ceph) => ceph.setMonitors(false)),
+  startMonitors: wholeStep("Ceph's monitors are started", (ceph) => ceph.setMonitors(true)),
+  fillPool: wholeStep("Ceph's pool is full", (ceph) => ceph.setFull(true)),
+  freePool: wholeStep("Ceph's pool has free space again", (ceph) => ceph.setFull(false)),
+  revokeKey: wholeStep("Holdfast's Ceph key is revoked", (ceph) => ceph.setKeyRevoked(true)),
+  restoreKey: wholeStep("Holdfast's Ceph key is valid again", (ceph) => ceph.setKeyRevoked(false)),
+};

@@ -1,0 +1,54 @@
+// Steps in which a user saves the state of a VM: snapshots, backups, clones and suspension.
+
+import { vmName } from '../fields.ts';
+import { at, simulatorStep, step } from './definition.ts';
+import { key, via, vm } from './keys.ts';
+
+const snapshot = key(vmName);
+
+export const copySteps = {
+  createSnapshot: step({
+    keys: { vm, snapshot, via },
+    text: ({ vm, snapshot, via }) => `a user takes snapshot ${snapshot} of ${vm}${at(via)}`,
+    request: ({ vm, snapshot }, { snapshots }) =>
+      snapshots.create(vm, { name: snapshot }, null).then(() => 'the snapshot has begun'),
+  }),
+  /** The later snapshots are removed. */
+  revertSnapshot: simulatorStep({
+    keys: { vm, snapshot, via },
+    text: ({ vm, snapshot, via }) => `a user reverts ${vm} to snapshot ${snapshot}${at(via)}`,
+    request: ({ vm, snapshot }, { snapshots }) =>
+      snapshots.revert(vm, snapshot, true, null).then(() => 'the revert has begun'),
+    notInLab: () => 'only the simulator can tell a revert from lost writes',
+  }),
+  removeSnapshot: step({
+    keys: { vm, snapshot, via },
+    text: ({ vm, snapshot, via }) => `a user removes snapshot ${snapshot} of ${vm}${at(via)}`,
+    request: ({ vm, snapshot }, { snapshots }) =>
+      snapshots.remove(vm, snapshot, null).then(() => 'the removal has begun'),
+  }),
+  backup: simulatorStep({
+    keys: { vm, via },
+    text: ({ vm, via }) => `a user backs up ${vm}${at(via)}`,
+    async request({ vm }, manager, stage) {
+      const repository = stage.expectBackup(manager, vm);
+      await manager.createBackup(manager.vm(vm).id, { repository }, null);
+      return 'the backup has begun';
+    },
+  }),
+  clone: simulatorStep({
+    keys: { vm, as: key(vmName), via },
+    text: ({ vm, as, via }) => `a user clones ${vm} as ${as}${at(via)}`,
+    async request({ vm, as }, manager, stage) {
+      stage.expectClone(manager, vm, as);
+      await manager.cloneVm(manager.vm(vm).id, { name: as }, null);
+      return 'the clone has begun';
+    },
+  }),
+  /** `powerOn` resumes it. */
+  suspend: simulatorStep({
+    keys: { vm, via },
+    text: ({ vm, via }) => `a user suspends ${vm}${at(via)}`,
+    request: ({ vm }, manager) => manager.suspendVm(vm, null).then(() => 'the suspend has begun'),
+  }),
+};

@@ -1,0 +1,104 @@
+// Steps that break and repair the storage devices of a host.
+
+import { integer, label } from '../fields.ts';
+import { itsHost, type Problem, simulatorStep, step } from './definition.ts';
+import { duration, host, key, type Names, named, optional, otherHost, share } from './keys.ts';
+import type { OnDevice } from './stage.ts';
+
+const device = optional(key(label));
+const onlyWhole = (): string => 'lab devices fail only as a whole; use failDisk or pullDisk';
+
+function unknownDevice({ host, device }: OnDevice, { hosts }: Names): Problem | null {
+  const known = hosts?.get(host)?.devices?.map((one) => one.name) ?? [];
+  if (device === undefined || hosts === null || known.includes(device)) return null;
+  const names = known.length === 0 ? 'only the main one' : known.join(', ');
+  return { key: 'device', text: `${host} has no device ${device}; it has ${names}` };
+}
+
+function disk({ host, device }: OnDevice): string {
+  return device === undefined ? `the disk of ${host}` : `device ${device} of ${host}`;
+}
+
+export const deviceSteps = {
+  failDisk: step({
+    keys: { host, device },
+    problem: unknownDevice,
+    text: (on) => `${disk(on)} fails`,
+    affects: itsHost,
+    apply: (on, stage) => stage.device(on).fail(),
+  }),
+  repairDisk: step({
+    keys: { host, device },
+    problem: unknownDevice,
+    text: (on) =>
+      on.device === undefined
+        ? `${on.host} gets an empty disk`
+        : `an empty disk replaces ${disk(on)}`,
+    apply: (on, stage) => stage.replaceDevice(on),
+  }),
+  slowDisk: step({
+    keys: { host, byMs: named('by', duration()), device },
+    problem: unknownDevice,
+    text: (on) => `${disk(on)} is ${on.byMs === 0 ? 'fast again' : `slower by ${on.byMs} ms`}`,
+    affects: itsHost,
+    apply: (on, stage) => stage.device(on).slow(on.byMs),
+  }),
+  flakyDisk: simulatorStep({
+    keys: { host, errorShare: named('errors', share), device },
+    problem: unknownDevice,
+    text: (on) =>
+      on.errorShare === 0
+        ? `${disk(on)} stops returning errors`
+        : `${disk(on)} fails ${on.errorShare * 100}% of its requests`,
+    affects: itsHost,
+    apply: (on, stage) => stage.device(on).failRequests(on.errorShare),
+    notInLab: onlyWhole,
+  }),
+  corruptDisk: simulatorStep({
+    keys: { host, blocks: optional(key(integer(1, 1000)), 1), device },
+    problem: unknownDevice,
+    text: (on) => `${disk(on)} gets corrupt blocks`,
+    affects: itsHost,
+    apply: (on, stage) => stage.device(on).corrupt(on.blocks),
+    notInLab: onlyWhole,
+  }),
+  fillDisk: step({
+    keys: { host, device },
+    problem: unknownDevice,
+    text: (on) => `${disk(on)} is full`,
+    affects: itsHost,
+    apply: (on, stage) => stage.device(on).fill(),
+  }),
+  freeDisk: step({
+    keys: { host, device },
+    problem: unknownDevice,
+    text: (on) => `${disk(on)} has free space again`,
+    apply: (on, stage) => stage.device(on).free(),
+  }),
+  imageDisk: simulatorStep({
+    keys: { host, device },
+    problem: unknownDevice,
+    text: (on) => `an image of ${disk(on)} is taken`,
+    apply: (on, stage) => stage.device(on).takeImage(),
+  }),
+  restoreDisk: simulatorStep({
+    keys: { host, of: otherHost, device },
+    problem: unknownDevice,
+    text: (on) => `${disk(on)} is restored from the image of ${disk({ ...on, host: on.of })}`,
+    affects: itsHost,
+    apply: (on, stage) => stage.device(on).restoreImageOf(on.of),
+  }),
+  pullDisk: step({
+    keys: { host, device: key(label) },
+    problem: unknownDevice,
+    text: (on) => `${disk(on)} is unplugged`,
+    affects: itsHost,
+    apply: (on, stage) => stage.device(on).pull(),
+  }),
+  plugDisk: step({
+    keys: { host, device: key(label) },
+    problem: unknownDevice,
+    text: (on) => `${disk(on)} is plugged back in`,
+    apply: (on, stage) => stage.device(on).plug(),
+  }),
+};

@@ -1,0 +1,53 @@
+// Steps that make the guests of a VM fail, or behave in a certain way.
+
+import type { ScenarioCluster } from '../cluster.ts';
+import { distinctList } from '../fields.ts';
+import { percentText } from '../values.ts';
+import { during, step } from './definition.ts';
+import { forMs, optional, reference, share, vm } from './keys.ts';
+
+const hosts = reference<readonly string[]>(({ fullHost }) => distinctList(fullHost, 1));
+
+function needsProcessGuest(_: unknown, { guest }: ScenarioCluster): string | null {
+  return guest === 'qemu' ? 'needs guest: process' : null;
+}
+
+export const guestFaultSteps = {
+  killGuest: step({
+    keys: { vm },
+    text: ({ vm }) => `the guest of ${vm} is killed`,
+    affects: ({ vm }, stage) => stage.guests(vm).hosts(),
+    apply: ({ vm }, stage) => stage.guests(vm).kill(),
+  }),
+  hangGuest: step({
+    keys: { vm },
+    text: ({ vm }) => `the guest of ${vm} hangs`,
+    affects: ({ vm }, stage) => stage.guests(vm).hosts(),
+    apply: ({ vm }, stage) => stage.guests(vm).hang(),
+    notInLab: needsProcessGuest,
+  }),
+};
+
+export const guestBehaviourSteps = {
+  /** Null: as before. */
+  setLoad: step({
+    keys: { vm, cpu: optional(share, null), memory: optional(share, null) },
+    problem: ({ cpu, memory }) =>
+      cpu === null && memory === null ? { text: 'setLoad needs cpu or memory' } : null,
+    text({ vm, cpu, memory }) {
+      const ofCpus = cpu === null ? [] : [`${percentText(cpu)} of its CPUs`];
+      const ofMemory = memory === null ? [] : [`${percentText(memory)} of its memory`];
+      return `${vm} uses ${[...ofCpus, ...ofMemory].join(' and ')}`;
+    },
+    apply: ({ vm, cpu, memory }, stage) => stage.guests(vm).setLoad({ cpu, memory }),
+    notInLab: needsProcessGuest,
+  }),
+  /** No process of the VM can start on these hosts (null: on any) for this time (null: until the end). */
+  failStart: step({
+    keys: { vm, on: optional(hosts, null), forMs: optional(forMs, null) },
+    text: ({ vm, on, forMs }) =>
+      `starts of ${vm} fail on ${on?.join(', ') ?? 'all hosts'}${during(forMs)}`,
+    apply: ({ vm, on, forMs }, stage) => stage.guests(vm).failStarts(on, forMs),
+    notInLab: needsProcessGuest,
+  }),
+};

@@ -1,0 +1,63 @@
+// Steps that break and heal the storage and HA networks.
+
+import type { NetworkChoice } from '../cluster.ts';
+import { itsHost, simulatorStep, step } from './definition.ts';
+import { host, meaning, reference, word } from './keys.ts';
+
+const network = word('ha', 'storage', 'both');
+
+/** The hosts that are in no group form one more. */
+const groups = reference<readonly (readonly string[])[]>((names) => (place) => {
+  const given = names.groups(place);
+  if (given === undefined) return undefined;
+  const grouped = new Set(given.flat());
+  const rest = [...(names.hosts?.keys() ?? [])].filter((name) => !grouped.has(name));
+  return rest.length === 0 ? given : [...given, rest];
+});
+
+const nameOf = { ha: 'the HA network', storage: 'the storage network', both: 'both networks' };
+
+function does(network: NetworkChoice, singular: string, plural: string): string {
+  return `${nameOf[network]} ${network === 'both' ? plural : singular}`;
+}
+
+export const networkSteps = {
+  partition: step({
+    keys: { network, groups },
+    problem: ({ groups }, { hosts }) =>
+      hosts === null || groups.length > 1
+        ? null
+        : { key: 'groups', text: 'all hosts are in one group, so nothing is partitioned' },
+    text: ({ network, groups }) =>
+      `${does(network, 'splits', 'split')}: ${groups.map((group) => group.join(' ')).join(' | ')}`,
+    affects: ({ groups }) => groups.flat(),
+    apply: ({ network, groups }, stage) => stage.network.partition(network, groups),
+  }),
+  block: step({
+    keys: { network, from: host, to: host },
+    problem: ({ from, to }) =>
+      from === to ? { key: 'to', text: 'a host always reaches itself' } : null,
+    text: ({ network, from, to }) =>
+      `${does(network, 'carries', 'carry')} nothing from ${from} to ${to}`,
+    affects: ({ from, to }) => [from, to],
+    apply: ({ network, from, to }, stage) => stage.network.block(network, from, to),
+  }),
+  isolate: step({
+    keys: { host, network },
+    text: ({ host, network }) => `${host} is cut off from ${nameOf[network]}`,
+    affects: itsHost,
+    apply: ({ host, network }, stage) => stage.network.isolate(network, host),
+  }),
+  dropLargeFrames: simulatorStep({
+    keys: { host, network },
+    text: ({ host, network }) =>
+      `${does(network, 'carries', 'carry')} no large frames to or from ${host}`,
+    affects: itsHost,
+    apply: ({ host, network }, stage) => stage.network.dropLargeFrames(network, host),
+  }),
+  heal: step({
+    keys: { network: meaning({ ha: 'ha', storage: 'storage', all: 'both' }) },
+    text: ({ network }) => `${does(network, 'is', 'are')} healed`,
+    apply: ({ network }, stage) => stage.network.heal(network),
+  }),
+};

@@ -1,0 +1,125 @@
+// What steps act on. The simulator and the lab both implement `Stage` and `Requests`.
+
+import type { Manager, VmRequest } from '../../manager/api.ts';
+import type { MigrationRequest } from '../../model/ha/migration.ts';
+import type { StoragePolicy } from '../../model/policy.ts';
+import type { TimingProfile } from '../../model/settings/timing-profile.ts';
+import type { NetworkChoice } from '../cluster.ts';
+
+/** The simulator acts at once; the lab may take time. */
+export type Done = void | Promise<unknown>;
+
+export interface Stage {
+  readonly network: {
+    partition(network: NetworkChoice, groups: readonly (readonly string[])[]): Done;
+    block(network: NetworkChoice, from: string, to: string): Done;
+    isolate(network: NetworkChoice, host: string): Done;
+    heal(network: NetworkChoice): Done;
+  };
+  ceph(): StageCeph;
+  host(name: string): StageHost;
+  freezeDaemon(host: string, forMs: number, thread?: 'control' | number): void;
+  device(on: OnDevice): StageDevice;
+  replaceDevice(on: OnDevice): Done;
+  guests(vm: string): StageGuests;
+}
+
+/** Adds what only the simulator can do. */
+export interface SimulatedStage extends Stage {
+  readonly network: Stage['network'] & {
+    dropLargeFrames(network: NetworkChoice, host: string): void;
+  };
+  host(name: string): StageHost & { freezeFor(ms: number): void };
+  device(on: OnDevice): SimulatedDevice;
+  /** The request with which the VM was created at the beginning. */
+  requestOf(vm: string): VmRequest;
+  useDisk(via: string | null, vm: string, disk: string, forMs: number): Promise<unknown>;
+  /** Tells the checkers of a backup, and returns the repository for it. */
+  expectBackup(manager: Manager, vm: string): string;
+  expectClone(manager: Manager, vm: string, clone: string): void;
+}
+
+export interface StageHost {
+  cutPower(): Done;
+  powerOn(): Done;
+  shutDown(): void;
+  killDaemon(): Done;
+  startDaemon(): Done;
+  restartDaemon(): Done;
+}
+
+/** Without the name of a device, it is the host's main one. */
+export interface OnDevice {
+  readonly host: string;
+  readonly device?: string;
+}
+
+interface StageDevice {
+  fail(): Done;
+  slow(byMs: number): Done;
+  fill(): Done;
+  free(): Done;
+  pull(): Done;
+  plug(): Done;
+}
+
+export interface SimulatedDevice extends StageDevice {
+  failRequests(share: number): void;
+  corrupt(blocks: number): void;
+  takeImage(): void;
+  restoreImageOf(host: string): void;
+}
+
+/** The guests of one VM. */
+export interface StageGuests {
+  hosts(): string[];
+  kill(): void;
+  hang(): void;
+  setLoad(shares: { readonly cpu: number | null; readonly memory: number | null }): void;
+  failStarts(on: readonly string[] | null, forMs: number | null): void;
+}
+
+export interface StageCeph {
+  stopOsds(...ids: number[]): Done;
+  startOsds(...ids: number[]): void;
+  freezeOsds(...ids: number[]): void;
+  thawOsds(...ids: number[]): void;
+  setMonitors(areUp: boolean): Done;
+  setFull(isFull: boolean): Done;
+  setKeyRevoked(isRevoked: boolean): Done;
+  cut(host: string, only?: 'monitors' | 'osds'): Done;
+  reconnect(host: string): Done;
+}
+
+/** The part of a host's `Manager` that the lab reaches through the API. */
+export interface Requests {
+  startVm(vm: string, options: object): Promise<{ power: string }>;
+  stopVm(vm: string, options: { force: false }): Promise<{ power: string }>;
+  changeVm(vm: string, change: { protected: boolean }): Promise<{ protection: { status: string } }>;
+  setDiskPolicy(
+    vm: string,
+    disk: string,
+    policy: StoragePolicy,
+  ): Promise<{ problems: readonly string[] }>;
+  addDisk(vm: string, disk: { sizeBytes: number }, user: null): Promise<unknown>;
+  removeDisk(vm: string, disk: string, user: null): Promise<unknown>;
+  resizeDisk(vm: string, disk: string, size: { addBytes: number }, user: null): Promise<unknown>;
+  prepareRestart(ms: number): Promise<{ vms: readonly { name: string; problem: string | null }[] }>;
+  readonly snapshots: {
+    create(vm: string, snapshot: { name: string }, user: null): Promise<unknown>;
+    remove(vm: string, snapshot: string, user: null): Promise<unknown>;
+  };
+  readonly migrations: {
+    start(vm: string, request: MigrationRequest): Promise<readonly { name: string; to: string }[]>;
+    cancel(vm: string): Promise<unknown>;
+  };
+  readonly maintenance: {
+    set(host: string, request: { on: boolean }): Promise<{ host: string; on: boolean }>;
+  };
+  readonly ha: {
+    arm(): Promise<{ armed: boolean }>;
+    disarm(request: { forMs: number | undefined }): Promise<{ armed: boolean }>;
+    setTimingProfile(profile: TimingProfile): Promise<{ timingProfile: string }>;
+  };
+  readonly shutdown: { cluster(): Promise<{ vms: readonly { name: string }[] }> };
+}

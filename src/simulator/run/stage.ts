@@ -1,0 +1,94 @@
+// The simulated world, as the steps of a scenario see it.
+
+import type { Manager } from '../../manager/api.ts';
+import type { ScenarioVm } from '../../scenario/scenario.ts';
+import type {
+  OnDevice,
+  SimulatedDevice,
+  SimulatedStage,
+  StageGuests,
+} from '../../scenario/steps/stage.ts';
+import type { Machine } from '../world/machine.ts';
+import type { World } from '../world/world.ts';
+import { requestOf } from './set-up.ts';
+
+export function simulatedStage(world: World, vms: readonly ScenarioVm[]): SimulatedStage {
+  const truthOf = (manager: Manager, name: string) =>
+    world.vm({ vm: manager.vm(name).id, name, disks: [] }).truth;
+  return {
+    network: world,
+    ceph: () => world.ceph.rados,
+    host: (name) => world.machine(name),
+    freezeDaemon(host, forMs, thread) {
+      const machine = world.machine(host);
+      if (thread !== undefined) return machine.stickThread(thread, forMs);
+      machine.freezeDaemon();
+      world.time.after(forMs, () => {
+        if (machine.isFrozen) world.tell(`the daemon of ${host} resumes`);
+        machine.thawDaemon();
+      });
+    },
+    device: (on) => deviceOf(world, on),
+    replaceDevice({ host, device }) {
+      if (device === undefined) world.machine(host).replaceDisk();
+      else world.machine(host).device(device).install();
+    },
+    guests: (vm) => guestsOf(world, vm),
+    requestOf: (vm) => requestOf(vms.find(({ name }) => name === vm) as ScenarioVm),
+    useDisk: (via, vm, disk, forMs) => (world.answering(via) as Machine).useDisk(vm, disk, forMs),
+    expectBackup: (manager, vm) => world.copies.expectBackup(truthOf(manager, vm)),
+    expectClone: (manager, vm, clone) => world.copies.expectClone(clone, truthOf(manager, vm)),
+  };
+}
+
+function deviceOf(world: World, { host, device }: OnDevice): SimulatedDevice {
+  const machine = world.machine(host);
+  const { disk } = device === undefined ? machine : machine.device(device);
+  const set = (faults: Partial<typeof disk>): void => void Object.assign(disk, faults);
+  return {
+    fail: () => set({ isFailed: true }),
+    slow: (slowerByMs) => set({ slowerByMs }),
+    failRequests: (errorChance) => set({ errorChance }),
+    fill: () => set({ isFull: true }),
+    free: () => set({ isFull: false }),
+    pull: () => disk.pull(),
+    plug: () => set({ isPulled: false }),
+    corrupt(blocks) {
+      for (const { file, offset } of disk.corrupt(blocks)) {
+        world.tell(`${host}: bits flip in ${file} at ${offset}`);
+      }
+    },
+    takeImage: () => disk.takeImage(),
+    restoreImageOf(other) {
+      const from = world.machine(other);
+      const isDone =
+        device === undefined ? machine.restoreDisk(from) : disk.restore(from.device(device).disk);
+      if (!isDone) world.tell('there is no image');
+    },
+  };
+}
+
+function guestsOf(world: World, vm: string): StageGuests {
+  const { machines, time } = world;
+  const guests = machines.flatMap((machine) => machine.guest(vm) ?? []);
+  return {
+    hosts: () => machines.filter((one) => one.guest(vm) !== null).map(({ name }) => name),
+    kill() {
+      for (const one of guests)
+        if (one.state !== 'exited') one.exit(false, 'killed by the scenario');
+    },
+    hang() {
+      for (const one of guests) if (one.state !== 'exited') one.isHung = true;
+    },
+    setLoad({ cpu, memory }) {
+      if (cpu !== null) world.load(vm).setCpuShare(cpu, time.now());
+      if (memory !== null) world.load(vm).memoryShare = memory;
+    },
+    failStarts(on, forMs) {
+      const untilMs = time.now() + (forMs ?? Number.POSITIVE_INFINITY);
+      for (const { name, startsFailUntilMs } of machines) {
+        if (on === null || on.includes(name)) startsFailUntilMs.set(vm, untilMs);
+      }
+    },
+  };
+}
