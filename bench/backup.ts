@@ -11,7 +11,7 @@ import { readArguments } from '../src/lab/infra/processes.ts';
 import { run } from '../src/lab/program.ts';
 import { newBackupId } from '../src/model/backup/backup.ts';
 import type { VmSpec } from '../src/model/vm/vm.ts';
-import { NbdClient } from '../src/platform/backup/worker/nbd-client.ts';
+import { connectDisk } from '../src/platform/backup/worker/nbd-disk.ts';
 import {
   type NbdDisk,
   type RepositoryJob,
@@ -77,8 +77,7 @@ async function serving<T>(
 /** Writes new data to each range. */
 function write(sizeBytes: number, ranges: Iterable<Range>) {
   return serving('disk.qcow2', sizeBytes, [], async (disk) => {
-    const client = new NbdClient(disk, new AbortController().signal);
-    await client.connect(null);
+    const client = await connectDisk(disk, new AbortController().signal);
     for (const [offset, bytes] of ranges) await client.write(offset, newData(bytes));
     await client.flush();
     client.close();

@@ -24,8 +24,11 @@ import type { GuestMachine } from '../guest-machine.ts';
 import { layerNames } from '../layers/nodes.ts';
 import type { QmpClient } from '../qmp/qmp.ts';
 import { guestFailed, type LaunchRecord, type RunFiles } from '../run-files.ts';
-import { type SavedMemoryReader, SavedMemoryWriter } from '../saved-memory/memory-object.ts';
-import { NbdClient } from '../saved-memory/nbd-client.ts';
+import {
+  openMemoryObject,
+  type SavedMemoryReader,
+  SavedMemoryWriter,
+} from '../saved-memory/memory-object.ts';
 import { type DiskRoot, diskRoots, prepareBitmaps, receivedCaptures } from './bitmaps.ts';
 import { cpuMismatch } from './guest-cpu.ts';
 import { IncomingTransfer } from './incoming.ts';
@@ -164,7 +167,7 @@ export class GuestMigration {
   async save(to: ServedDisk): Promise<OutgoingMigration> {
     const machine = await this.machineState();
     let stopAtBytes = this.#options.record()?.memoryBytes ?? 0;
-    const writer = new SavedMemoryWriter(await NbdClient.open(to), machine, (streamBytes) => {
+    const writer = new SavedMemoryWriter(await openMemoryObject(to), machine, (streamBytes) => {
       const qmp = this.#connectedQmp();
       if (streamBytes < stopAtBytes || writer.destroyed || qmp === null) return;
       stopAtBytes = Number.POSITIVE_INFINITY;

@@ -4,10 +4,12 @@
 
 import { Duplex, Readable } from 'node:stream';
 import { HoldfastError } from '../../model/errors.ts';
+import { connectNbd } from '../../platform/net/nbd-socket.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { ServedDisk } from '../../ports/guests.ts';
 import type { LoadProgress, MachineState } from '../../ports/hypervisor/migration.ts';
-import { NbdClient } from './nbd-client.ts';
+import type { NbdClient } from '../../ports/nbd/client.ts';
+import { nbdError } from '../../ports/nbd/wire.ts';
 
 const magic = 'HFMEM001';
 const prefixBytes = magic.length + 4;
@@ -22,6 +24,21 @@ interface Header {
 }
 
 const inBlocks = (bytes: number): number => Math.ceil(bytes / blockBytes) * blockBytes;
+
+export function openMemoryObject({ name, socket }: ServedDisk): Promise<NbdClient> {
+  function errorOf(what: string, errno: number | null): HoldfastError {
+    if (errno === null) return new HoldfastError('inaccessible', `the object ${name} ${what}`);
+    if (errno === nbdError.enospc) return new HoldfastError('disk-full', 'a device is full');
+    return new HoldfastError('disk-error', `${name} has failed (error ${errno})`);
+  }
+  return connectNbd(socket, { exportName: name, errorOf });
+}
+
+async function readFrom(nbd: NbdClient, offset: number, length: number): Promise<Buffer> {
+  const bytes = Buffer.allocUnsafe(length);
+  await nbd.readInto(offset, bytes);
+  return bytes;
+}
 
 /** Takes the stream. It is a duplex only because the streams between hosts are. */
 export class SavedMemoryWriter extends Duplex {
@@ -119,15 +136,15 @@ export class SavedMemoryReader {
     clock: Clock,
     timeoutMs: number,
   ): Promise<SavedMemoryReader> {
-    const nbd = await NbdClient.open(object);
+    const nbd = await openMemoryObject(object);
     const timer = clock.after(timeoutMs, () => nbd.close());
     try {
-      const first = await nbd.read(0, blockBytes);
+      const first = await readFrom(nbd, 0, blockBytes);
       const end = prefixBytes + first.readUInt32BE(magic.length);
       if (first.toString('latin1', 0, magic.length) !== magic || end > streamOffset) {
         throw new HoldfastError('guest-failed', `${object.name} has no known checkpoint format`);
       }
-      const json = (await nbd.read(0, inBlocks(end))).toString('utf8', prefixBytes, end);
+      const json = (await readFrom(nbd, 0, inBlocks(end))).toString('utf8', prefixBytes, end);
       return new SavedMemoryReader(nbd, JSON.parse(json) as Header);
     } catch (error) {
       nbd.close();
@@ -155,7 +172,7 @@ export class SavedMemoryReader {
     for (let asked = 0; this.#loadedBytes < this.#streamBytes; ) {
       for (; asked < this.#streamBytes && reads.length < piecesInFlight; asked += pieceBytes) {
         const length = inBlocks(Math.min(pieceBytes, this.#streamBytes - asked));
-        const read = this.#nbd.read(streamOffset + asked, length);
+        const read = readFrom(this.#nbd, streamOffset + asked, length);
         read.catch(() => undefined); // it is awaited in its turn
         reads.push(read);
       }

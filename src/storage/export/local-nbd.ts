@@ -2,10 +2,11 @@
 
 import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
 import type { Log } from '../../ports/log.ts';
+import { NbdClient } from '../../ports/nbd/client.ts';
+import { baseAllocation } from '../../ports/nbd/wire.ts';
 import type { Streams } from '../../ports/streams.ts';
 import type { LocalNbd, PlainDevice } from '../api/local-nbd.ts';
 import type { BlockDevice, Extent } from '../block/block-device.ts';
-import { NbdClient } from './nbd/client.ts';
 import { serveNbd } from './nbd/server.ts';
 import { createExportCopier } from './nbd/sparse-copy.ts';
 
@@ -21,12 +22,8 @@ export function createLocalNbd(streams: Streams, log: Log): LocalNbd {
     async connect({ socket, exportName }) {
       const stream = await streams.connect?.(socket);
       if (stream === undefined) throw new HoldfastError('internal', 'This host has no NBD client');
-      const client = new NbdClient(stream, exportName);
-      await client.handshake().catch((error: unknown) => {
-        client.close();
-        throw error;
-      });
-      return client;
+      const client = new NbdClient(stream, { exportName, context: baseAllocation.name });
+      return client.ready;
     },
     serve({ socket: path, exportName }, device) {
       const readOnly = device.write === undefined;

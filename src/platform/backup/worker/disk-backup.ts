@@ -4,6 +4,8 @@
 
 import { chunkBytes } from '../../../model/backup/backup.ts';
 import type { SourceDisk } from '../../../ports/backup-repositories.ts';
+import type { NbdClient } from '../../../ports/nbd/client.ts';
+import { baseAllocation, dirtyFlag } from '../../../ports/nbd/wire.ts';
 import { ChunkReader } from './chunk-reader.ts';
 import {
   chunksIn,
@@ -16,15 +18,13 @@ import {
 import { unlessDamaged } from './files.ts';
 import type { Job } from './job.ts';
 import type { StoredBackup } from './manifest.ts';
-import { NbdClient } from './nbd-client.ts';
+import { connectDisk } from './nbd-disk.ts';
 import type { Packs } from './packs.ts';
 import { difference, PatchAttempts } from './patches.ts';
 import type { Repository } from './repository.ts';
 import { chunksPerRun, RunWindow, runsOf } from './runs.ts';
 
 const zeros = Buffer.alloc(chunkBytes);
-const allocation = 'base:allocation';
-const [zeroFlag, dirtyFlag] = [2, 1];
 /** For fewer chunks, reading them is cheaper than asking whether they are allocated. */
 const minChunksToAsk = 4 * chunksPerRun;
 const recentChunks = 8192;
@@ -102,11 +102,12 @@ export class DiskBackup {
     const disk = this.#disk;
     const map = new MapWriter(repository, backup, index);
     // A request for block status covers all contexts of its connection, and allocation is the slow one.
-    const data = new NbdClient(disk, job.signal);
-    const bitmap = this.#hasParent ? new NbdClient(disk, job.signal) : null;
+    let data: NbdClient | null = null;
+    let bitmap: NbdClient | null = null;
     try {
-      await data.connect(allocation);
-      await bitmap?.connect(`qemu:dirty-bitmap:${disk.changes?.bitmap}`);
+      data = await connectDisk(disk, job.signal, baseAllocation.name);
+      const changes = `qemu:dirty-bitmap:${disk.changes?.bitmap}`;
+      if (this.#hasParent) bitmap = await connectDisk(disk, job.signal, changes);
       const usedBitmap = bitmap?.hasContext === true;
       for (let segment = 0; segment * segmentBytes < disk.sizeBytes; segment++) {
         await job.step();
@@ -117,7 +118,7 @@ export class DiskBackup {
       totals.mapBytes += map.sizeBytes;
       return { frames: map.frames, usedBitmap };
     } finally {
-      data.close();
+      data?.close();
       bitmap?.close();
       map.close();
       this.#chunks.close();
@@ -149,7 +150,12 @@ export class DiskBackup {
       });
     }
     if (data.hasContext && wanted.filter(Boolean).length >= Math.min(count, minChunksToAsk)) {
-      const hasData = await chunksWith(data, start, end, (flags) => (flags & zeroFlag) === 0);
+      const hasData = await chunksWith(
+        data,
+        start,
+        end,
+        (flags) => (flags & baseAllocation.zero) === 0,
+      );
       wanted = wanted.map((isWanted, chunk) => isWanted && hasData[chunk] === true);
     }
     const doneBefore = totals.doneBytes;
@@ -157,7 +163,7 @@ export class DiskBackup {
     for (const { first, chunks } of runsOf(wanted)) {
       const offset = start + first * chunkBytes;
       const buffer = await this.#window.take(Math.min(chunks * chunkBytes, end - offset));
-      this.#window.add(data.read(offset, buffer), async () => {
+      this.#window.add(data.readInto(offset, buffer), async () => {
         this.#storeRun(work, first, buffer);
         job.progress(doneBefore + offset - start + buffer.length, totals.totalBytes);
         await packs.rotate();

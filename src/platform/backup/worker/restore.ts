@@ -3,12 +3,13 @@
 import { chunkBytes } from '../../../model/backup/backup.ts';
 import { HoldfastError } from '../../../model/errors.ts';
 import type { NbdDisk } from '../../../ports/backup-repositories.ts';
+import type { NbdClient } from '../../../ports/nbd/client.ts';
 import { ChunkReader, markDamage } from './chunk-reader.ts';
 import { type Entry, MapReader, segmentBytes } from './disk-map.ts';
 import { Damage } from './files.ts';
 import type { Job } from './job.ts';
 import { assertBackupExists, StoredBackup } from './manifest.ts';
-import { NbdClient } from './nbd-client.ts';
+import { connectDisk } from './nbd-disk.ts';
 import type { Repository } from './repository.ts';
 import { RunWindow, runsOf } from './runs.ts';
 
@@ -25,9 +26,9 @@ export async function restore(
   for (const target of targets) {
     const map = MapReader.of(backup, target.name);
     if (map === null) throw new HoldfastError('backup-damaged', `${id} has no ${target.name}`);
-    const client = new NbdClient({ ...target, sizeBytes: map.disk.sizeBytes }, job.signal);
+    let client: NbdClient | undefined;
     try {
-      await client.connect(null);
+      client = await connectDisk({ ...target, sizeBytes: map.disk.sizeBytes }, job.signal);
       await copy(map, chunks, client, (offset) => {
         job.progress(doneBytes + offset, totalBytes);
         return job.step();
@@ -40,7 +41,7 @@ export async function restore(
       const text = `${target.name} of backup ${id} is damaged. ${error.message}`;
       throw new HoldfastError('backup-damaged', text);
     } finally {
-      client.close();
+      client?.close();
       map.close();
       chunks.close();
     }

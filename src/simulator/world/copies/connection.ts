@@ -2,7 +2,8 @@
 
 import { HoldfastError } from '../../../model/errors.ts';
 import { type Clock, pause } from '../../../ports/clock.ts';
-import { NbdClient } from '../../../storage/export/nbd/client.ts';
+import { NbdClient } from '../../../ports/nbd/client.ts';
+import { baseAllocation } from '../../../ports/nbd/wire.ts';
 import type { DiskClient } from '../disk/shared-disk.ts';
 import { blockBytes } from '../guest/disk-truth.ts';
 import type { LocalStreams } from '../streams.ts';
@@ -19,9 +20,11 @@ export async function connectOnce(
   exportName: string,
   owner = program,
 ): Promise<Connection> {
-  const client = new NbdClient(streams.open(socket, owner), exportName);
-  await client.handshake();
-  return client;
+  const client = new NbdClient(streams.open(socket, owner), {
+    exportName,
+    context: baseAllocation.name,
+  });
+  return client.ready;
 }
 
 /** Settles like `work`, but not while the daemon is frozen, and never if it has died. */

@@ -4,10 +4,10 @@
 
 import type { HoldfastError } from '../../../model/errors.ts';
 import { releaseBuffer } from '../../../ports/buffers.ts';
+import { commandFlag } from '../../../ports/nbd/wire.ts';
 import type { BlockDevice, Extent } from '../../block/block-device.ts';
 import { HoleSkipper } from '../../block/hole-skipper.ts';
 import { grainBytes, zeroRuns } from '../../block/zero-runs.ts';
-import { commandFlag } from './wire.ts';
 
 /** The most bytes that are read for one request. The client continues where the answer ends. */
 export const statusScanBytes = 8 * 1024 * 1024;

@@ -10,12 +10,12 @@ import { HoldfastError } from '../../../model/errors.ts';
 import type { IoCounters } from '../../../model/monitoring/disk-io.ts';
 import { releaseBuffer } from '../../../ports/buffers.ts';
 import type { Log } from '../../../ports/log.ts';
+import { command, commandFlag, type NbdExport, nbdError } from '../../../ports/nbd/wire.ts';
 import type { Stream } from '../../../ports/streams.ts';
 import type { BlockDevice, Extent } from '../../block/block-device.ts';
 import { readExtents, statusScanBytes } from './allocation.ts';
 import { NbdProtocol, type NbdRequest } from './protocol.ts';
 import { Replies } from './replies.ts';
-import { command, commandFlag, type NbdExport, nbdError } from './wire.ts';
 
 export const connectionBounds = {
   /** Data of requests in progress and of answers that the client has not taken. One more request may come on top. */

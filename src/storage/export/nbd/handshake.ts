@@ -12,7 +12,7 @@ import {
   option,
   optionReply,
   transmissionFlag,
-} from './wire.ts';
+} from '../../../ports/nbd/wire.ts';
 
 /** What client and server have agreed on so far. */
 export interface Agreement {

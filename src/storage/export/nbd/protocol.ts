@@ -7,8 +7,6 @@
 // can never succeed.
 
 import { takeBuffer } from '../../../ports/buffers.ts';
-import { type Agreement, answerOption, greeting, refuseOption } from './handshake.ts';
-import { Intake } from './input-buffer.ts';
 import {
   blockSizes,
   command,
@@ -23,7 +21,9 @@ import {
   nbdError,
   option,
   optionReply,
-} from './wire.ts';
+} from '../../../ports/nbd/wire.ts';
+import { type Agreement, answerOption, greeting, refuseOption } from './handshake.ts';
+import { Intake } from './input-buffer.ts';
 
 /** Holds the requests that arrive together. What it gets of the data of a write is copied from there. */
 const scratchBytes = 128 * 1024;

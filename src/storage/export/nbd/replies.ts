@@ -3,9 +3,6 @@
 // read is passed on uncopied between the headers. (NBD protocol document, doc/proto.md, "Simple reply message",
 // "Structured reply chunk message".)
 
-import type { Extent } from '../../block/block-device.ts';
-import { grainBytes, zeroRuns } from '../../block/zero-runs.ts';
-import type { NbdRequest } from './protocol.ts';
 import {
   baseAllocation,
   chunkFlagDone,
@@ -15,7 +12,10 @@ import {
   dirtyFlag,
   lengths,
   magic,
-} from './wire.ts';
+} from '../../../ports/nbd/wire.ts';
+import type { Extent } from '../../block/block-device.ts';
+import { grainBytes, zeroRuns } from '../../block/zero-runs.ts';
+import type { NbdRequest } from './protocol.ts';
 
 const slabBytes = 8192;
 /** Limit in bytes for an error text that is sent to the client; the protocol allows 4096. */

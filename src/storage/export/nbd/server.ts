@@ -5,10 +5,10 @@
 
 import type { IoCounters } from '../../../model/monitoring/disk-io.ts';
 import type { Log } from '../../../ports/log.ts';
+import type { NbdExport } from '../../../ports/nbd/wire.ts';
 import type { Stream, Streams } from '../../../ports/streams.ts';
 import type { BlockDevice } from '../../block/block-device.ts';
 import { Connection } from './connection.ts';
-import type { NbdExport } from './wire.ts';
 
 /**
  * Limit of clients at the same time. Further ones are turned away, because each may make the host hold some memory. But

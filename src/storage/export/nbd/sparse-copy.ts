@@ -2,10 +2,11 @@
 // after a piece of zeros, because the built-in store answers that question by reading the data.
 
 import { HoldfastError } from '../../../model/errors.ts';
+import { NbdClient } from '../../../ports/nbd/client.ts';
+import { baseAllocation } from '../../../ports/nbd/wire.ts';
 import type { Streams } from '../../../ports/streams.ts';
 import type { CopyExport, DiskReader, ExportAddress } from '../../api/export-copy.ts';
 import { zeroRuns } from '../../block/zero-runs.ts';
-import { NbdClient } from './client.ts';
 
 const pieceBytes = 2 ** 20;
 /** Pieces in flight. This bounds the memory. */
@@ -23,11 +24,10 @@ export function createExportCopier(streams: Streams): CopyExport {
     async function connect({ socket, exportName }: ExportAddress): Promise<NbdClient> {
       const stream = await streams.connect?.(socket);
       if (stream === undefined) throw new HoldfastError('internal', 'This host has no NBD client');
-      const client = new NbdClient(stream, exportName);
+      const client = new NbdClient(stream, { exportName, context: baseAllocation.name });
       clients.push(client);
       if (isOver) client.close();
-      await client.handshake();
-      return client;
+      return client.ready;
     }
     until.then(end, end);
     try {

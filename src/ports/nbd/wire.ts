@@ -2,7 +2,7 @@
 // sections "Values" and "Size constraints"). All integers on the wire are big-endian; 64-bit magic
 // numbers and cookies are kept as two 32-bit halves, because nothing is ever computed with them.
 
-import { limits } from '../../../model/limits.ts';
+import { limits } from '../../model/limits.ts';
 
 export const magic = {
   /** `NBDMAGIC`, the server's first word. */
