@@ -1,5 +1,4 @@
-// Disk providers: what Holdfast asks of the storage behind a disk, apart from the guest's own I/O. The built-in store and
-// paths implement `DiskProvider`; a Ceph pool implements `ImageProvider`. See docs/internals/protocols/ceph.md.
+// What Holdfast asks of a Ceph pool, apart from the guest's own I/O. See docs/internals/protocols/ceph.md.
 //
 // No call blocks the event loop, and each settles in bounded time even if the storage is silent. Calls reject with a
 // `HoldfastError` whose message has no secret:
@@ -8,7 +7,7 @@
 //     `unknown-object`    there is no such disk
 //     `name-in-use`       the disk exists already
 //     `conflict`          the disk is in use or has snapshots
-//     `bad-request`       the provider cannot do this, or a value is invalid
+//     `bad-request`       a value is invalid
 //     `disk-full`         the storage is full
 //     `storage-refused`   wrong key, capability, configuration or pool, or a missing library
 //     `inaccessible`      the storage cannot be reached, and nothing was sent
@@ -19,37 +18,12 @@
 import type { StorageProblem } from '../model/storage/problem.ts';
 import type { CephAccess } from '../model/storage/storage.ts';
 
-export interface DiskDescription {
-  /** Null if the provider cannot tell. */
-  readonly sizeBytes: number | null;
-}
-
 export interface ProbeResult {
   /** Null: this host can use all the disks that it asked about. */
   readonly problem: StorageProblem | null;
   /** Those of the disks that are known to be usable despite the problem, such as small images with no object in the
    * affected placement groups. Empty if there is no problem. */
   readonly unaffected: readonly string[];
-}
-
-/** A disk is named by a string: an image's name, a path, or `VM-ID/DISK` in the built-in store. */
-export interface DiskProvider {
-  /** The calls that it supports besides `describe` and `probe`. The others reject with `bad-request`. */
-  readonly supports: readonly ('create' | 'remove' | 'resize' | 'fence')[];
-  /** The new disk reads as zeros. */
-  create(disk: string, sizeBytes: number): Promise<void>;
-  /** Resolves if there is no such disk. Also removes what an interrupted `create` or `remove` has left. */
-  remove(disk: string): Promise<void>;
-  /** Grows the disk. A smaller size is a `bad-request`. */
-  resize(disk: string, sizeBytes: number): Promise<void>;
-  describe(disk: string): Promise<DiskDescription>;
-  /** Whether this host can use these disks now. Never rejects, and resolves soon after `timeoutMs` at the latest. A pool
-   * is probed as a whole, also for an empty list: the cost does not grow with the number of images, and it is not
-   * checked that they exist. */
-  probe(disks: readonly string[], timeoutMs: number): Promise<ProbeResult>;
-  /** Shuts former writers out. When it resolves, no write of theirs can take effect after a read or write of a client
-   * that connects later, and such a client does not wait for a lock that they held. It may be repeated. */
-  fence(request: FenceRequest): Promise<void>;
 }
 
 export interface FenceRequest {
@@ -61,7 +35,7 @@ export interface FenceRequest {
   readonly forMs: number;
 }
 
-export interface ImageDescription extends DiskDescription {
+export interface ImageDescription {
   readonly sizeBytes: number;
   /** It has the feature `exclusive-lock`. The source of a live migration must then be fenced, or its lock would block
    * the target for 30 s. Images that Holdfast creates should not have it. */
@@ -109,7 +83,18 @@ export interface PoolUsage {
 }
 
 /** One Ceph pool. It connects on first use, and again after a failure or after its own client was blocklisted. */
-export interface ImageProvider extends DiskProvider {
+export interface ImageProvider {
+  /** The new image reads as zeros. */
+  create(image: string, sizeBytes: number): Promise<void>;
+  /** Resolves if there is no such image. Also removes what an interrupted `create` or `remove` has left. */
+  remove(image: string): Promise<void>;
+  /** Whether this host can use these images now. Never rejects, and resolves soon after `timeoutMs` at the latest. A pool
+   * is probed as a whole, also for an empty list: the cost does not grow with the number of images, and it is not
+   * checked that they exist. */
+  probe(images: readonly string[], timeoutMs: number): Promise<ProbeResult>;
+  /** Shuts former writers out. When it resolves, no write of theirs can take effect after a read or write of a client
+   * that connects later, and such a client does not wait for a lock that they held. It may be repeated. */
+  fence(request: FenceRequest): Promise<void>;
   describe(image: string): Promise<ImageDescription>;
   /** The addresses (`10.0.0.1:0/3271458`) of the clients that have the image open for writing: its watchers, without
    * this provider's own connection. A client is listed from the moment its open returns until it closes the image, is

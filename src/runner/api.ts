@@ -14,7 +14,6 @@ import type { MoveDestination } from '../model/storage/disk-move.ts';
 import type { SizeChange } from '../model/storage/disk-resize.ts';
 import type { Offer } from '../model/vm/capabilities.ts';
 import type { Boot, DiskSpec, GuestState, ObjectDisk, VmSnapshot, VmSpec } from '../model/vm/vm.ts';
-import type { DiskProvider } from '../ports/disk-provider.ts';
 import type { Guest, ServedDisk } from '../ports/guests.ts';
 import type { GuestUsage } from '../ports/hypervisor/migration.ts';
 import type { RestartPreparationReply } from '../schema/cluster/restart.ts';
@@ -219,8 +218,6 @@ export interface Runner extends VmRunner, GuestControl {
   flatten(chain: ReadChain, vm: VmId, to: ServedDisk, until: Promise<unknown>): Promise<void>;
   /** Of the present state of a VM that runs on this host, or is off. */
   readonly captures: { readonly open: CaptureSource };
-  /** The providers of the disks that are in none of the `cephPools`. */
-  readonly providers: { readonly store: DiskProvider; readonly paths: DiskProvider };
   /** Whoever writes to a VM's RBD images goes through this, as its guest does. */
   readonly imageWriters: ImageWriters;
   /** Adopts the guests that an earlier daemon left. */
@@ -247,6 +244,8 @@ export interface Runner extends VmRunner, GuestControl {
   diskIo(vm: VmId): DiskIo[];
   /** Returns why no guest can boot from `boot` on this host; null: it may. */
   bootProblem(boot: Boot): Promise<string | null>;
+  /** Why this host cannot use a disk at this path; null if it can. */
+  pathProblem(path: string): Promise<string | null>;
   /** Returns the start of a disk at a path; null if this host cannot read it. */
   pathHead(path: string): Promise<Uint8Array | null>;
   /** Kills all guests and refuses further starts, because this host was removed from the cluster. */

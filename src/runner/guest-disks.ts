@@ -18,8 +18,8 @@ import { type ServedDisk } from '../ports/guests.ts';
 import type { OpenDisks, ParkedDisks } from '../storage/api/storage.ts';
 import { hotplugAbsentDisks } from './absent-disks.ts';
 import type { ImageWriters } from './ceph/image-writers.ts';
+import { openRelay } from './ceph/relays.ts';
 import type { RunnerContext } from './context.ts';
-import { openRelay } from './disk-move/relays.ts';
 import { changeHardware, type LocalVm, type LocalVms } from './local-vms.ts';
 import { closeRelays, type Teardown } from './teardown.ts';
 

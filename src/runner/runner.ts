@@ -2,7 +2,7 @@
 //
 //   local-vms            the table of this host's VMs, each with its queue of steps
 //   ceph/                probes Ceph pools, and fences the former writers of RBD images
-//   providers/           the built-in store and paths as disk providers
+//   backends/            the built-in store, paths and Ceph behind one interface
 //   teardown             kills a guest, closes its disks, releases its lock
 //   power-off-recorder   makes a power-off durable
 //   fencing              pauses, resumes and kills guests as their leases demand
@@ -22,6 +22,7 @@
 
 import { Adopter } from './adopt.ts';
 import type { PowerListener, Runner } from './api.ts';
+import { createBackendOf } from './backends/backend-of.ts';
 import { createOffer } from './capabilities.ts';
 import { Captures } from './capture/captures.ts';
 import { ImageSnapshots } from './ceph/image-snapshots.ts';
@@ -44,8 +45,6 @@ import { Operations } from './operations/operations.ts';
 import { PowerOff } from './power-off.ts';
 import { PowerOffRecorder } from './power-off-recorder.ts';
 import { prepareRestart } from './prepare-restart.ts';
-import { createPathProvider } from './providers/path-provider.ts';
-import { createStoreProvider } from './providers/store-provider.ts';
 import { memoryParticipant } from './saved-memory/snapshot-memory.ts';
 import { Suspensions } from './saved-memory/suspensions.ts';
 import { firmwareParticipant } from './snapshots/firmware-state.ts';
@@ -56,8 +55,8 @@ import { Standbys } from './start/standbys.ts';
 import { Starter } from './start/start.ts';
 import { closeRelays, Teardown } from './teardown.ts';
 
-export function createRunner(context: RunnerContext): Runner {
-  const { self, storage, guests } = context;
+/** The parts that the others build on. */
+function createSharedParts(context: RunnerContext) {
   const poweredOn = powerEvent();
   const poweredOff = powerEvent();
   const offer = createOffer(context);
@@ -68,24 +67,35 @@ export function createRunner(context: RunnerContext): Runner {
   const recorder = new PowerOffRecorder(context, vms, teardown, poweredOff.emit);
   const fencing = new Fencing(context, vms, teardown);
   const disks = new GuestDisks(context, vms, teardown, writers);
-  const garbage = new MoveGarbage(context, vms);
+  const backendOf = createBackendOf(context, writers);
+  const garbage = new MoveGarbage(context, vms, backendOf);
   garbage.onSwept = (entry) => disks.followRecord(entry);
-  const diskSets = new DiskSets(context, garbage);
+  const diskSets = new DiskSets(context, garbage, backendOf);
   const guestEvents = new GuestEvents(context, { vms, teardown, fencing, recorder });
-  const paths = createPathProvider(guests, context.clock);
-  const admission = new Admission(context, { vms, paths, offer, hasLeft: () => fencing.hasLeft });
-  const shared = {
+  const admission = new Admission(context, { vms, offer, hasLeft: () => fencing.hasLeft });
+  return {
     vms,
     operations,
     writers,
+    backendOf,
     teardown,
     fencing,
     disks,
     garbage,
     diskSets,
     guestEvents,
+    recorder,
+    admission,
+    offer,
+    poweredOn,
+    poweredOff,
     onPoweredOn: poweredOn.emit,
   };
+}
+
+function createParts(context: RunnerContext) {
+  const shared = createSharedParts(context);
+  const { vms, operations, writers, backendOf, garbage, diskSets, admission } = shared;
   const standbys = new Standbys(context, vms, admission);
   const snapshots: Snapshots = new Snapshots(context, {
     ...shared,
@@ -96,11 +106,11 @@ export function createRunner(context: RunnerContext): Runner {
     ],
     restart: (vm, beforeKill) => control.reboot(vm, beforeKill),
   });
-  const starter = new Starter(context, { ...shared, snapshots, admission, standbys });
+  const starter = new Starter(context, { ...shared, snapshots, standbys });
   const diskMoves = new DiskMoves(context, shared);
-  const diskResizes = new DiskResizes(context, operations, writers, diskSets);
-  const captures = new Captures(context, { vms, operations, writers, snapshots });
-  const suspensions = new Suspensions(context, { vms, operations, diskSets, recorder });
+  const diskResizes = new DiskResizes(context, operations, backendOf, diskSets);
+  const captures = new Captures(context, { ...shared, snapshots });
+  const suspensions = new Suspensions(context, shared);
   const adopter = new Adopter(context, {
     ...shared,
     captures,
@@ -109,20 +119,27 @@ export function createRunner(context: RunnerContext): Runner {
     diskMoves,
     sweeps: [...garbage.sweeps(), ...diskResizes.sweeps(), ...snapshots.sweeps()],
   });
-  const powerOff = new PowerOff(context, { vms, teardown, recorder });
-  const control = createGuestControl(context, { vms, operations, admission, starter, powerOff });
+  const powerOff = new PowerOff(context, shared);
+  const control = createGuestControl(context, { ...shared, starter, powerOff });
   const outgoing = new OutgoingMigrations(context, shared);
-  const incoming = new IncomingMigrations(context, { ...shared, admission, standbys });
+  const incoming = new IncomingMigrations(context, { ...shared, standbys });
+  const features = { standbys, diskMoves, diskResizes, suspensions, snapshots, captures };
+  return { ...shared, features, starter, adopter, powerOff, control, outgoing, incoming };
+}
+
+export function createRunner(context: RunnerContext): Runner {
+  const { self, storage, guests } = context;
+  const parts = createParts(context);
+  const { vms, operations, fencing, admission, starter, powerOff, outgoing, incoming } = parts;
   storage.onLease(fencing);
   context.cephPools.onChange(() => vms.notify());
 
   return {
-    ...control,
+    ...parts.control,
+    ...parts.features,
     cephPools: context.cephPools,
-    providers: { store: createStoreProvider(storage), paths },
-    imageWriters: writers,
+    imageWriters: parts.writers,
     start: (vm, options) => starter.start(vm, options),
-    standbys,
     async stopVm(vm, { force }) {
       await (operations.makeWayForStop(vm) ?? incoming.pending(vm));
       const entry = vms.get(vm);
@@ -144,22 +161,17 @@ export function createRunner(context: RunnerContext): Runner {
     },
     keepOff: (vm, epoch) => powerOff.recordForOtherHost(vm, epoch),
     onUnrecorded(record) {
-      recorder.recordElsewhere = record;
+      parts.recorder.recordElsewhere = record;
     },
-    killHung: (vm, epoch) => guestEvents.killHung(vm, epoch),
+    killHung: (vm, epoch) => parts.guestEvents.killHung(vm, epoch),
 
     running: () => vms.rows(),
     incoming: () => vms.incoming(),
     operations,
     migrations: outgoing,
-    diskMoves,
-    diskResizes,
-    suspensions,
-    snapshots,
-    captures,
     flatten: (...job) => flatten(context, ...job),
-    changeFirmware: (vm, change) => changeFirmware(context, shared, vm, change),
-    diskChanges: new DiskChanges(context, shared),
+    changeFirmware: (vm, change) => changeFirmware(context, parts, vm, change),
+    diskChanges: new DiskChanges(context, parts),
     checkIncoming(refusal) {
       admission.ruleRefusal = refusal;
     },
@@ -167,15 +179,16 @@ export function createRunner(context: RunnerContext): Runner {
     guest: (vm) => vms.get(vm)?.guest ?? null,
     usage: async (vm) => (await vms.get(vm)?.guest?.usage?.()) ?? null,
     diskIo: (vm) => vms.get(vm)?.disks?.io() ?? [],
-    offer,
+    offer: parts.offer,
     capacity: () => guests.capacity(),
     bootProblem: (boot) => guests.bootProblem(boot),
+    pathProblem: (path) => guests.pathProblem(path),
     pathHead: (path) => guests.pathHead(path),
     onChange: (listener) => vms.onChange(listener),
-    onPoweredOn: poweredOn.subscribe,
-    onPoweredOff: poweredOff.subscribe,
+    onPoweredOn: parts.poweredOn.subscribe,
+    onPoweredOff: parts.poweredOff.subscribe,
 
-    adoptGuests: () => adopter.adoptAll(),
+    adoptGuests: () => parts.adopter.adoptAll(),
     async prepareRestart(forMs) {
       // A stream does not outlive the daemon, and a guest that arrived later would have only the usual lease.
       const why = `the daemon of ${self} is about to be restarted`;
@@ -194,7 +207,7 @@ export function createRunner(context: RunnerContext): Runner {
         incoming.refuse(why, Number.POSITIVE_INFINITY),
       ]);
       vms.close();
-      await Promise.all([starter.drain(), standbys.discardAll()]);
+      await Promise.all([starter.drain(), parts.features.standbys.discardAll()]);
       for (const entry of vms.all()) entry.guest?.detach();
       const open = [...vms.all()].flatMap((entry) => entry.disks ?? []);
       await Promise.allSettled([

@@ -1,10 +1,10 @@
-// What every disk provider must do (src/ports/disk-provider.ts).
+// What Ceph and its model must do (src/ports/disk-provider.ts).
 
 import { expect, it } from 'vitest';
-import type { DiskProvider } from '../../src/ports/disk-provider.ts';
+import type { ImageProvider } from '../../src/ports/disk-provider.ts';
 
 export interface ProviderUnderTest {
-  readonly provider: DiskProvider;
+  readonly provider: ImageProvider;
   /** A usable disk of `conformanceBytes`. */
   readonly existing: string;
   /** A name that no disk has. */
@@ -30,36 +30,28 @@ export function providerConformance(setUp: () => Promise<ProviderUnderTest>): vo
 
   it('describes and probes a disk, and knows a missing one', async () => {
     const { provider, existing, missing, settle, outcome } = await subject();
-    expect([conformanceBytes, null]).toContain(
-      (await settle(provider.describe(existing))).sizeBytes,
-    );
+    expect((await settle(provider.describe(existing))).sizeBytes).toBe(conformanceBytes);
     expect(await outcome(provider.describe(missing))).toBe('unknown-object');
     const healthy = { problem: null, unaffected: [] };
     expect(await settle(provider.probe([existing], 30_000))).toEqual(healthy);
     expect(await settle(provider.probe([], 30_000))).toEqual(healthy);
   });
 
-  it('creates, grows, fences and removes, or refuses each call that it does not support', async () => {
+  it('fences, creates and removes', async () => {
     const { provider, existing, missing, settle, outcome } = await subject();
     const fence = { disks: [existing, missing], clients: ['192.0.2.1:0/7'], forMs: 60_000 };
     const steps = [
       ['fence', () => provider.fence(fence), 'done'],
       ['fence', () => provider.fence(fence), 'done'],
       ['create', () => provider.create(existing, conformanceBytes), 'name-in-use'],
-      ['resize', () => provider.resize(missing, conformanceBytes), 'unknown-object'],
       ['create', () => provider.create(missing, conformanceBytes), 'done'],
-      ['resize', () => provider.resize(missing, 2 * conformanceBytes), 'done'],
-      ['resize', () => provider.resize(missing, conformanceBytes), 'bad-request'],
       ['remove', () => provider.remove(missing), 'done'],
       ['remove', () => provider.remove(missing), 'done'],
     ] as const;
     for (const [index, [name, call, wanted]] of steps.entries()) {
-      const expected = provider.supports.includes(name) ? wanted : 'bad-request';
-      expect(await outcome(call()), `step ${index}, ${name}`).toBe(expected);
+      expect(await outcome(call()), `step ${index}, ${name}`).toBe(wanted);
     }
     expect(await outcome(provider.describe(missing))).toBe('unknown-object');
-    expect([conformanceBytes, null]).toContain(
-      (await settle(provider.describe(existing))).sizeBytes,
-    );
+    expect((await settle(provider.describe(existing))).sizeBytes).toBe(conformanceBytes);
   });
 }

@@ -13,18 +13,18 @@ import {
 import type { FillDisk } from '../../runner/api.ts';
 import type { AddedDisk } from '../../schema/storage/disk.ts';
 import type { VmView } from '../../storage/api/storage.ts';
+import {
+  assertImagesFree,
+  assertUnowned,
+  withDefaultStorage,
+  withImages,
+} from '../ceph/rbd-disks.ts';
 import type { ManagerContext } from '../context/manager.ts';
 import type { DiskRequest } from '../requests.ts';
 import { assertMayLock } from '../tasks/placement.ts';
 import { withChangedHardware } from '../vm/hardware.ts';
 import type { VmImport } from '../vm/import.ts';
 import { assertAccessible } from '../vm/in-use.ts';
-import {
-  assertImagesFree,
-  assertUnowned,
-  withDefaultStorage,
-  withImages,
-} from '../vm/rbd-disks.ts';
 import { refused } from '../vm/refused.ts';
 import { assertPathFormats } from '../vm/rules.ts';
 import { assertPathsFree, toDisk } from '../vm/spec.ts';
@@ -146,9 +146,9 @@ async function define(
   if (isPathDisk(disk)) {
     assertPathsFree(alone, () => storage.vms());
     // The VM's next start would fail without it.
-    const { problem } = await runner.providers.paths.probe([disk.path], Number.POSITIVE_INFINITY);
+    const problem = await runner.pathProblem(disk.path);
     if (problem !== null) {
-      const text = unusableText(name, disk, peer.self, problem.detail);
+      const text = unusableText(name, disk, peer.self, problem);
       throw new HoldfastError('path-unusable', text);
     }
     await assertPathFormats([request], runner);

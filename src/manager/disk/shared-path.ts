@@ -3,6 +3,7 @@
 
 import { HoldfastError } from '../../model/errors.ts';
 import { typedPeer } from '../../peer/typed-peer.ts';
+import { within } from '../../ports/clock.ts';
 import type { ManagerContext } from '../context/manager.ts';
 import type { ManagerMessages } from '../messages.ts';
 
@@ -10,14 +11,12 @@ const probeTimeoutMs = 10_000;
 
 /** The returned check passes if another host that runs VMs can open the file, or if there is no other. */
 export function createSharedPathCheck(context: ManagerContext): (file: string) => Promise<void> {
-  const { self, runner, hosts, isWitness } = context;
+  const { self, runner, clock, hosts, isWitness } = context;
   const peer = typedPeer<ManagerMessages>(context.peer);
-  peer.serve('manager.canOpenPath', ({ path }) =>
-    runner.providers.paths.probe([path], probeTimeoutMs).then(
-      ({ problem }) => problem === null,
-      () => false,
-    ),
-  );
+  peer.serve('manager.canOpenPath', async ({ path }) => {
+    const canOpen = runner.pathProblem(path).then((problem) => problem === null);
+    return (await within(clock, probeTimeoutMs, canOpen).catch(() => false)) === true;
+  });
 
   return async (path) => {
     const others = hosts().flatMap(({ name }) => (name === self || isWitness(name) ? [] : name));

@@ -5,6 +5,7 @@ import { withNextGeneration } from '../../model/snapshots/consistency.ts';
 import { isFirmwareState } from '../../model/vm/firmware.ts';
 import { pathDisks, rbdDisks, type VmSpec } from '../../model/vm/vm.ts';
 import type { Creation } from '../../storage/api/storage.ts';
+import { assertUnowned, withDefaultStorage, withImages } from '../ceph/rbd-disks.ts';
 import { withDiskLayout, withDiskPlaces } from '../clone/layout.ts';
 import type { VmContext } from '../context/vm.ts';
 import { identityOf, ownersAmong } from '../identity/identity.ts';
@@ -15,7 +16,6 @@ import { assertMachineLevel } from './devices/machine.ts';
 import { assertSomeHostCanRun, withNewHardware, withSpareNicPorts } from './hardware.ts';
 import { changedNics, withNicQueues } from './nics.ts';
 import { assertFitsOtherRules, assertPlacementRules, normalised } from './placement-rules.ts';
-import { assertUnowned, withDefaultStorage, withImages } from './rbd-disks.ts';
 import { assertBootOrder, assertNotMedium, assertPathFormats, assertRules } from './rules.ts';
 import { assertPathsFree, toSpec } from './spec.ts';
 

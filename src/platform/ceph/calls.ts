@@ -17,7 +17,6 @@ export interface Extent {
 export interface Calls {
   create(image: string, sizeBytes: number): Promise<void>;
   remove(image: string): Promise<void>;
-  resize(image: string, sizeBytes: number): Promise<void>;
   describe(image: string): Promise<ImageDescription>;
   clients(image: string): Promise<string[]>;
   getMetadata(image: string, prefix: string): Promise<Record<string, string>>;

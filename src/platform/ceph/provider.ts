@@ -58,7 +58,6 @@ export class Ceph implements CephPort {
 }
 
 class RbdProvider implements ImageProvider {
-  readonly supports = ['create', 'remove', 'resize', 'fence'] as const;
   readonly #access: CephAccess;
   readonly #log: Log;
   readonly #timeoutMs: number;
@@ -97,10 +96,6 @@ class RbdProvider implements ImageProvider {
       throw new HoldfastError('conflict', text, { todo: '' });
     }
     await this.#worker.call('remove', [image], removalTimeouts * this.#timeoutMs);
-  }
-
-  resize(image: string, sizeBytes: number): Promise<void> {
-    return this.#worker.call('resize', [image, sizeBytes], this.#timeoutMs);
   }
 
   describe(image: string): Promise<ImageDescription> {

@@ -8,6 +8,7 @@ import { backoffMs } from '../../model/primitives/backoff.ts';
 import { assertNotReverting } from '../../model/snapshots/chain.ts';
 import { rbdDisks } from '../../model/vm/vm.ts';
 import { pause } from '../../ports/clock.ts';
+import type { BackendOf } from '../backends/backend.ts';
 import type { ImageWriters } from '../ceph/image-writers.ts';
 import type { RunnerContext } from '../context.ts';
 import type { LocalVm, LocalVms } from '../local-vms.ts';
@@ -25,6 +26,7 @@ const closeTimeoutMs = 15_000;
 interface Parts {
   readonly vms: LocalVms;
   readonly operations: Operations;
+  readonly backendOf: BackendOf;
   readonly writers: ImageWriters;
   readonly snapshots: Pick<Snapshots, 'hold' | 'chains'>;
 }
@@ -75,7 +77,7 @@ export class Captures {
   ): Promise<void> {
     const { clock } = this.#context;
     const entry = held.running?.entry;
-    const opened = new OpenCapture(this.#context, held, request);
+    const opened = new OpenCapture(this.#context, this.#parts.backendOf, held, request);
     try {
       this.#admit(held.vm, held.name, request); // it may have started during the wait
       await this.#prepare(held);

@@ -20,22 +20,29 @@ import {
 import { pause } from '../../ports/clock.ts';
 import type { ServedObject } from '../../ports/hypervisor/disk-layers.ts';
 import type { DiskReader } from '../../storage/api/local-nbd.ts';
+import type { BackendOf } from '../backends/backend.ts';
 import type { RunnerContext } from '../context.ts';
 import type { SnapshotVm } from '../snapshots/participant.ts';
 import { GuestInstant, type WhileHeld } from './guest-instant.ts';
-import { inMemory, openDisk } from './readers.ts';
 import { CaptureScope } from './scope.ts';
 
 const changesContext = 'qemu:dirty-bitmap:changes';
 const leasePollMs = 100;
 
 export class OpenCapture extends CaptureScope {
+  readonly #backendOf: BackendOf;
   readonly #request: CaptureRequest;
   #instant: GuestInstant | null = null;
   #verified: Promise<unknown> = Promise.resolve();
 
-  constructor(context: RunnerContext, held: SnapshotVm, request: CaptureRequest) {
+  constructor(
+    context: RunnerContext,
+    backendOf: BackendOf,
+    held: SnapshotVm,
+    request: CaptureRequest,
+  ) {
     super(context, held);
+    this.#backendOf = backendOf;
     this.#request = request;
   }
 
@@ -62,7 +69,8 @@ export class OpenCapture extends CaptureScope {
     // Only now: whoever reads a layer caches its tables, which the guest has flushed at the instant.
     const disks: CapturedDisk[] = [];
     for (const disk of wanted) {
-      const opening = firmware.get(disk.name) ?? openDisk(this, disk, chains.get(disk.name) ?? []);
+      const opening =
+        firmware.get(disk.name) ?? this.#backendOf(disk).read(this, chains.get(disk.name) ?? []);
       disks.push(await this.#serve(disk, await objects.unlessOver(Promise.resolve(opening))));
     }
     const verify = () => this.#verify();
@@ -159,4 +167,12 @@ function reportWithoutGuest({ disks }: VmSpec): ConsistencyReport {
   return disks.some((disk) => 'checkpoint' in disk)
     ? { consistency: 'crash', consistencyNote: 'the VM is suspended' }
     : { consistency: 'offline', consistencyNote: null };
+}
+
+function inMemory(bytes: Uint8Array): DiskReader {
+  return {
+    sizeBytes: bytes.length,
+    read: async (offset, length) => bytes.slice(offset, offset + length),
+    zeroBytes: async () => 0,
+  };
 }

@@ -9,19 +9,13 @@ import { chainOf } from '../../model/snapshots/chain.ts';
 import { locationOf } from '../../model/storage/disk-move.ts';
 import { freeDiskNames, withAddedDisk, withRemovedDisk } from '../../model/vm/disk-list.ts';
 import { imageNameOf } from '../../model/vm/rbd-disk.ts';
-import {
-  type DiskSpec,
-  isPathDisk,
-  isRbdDisk,
-  isRemovedDisk,
-  isScratch,
-} from '../../model/vm/vm.ts';
+import { type DiskSpec, isPathDisk, isRemovedDisk, isScratch } from '../../model/vm/vm.ts';
 import { pause } from '../../ports/clock.ts';
 import type { DiskHotplug } from '../../ports/hypervisor/disk-hotplug.ts';
 import type { AddedDisk } from '../../schema/storage/disk.ts';
 import type { VmView } from '../../storage/api/storage.ts';
 import type { DiskChanger, FillDisk } from '../api.ts';
-import type { ImageWriters } from '../ceph/image-writers.ts';
+import type { BackendOf } from '../backends/backend.ts';
 import type { RunnerContext } from '../context.ts';
 import type { GuestDisks } from '../guest-disks.ts';
 import type { LocalVms } from '../local-vms.ts';
@@ -29,7 +23,7 @@ import { explained } from '../operations/explained.ts';
 import type { Operation, RunningGuest } from '../operations/held.ts';
 import type { Operations } from '../operations/operations.ts';
 import { closeRelays } from '../teardown.ts';
-import type { DiskSets } from './disk-set.ts';
+import { type DiskSets, isNewImage } from './disk-set.ts';
 import { fillTarget } from './fill.ts';
 
 const pollMs = 100;
@@ -40,7 +34,7 @@ const releaseTimeoutMs = 30_000;
 interface Parts {
   readonly vms: LocalVms;
   readonly operations: Operations;
-  readonly writers: ImageWriters;
+  readonly backendOf: BackendOf;
   readonly disks: GuestDisks;
   readonly diskSets: DiskSets;
 }
@@ -76,7 +70,7 @@ export class DiskChanges implements DiskChanger {
       check();
       const voters = storage.objects(vm).find(({ kind }) => kind === 'namespace')?.voters ?? [];
       const preferred = isScratch(disk) ? [self] : voters;
-      const parts = { writers: this.#parts.writers, disks: held.running?.disks ?? null };
+      const parts = { backendOf: this.#parts.backendOf, disks: held.running?.disks ?? null };
       if (isPathDisk(disk)) held.commit();
       await this.#parts.diskSets.change(held, {
         create: disk,
@@ -163,8 +157,7 @@ export class DiskChanges implements DiskChanger {
     const used = this.#view(vm).spec.disks.map(({ name }) => name);
     let why: string | undefined;
     for (const name of freeDiskNames(used)) {
-      const isNewImage = isRbdDisk(wanted) && wanted.adopted !== true;
-      const disk = { ...wanted, name, ...(isNewImage && { image: imageNameOf(vm, name) }) };
+      const disk = { ...wanted, name, ...(isNewImage(wanted) && { image: imageNameOf(vm, name) }) };
       const refusal = (await running?.hotplug.refusal(disk)) ?? null;
       if (refusal === null) return disk;
       why ??= refusal;

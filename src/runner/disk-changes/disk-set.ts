@@ -5,11 +5,12 @@
 import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
 import type { VmId } from '../../model/ids.ts';
 import type { SpareDisk } from '../../model/storage/disk-move.ts';
+import type { RbdDisk } from '../../model/vm/rbd-disk.ts';
 import { type DiskSpec, isPathDisk, isRbdDisk } from '../../model/vm/vm.ts';
 import { pause } from '../../ports/clock.ts';
 import type { SpecEditor } from '../../storage/api/catalog.ts';
 import type { SparePlacement } from '../../storage/api/disk-moves.ts';
-import { claimImage } from '../ceph/image-ownership.ts';
+import type { BackendOf } from '../backends/backend.ts';
 import type { LockedVm } from '../ceph/image-writers.ts';
 import type { RunnerContext } from '../context.ts';
 import type { MoveGarbage } from '../disk-move/garbage.ts';
@@ -36,11 +37,13 @@ export interface DiskSetChange {
 
 export class DiskSets {
   readonly #context: RunnerContext;
+  readonly #backendOf: BackendOf;
   readonly #garbage: MoveGarbage;
 
-  constructor(context: RunnerContext, garbage: MoveGarbage) {
+  constructor(context: RunnerContext, garbage: MoveGarbage, backendOf: BackendOf) {
     this.#context = context;
     this.#garbage = garbage;
+    this.#backendOf = backendOf;
   }
 
   /** Resolves when the change is committed; after any error but `outcome-unknown` it never will be. The disks that it has
@@ -55,14 +58,13 @@ export class DiskSets {
     let isSent = false;
     try {
       if (create !== undefined && !isPathDisk(create)) {
-        const isNewImage = isRbdDisk(create) && create.adopted !== true;
-        const disk = isNewImage ? { ...create, image: `${create.image}-${id}` } : create;
+        const disk = isNewImage(create) ? { ...create, image: `${create.image}-${id}` } : create;
         const target = { id, role: 'target', disk } as const;
         await storage.spareDisks.add(vm, epoch, target, (it) => named.push(it), {
           ...placement,
           toleratesOutage: true,
         });
-        await this.#createImage(held, target);
+        await this.#create(held, target, create.sizeBytes);
         await prepare?.(named[0] as SpareDisk);
       }
       if (held.isOver()) throw new HoldfastError('not-running', 'its guest or daemon stopped');
@@ -82,14 +84,13 @@ export class DiskSets {
     await this.#garbage.collect(vm).catch((error: unknown) => this.#deferred(vm, name, error));
   }
 
-  async #createImage({ vm, name }: LockedVm, target: SpareDisk): Promise<void> {
+  async #create(held: LockedVm, target: SpareDisk, sizeBytes: number): Promise<void> {
     const { disk } = target;
-    if (!isRbdDisk(disk)) return;
-    const provider = this.#context.cephPools.provider(disk.storage);
-    if (disk.adopted === true) return claimImage(provider, disk.image, vm, name);
-    await provider.create(disk.image, disk.sizeBytes).catch((error: unknown) => {
+    const backend = this.#backendOf(disk);
+    await backend.create?.(held, target, sizeBytes).catch((error: unknown) => {
+      if (!isNewImage(disk)) throw error;
       const { code, message, todo } = asHoldfastError(error);
-      if (code === 'outcome-unknown') this.#removeLater(vm, target, lateCreationRemovals);
+      if (code === 'outcome-unknown') this.#removeLater(held.vm, target, lateCreationRemovals);
       const known = code === 'outcome-unknown' ? 'storage-unavailable' : code;
       throw new HoldfastError(known, `storage ${disk.storage}: ${message}`, { todo });
     });
@@ -139,6 +140,11 @@ export class DiskSets {
     const { message } = asHoldfastError(error);
     this.#context.log.warn(`${name}: an unused disk will be deleted later: ${message}`, { vm });
   }
+}
+
+/** Holdfast names and creates it, unlike an image that is adopted. */
+export function isNewImage(disk: DiskSpec): disk is RbdDisk & { readonly adopted?: never } {
+  return isRbdDisk(disk) && disk.adopted !== true;
 }
 
 /** The definition names the target as it was created. */

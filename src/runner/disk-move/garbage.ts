@@ -2,11 +2,9 @@
 // lock is free, any host does, because every step may be repeated.
 
 import type { VmId } from '../../model/ids.ts';
-import { rbdSnapshotName } from '../../model/snapshots/snapshot.ts';
 import { diskMovesKey, readMoveState, type SpareDisk } from '../../model/storage/disk-move.ts';
-import { isPathDisk, isRbdDisk, runnerService } from '../../model/vm/vm.ts';
-import { ImageFence } from '../ceph/image-fence.ts';
-import { releaseImage } from '../ceph/image-ownership.ts';
+import { runnerService } from '../../model/vm/vm.ts';
+import type { BackendOf } from '../backends/backend.ts';
 import type { RunnerContext } from '../context.ts';
 import type { LocalVm, LocalVms } from '../local-vms.ts';
 import type { Sweepable } from '../operations/sweep.ts';
@@ -16,11 +14,13 @@ export class MoveGarbage {
   onSwept: (entry: LocalVm) => void = () => {};
   readonly #context: RunnerContext;
   readonly #vms: LocalVms;
+  readonly #backendOf: BackendOf;
   readonly #held = new Set<VmId>();
 
-  constructor(context: RunnerContext, vms: LocalVms) {
+  constructor(context: RunnerContext, vms: LocalVms, backendOf: BackendOf) {
     this.#context = context;
     this.#vms = vms;
+    this.#backendOf = backendOf;
   }
 
   sweeps(): Sweepable[] {
@@ -56,21 +56,8 @@ export class MoveGarbage {
   }
 
   /** The spare must be garbage. */
-  async remove(vm: VmId, spare: SpareDisk, isIdle: boolean): Promise<void> {
-    const { storage, cephPools, guests, clock, log } = this.#context;
-    const { disk, draft, clients = [] } = spare;
-    if (isPathDisk(disk)) {
-      const path = spare.keepsFile === true ? null : disk.path;
-      if (draft !== undefined) await guests.targetFiles?.remove(path, draft);
-    } else if (!isRbdDisk(disk)) await storage.spareDisks.removeObject(vm, spare);
-    else if (cephPools.isUndefined(disk.storage)) {
-      log.warn(`image ${disk.image} is kept: there is no storage ${disk.storage}`, { vm });
-    } else {
-      const former = clients.map((it) => (isIdle ? { ...it, state: 'idle' as const } : it));
-      await new ImageFence(cephPools, clock).fence(former);
-      const snapshots = spare.snapshots?.map((id) => rbdSnapshotName(vm, id));
-      await releaseImage(cephPools.provider(disk.storage), disk, vm, snapshots);
-    }
+  remove(vm: VmId, spare: SpareDisk, isIdle: boolean): Promise<void> {
+    return this.#backendOf(spare.disk).remove(vm, spare, isIdle);
   }
 
   #hasSpares(vm: VmId): boolean {

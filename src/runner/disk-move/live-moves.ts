@@ -3,19 +3,20 @@
 
 import { asHoldfastError, HoldfastError, isError } from '../../model/errors.ts';
 import { limits } from '../../model/limits.ts';
-import { movedAt, type SpareDisk } from '../../model/storage/disk-move.ts';
-import { isObjectDisk, isRbdDisk, rbdDisks } from '../../model/vm/vm.ts';
+import { movedAt } from '../../model/storage/disk-move.ts';
+import { rbdDisks } from '../../model/vm/vm.ts';
 import { pause } from '../../ports/clock.ts';
 import type { BlockCopy, BlockCopyTarget } from '../../ports/hypervisor/block-copy.ts';
 import type { OpenDisks } from '../../storage/api/storage.ts';
+import type { BackendOf } from '../backends/backend.ts';
 import type { ImageWriters } from '../ceph/image-writers.ts';
+import { openRelay } from '../ceph/relays.ts';
 import type { RunnerContext } from '../context.ts';
 import type { LocalVm, LocalVms } from '../local-vms.ts';
 import { hasEnded, type RunningGuest } from '../operations/held.ts';
 import { closeRelays, type Teardown } from '../teardown.ts';
 import type { MoveGarbage } from './garbage.ts';
 import type { Move } from './move.ts';
-import { openRelay } from './relays.ts';
 
 const pollMs = 200;
 /** A guest whose block copy cannot be ended for so long is killed. */
@@ -23,6 +24,7 @@ const settleTimeoutMs = 60_000;
 
 export interface LiveParts {
   readonly vms: LocalVms;
+  readonly backendOf: BackendOf;
   readonly writers: ImageWriters;
   readonly teardown: Teardown;
   readonly garbage: MoveGarbage;
@@ -79,6 +81,7 @@ export class LiveMoves {
 
   async #copyAndCommit(move: Move, running: CopyingGuest): Promise<void> {
     const { storage } = this.#context;
+    const { backendOf } = this.#parts;
     const { blockBytes } = limits;
     const sizeBytes = await running.blockCopy.sizeOf(move.source.name);
     if (!('path' in move.to) && sizeBytes % blockBytes !== 0) {
@@ -87,8 +90,11 @@ export class LiveMoves {
         todo,
       });
     }
-    const spare = await move.createTarget(sizeBytes);
-    const target = await this.#open(move, spare, running);
+    const spare = await move.createTarget(backendOf, sizeBytes);
+    const target = await backendOf(spare.disk).openForGuest(running, spare, (error) => {
+      if (move.mayBeCommitted) this.#kill(running.entry, error);
+      else move.fail(error);
+    });
     const release =
       spare.object && storage.space.reserve({ objects: [spare.object.id] }, move.fail);
     await this.#copy(move, running.blockCopy, target).finally(release);
@@ -112,39 +118,18 @@ export class LiveMoves {
     }
   }
 
-  async #open(
-    move: Move,
-    target: SpareDisk,
-    { entry, disks }: RunningGuest,
-  ): Promise<BlockCopyTarget> {
-    const { id, disk, draft } = target;
-    const onError = (error: HoldfastError): void => {
-      if (move.mayBeCommitted) this.#kill(entry, error);
-      else move.fail(error);
-    };
-    if (draft !== undefined) return { path: draft };
-    if (isRbdDisk(disk)) {
-      return openRelay(this.#context, this.#parts.writers, entry, { id, disk }, onError);
-    }
-    const onWritesLost = () =>
-      onError(new HoldfastError('disk-error', `${disk.name} has lost writes`));
-    return disks.openSpare(target, onWritesLost);
-  }
-
   /** Lets the guest continue on the side that the record names, and removes the other. Returns whether it has moved. */
   async #finish(move: Move, { entry, blockCopy, disks }: CopyingGuest): Promise<boolean> {
-    const { vms, garbage } = this.#parts;
+    const { vms, garbage, backendOf } = this.#parts;
     const isCommitted = await move.isCommitted();
     entry.spec = null;
     vms.changed(entry);
     const isSettled = await this.#settle(entry, blockCopy, isCommitted);
     if (vms.isClosed) return isCommitted;
     await move.removeUnused(garbage, async (unused) => {
-      if (isObjectDisk(unused)) await disks.closeDisk(unused.name);
       // A relay is known by its move, and a disk has had at most one before this move.
-      const isUnused = (key: string, disk: string) =>
-        disk === unused.name && (key === move.id) !== isCommitted;
-      if (isRbdDisk(unused)) await closeRelays(entry, isUnused);
+      const isUnused = (id: string) => (id === move.id) !== isCommitted;
+      await backendOf(unused).closeForGuest?.({ entry, disks }, isUnused);
       return isSettled && isCommitted;
     });
     return isCommitted;

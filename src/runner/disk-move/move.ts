@@ -7,6 +7,7 @@ import { imageNameOf } from '../../model/vm/rbd-disk.ts';
 import type { DiskSpec } from '../../model/vm/vm.ts';
 import { pause } from '../../ports/clock.ts';
 import type { DiskMoveOrder } from '../api.ts';
+import type { BackendOf } from '../backends/backend.ts';
 import type { RunnerContext } from '../context.ts';
 import type { Operation } from '../operations/held.ts';
 import type { MoveGarbage } from './garbage.ts';
@@ -53,30 +54,30 @@ export class Move {
   }
 
   /** The target reads as zeros. */
-  async createTarget(sizeBytes: number): Promise<SpareDisk> {
-    const { storage, cephPools, guests } = this.#context;
-    const { id, to } = this;
+  async createTarget(backendOf: BackendOf, sizeBytes: number): Promise<SpareDisk> {
+    const { spareDisks } = this.#context.storage;
     const { vm, epoch } = this.operation;
-    const { name } = this.source;
+    const spare = { id: this.id, role: 'target', ...this.#place(sizeBytes) } as const;
     const onNamed = (named: SpareDisk): void => {
       this.target = named;
     };
-    const add = (spare: Pick<SpareDisk, 'disk' | 'draft'>) =>
-      storage.spareDisks.add(vm, epoch, { id, role: 'target', ...spare }, onNamed, {
-        toleratesOutage: true,
-      });
+    await spareDisks.add(vm, epoch, spare, onNamed, { toleratesOutage: true });
+    await backendOf(spare.disk).create?.(this.operation, spare, sizeBytes);
+    if (spare.draft !== undefined) await this.#assertShared(spare.draft);
+    return this.target as SpareDisk;
+  }
+
+  #place(sizeBytes: number): Pick<SpareDisk, 'disk' | 'draft'> {
+    const { id, to } = this;
+    const { vm } = this.operation;
+    const { name } = this.source;
     if ('path' in to) {
       const draft = `${to.path}.holdfast-${vm}-${id}`;
-      await add({ disk: { name, path: to.path, format: 'raw' }, draft });
-      await guests.targetFiles?.create(to.path, draft, sizeBytes);
-      await this.#assertShared(draft);
-    } else if ('storage' in to) {
-      // A new name each time, so that a late removal never hits a later image.
-      const disk = { name, ...to, image: `${imageNameOf(vm, name)}-${id}`, sizeBytes };
-      await add({ disk });
-      await cephPools.provider(to.storage).create(disk.image, sizeBytes);
-    } else await add({ disk: { name, sizeBytes, policy: to.policy } });
-    return this.target as SpareDisk;
+      return { disk: { name, path: to.path, format: 'raw' }, draft };
+    }
+    if (!('storage' in to)) return { disk: { name, sizeBytes, policy: to.policy } };
+    // A new name each time, so that a late removal never hits a later image.
+    return { disk: { name, ...to, image: `${imageNameOf(vm, name)}-${id}`, sizeBytes } };
   }
 
   /** Both sides must be equal and flushed, and stay so until `isCommitted` has resolved. */

@@ -1,11 +1,11 @@
 // Moves a disk of a stopped VM. The daemon copies the data under the VM's lock, so nobody writes the source meanwhile.
 
 import { limits } from '../../model/limits.ts';
-import { isObjectDisk, isRbdDisk } from '../../model/vm/vm.ts';
+import { isObjectDisk } from '../../model/vm/vm.ts';
 import type { ExportAddress } from '../../storage/api/export-copy.ts';
-import { openDisk, servePath } from '../capture/readers.ts';
+import type { BackendOf } from '../backends/backend.ts';
+import { servePath } from '../backends/path.ts';
 import { CaptureScope } from '../capture/scope.ts';
-import type { ImageWriters } from '../ceph/image-writers.ts';
 import type { RunnerContext } from '../context.ts';
 import type { DiskSets } from '../disk-changes/disk-set.ts';
 import { fillTarget } from '../disk-changes/fill.ts';
@@ -14,7 +14,7 @@ import type { MoveGarbage } from './garbage.ts';
 import type { Move } from './move.ts';
 
 export interface OfflineParts {
-  readonly writers: ImageWriters;
+  readonly backendOf: BackendOf;
   readonly diskSets: DiskSets;
   readonly garbage: MoveGarbage;
 }
@@ -22,7 +22,7 @@ export interface OfflineParts {
 /** Resolves with whether the disk has moved. */
 export async function moveOffline(
   context: RunnerContext,
-  { writers, diskSets, garbage }: OfflineParts,
+  { backendOf, diskSets, garbage }: OfflineParts,
   move: Move,
 ): Promise<boolean> {
   const { operation } = move;
@@ -31,7 +31,7 @@ export async function moveOffline(
   scope.own(objects);
   const release = garbage.hold(operation.vm);
   try {
-    await copy(scope, writers, move).catch(move.fail);
+    await copy(scope, backendOf, move).catch(move.fail);
     await scope.close();
     await move.commit().catch(move.fail);
     const isCommitted = await move.isCommitted();
@@ -43,20 +43,20 @@ export async function moveOffline(
 }
 
 /** Resolves when the target has all of the source, durably. */
-async function copy(scope: CaptureScope, writers: ImageWriters, move: Move): Promise<void> {
+async function copy(scope: CaptureScope, backendOf: BackendOf, move: Move): Promise<void> {
   const { context, held } = scope;
   const { objects } = held;
   const { source } = move;
   const { name } = source;
-  if (isRbdDisk(source)) {
-    await writers.assertOwner(held, [source]);
-    await writers.list(held, [], await writers.fenceFormer(held));
-  }
+  await backendOf(source).takeOver?.(held);
   const chain = isObjectDisk(source) ? [await objects.open(name)] : [];
-  const from = await objects.unlessOver(openDisk(scope, source, chain));
+  const from = await objects.unlessOver(backendOf(source).read(scope, chain));
   // A file or an adopted image may have any size.
   const unitBytes = 'path' in move.to ? 1 : limits.blockBytes;
-  const target = await move.createTarget(Math.ceil(from.sizeBytes / unitBytes) * unitBytes);
+  const target = await move.createTarget(
+    backendOf,
+    Math.ceil(from.sizeBytes / unitBytes) * unitBytes,
+  );
   move.assertWanted();
 
   const until = new Promise<void>((close) => scope.own({ close }));
@@ -66,7 +66,7 @@ async function copy(scope: CaptureScope, writers: ImageWriters, move: Move): Pro
   if (target.draft !== undefined) {
     return copyTo(await servePath(scope, { name, path: target.draft, format: 'raw' }, 'write'));
   }
-  await fillTarget(context, { writers, disks: null }, held, target, (served) =>
+  await fillTarget(context, { backendOf, disks: null }, held, target, (served) =>
     copyTo({ socket: served.socket, exportName: served.name }),
   );
 }

@@ -4,11 +4,10 @@ import { HoldfastError } from '../../model/errors.ts';
 import type { VmId } from '../../model/ids.ts';
 import type { Control } from '../../model/operations/control.ts';
 import { diskResizeKey, type SizeChange } from '../../model/storage/disk-resize.ts';
-import { isRbdDisk } from '../../model/vm/vm.ts';
 import type { DiskResized } from '../../schema/storage/disk.ts';
 import type { GrowableDisk } from '../../storage/api/disk-sizes.ts';
 import type { OpenDisks } from '../../storage/api/storage.ts';
-import type { ImageWriters } from '../ceph/image-writers.ts';
+import type { BackendOf } from '../backends/backend.ts';
 import type { RunnerContext } from '../context.ts';
 import type { DiskSets } from '../disk-changes/disk-set.ts';
 import { explained } from '../operations/explained.ts';
@@ -17,7 +16,6 @@ import type { Operations } from '../operations/operations.ts';
 import type { Sweepable } from '../operations/sweep.ts';
 import { VmObjects } from '../snapshots/objects.ts';
 import type { SnapshotVm } from '../snapshots/participant.ts';
-import { ImageGrowth } from './image-growth.ts';
 import { pendingResize, Resizer } from './resizer.ts';
 
 type Work<Result> = (resizer: Resizer) => Promise<Result>;
@@ -25,23 +23,21 @@ type Work<Result> = (resizer: Resizer) => Promise<Result>;
 export class DiskResizes {
   readonly #context: RunnerContext;
   readonly #operations: Operations;
-  readonly #writers: ImageWriters;
+  readonly #backendOf: BackendOf;
   readonly #diskSets: DiskSets;
-  readonly #images: ImageGrowth;
   /** The disks that are open for each stopped VM. */
   readonly #offline = new Map<VmId, Map<string, OpenDisks>>();
 
   constructor(
     context: RunnerContext,
     operations: Operations,
-    writers: ImageWriters,
+    backendOf: BackendOf,
     diskSets: DiskSets,
   ) {
     this.#diskSets = diskSets;
     this.#context = context;
     this.#operations = operations;
-    this.#writers = writers;
-    this.#images = new ImageGrowth(context, writers);
+    this.#backendOf = backendOf;
     context.storage.onLease({
       extended() {},
       lapsed() {}, // the disk waits until the lease is valid again
@@ -97,7 +93,7 @@ export class DiskResizes {
   }
 
   #ofGuest(locked: SnapshotVm, { entry, guest, disks }: RunningGuest): Resizer {
-    return new Resizer(this.#context, this.#images, {
+    return new Resizer(this.#context, this.#backendOf, {
       locked,
       guest,
       async object(disk) {
@@ -127,9 +123,9 @@ export class DiskResizes {
     try {
       const spec = storage.vm(vm)?.spec.disks.find((one) => one.name === disk);
       // A former guest may have a resize on its way.
-      if (spec !== undefined && isRbdDisk(spec)) await this.#writers.fenceFormer(locked);
+      if (spec !== undefined) await this.#backendOf(spec).fence?.(locked);
       const holder = { locked, guest: null, object, isRelayed: () => false };
-      return await work(new Resizer(this.#context, this.#images, holder));
+      return await work(new Resizer(this.#context, this.#backendOf, holder));
     } finally {
       await this.#closeOffline(vm);
       this.#offline.delete(vm);

@@ -17,27 +17,18 @@ import {
 import {
   type DiskSpec,
   isPathDisk,
-  isRbdDisk,
   isRemovedDisk,
   isScratch,
   runnerService,
 } from '../../model/vm/vm.ts';
-import type { Guest } from '../../ports/guests.ts';
 import type { DiskResized } from '../../schema/storage/disk.ts';
-import type { GrowableDisk, SettledSize } from '../../storage/api/disk-sizes.ts';
+import type { BackendOf, DiskHolder } from '../backends/backend.ts';
 import type { RunnerContext, RunnerStorage } from '../context.ts';
 import { growChain, prepareChainGrowth } from '../snapshots/growth.ts';
 import type { SnapshotVm } from '../snapshots/participant.ts';
-import type { ImageGrowth } from './image-growth.ts';
 
-export interface Holder {
+interface Holder extends DiskHolder {
   readonly locked: SnapshotVm;
-  /** Null: the VM is off. */
-  readonly guest: Guest | null;
-  /** Rejects if the disk is not open and cannot be opened. */
-  object(name: string): Promise<GrowableDisk>;
-  /** The daemon serves this RBD image to the guest, at the size that it had then. */
-  isRelayed(name: string): boolean;
 }
 
 export function pendingResize(storage: RunnerStorage, vm: VmId): PendingResize | null {
@@ -52,13 +43,13 @@ export function pendingResize(storage: RunnerStorage, vm: VmId): PendingResize |
 
 export class Resizer {
   readonly #context: RunnerContext;
-  readonly #images: ImageGrowth;
+  readonly #backendOf: BackendOf;
   readonly #holder: Holder;
   #needsRestart = false;
 
-  constructor(context: RunnerContext, images: ImageGrowth, holder: Holder) {
+  constructor(context: RunnerContext, backendOf: BackendOf, holder: Holder) {
     this.#context = context;
-    this.#images = images;
+    this.#backendOf = backendOf;
     this.#holder = holder;
   }
 
@@ -78,12 +69,13 @@ export class Resizer {
     }
     if (!isPathDisk(disk) && layersOf(spec, name).length > 0)
       return this.#resizeChain(name, disk.sizeBytes, change);
-    const fromBytes = (await this.#sizeOf(disk)).sizeBytes;
+    const backend = this.#backendOf(disk);
+    const fromBytes = (await backend.size(this.#holder)).sizeBytes;
     const sizeBytes = this.#wanted(name, fromBytes, change);
     const result = { disk: name, fromBytes, sizeBytes, needsRestart: false };
     if (isPathDisk(disk)) {
       if (sizeBytes === fromBytes) return result;
-      await this.#guestSizes(name).grow(name, sizeBytes, false);
+      await backend.grow(this.#holder, sizeBytes, async () => {});
       this.#emit(name, fromBytes, sizeBytes);
       return result;
     }
@@ -96,7 +88,9 @@ export class Resizer {
       await storage.setMetadata(locked.vm, runnerService, diskResizeKey, value, condition);
       pending = value;
     };
-    const failure = await this.#grow(disk, sizeBytes, announce).then(() => null, asHoldfastError);
+    const failure = await backend
+      .grow(this.#holder, sizeBytes, announce)
+      .then(() => null, asHoldfastError);
     if (pending === null) throw asHoldfastError(failure);
     const settledBytes = await this.settle(pending).catch((error: unknown) => {
       throw this.#unfinished(name, failure, asHoldfastError(error));
@@ -138,7 +132,7 @@ export class Resizer {
     const disk = this.#disk(name);
     if (ofChain !== undefined && disk && !isPathDisk(disk))
       return this.#settleChain(name, disk.sizeBytes, ofChain);
-    const size = await (disk === undefined ? null : this.#sizeOf(disk, client))?.catch(
+    const size = await (disk && this.#backendOf(disk).size(this.#holder, client))?.catch(
       (error: unknown) => {
         if (!isError(error, 'unknown-object')) throw error;
       },
@@ -161,28 +155,6 @@ export class Resizer {
     return sizeBytes;
   }
 
-  async #grow(
-    disk: DiskSpec,
-    sizeBytes: number,
-    announce: (client?: string) => Promise<void>,
-  ): Promise<void> {
-    const { locked } = this.#holder;
-    if (isRbdDisk(disk)) {
-      if (!this.#holder.isRelayed(disk.name)) {
-        return this.#images.grow(locked, disk, sizeBytes, announce);
-      }
-      const text = `Cannot resize ${locked.name}/${disk.name}: it was added on Ceph, or moved there, while the guest ran`;
-      throw new HoldfastError('conflict', text, {
-        todo: 'Migrate or reboot the VM first, so that it opens the image itself.',
-      });
-    }
-    const object = await this.#holder.object(disk.name);
-    const { diskSizes } = this.#context.storage;
-    const { isOvercommitted } = diskSizes.check(locked.vm, disk.name, sizeBytes);
-    await announce();
-    await object.grow(sizeBytes, isOvercommitted);
-  }
-
   async #tellGuest(disk: DiskSpec, sizeBytes: number): Promise<void> {
     const { name } = disk;
     const sizes = this.#holder.guest?.diskSizes;
@@ -190,29 +162,7 @@ export class Resizer {
       throw new HoldfastError('guest-failed', 'its disk cannot be resized while it runs');
     }
     if ((await sizes.sizeOf(name)) >= sizeBytes) return;
-    const isServed = !isRbdDisk(disk);
-    if (isServed) (await this.#holder.object(name)).disconnectClients();
-    await sizes.grow(name, sizeBytes, isServed);
-  }
-
-  async #sizeOf(disk: DiskSpec, client?: string): Promise<SettledSize> {
-    if (isPathDisk(disk)) {
-      return { image: disk.path, sizeBytes: await this.#guestSizes(disk.name).sizeOf(disk.name) };
-    }
-    if (isRbdDisk(disk)) {
-      const sizeBytes = await this.#images.settledSize(this.#holder.locked, disk, client);
-      return { image: disk.image, sizeBytes };
-    }
-    const { object, sizeBytes } = await this.#holder.object(disk.name);
-    return { object, sizeBytes };
-  }
-
-  #guestSizes(name: string): NonNullable<Guest['diskSizes']> {
-    const { guest, locked } = this.#holder;
-    if (guest?.diskSizes !== undefined) return guest.diskSizes;
-    const text = `${locked.name}/${name} is at a path, and grows only while its VM runs`;
-    const todo = 'Start the VM, or grow the file with `qemu-img resize` while the VM is off.';
-    throw new HoldfastError('not-running', text, { todo });
+    await this.#backendOf(disk).growInGuest(this.#holder, sizes, sizeBytes);
   }
 
   #wanted(name: string, fromBytes: number, change: SizeChange): number {

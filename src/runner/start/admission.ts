@@ -11,14 +11,12 @@ import { problemText } from '../../model/storage/problem.ts';
 import { type Offer, unmetRequirement } from '../../model/vm/capabilities.ts';
 import { unusableText } from '../../model/vm/path-disk.ts';
 import { imagesOf, pathDisks, requirementsOf, type VmSpec } from '../../model/vm/vm.ts';
-import type { DiskProvider } from '../../ports/disk-provider.ts';
 import type { VmView } from '../../storage/api/storage.ts';
 import type { RunnerContext } from '../context.ts';
 import { isSuperseded, type LocalVm, type LocalVms } from '../local-vms.ts';
 
 interface Parts {
   readonly vms: LocalVms;
-  readonly paths: DiskProvider;
   readonly offer: () => Offer | undefined;
   /** Whether this host was removed from the cluster. */
   readonly hasLeft: () => boolean;
@@ -91,9 +89,9 @@ export class Admission {
       throw new HoldfastError('path-unusable', text);
     }
     for (const disk of pathDisks(spec.disks)) {
-      const { problem } = await this.#parts.paths.probe([disk.path], Number.POSITIVE_INFINITY);
+      const problem = await guests.pathProblem(disk.path);
       if (problem === null) continue;
-      throw new HoldfastError('path-unusable', unusableText(name, disk, self, problem.detail));
+      throw new HoldfastError('path-unusable', unusableText(name, disk, self, problem));
     }
   }
 

@@ -41,7 +41,7 @@ export async function withImage<T>(
   }
 }
 
-export function assertSize(sizeBytes: number): void {
+function assertSize(sizeBytes: number): void {
   if (Number.isSafeInteger(sizeBytes) && sizeBytes > 0) return;
   throw new HoldfastError('bad-request', `an image cannot have ${sizeBytes} bytes`);
 }

@@ -6,10 +6,9 @@ import { type Calls, monotonicMs, type Setup } from '../calls.ts';
 import { checkCapabilities } from './check.ts';
 import type { Connection } from './connection.ts';
 import { Connector, type Session } from './connector.ts';
-import { must, StorageError } from './errors.ts';
+import { StorageError } from './errors.ts';
 import { ImageIo } from './image-io.ts';
 import {
-  assertSize,
   createImage,
   describeImage,
   listImages,
@@ -17,11 +16,10 @@ import {
   removeImage,
   removeSnapshot,
   setMetadata,
-  sizeOf,
   watchersOf,
   withImage,
 } from './images.ts';
-import { type Handle, libraries } from './library.ts';
+import { type Handle } from './library.ts';
 import { Lane } from './waiting.ts';
 
 export class Service {
@@ -56,8 +54,6 @@ export class Service {
           await createImage(connection, name, sizeBytes);
         }),
       remove: (name) => run(removal, ({ connection }) => removeImage(connection, name)),
-      resize: (name, sizeBytes) =>
-        run(other, ({ connection }) => resize(connection, name, sizeBytes)),
       describe: (name) => reading(failover, name, describeImage),
       clients: (name) =>
         run(failover, async ({ connection }) => {
@@ -95,16 +91,6 @@ export class Service {
       close: () => io((image) => image.close()),
     };
   }
-}
-
-async function resize(connection: Connection, name: string, sizeBytes: number): Promise<void> {
-  assertSize(sizeBytes);
-  await withImage(connection, name, 'write', async (image) => {
-    if (sizeBytes < (await sizeOf(image))) {
-      throw new HoldfastError('bad-request', `image ${name} cannot shrink`);
-    }
-    must(await libraries().rbd.resize(image, sizeBytes), `resize image ${name}`);
-  });
 }
 
 interface Df {

@@ -33,7 +33,6 @@ const dayMs = 24 * 3_600_000;
 type Finish<T> = (result: () => T) => void;
 
 export class VirtualProvider implements ImageProvider {
-  readonly supports = ['create', 'remove', 'resize', 'fence'] as const;
   readonly #ceph: VirtualCeph;
   readonly #client: CephClient;
   readonly #access: CephAccess;
@@ -65,14 +64,6 @@ export class VirtualProvider implements ImageProvider {
         throw new HoldfastError('conflict', `image ${name} has snapshots`);
       ceph.images.delete(name);
       for (const one of ceph.observers) one.imageRemoved?.(image);
-    });
-  }
-
-  resize(name: string, sizeBytes: number): Promise<void> {
-    return this.#onHeader('resize', 'write', name, (image) => {
-      if (sizeBytes < image.sizeBytes)
-        throw new HoldfastError('bad-request', `image ${name} cannot shrink`);
-      image.sizeBytes = sizeBytes;
     });
   }
 

@@ -10,7 +10,7 @@ import type { CephPools } from '../../runner/ceph/ceph-pools.ts';
 import { assertAdoptable } from '../../runner/ceph/image-ownership.ts';
 import type { VmView } from '../../storage/api/storage.ts';
 import type { DiskRequest, VmRequest } from '../requests.ts';
-import { refused } from './refused.ts';
+import { refused } from '../vm/refused.ts';
 
 /** Settings that only the built-in store has choose it, whatever the default is. */
 export function withDefaultStorage(request: VmRequest, storage: string | null): VmRequest {

@@ -1,0 +1,85 @@
+// What operations ask of the storage behind one disk: the built-in store, a path, or a Ceph pool. The operations keep their
+// commit protocols. A back end omits the optional steps that it does not need.
+
+import { HoldfastError } from '../../model/errors.ts';
+import type { VmId } from '../../model/ids.ts';
+import type { SpareDisk } from '../../model/storage/disk-move.ts';
+import type { DiskSpec } from '../../model/vm/vm.ts';
+import type { Guest, ServedDisk } from '../../ports/guests.ts';
+import type { BlockCopyTarget } from '../../ports/hypervisor/block-copy.ts';
+import type { ServedObject } from '../../ports/hypervisor/disk-layers.ts';
+import type { GrowableDisk, SettledSize } from '../../storage/api/disk-sizes.ts';
+import type { DiskReader } from '../../storage/api/export-copy.ts';
+import type { OpenDisks } from '../../storage/api/storage.ts';
+import type { LockedVm } from '../ceph/image-writers.ts';
+import type { RunnerContext } from '../context.ts';
+import type { LocalVm } from '../local-vms.ts';
+
+export type BackendOf = (disk: DiskSpec) => DiskBackend;
+export type OnError = (error: HoldfastError) => void;
+export type GuestSizes = NonNullable<Guest['diskSizes']>;
+/** Makes it durable that the disk may grow, and by which client of Ceph. */
+export type Announce = (client?: string) => Promise<void>;
+
+export interface DiskBackend {
+  /** Creates or adopts a spare that the VM's record names already. */
+  create?(locked: LockedVm, spare: SpareDisk, sizeBytes: number): Promise<void>;
+  /** The spare must be garbage. `isIdle`: its clients have closed it. */
+  remove(vm: VmId, spare: SpareDisk, isIdle: boolean): Promise<void>;
+
+  /** Shuts out the former writers of a stopped VM. */
+  fence?(locked: LockedVm): Promise<unknown>;
+  /** Like `fence`, but checks first that the disk still belongs to the VM, and records the result. */
+  takeOver?(locked: LockedVm): Promise<void>;
+
+  /** Opens it for reading, beside its guest if it has one. `chain` has its objects in the store, the raw base first. */
+  read(scope: ReadScope, chain: readonly ServedObject[]): Promise<DiskReader>;
+  /** Serves a spare to whoever fills it. `ofGuest` is null if the VM is off. */
+  openTarget(
+    locked: LockedVm,
+    target: SpareDisk,
+    fail: OnError,
+    ofGuest: OpenDisks | null,
+  ): Promise<OpenTarget>;
+  /** Offers a spare to the guest's block copy. */
+  openForGuest(guest: ServedGuest, target: SpareDisk, fail: OnError): Promise<BlockCopyTarget>;
+  /** Ends serving it to the guest. `isUnused` chooses among its relays, by their ids. */
+  closeForGuest?(guest: ServedGuest, isUnused: (id: string) => boolean): Promise<unknown>;
+
+  /** Returns the size once this client of an earlier `grow` can no longer change it. */
+  size(holder: DiskHolder, client?: string): Promise<SettledSize>;
+  grow(holder: DiskHolder, sizeBytes: number, announce: Announce): Promise<void>;
+  /** Shows the new size to the guest. */
+  growInGuest(holder: DiskHolder, sizes: GuestSizes, sizeBytes: number): Promise<void>;
+}
+
+/** Owns what is opened for reading; see `CaptureScope`. */
+export interface ReadScope {
+  readonly context: RunnerContext;
+  readonly held: { readonly running: ServedGuest | null };
+  newSocket(): string;
+  own<Resource extends { close(): unknown }>(resource: Resource): Resource;
+  fail(error: HoldfastError): void;
+}
+
+export interface ServedGuest {
+  readonly entry: LocalVm;
+  readonly disks: OpenDisks;
+}
+
+export interface OpenTarget {
+  readonly served: ServedDisk;
+  /** Makes all writes durable. May never settle. */
+  flush(): Promise<void>;
+  close(): Promise<void>;
+}
+
+export interface DiskHolder {
+  readonly locked: LockedVm;
+  /** Null: the VM is off. */
+  readonly guest: Guest | null;
+  /** Rejects if the disk is not open and cannot be opened. */
+  object(name: string): Promise<GrowableDisk>;
+  /** The daemon serves this RBD image to the guest, at the size that it had then. */
+  isRelayed(name: string): boolean;
+}

@@ -1,0 +1,153 @@
+// An RBD image as the back end of a disk. See docs/internals/protocols/ceph.md.
+
+import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
+import type { VmId } from '../../model/ids.ts';
+import { rbdSnapshotName } from '../../model/snapshots/snapshot.ts';
+import type { SpareDisk } from '../../model/storage/disk-move.ts';
+import type { RbdDisk } from '../../model/vm/rbd-disk.ts';
+import type { ImageProvider } from '../../ports/disk-provider.ts';
+import type { ServedDisk } from '../../ports/guests.ts';
+import type { SettledSize } from '../../storage/api/disk-sizes.ts';
+import type { DiskReader } from '../../storage/api/export-copy.ts';
+import type {
+  Announce,
+  DiskBackend,
+  DiskHolder,
+  GuestSizes,
+  OnError,
+  OpenTarget,
+  ReadScope,
+  ServedGuest,
+} from '../backends/backend.ts';
+import type { RunnerContext } from '../context.ts';
+import { closeRelays } from '../teardown.ts';
+import { ImageFence } from './image-fence.ts';
+import { claimImage, releaseImage } from './image-ownership.ts';
+import type { ImageWriters, LockedVm } from './image-writers.ts';
+import { openRelay } from './relays.ts';
+
+export class CephBackend implements DiskBackend {
+  readonly #context: RunnerContext;
+  readonly #writers: ImageWriters;
+  readonly #disk: RbdDisk;
+
+  constructor(context: RunnerContext, writers: ImageWriters, disk: RbdDisk) {
+    this.#context = context;
+    this.#writers = writers;
+    this.#disk = disk;
+  }
+
+  get #pool(): ImageProvider {
+    return this.#context.cephPools.provider(this.#disk.storage);
+  }
+
+  create({ vm, name }: LockedVm): Promise<void> {
+    const { image, sizeBytes, adopted } = this.#disk;
+    return adopted ? claimImage(this.#pool, image, vm, name) : this.#pool.create(image, sizeBytes);
+  }
+
+  async remove(vm: VmId, { clients = [], snapshots }: SpareDisk, isIdle: boolean): Promise<void> {
+    const { cephPools, clock, log } = this.#context;
+    const disk = this.#disk;
+    if (cephPools.isUndefined(disk.storage)) {
+      return log.warn(`image ${disk.image} is kept: there is no storage ${disk.storage}`, { vm });
+    }
+    const former = clients.map((it) => (isIdle ? { ...it, state: 'idle' as const } : it));
+    await new ImageFence(cephPools, clock).fence(former);
+    const names = snapshots?.map((id) => rbdSnapshotName(vm, id));
+    await releaseImage(this.#pool, disk, vm, names);
+  }
+
+  fence(locked: LockedVm) {
+    return this.#writers.fenceFormer(locked);
+  }
+
+  async takeOver(locked: LockedVm): Promise<void> {
+    await this.#writers.assertOwner(locked, [this.#disk]);
+    await this.#writers.list(locked, [], await this.fence(locked));
+  }
+
+  async read(scope: ReadScope): Promise<DiskReader> {
+    const image = scope.own(await this.#pool.open(this.#disk.image, { readOnly: true }));
+    return {
+      sizeBytes: image.sizeBytes,
+      read: (offset, length) => image.read(offset, length),
+      async zeroBytes(offset, length) {
+        const [first] = await image.allocated(offset, length);
+        return first === undefined ? length : Math.max(0, first.offset - offset);
+      },
+    };
+  }
+
+  /** The daemon's client is in the record before it writes, so that it is fenced before the image is deleted. */
+  async openTarget(held: LockedVm, _target: SpareDisk, fail: OnError): Promise<OpenTarget> {
+    const { socketPath, serveImage } = this.#context;
+    const disk = this.#disk;
+    const writers = this.#writers;
+    const { name } = disk;
+    const socket = socketPath(held.vm, name);
+    const image = await this.#pool.open(disk.image, { readOnly: false });
+    try {
+      await writers.list(held, [{ ...disk, address: image.client }]);
+      const place = { path: socket, exportName: name };
+      const server = await serveImage({ ...place, image, readOnly: false, onError: fail });
+      return {
+        served: { name, socket },
+        flush: () => image.flush(),
+        async close() {
+          await server.close();
+          await image.close();
+          await writers.ended(held.vm, ({ address }) => address === image.client, 'idle');
+        },
+      };
+    } catch (error) {
+      await image.close().catch(() => undefined);
+      throw asHoldfastError(error);
+    }
+  }
+
+  openForGuest({ entry }: ServedGuest, { id }: SpareDisk, fail: OnError): Promise<ServedDisk> {
+    return openRelay(this.#context, this.#writers, entry, { id, disk: this.#disk }, fail);
+  }
+
+  closeForGuest({ entry }: ServedGuest, isUnused: (id: string) => boolean) {
+    return closeRelays(entry, (id, disk) => disk === this.#disk.name && isUnused(id));
+  }
+
+  async size({ locked }: DiskHolder, client?: string): Promise<SettledSize> {
+    const { cephPools, clock } = this.#context;
+    const { image } = this.#disk;
+    const former = this.#writers.listed(locked.vm).filter(({ address }) => address === client);
+    if (former.length > 0) {
+      await new ImageFence(cephPools, clock).fence(former);
+      await this.#writers.list(locked, [], former);
+    }
+    return { image, sizeBytes: (await this.#pool.describe(image)).sizeBytes };
+  }
+
+  /** Ceph sets a size, whatever the present one is, so a request that arrives late could shrink an image that has grown
+   * since. The request is therefore sent by a client of its own, which the VM's record lists first, and which is fenced
+   * unless the request is known to have ended. */
+  async grow(holder: DiskHolder, sizeBytes: number, announce: Announce): Promise<void> {
+    const { locked } = holder;
+    const disk = this.#disk;
+    if (holder.isRelayed(disk.name)) {
+      const text = `Cannot resize ${locked.name}/${disk.name}: it was added on Ceph, or moved there, while the guest ran`;
+      const todo = 'Migrate or reboot the VM first, so that it opens the image itself.';
+      throw new HoldfastError('conflict', text, { todo });
+    }
+    const image = await this.#pool.open(disk.image, { readOnly: false });
+    try {
+      await announce(image.client);
+      await this.#writers.list(locked, [{ ...disk, address: image.client }]);
+      await image.grow(sizeBytes);
+    } finally {
+      await image.close().catch(() => undefined);
+    }
+    await this.#writers.ended(locked.vm, ({ address }) => address === image.client, 'idle');
+  }
+
+  growInGuest(_holder: DiskHolder, sizes: GuestSizes, sizeBytes: number): Promise<void> {
+    return sizes.grow(this.#disk.name, sizeBytes, false);
+  }
+}
