@@ -31,3 +31,15 @@ export function within<Value>(
     void work.then(resolve, reject).finally(() => timer.cancel());
   });
 }
+
+/** Whether the work settles in time. Never rejects. */
+export function settlesWithin(clock: Clock, ms: number, work: Promise<unknown>): Promise<boolean> {
+  return new Promise((resolve) => {
+    const timer = clock.after(ms, () => resolve(false));
+    const settled = () => {
+      timer.cancel();
+      resolve(true);
+    };
+    work.then(settled, settled);
+  });
+}

@@ -11,9 +11,8 @@ import { asHoldfastError, HoldfastError } from '../model/errors.ts';
 import { epoch, type HostId, type VmId, vmId } from '../model/ids.ts';
 import { roundSize } from '../model/quantities.ts';
 import type { HostCapabilities } from '../model/vm/capabilities.ts';
-import { type PathDisk, unusableText } from '../model/vm/path-disk.ts';
 import { bootId } from '../platform/linux/boot-id.ts';
-import { type Clock, pause } from '../ports/clock.ts';
+import { type Clock, pause, settlesWithin } from '../ports/clock.ts';
 import type { Guest, GuestDriver, GuestLaunch, ServedDisk } from '../ports/guests.ts';
 import type { LayerFormat } from '../ports/hypervisor/disk-layers.ts';
 import type { IncomingRequest, MachineState } from '../ports/hypervisor/migration.ts';
@@ -21,14 +20,13 @@ import type { Log } from '../ports/log.ts';
 import { targetFiles } from './block-copy/target-files.ts';
 import type { BootImage } from './command-line.ts';
 import { firmwareGuardOptions } from './devices/firmware.ts';
-import { nicRefusal } from './devices/nic-problems.ts';
-import { rbdDisksOf, rbdRefusal, removeCephFiles, writeCephFiles } from './devices/rbd.ts';
+import { rbdDisksOf, removeCephFiles, writeCephFiles } from './devices/rbd.ts';
 import { tapsOf } from './devices/taps.ts';
 import { GuardClient, startGuard } from './guest/guard-client.ts';
 import { QemuGuest } from './guest/guest.ts';
+import { startError, unusablePath } from './guest/start-error.ts';
 import { startTimeoutMs } from './guest/watchdog.ts';
 import type { GuestCommand, GuestMachine } from './guest-machine.ts';
-import { refusedOpen } from './jail/jailed-command.ts';
 import { hasNoListener } from './line-socket.ts';
 import { type MachineLaunch, servedObjects } from './machine-launch.ts';
 import {
@@ -52,7 +50,6 @@ import {
   readLaunch,
   removeRunFiles,
   runFiles,
-  settlesWithin,
   socketPathProblem,
   tailOf,
   writeLaunch,
@@ -104,15 +101,6 @@ export async function createGuestDriver(
 
 function refusal(launch: GuestLaunch, reason: string): HoldfastError {
   return guestFailed(`VM ${launch.name} cannot be started: ${reason}`);
-}
-
-/** QEMU's reason for refusing this disk, or null. QEMU prints it in its last line, after the whole `-blockdev`
- * argument. */
-function refusalOf({ name }: PathDisk, said: string): string | null {
-  const line = said.split('\n').at(-1) ?? '';
-  const end = line.lastIndexOf('}: ');
-  const isOfDisk = line.includes(`-blockdev {`) && line.includes(`"node-name":"${name}"`);
-  return isOfDisk && end >= 0 ? line.slice(end + '}: '.length) : null;
 }
 
 class QemuDriver implements GuestDriver {
@@ -309,17 +297,13 @@ class QemuDriver implements GuestDriver {
     return this.#options.bootImages[launch.boot] ?? null;
   }
 
-  #unusable(launch: GuestLaunch, disk: PathDisk, why: string): HoldfastError {
-    const text = unusableText(launch.name, disk, this.#options.host, why);
-    return new HoldfastError('path-unusable', text);
-  }
-
   async #pathKinds(launch: GuestLaunch): Promise<ReadonlyMap<string, PathKind>> {
     const kinds = new Map<string, PathKind>();
     for (const disk of launch.disks) {
       if (!('path' in disk)) continue;
       const kind = await this.#paths.probe(disk.path);
-      if (typeof kind !== 'string') throw this.#unusable(launch, disk, kind.problem);
+      if (typeof kind !== 'string')
+        throw unusablePath(this.#options.host, launch, disk, kind.problem);
       kinds.set(disk.path, kind);
     }
     return kinds;
@@ -333,7 +317,7 @@ class QemuDriver implements GuestDriver {
     const prepared = this.#clear(launch, files).then(() =>
       this.#writeFiles(launch, files, isJailed),
     );
-    if (await settlesWithin(prepared, this.#clock, startTimeoutMs)) return prepared;
+    if (await settlesWithin(this.#clock, startTimeoutMs, prepared)) return prepared;
     this.#clearLate(
       vm,
       prepared.then(() => removeRunFiles(files)),
@@ -439,7 +423,9 @@ class QemuDriver implements GuestDriver {
       }
     } catch (error) {
       await this.#undo(guest);
-      throw await this.#startError(launch, files, record, command, tooLong ?? error);
+      const cause = tooLong ?? error;
+      const said = await tailOf(files.guestLog, this.#clock, record.logOffset).catch(() => '');
+      throw startError({ host: this.#options.host, launch, files, command }, said, cause);
     } finally {
       timer.cancel();
     }
@@ -460,34 +446,6 @@ class QemuDriver implements GuestDriver {
         await pause(this.#clock, endAgainMs);
       }
     }
-  }
-
-  async #startError(
-    launch: GuestLaunch,
-    files: RunFiles,
-    record: LaunchRecord,
-    command: GuestCommand,
-    error: unknown,
-  ): Promise<HoldfastError> {
-    const said = await tailOf(files.guestLog, this.#clock, record.logOffset).catch(() => '');
-    if (/cannot (allocate|set up guest) memory/i.test(said)) {
-      return new HoldfastError('no-capacity', `VM ${launch.name}: ${said}`, { cause: error });
-    }
-    for (const disk of launch.disks) {
-      const why =
-        'path' in disk ? (refusalOf(disk, said) ?? refusedOpen(disk, command, said)) : null;
-      if ('path' in disk && why !== null) {
-        return this.#unusable(launch, disk, `${why} (log: ${files.guestLog})`);
-      }
-    }
-    for (const disk of rbdDisksOf(launch)) {
-      const why = rbdRefusal(disk, said);
-      if (why === null) continue;
-      const text = `VM ${launch.name}: ${this.#options.host} cannot open image ${disk.image} of storage ${disk.ceph.name}`;
-      return new HoldfastError('path-unusable', `${text}: ${why}`, { todo: '' });
-    }
-    const refused = nicRefusal(launch, files, this.#options.host, said);
-    return refused ?? asHoldfastError(error, 'guest-failed');
   }
 
   #guestOf(
@@ -571,7 +529,7 @@ class QemuDriver implements GuestDriver {
         const fields = { vm, error: String(error) };
         this.#log.warn('cannot remove the run files of a stopped guest', fields);
       });
-      if (!(await settlesWithin(cleared, this.#clock, endsAtStartMs))) this.#clearLate(vm, cleared);
+      if (!(await settlesWithin(this.#clock, endsAtStartMs, cleared))) this.#clearLate(vm, cleared);
       return null;
     }
     const guest = this.#guestOf({ vm, name: record.name, epoch: record.epoch }, files, record);

@@ -3,7 +3,7 @@
 import { execFile } from 'node:child_process';
 import { signatureBytes } from '../model/vm/image-signature.ts';
 import type { Clock } from '../ports/clock.ts';
-import { settlesWithin } from './run-files.ts';
+import { settlesWithin } from '../ports/clock.ts';
 
 const timeoutMs = 3000;
 
@@ -15,5 +15,5 @@ export async function pathHead(path: string, clock: Clock): Promise<Uint8Array |
       resolve(error === null ? bytes : null),
     );
   }).catch(() => null); // `execFile` throws if there is no memory for another process
-  return (await settlesWithin(head, clock, timeoutMs)) ? head : null;
+  return (await settlesWithin(clock, timeoutMs, head)) ? head : null;
 }

@@ -2,8 +2,8 @@
 // So there is at most one probe per path, and the caller always gets a result in time.
 
 import type { Clock } from '../ports/clock.ts';
+import { settlesWithin } from '../ports/clock.ts';
 import { notResponding, type PathKind, pathKind } from './path-kind.ts';
-import { settlesWithin } from './run-files.ts';
 
 /** A working file system answers within milliseconds. */
 const timeoutMs = 3000;
@@ -22,7 +22,7 @@ export class PathProbes {
 
   async probe(path: string): Promise<Answer> {
     const probe = this.#probes.get(path) ?? this.#begin(path);
-    return (await settlesWithin(probe, this.#clock, timeoutMs))
+    return (await settlesWithin(this.#clock, timeoutMs, probe))
       ? probe
       : { problem: notResponding };
   }

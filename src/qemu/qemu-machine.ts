@@ -7,6 +7,7 @@ import { unmetCpu } from '../model/cpu/cpu.ts';
 import { HoldfastError } from '../model/errors.ts';
 import type { HostCapabilities } from '../model/vm/capabilities.ts';
 import type { Clock } from '../ports/clock.ts';
+import { settlesWithin } from '../ports/clock.ts';
 import type { GuestLaunch } from '../ports/guests.ts';
 import type { LayerFormat } from '../ports/hypervisor/disk-layers.ts';
 import type { Log } from '../ports/log.ts';
@@ -29,7 +30,7 @@ import { type MachineFacts, queryFacts } from './migration/machine-state.ts';
 import type { PathKind } from './path-kind.ts';
 import { vmsWithProcesses } from './processes.ts';
 import { type QemuFeatures, qemuFeatures } from './qemu-features.ts';
-import { type RunFiles, settlesWithin } from './run-files.ts';
+import { type RunFiles } from './run-files.ts';
 
 export interface QemuMachineOptions {
   readonly host: string;
@@ -94,7 +95,7 @@ export class QemuMachine implements GuestMachine {
       (await vmsWithProcesses(resolve(runDir))).size > 0;
     if (options.accelerator === undefined) await machine.#chooseAccelerator(guestsRun);
     const known = machine.#watchFeatures();
-    if (!(await settlesWithin(known, clock, featuresAtRestartMs)) && !(await guestsRun()))
+    if (!(await settlesWithin(clock, featuresAtRestartMs, known)) && !(await guestsRun()))
       await known;
     return machine;
   }

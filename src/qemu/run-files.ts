@@ -7,6 +7,7 @@ import { HoldfastError } from '../model/errors.ts';
 import type { Epoch, VmId } from '../model/ids.ts';
 import { bootId } from '../platform/linux/boot-id.ts';
 import type { Clock } from '../ports/clock.ts';
+import { settlesWithin } from '../ports/clock.ts';
 import type { GuestLaunch } from '../ports/guests.ts';
 import { writeSecureBootTemplate } from './firmware/secure-boot.ts';
 import { type MachineLaunch, type StartedMachine, waitsAtStart } from './machine-launch.ts';
@@ -259,22 +260,6 @@ export function deviceTimeout(name: string, files: RunFiles): HoldfastError {
   return guestFailed(`VM ${name}: the device that holds ${files.dir} is not responding`);
 }
 
-/** Whether the work on files settles in time, successfully or not. On a device that hangs it may never do so. */
-export function settlesWithin(
-  work: Promise<unknown>,
-  clock: Clock,
-  timeoutMs: number,
-): Promise<boolean> {
-  return new Promise((resolve) => {
-    const timer = clock.after(timeoutMs, () => resolve(false));
-    const ended = () => {
-      timer.cancel();
-      resolve(true);
-    };
-    work.then(ended, ended);
-  });
-}
-
 async function sizeOf(path: string): Promise<number> {
   return (await stat(path).catch(() => null))?.size ?? 0;
 }
@@ -287,7 +272,7 @@ const tailBytes = 2048;
  * device does not answer. */
 export async function tailOf(path: string, clock: Clock, offset = 0): Promise<string> {
   const tail = readTail(path, offset);
-  if (await settlesWithin(tail, clock, readMs)) return tail;
+  if (await settlesWithin(clock, readMs, tail)) return tail;
   throw new Error(`${path}: its device is not responding`);
 }
 

@@ -5,11 +5,11 @@ import { existsSync } from 'node:fs';
 import { basename, join, resolve } from 'node:path';
 import { HoldfastError } from '../../model/errors.ts';
 import type { Clock } from '../../ports/clock.ts';
+import { settlesWithin } from '../../ports/clock.ts';
 import type { GuestDriver } from '../../ports/guests.ts';
 import type { Log } from '../../ports/log.ts';
 import type { BootImage } from '../../qemu/command-line.ts';
 import { vmsWithProcesses } from '../../qemu/processes.ts';
-import { settlesWithin } from '../../qemu/run-files.ts';
 import type { HostConfig } from '../config.ts';
 import { type Artifact, isOfCachedGuest, locate } from './artifacts.ts';
 import { assertInstalled } from './prerequisites.ts';
@@ -121,7 +121,7 @@ async function bootImages(
       .ensure((line) => log.info(line))
       .catch((error: unknown) => log.warn(withHint(error)));
     if ((await vmsWithProcesses(resolve(config.runDir))).size === 0) {
-      await settlesWithin(built, clock, kernelWaitMs);
+      await settlesWithin(clock, kernelWaitMs, built);
     }
   }
   return Object.fromEntries(images);

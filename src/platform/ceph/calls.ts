@@ -2,46 +2,23 @@
 
 import type { ErrorCode } from '../../model/errors.ts';
 import type { StorageProblem } from '../../model/storage/problem.ts';
-import type {
-  FenceRequest,
-  ImageDescription,
-  PoolUsage,
-  StorageCheck,
-} from '../../ports/disk-provider.ts';
+import type { ImageProvider, OpenImage } from '../../ports/disk-provider.ts';
 
 export interface Extent {
   offset: number;
   length: number;
 }
 
-export interface Calls {
-  create(image: string, sizeBytes: number): Promise<void>;
-  remove(image: string): Promise<void>;
-  describe(image: string): Promise<ImageDescription>;
-  clients(image: string): Promise<string[]>;
-  getMetadata(image: string, prefix: string): Promise<Record<string, string>>;
-  setMetadata(image: string, values: Readonly<Record<string, string | null>>): Promise<void>;
-  removeSnapshot(image: string, name: string): Promise<void>;
-  list(): Promise<string[]>;
-  usage(): Promise<PoolUsage>;
-  check(): Promise<StorageCheck>;
+export interface Calls
+  extends Omit<ImageProvider, 'probe' | 'open'>,
+    Omit<OpenImage, 'sizeBytes' | 'client'> {
   probe(timeoutMs: number): Promise<StorageProblem | null>;
-  fence(request: FenceRequest): Promise<void>;
-  /** The rest is for a worker that serves one open image. */
+  /** From then on the worker serves this image: the calls of `OpenImage`, and `close`. */
   open(
     image: string,
     readOnly: boolean,
     snapshot: string | null,
   ): Promise<{ sizeBytes: number; client: string }>;
-  read(offset: number, length: number): Promise<Uint8Array>;
-  write(offset: number, data: Uint8Array): Promise<void>;
-  zero(offset: number, length: number): Promise<void>;
-  flush(): Promise<void>;
-  grow(sizeBytes: number): Promise<void>;
-  allocated(offset: number, length: number): Promise<Extent[]>;
-  createSnapshot(name: string): Promise<void>;
-  rollBack(snapshot: string): Promise<void>;
-  close(): Promise<void>;
 }
 
 export type CallName = keyof Calls;

@@ -6,6 +6,7 @@ import { HoldfastError, isError } from '../../model/errors.ts';
 import type { Epoch, HostId, VmId } from '../../model/ids.ts';
 import type { CdromName } from '../../model/vm/vm.ts';
 import type { Clock } from '../../ports/clock.ts';
+import { settlesWithin } from '../../ports/clock.ts';
 import type {
   DiskActivity,
   Guest,
@@ -46,7 +47,6 @@ import {
   type LaunchRecord,
   type RunFiles,
   removeRunFiles,
-  settlesWithin,
 } from '../run-files.ts';
 import type { SavedMemoryReader } from '../saved-memory/memory-object.ts';
 import { runUntilDumped } from './crash-dump.ts';
@@ -230,7 +230,7 @@ export class QemuGuest implements Guest {
   async pauseIfInterrupted(timeoutMs: number): Promise<void> {
     if (!this.wasMigrating || this.state !== 'running') return;
     const paused = this.pause();
-    if (await settlesWithin(paused, this.#context.clock, timeoutMs)) return;
+    if (await settlesWithin(this.#context.clock, timeoutMs, paused)) return;
     paused.then(
       () => this.#events.emit({ type: 'paused' }),
       () => undefined, // the guard is connected again, and reports the pause
@@ -361,7 +361,7 @@ export class QemuGuest implements Guest {
       } catch (problem) {
         // Every process of the guest has received SIGKILL. They exit when their storage unblocks, perhaps under a later
         // daemon.
-        await settlesWithin(this.#launch.update({ off: true }), clock, filesTimeoutMs);
+        await settlesWithin(clock, filesTimeoutMs, this.#launch.update({ off: true }));
         throw problem;
       }
     }
@@ -407,7 +407,7 @@ export class QemuGuest implements Guest {
         error: String(error),
       });
     const cleanup = this.#launch.idle.then(() => removeRunFiles(files)).catch(warn);
-    const isClean = await settlesWithin(cleanup, clock, filesTimeoutMs);
+    const isClean = await settlesWithin(clock, filesTimeoutMs, cleanup);
     if (!isClean) warn(deviceTimeout(this.name, files));
     this.#context.gone(this, isClean ? null : cleanup);
   }
@@ -506,7 +506,7 @@ export class QemuGuest implements Guest {
   async #saveOrThrow(change: LaunchChange): Promise<void> {
     const { files, clock } = this.#context;
     const saved = this.#launch.update(change);
-    if (!(await settlesWithin(saved, clock, filesTimeoutMs))) throw deviceTimeout(this.name, files);
+    if (!(await settlesWithin(clock, filesTimeoutMs, saved))) throw deviceTimeout(this.name, files);
     await saved;
   }
 

@@ -6,9 +6,9 @@ import { execFile } from 'node:child_process';
 import { dirname } from 'node:path';
 import type { PathDisk } from '../../model/vm/path-disk.ts';
 import type { Clock } from '../../ports/clock.ts';
+import { settlesWithin } from '../../ports/clock.ts';
 import type { ImageFile, ImageLayer } from '../devices/disks.ts';
 import { notResponding, type PathKind, pathKind } from '../path-kind.ts';
-import { settlesWithin } from '../run-files.ts';
 import { hasForeignBacking, probedFormat, qcow2References } from './qcow2-header.ts';
 
 const timeoutMs = 3000;
@@ -24,7 +24,7 @@ interface Search {
 }
 
 async function inTime<T>(work: Promise<T>, clock: Clock): Promise<T> {
-  if (await settlesWithin(work, clock, timeoutMs)) return work;
+  if (await settlesWithin(clock, timeoutMs, work)) return work;
   throw new Error(notResponding);
 }
 

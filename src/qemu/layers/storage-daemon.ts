@@ -8,13 +8,12 @@ import { connect } from 'node:net';
 import { join } from 'node:path';
 import { installHint } from '../../model/debian-packages.ts';
 import { HoldfastError, isError } from '../../model/errors.ts';
-import { type Clock, pause } from '../../ports/clock.ts';
+import { type Clock, pause, settlesWithin } from '../../ports/clock.ts';
 import type { ServedObject } from '../../ports/hypervisor/disk-layers.ts';
 import type { Log } from '../../ports/log.ts';
 import { toolJailOptions } from '../jail/jailed-command.ts';
 import type { JailSettings } from '../jail/jailer.ts';
 import { QmpClient } from '../qmp/qmp.ts';
-import { settlesWithin } from '../run-files.ts';
 import { chainNodes } from './nodes.ts';
 
 const storageDaemonProgram = 'qemu-storage-daemon';
@@ -129,7 +128,7 @@ export class StorageDaemon {
   async stop(isGently = false): Promise<void> {
     if (isGently) {
       this.#child.kill('SIGTERM');
-      await settlesWithin(this.exited, this.#options.clock, quitMs);
+      await settlesWithin(this.#options.clock, quitMs, this.exited);
     }
     this.#child.kill('SIGKILL');
     await this.exited;

@@ -3,6 +3,7 @@
 
 import { isError } from '../../model/errors.ts';
 import type { Clock, Timer } from '../../ports/clock.ts';
+import { pause } from '../../ports/clock.ts';
 import type { Log } from '../../ports/log.ts';
 import { hasNoListener } from '../line-socket.ts';
 import { QmpClient, type QmpObject, textOf } from './qmp.ts';
@@ -119,7 +120,7 @@ export class Monitor {
         if (!hasNoListener(error))
           log.debug('QEMU is not responding', { vm, error: String(error) });
         // A new QEMU takes a tenth of a second to listen.
-        await this.#wait(isError(error, 'unreachable') ? retryMs / 5 : retryMs);
+        await pause(this.#options.clock, isError(error, 'unreachable') ? retryMs / 5 : retryMs);
       }
     }
     this.#isConnecting = false;
@@ -135,7 +136,7 @@ export class Monitor {
         closed: () => {
           this.#client = null;
           this.#onDisconnected?.();
-          void this.#wait(retryMs).then(() => this.ensureConnected());
+          void pause(this.#options.clock, retryMs).then(() => this.ensureConnected());
         },
       },
     );
@@ -193,7 +194,7 @@ export class Monitor {
     const { status } = (await client.execute('query-status')) as QmpObject;
     if (status !== from) return;
     if (await isHeld(client)) {
-      this.#wait(retryMs)
+      pause(this.#options.clock, retryMs)
         .then(() => this.#ask(client, () => this.#run(client, from)))
         .catch((error: unknown) => log.debug(`cannot continue ${vm}: ${String(error)}`));
     } else await client.execute(from === 'suspended' ? 'system_wakeup' : 'cont');
@@ -253,11 +254,5 @@ export class Monitor {
 
   #reportClosedPorts(): void {
     if (this.#arePortsClosed) this.#options.on.portsClosed();
-  }
-
-  #wait(delayMs: number): Promise<void> {
-    return new Promise((resolve) => {
-      this.#options.clock.after(delayMs, resolve);
-    });
   }
 }

@@ -3,10 +3,10 @@
 import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
 import { type TypedPeer, typedPeer } from '../../peer/typed-peer.ts';
+import { settlesWithin } from '../../ports/clock.ts';
 import type { RunnerContext } from '../context.ts';
 import type { Arrived, Attempt, MigrationMessages, Preparation, Prepared } from './messages.ts';
 import { MigrationTarget, type TargetParts } from './target.ts';
-import { atMost } from './waiting.ts';
 
 const endedKept = 100;
 
@@ -54,12 +54,12 @@ export class IncomingMigrations {
   }
 
   /** Discards the attempts that are not committed, waits for the others for a limited time, and refuses new ones. */
-  refuse(why: string, forMs: number): Promise<void> {
+  refuse(why: string, forMs: number): Promise<unknown> {
     const { clock, timings } = this.#context;
     this.#refusal = { why, untilMs: clock.now() + forMs };
     if (this.#active.size === 0) return Promise.resolve();
     const ended = [...this.#active.values()].map((target) => target.discard(why));
-    return atMost(clock, timings.leaseDurationMs, Promise.all(ended));
+    return settlesWithin(clock, timings.leaseDurationMs, Promise.all(ended));
   }
 
   #prepare(from: HostId, request: Preparation): Promise<Prepared> {

@@ -6,6 +6,7 @@ import type { Migration, MigrationOrder, MigrationReason } from '../../model/ha/
 import type { VmId } from '../../model/ids.ts';
 import type { Rank } from '../../model/operations/conflicts.ts';
 import { Control } from '../../model/operations/control.ts';
+import { settlesWithin } from '../../ports/clock.ts';
 import type { Guest } from '../../ports/guests.ts';
 import type { Migrations } from '../api.ts';
 import type { RunnerContext } from '../context.ts';
@@ -14,7 +15,6 @@ import type { LocalVms } from '../local-vms.ts';
 import type { Operation, RunningGuest } from '../operations/held.ts';
 import type { Operations } from '../operations/operations.ts';
 import { type Departure, type MigratingGuest, MigrationSource, ordered } from './source.ts';
-import { atMost } from './waiting.ts';
 
 const endedKept = 100;
 
@@ -83,7 +83,7 @@ export class OutgoingMigrations implements Migrations {
     const known = this.#active.get(vm);
     if (known === undefined) throw new HoldfastError('conflict', `VM ${name} is not migrating`);
     known.control.cancel('it was requested');
-    await atMost(this.#context.clock, this.#context.timings.leaseDurationMs, known.ended);
+    await settlesWithin(this.#context.clock, this.#context.timings.leaseDurationMs, known.ended);
     const { phase, to } = known.state;
     if (phase === 'cancelled' || phase === 'failed') return;
     const why =

@@ -6,14 +6,14 @@
 import { asHoldfastError, isError } from '../../model/errors.ts';
 import type { HostId } from '../../model/ids.ts';
 import { type TypedPeer, typedPeer } from '../../peer/typed-peer.ts';
-import { pause } from '../../ports/clock.ts';
+import { pause, settlesWithin } from '../../ports/clock.ts';
 import type { Guest } from '../../ports/guests.ts';
 import type { HandoverTicket } from '../../storage/api/storage.ts';
 import type { RunnerContext } from '../context.ts';
 import type { Fencing } from '../fencing.ts';
 import type { LocalVm, LocalVms } from '../local-vms.ts';
+import type { Abort } from './abort.ts';
 import type { Arrived, Attempt, MigrationMessages } from './messages.ts';
-import { type Abort, atMost } from './waiting.ts';
 
 /** How long the VM stays in this host's list after the target has answered. The target's list may be sent a little later. */
 const stillListedMs = 250;
@@ -73,7 +73,7 @@ export class SourceHandover {
     const end = await this.#outcome();
     vms.unlistAfter(entry.vm, end.is === 'arrived' ? stillListedMs : 0);
     // The guest's process is gone when the migration has ended, so that the VM can come back at once.
-    await atMost(clock, timings.changeTimeoutMs, entry.steps);
+    await settlesWithin(clock, timings.changeTimeoutMs, entry.steps);
     return end;
   }
 
@@ -106,7 +106,7 @@ export class SourceHandover {
       },
     );
     const waitMs = timings.leaseDurationMs / 2;
-    await atMost(clock, waitMs, Promise.race([this.#answer, abort.signalled]));
+    await settlesWithin(clock, waitMs, Promise.race([this.#answer, abort.signalled]));
     abort.signal(`${to} did not take over within ${waitMs / 1000} s`);
   }
 
@@ -138,7 +138,7 @@ export class SourceHandover {
     while (guest.state === 'paused' && !vms.isStopping(entry) && clock.now() < untilMs) {
       await pause(clock, resumePollMs);
     }
-    await atMost(clock, Math.max(0, untilMs - clock.now()), entry.steps);
+    await settlesWithin(clock, Math.max(0, untilMs - clock.now()), entry.steps);
   }
 
   /** HA sees no pause during a hand-over. One that lasts becomes an ordinary lapse: other hosts may restart the VM, and

@@ -8,7 +8,7 @@ import { chainOf, deviceDisks } from '../../model/snapshots/chain.ts';
 import { efivarsName } from '../../model/vm/firmware.ts';
 import { type DiskSpec, isObjectDisk, objectDisks, type VmSpec } from '../../model/vm/vm.ts';
 import { type TypedPeer, typedPeer } from '../../peer/typed-peer.ts';
-import { pause, type Timer } from '../../ports/clock.ts';
+import { pause, settlesWithin, type Timer } from '../../ports/clock.ts';
 import type { Guest } from '../../ports/guests.ts';
 import type { OutgoingMigration } from '../../ports/hypervisor/migration.ts';
 import type { MigrationStep } from '../../ports/probe.ts';
@@ -16,10 +16,10 @@ import type { OpenDisks } from '../../storage/api/storage.ts';
 import type { RunnerContext } from '../context.ts';
 import type { Fencing } from '../fencing.ts';
 import type { LocalVm, LocalVms } from '../local-vms.ts';
+import { Abort } from './abort.ts';
 import { Convergence } from './convergence.ts';
 import type { Attempt, MigrationMessages, Prepared } from './messages.ts';
 import { type HandoverEnd, SourceHandover } from './source-handover.ts';
-import { Abort, atMost } from './waiting.ts';
 
 const prepareTimeoutMs = 60_000;
 /** How long the guest's processors may be stopped for the flush and the rest of the stream. */
@@ -268,7 +268,7 @@ export class MigrationSource {
     const { clock, timings } = this.#context;
     const { to } = this.#state;
     const told = this.#peer.ask(to, 'migration.abort', this.#attempt, timings.failAfterMs);
-    await Promise.all([atMost(clock, timings.suspectAfterMs, told), this.#endStream()]);
+    await Promise.all([settlesWithin(clock, timings.suspectAfterMs, told), this.#endStream()]);
   }
 
   async #endStream(): Promise<void> {

@@ -25,8 +25,8 @@ import { StartCancellation } from '../start/cancellation.ts';
 import { launchOf } from '../start/launch.ts';
 import type { Standbys } from '../start/standbys.ts';
 import type { Teardown } from '../teardown.ts';
+import { Abort } from './abort.ts';
 import type { Commit, Preparation, Prepared } from './messages.ts';
-import { Abort } from './waiting.ts';
 
 /** The guard's deadline for a process that has never run. It only stops one that a dead daemon has left behind. */
 const receiveForMs = 60_000;

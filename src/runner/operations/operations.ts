@@ -11,11 +11,10 @@ import {
   requestOutcome,
 } from '../../model/operations/conflicts.ts';
 import { Control, VmMoved } from '../../model/operations/control.ts';
-import { pause } from '../../ports/clock.ts';
+import { pause, settlesWithin } from '../../ports/clock.ts';
 import type { VmOperations } from '../api.ts';
 import type { RunnerContext } from '../context.ts';
 import type { LocalVm, LocalVms } from '../local-vms.ts';
-import { atMost } from '../migration/waiting.ts';
 import { holdOfGuest, type Operation, whileLocked } from './held.ts';
 import { hindranceOf, unfinishedResize } from './readiness.ts';
 import { Turn } from './turn.ts';
@@ -148,7 +147,7 @@ export class Operations implements VmOperations {
     const release = () => void this.#reservations.delete(reservation);
     this.#reservations.add(reservation);
     if (outcome === 'cancel') turn.displace(reservation.why);
-    await atMost(clock, patienceMs, turn.ended);
+    await settlesWithin(clock, patienceMs, turn.ended);
     const isBusy = this.#active.get(vm) === turn;
     reservation.epoch = storage.vm(vm)?.lock.epoch ?? 0;
     if (isBusy || request === 'reboot') release();
@@ -157,7 +156,7 @@ export class Operations implements VmOperations {
   }
 
   /** Like `interrupt`, for a user's stop. */
-  makeWayForStop(vm: VmId): Promise<void> | undefined {
+  makeWayForStop(vm: VmId): Promise<unknown> | undefined {
     const why = 'the VM is being stopped';
     const turn = this.#active.get(vm);
     if (turn?.isOffline === false) turn.displace(why);
@@ -166,7 +165,7 @@ export class Operations implements VmOperations {
 
   /** For a guest that is about to be stopped. An operation that may have stopped its processors is waited for, for a limited
    * time. Undefined if there is none. */
-  interrupt(vm: VmId, why: string): Promise<void> | undefined {
+  interrupt(vm: VmId, why: string): Promise<unknown> | undefined {
     const { clock, timings } = this.#context;
     for (const one of this.#waiters) {
       if (one.vm === vm && one.turn.rule.copiesMemory) one.turn.interrupt(why);
@@ -174,7 +173,7 @@ export class Operations implements VmOperations {
     const turn = this.#active.get(vm);
     if (turn === undefined || turn.isOffline) return undefined;
     turn.interrupt(why);
-    return turn.rule.copiesMemory && atMost(clock, timings.leaseDurationMs, turn.ended);
+    return turn.rule.copiesMemory && settlesWithin(clock, timings.leaseDurationMs, turn.ended);
   }
 
   /** A stream of memory ends with the daemon, and no guest is to be left with its processors stopped. */

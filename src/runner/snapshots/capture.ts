@@ -1,4 +1,4 @@
-// One read-only view of a snapshot: its definition, and an NBD export for each disk. What a snapshot consists of is only
+// One read-only capture of a snapshot: its definition, and an NBD export for each disk. What a snapshot consists of is only
 // written by a merge or a revert, and the reader's hold excludes both.
 
 import type {
@@ -34,7 +34,7 @@ const reports: Readonly<Record<VmSnapshot['guest'], ConsistencyReport>> = {
   running: { consistency: 'crash', consistencyNote: 'the snapshot was taken without a freeze' },
 };
 
-export class SnapshotView {
+export class SnapshotCapture {
   readonly #context: RunnerContext;
   readonly #held: SnapshotVm;
   readonly #request: SnapshotCaptureRequest;

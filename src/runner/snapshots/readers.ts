@@ -1,12 +1,12 @@
-// The open views of snapshots. Those of one VM share a hold, which keeps merges, reverts and migrations away until the
-// last view is closed. When the hold is lost, all of them break.
+// The open captures of snapshots. Those of one VM share a hold, which keeps merges, reverts and migrations away until the
+// last capture is closed. When the hold is lost, all of them break.
 
 import type { SnapshotCaptureRequest, VmCapture } from '../../model/capture/capture.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import type { VmId } from '../../model/ids.ts';
 import { Control } from '../../model/operations/control.ts';
 import type { RunnerContext } from '../context.ts';
-import { SnapshotView } from './capture.ts';
+import { SnapshotCapture } from './capture.ts';
 import type { HoldVm, SnapshotVm } from './participant.ts';
 import type { SnapshotSteps } from './steps.ts';
 
@@ -22,14 +22,14 @@ class Signal<Value> {
 
 interface SharedHold {
   readonly held: Promise<SnapshotVm>;
-  /** The function that breaks each view. */
-  readonly views: Set<(reason: HoldfastError) => void>;
+  /** The function that breaks each capture. */
+  readonly captures: Set<(reason: HoldfastError) => void>;
   readonly release: () => void;
   /** Resolves when the hold is released, or was not granted. */
   readonly ended: Promise<unknown>;
-  /** Views are opened one at a time, because they share objects. */
+  /** Captures are opened one at a time, because they share objects. */
   opening: Promise<unknown>;
-  /** It takes no more views. */
+  /** It takes no more captures. */
   isEnding: boolean;
 }
 
@@ -54,7 +54,7 @@ export class SnapshotReaders {
     while (this.#shared.get(vm)?.isEnding === true) await this.#shared.get(vm)?.ended;
     const shared = this.#shared.get(vm) ?? this.#hold(vm, request);
     const broken = new Signal<HoldfastError>();
-    let view: SnapshotView | null = null;
+    let capture: SnapshotCapture | null = null;
     let reason: HoldfastError | null = null;
     let closing: Promise<void> | null = null;
     const fail = (error: HoldfastError): void => {
@@ -68,19 +68,19 @@ export class SnapshotReaders {
       const calls = { newSocket, onError: fail };
       const held = await Promise.race([shared.held, broken.promise]);
       if (held instanceof HoldfastError) throw held;
-      view = new SnapshotView(this.#context, held, request, calls);
-      return view.open();
+      capture = new SnapshotCapture(this.#context, held, request, calls);
+      return capture.open();
     });
     const settled = opened.catch(() => undefined);
     const close = (): Promise<void> => {
-      closing ??= settled.then(() => view?.close()).then(() => this.#leave(shared, fail));
+      closing ??= settled.then(() => capture?.close()).then(() => this.#leave(shared, fail));
       return closing;
     };
     const verify = async (): Promise<void> => {
       const failure = reason ?? lossOf(await shared.held);
       if (failure !== null) throw failure;
     };
-    shared.views.add(fail);
+    shared.captures.add(fail);
     shared.opening = settled;
     request.control?.onCancel(fail);
     try {
@@ -93,9 +93,9 @@ export class SnapshotReaders {
     }
   }
 
-  async #leave(shared: SharedHold, view: (reason: HoldfastError) => void): Promise<void> {
-    shared.views.delete(view);
-    if (shared.views.size > 0) return;
+  async #leave(shared: SharedHold, capture: (reason: HoldfastError) => void): Promise<void> {
+    shared.captures.delete(capture);
+    if (shared.captures.size > 0) return;
     shared.isEnding = true;
     shared.release();
     await shared.ended;
@@ -114,7 +114,7 @@ export class SnapshotReaders {
         if (loss === null) timer = clock.after(pollMs, poll);
         else {
           shared.isEnding = true;
-          for (const fail of shared.views) fail(loss);
+          for (const fail of shared.captures) fail(loss);
         }
       };
       let timer = clock.after(pollMs, poll);
@@ -133,7 +133,7 @@ export class SnapshotReaders {
     );
     const shared: SharedHold = {
       held: Promise.race([granted.promise, work.then(() => granted.promise)]),
-      views: new Set(),
+      captures: new Set(),
       release() {
         released.resolve();
         control.cancel();

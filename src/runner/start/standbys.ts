@@ -7,11 +7,11 @@ import type { Epoch, VmId } from '../../model/ids.ts';
 import { guestDevicesNeed } from '../../model/vm/machine-settings.ts';
 import { objectDisks, type VmSpec } from '../../model/vm/vm.ts';
 import type { Timer } from '../../ports/clock.ts';
+import { settlesWithin } from '../../ports/clock.ts';
 import type { Guest } from '../../ports/guests.ts';
 import type { ParkedDisks, VmView } from '../../storage/api/storage.ts';
 import type { RunnerContext } from '../context.ts';
 import type { LocalVms } from '../local-vms.ts';
-import { atMost } from '../migration/waiting.ts';
 import type { Admission } from './admission.ts';
 import { launchOf } from './launch.ts';
 
@@ -72,7 +72,7 @@ export class Standby {
   discard(): Promise<void> {
     this.#discarding ??= (async () => {
       const killed = this.#launching.then(() => this.#kill());
-      await atMost(this.#context.clock, killTimeoutMs, killed);
+      await settlesWithin(this.#context.clock, killTimeoutMs, killed);
       await this.#parked?.close().catch((error: unknown) => this.#context.log.debug(String(error)));
     })();
     return this.#discarding;

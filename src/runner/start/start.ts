@@ -8,6 +8,7 @@ import type { Epoch, VmId } from '../../model/ids.ts';
 import { savedMemoryOf } from '../../model/snapshots/saved-memory.ts';
 import { assertNoTemplate } from '../../model/vm/template.ts';
 import { isScratch, rbdDisks, runnerService, type VmSpec } from '../../model/vm/vm.ts';
+import { settlesWithin } from '../../ports/clock.ts';
 import type { Guest } from '../../ports/guests.ts';
 import type { LockOptions, OpenDisks, VmView } from '../../storage/api/storage.ts';
 import { recordAbsentDisks } from '../absent-disks.ts';
@@ -83,15 +84,10 @@ export class Starter {
 
   /** Waits for all starts in progress. A guest that came up after the daemon had detached from the others would have no
    * disks, and nobody to renew its lease. */
-  drain(): Promise<void> {
-    if (this.#inProgress.size === 0) return Promise.resolve();
-    return new Promise((resolve) => {
-      const timer = this.#context.clock.after(drainTimeoutMs, resolve);
-      void Promise.all(this.#inProgress.values()).then(() => {
-        timer.cancel();
-        resolve();
-      });
-    });
+  async drain(): Promise<void> {
+    if (this.#inProgress.size === 0) return;
+    const starts = Promise.all(this.#inProgress.values());
+    await settlesWithin(this.#context.clock, drainTimeoutMs, starts);
   }
 
   async #start(vm: VmId, options: StartOptions): Promise<Epoch> {

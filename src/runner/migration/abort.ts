@@ -1,20 +1,5 @@
-// Bounded waits for the steps of a migration.
+// The first reason to abort a migration. It interrupts whatever step is awaited.
 
-import type { Clock } from '../../ports/clock.ts';
-
-/** Resolves when the promise has settled, or after `ms`. Never rejects. */
-export function atMost(clock: Clock, ms: number, promise: Promise<unknown>): Promise<void> {
-  return new Promise((resolve) => {
-    const timer = clock.after(ms, resolve);
-    const settled = () => {
-      timer.cancel();
-      resolve();
-    };
-    promise.then(settled, settled);
-  });
-}
-
-/** The first reason to abort a migration. It interrupts whatever step is awaited. */
 export class Abort {
   #reason: string | null = null;
   #resolve: () => void = () => {};

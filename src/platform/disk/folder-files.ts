@@ -1,0 +1,199 @@
+// The files below a locked directory. Names are validated here, so that no name, wherever it comes from, escapes the
+// directory. When a file is created, renamed or removed, its directory is synced too: syncing the file alone does not
+// make its name durable.
+
+import { closeSync, constants, statfsSync } from 'node:fs';
+import { open, readdir, rename, stat, unlink } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
+import { identityFile } from '../../ports/device.ts';
+import { DiskError, type LocalDisk } from '../../ports/disk.ts';
+import { DeviceLimiters } from '../linux/call-limiter.ts';
+import { openDiskFile, toDiskError } from './disk-file.ts';
+import { syncFolder } from './durable-file.ts';
+import { makeFolder } from './mkdir.ts';
+import type { SyncFailureMarks } from './sync-failure-marks.ts';
+
+export interface Location {
+  readonly folder: string;
+  /** A descriptor of the folder, if its path must not be looked up again. */
+  readonly held: number | null;
+  readonly place: { readonly dev: number; readonly ino: number };
+  readonly boot: string;
+  readonly isSeekCheap: boolean;
+}
+
+export class FolderFiles {
+  readonly #where: Location;
+  readonly #marks: SyncFailureMarks;
+  readonly #root: string;
+  /** One set of limiters per folder: register writes are small and urgent, while components have gigabytes to write. */
+  readonly #limiters = new Map<string, DeviceLimiters>();
+  #calls = 0;
+  #isClosed = false;
+
+  constructor(where: Location, marks: SyncFailureMarks) {
+    this.#where = where;
+    this.#marks = marks;
+    this.#root = where.held === null ? where.folder : `/proc/self/fd/${where.held}`;
+  }
+
+  open(name: string, options: Parameters<LocalDisk['open']>[1]) {
+    return this.#attempt(`opening ${name}`, name, async () => {
+      const path = join(this.#root, checked(name));
+      await this.#assertInPlace();
+      let flags = constants.O_RDWR | constants.O_NOFOLLOW;
+      if (options.create) {
+        flags |= constants.O_CREAT;
+        await makeFolder(dirname(path));
+      }
+      const handle = await open(path, flags, 0o600);
+      try {
+        // Also if the file exists: whoever made it may have been killed before this point.
+        if (options.create) await this.#syncPath(name);
+        return await openDiskFile(handle, name, this.#limitersOf(name), this.#where.isSeekCheap);
+      } catch (error) {
+        await handle.close();
+        throw error;
+      }
+    });
+  }
+
+  list(folder: string): Promise<string[]> {
+    return this.#attempt(`listing ${folder}`, folder, async () => {
+      const names = await namesBelow(this.#root, folder === '' ? '' : checked(folder));
+      return names.sort();
+    });
+  }
+
+  // Removing a file takes as long as discarding all of its data, so it shares the limiter of discards.
+  remove(name: string): Promise<void> {
+    return this.#limitersOf(name).discards.runAsync(() =>
+      this.#attempt(`removing ${name}`, name, async () => {
+        const path = join(this.#root, checked(name));
+        try {
+          await unlink(path);
+        } catch (error) {
+          if ((error as NodeJS.ErrnoException).code !== 'ENOENT') throw error;
+        }
+        try {
+          await syncFolder(dirname(path)); // also if an earlier removal was not made durable
+        } catch (error) {
+          if ((error as NodeJS.ErrnoException).code !== 'ENOENT') throw error;
+        }
+      }),
+    );
+  }
+
+  rename(from: string, to: string): Promise<void> {
+    return this.#attempt(`renaming ${from} to ${to}`, to, async () => {
+      const source = join(this.#root, checked(from));
+      const target = join(this.#root, checked(to));
+      await makeFolder(dirname(target));
+      await rename(source, target);
+      await this.#syncPath(to);
+      if (dirname(source) !== dirname(target)) await syncFolder(dirname(source));
+    });
+  }
+
+  space() {
+    try {
+      if (this.#isClosed) throw new Error(`${this.#where.folder} is closed`);
+      const { bsize, blocks, bfree, bavail, files, ffree } = statfsSync(this.#root);
+      // Without a free inode no file can be created; some file systems do not count inodes.
+      const hasInodes = files === 0 || ffree > 0;
+      // Counted like `df` does: space that is reserved for root or by a quota cannot be used.
+      return {
+        totalBytes: bsize * (blocks - bfree + bavail),
+        freeBytes: hasInodes ? bsize * bavail : 0,
+      };
+    } catch (error) {
+      throw this.#explained(error, 'reading the free space');
+    }
+  }
+
+  close(unlock: () => void): void {
+    if (this.#isClosed) return;
+    this.#isClosed = true;
+    unlock();
+    this.#closeAfterCalls();
+  }
+
+  /** Closes the folder's descriptor after the last call. If it was closed earlier, a call that still waits for the
+   * device would go to whatever folder gets the same number next. */
+  #closeAfterCalls(): void {
+    if (this.#isClosed && this.#calls === 0 && this.#where.held !== null)
+      closeSync(this.#where.held);
+  }
+
+  #explained(error: unknown, what: string): DiskError {
+    const { kind, message } = toDiskError(error, what);
+    return new DiskError(kind, message.replaceAll(this.#root, this.#where.folder), {
+      cause: error,
+    });
+  }
+
+  /** Throws if the folder is not the one that was opened. A copy of the device that is mounted in its place, or over
+   * it, has the same files, but files that are open would go on in the old one. */
+  async #assertInPlace(): Promise<void> {
+    if (this.#where.held !== null) return;
+    const { folder, place } = this.#where;
+    const { dev, ino } = await stat(folder);
+    if (dev === place.dev && ino === place.ino) return;
+    await stat(join(folder, identityFile)); // rejects where it was only unmounted
+    throw new DiskError('failed', `another device, or a copy of it, has been mounted at ${folder}`);
+  }
+
+  /** Makes a file's name durable, and those of all folders from the root to it. */
+  async #syncPath(name: string): Promise<void> {
+    for (let folder = dirname(name); folder !== '.'; folder = dirname(folder)) {
+      await syncFolder(join(this.#root, folder));
+    }
+    await syncFolder(this.#root);
+  }
+
+  #limitersOf(name: string): DeviceLimiters {
+    const of = dirname(name);
+    const known = this.#limiters.get(of) ?? new DeviceLimiters(() => this.#marks.syncBegan());
+    this.#limiters.set(of, known);
+    return known;
+  }
+
+  async #attempt<T>(what: string, name: string, action: () => Promise<T>): Promise<T> {
+    if (this.#isClosed) throw new DiskError('failed', `${what}: ${this.#where.folder} is closed`);
+    this.#calls += 1;
+    try {
+      return await this.#limitersOf(name).calls.runAsync(action);
+    } catch (error) {
+      throw this.#explained(error, what);
+    } finally {
+      this.#calls -= 1;
+      this.#closeAfterCalls();
+    }
+  }
+}
+
+/** The full names of the files below a folder, without those that begin with a dot, which are internal. */
+async function namesBelow(root: string, folder: string): Promise<string[]> {
+  const names: string[] = [];
+  try {
+    for (const entry of await readdir(join(root, folder), { withFileTypes: true })) {
+      if (entry.name.startsWith('.') || entry.name === 'lost+found') continue;
+      const name = folder === '' ? entry.name : `${folder}/${entry.name}`;
+      if (entry.isDirectory()) names.push(...(await namesBelow(root, name)));
+      else if (entry.isFile()) names.push(name);
+    }
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code !== 'ENOENT') throw error;
+  }
+  return names;
+}
+
+/** Returns the name if it can only lead to a place below the root, else throws. Parts that begin with a dot are
+ * internal. */
+function checked(name: string): string {
+  const parts = name.split('/');
+  if (parts.some((part) => !/^[A-Za-z0-9_@+=:,-][A-Za-z0-9_@+=:,.-]*$/.test(part))) {
+    throw new DiskError('failed', `"${name}" is not a valid file name in the store`);
+  }
+  return name;
+}

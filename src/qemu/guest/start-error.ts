@@ -1,0 +1,54 @@
+// Explains a failed start by what QEMU has written to its log.
+
+import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
+import { type PathDisk, unusableText } from '../../model/vm/path-disk.ts';
+import type { GuestLaunch } from '../../ports/guests.ts';
+import { nicRefusal } from '../devices/nic-problems.ts';
+import { rbdDisksOf, rbdRefusal } from '../devices/rbd.ts';
+import type { GuestCommand } from '../guest-machine.ts';
+import { refusedOpen } from '../jail/jailed-command.ts';
+import { type RunFiles } from '../run-files.ts';
+
+interface Start {
+  readonly host: string;
+  readonly launch: GuestLaunch;
+  readonly files: RunFiles;
+  readonly command: GuestCommand;
+}
+
+export function startError(
+  { host, launch, files, command }: Start,
+  said: string,
+  error: unknown,
+): HoldfastError {
+  if (/cannot (allocate|set up guest) memory/i.test(said)) {
+    return new HoldfastError('no-capacity', `VM ${launch.name}: ${said}`, { cause: error });
+  }
+  for (const disk of launch.disks) {
+    const why = 'path' in disk ? (refusalOf(disk, said) ?? refusedOpen(disk, command, said)) : null;
+    if ('path' in disk && why !== null) {
+      return unusablePath(host, launch, disk, `${why} (log: ${files.guestLog})`);
+    }
+  }
+  for (const disk of rbdDisksOf(launch)) {
+    const why = rbdRefusal(disk, said);
+    if (why === null) continue;
+    const text = `VM ${launch.name}: ${host} cannot open image ${disk.image} of storage ${disk.ceph.name}`;
+    return new HoldfastError('path-unusable', `${text}: ${why}`, { todo: '' });
+  }
+  const refused = nicRefusal(launch, files, host, said);
+  return refused ?? asHoldfastError(error, 'guest-failed');
+}
+
+export function unusablePath(host: string, launch: GuestLaunch, disk: PathDisk, why: string) {
+  return new HoldfastError('path-unusable', unusableText(launch.name, disk, host, why));
+}
+
+/** QEMU's reason for refusing this disk, or null. QEMU prints it in its last line, after the whole `-blockdev`
+ * argument. */
+function refusalOf({ name }: PathDisk, said: string): string | null {
+  const line = said.split('\n').at(-1) ?? '';
+  const end = line.lastIndexOf('}: ');
+  const isOfDisk = line.includes(`-blockdev {`) && line.includes(`"node-name":"${name}"`);
+  return isOfDisk && end >= 0 ? line.slice(end + '}: '.length) : null;
+}
