@@ -13,15 +13,13 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { join } from 'node:path';
-import { afterAll, afterEach, describe, expect, test } from 'vitest';
+import { describe, expect, test } from 'vitest';
 import { vmId } from '../../src/model/ids.ts';
 import type { Guest, GuestDriver, GuestLaunch } from '../../src/ports/guests.ts';
 import type { GuestDriverOptions } from '../../src/qemu/driver.ts';
 import {
-  cleanUp,
   isLocked,
   processesWith,
-  removeFolders,
   run,
   stateOf,
   tempFolder,
@@ -53,9 +51,6 @@ export type OpenDriver = (
 ) => Promise<GuestDriver>;
 
 export function guestConformance(open: OpenDriver): void {
-  afterEach(cleanUp);
-  afterAll(removeFolders);
-
   describe('a guest', { timeout: patience }, () => {
     test('boots, reports, pauses, resumes and switches itself off', async () => {
       const runDir = tempFolder();

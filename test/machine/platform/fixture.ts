@@ -12,6 +12,7 @@ import { type HostId, hostId } from '../../../src/model/ids.ts';
 import { createClock } from '../../../src/platform/clock.ts';
 import type { TlsCredentials } from '../../../src/platform/net/identity.ts';
 import type { JoinHandler } from '../../../src/platform/net/join-channel.ts';
+import { type Member } from '../../../src/platform/net/members.ts';
 import {
   type Authority,
   createAuthority,
@@ -179,3 +180,11 @@ export function lengthPrefixed(content: string | Uint8Array): Buffer {
   head.writeUInt32BE(bytes.length);
   return Buffer.concat([head, bytes]);
 }
+
+export const member = (name: string, address: string): Member => ({
+  name: hostId(name),
+  kind: 'full',
+  issuer: false,
+  storageAddress: `${address}:7440`,
+  haAddress: `${address}:7441`,
+});

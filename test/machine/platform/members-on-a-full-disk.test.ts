@@ -6,16 +6,8 @@ import { expect, it, vi } from 'vitest';
 import type { HostConfig } from '../../../src/daemon/config.ts';
 import { correctOwnEntry } from '../../../src/daemon/own-entry.ts';
 import { hostId } from '../../../src/model/ids.ts';
-import { type Member, openMembers } from '../../../src/platform/net/members.ts';
-import { cleanUp, temporaryFolder } from './fixture.ts';
-
-const member = (name: string, address: string): Member => ({
-  name: hostId(name),
-  kind: 'full',
-  issuer: false,
-  storageAddress: `${address}:7440`,
-  haAddress: `${address}:7441`,
-});
+import { openMembers } from '../../../src/platform/net/members.ts';
+import { cleanUp, member, temporaryFolder } from './fixture.ts';
 
 async function membersOnFullDisk() {
   const path = join(await temporaryFolder(), 'members.json');

@@ -4,15 +4,7 @@ import type { HostConfig } from '../../../src/daemon/config.ts';
 import { correctOwnEntry } from '../../../src/daemon/own-entry.ts';
 import { hostId } from '../../../src/model/ids.ts';
 import { type Member, openMembers } from '../../../src/platform/net/members.ts';
-import { cleanUp, temporaryFolder } from './fixture.ts';
-
-const member = (name: string, address: string): Member => ({
-  name: hostId(name),
-  kind: 'full',
-  issuer: false,
-  storageAddress: `${address}:7440`,
-  haAddress: `${address}:7441`,
-});
+import { cleanUp, member, temporaryFolder } from './fixture.ts';
 
 async function someMembers() {
   const members = await openMembers(join(await temporaryFolder(), 'members.json'));

@@ -1,13 +1,10 @@
 // A daemon that stands still for a moment while it seeks the guests of the one before it: their guards have long answered.
 
-import { afterAll, afterEach, expect, test } from 'vitest';
+import { expect, test } from 'vitest';
 import type { Clock } from '../../../src/ports/clock.ts';
 import { clock, guestPid, launchOf } from '../../support/guests.ts';
 import { driverOf, monitor } from '../../support/stand-in.ts';
-import { cleanUp, removeFolders, stateOf, tempFolder } from '../qemu/support.ts';
-
-afterEach(cleanUp);
-afterAll(removeFolders);
+import { stateOf, tempFolder } from '../qemu/support.ts';
 
 const standStill = (ms: number) =>
   void Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms);

@@ -25,13 +25,9 @@ import {
 } from '../../support/guests.ts';
 import { compileGuard, compileProcessGuest, stateOf, tempFolder, until } from '../qemu/support.ts';
 
-const programs = { guardPath: '', guestPath: '' };
+const programs = { guardPath: compileGuard(), guestPath: compileProcessGuest() };
 
-beforeAll(() => {
-  needGuestImage();
-  programs.guardPath = compileGuard();
-  programs.guestPath = compileProcessGuest();
-});
+beforeAll(needGuestImage);
 
 const open: OpenDriver = (runDir: string, other: Partial<GuestDriverOptions> = {}) =>
   createProcessDriver({ host: 'host-1', runDir, clock, log, bootImages, ...programs, ...other });

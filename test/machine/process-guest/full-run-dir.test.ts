@@ -3,12 +3,12 @@
 import { execFileSync } from 'node:child_process';
 import { closeSync, mkdirSync, openSync, truncateSync, writeFileSync, writeSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterAll, afterEach, expect, test } from 'vitest';
+import { afterEach, expect, test } from 'vitest';
 import { refillReservedSpace } from '../../../src/qemu/reserved-space.ts';
 import { canMount } from '../../support/can-mount.ts';
 import { launchOf } from '../../support/guests.ts';
 import { driverOf, monitor } from '../../support/stand-in.ts';
-import { cleanUp, removeFolders, tempFolder } from '../qemu/support.ts';
+import { cleanUp, tempFolder } from '../qemu/support.ts';
 
 const launch = launchOf(null, { boot: 'disk' });
 const mounted: string[] = [];
@@ -16,7 +16,6 @@ afterEach(async () => {
   await cleanUp();
   for (const place of mounted.splice(0)) execFileSync('umount', ['-l', place]);
 });
-afterAll(removeFolders);
 
 function mountImage(): string {
   const folder = tempFolder();

@@ -4,10 +4,10 @@
 import { closeSync, constants, existsSync, mkdirSync, openSync } from 'node:fs';
 import { join } from 'node:path';
 import koffi from 'koffi';
-import { afterAll, afterEach, expect, test } from 'vitest';
+import { afterEach, expect, test } from 'vitest';
 import { launchOf } from '../../support/guests.ts';
 import { driverOf, monitor, quick } from '../../support/stand-in.ts';
-import { cleanUp, processesWith, removeFolders, tempFolder } from '../qemu/support.ts';
+import { cleanUp, processesWith, tempFolder } from '../qemu/support.ts';
 
 const mkfifo = koffi.load('libc.so.6').func('int mkfifo(const char *path, int mode)');
 const launch = launchOf(null, { boot: 'disk' });
@@ -17,7 +17,6 @@ afterEach(async () => {
   letGo();
   await cleanUp();
 });
-afterAll(removeFolders);
 
 /** Who opens a FIFO to write to it waits until somebody reads. */
 function hang(runDir: string): void {

@@ -1,7 +1,7 @@
 // The driver's part of live migration, with process guests. test/machine/qemu/migration.test.ts has what depends on QEMU.
 
 import { readFileSync, writeFileSync } from 'node:fs';
-import { afterAll, afterEach, beforeAll, expect, test, vi } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import { epoch } from '../../../src/model/ids.ts';
 import { createProcessDriver } from '../../../src/process-guest/driver.ts';
 import { runFiles } from '../../../src/qemu/run-files.ts';
@@ -20,25 +20,11 @@ import {
   typed,
   untilItCounts,
 } from '../../support/guests.ts';
-import {
-  cleanUp,
-  compileGuard,
-  compileProcessGuest,
-  removeFolders,
-  tempFolder,
-  until,
-} from '../qemu/support.ts';
+import { compileGuard, compileProcessGuest, tempFolder, until } from '../qemu/support.ts';
 
-const programs = { guardPath: '', guestPath: '' };
+const programs = { guardPath: compileGuard(), guestPath: compileProcessGuest() };
 const bootImages = { counter: { kernel, append: 'holdfast.interval_ms=10' } };
 const slow = { bandwidthBytesPerSecond: 64 * 1024 };
-
-beforeAll(() => {
-  programs.guardPath = compileGuard();
-  programs.guestPath = compileProcessGuest();
-});
-afterEach(cleanUp);
-afterAll(removeFolders);
 
 async function running(other = {}) {
   const [one, two] = await twoHosts((options) =>

@@ -3,14 +3,11 @@
 
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterAll, afterEach, expect, test } from 'vitest';
+import { expect, test } from 'vitest';
 import { clock, events, launchOf, typed } from '../../support/guests.ts';
 import { driverOf, freezeGuards, quick, shell } from '../../support/stand-in.ts';
-import { cleanUp, removeFolders, tempFolder, until } from '../qemu/support.ts';
+import { tempFolder, until } from '../qemu/support.ts';
 import { fastClock } from './fast-clock.ts';
-
-afterEach(cleanUp);
-afterAll(removeFolders);
 
 test('a power-off that outlasts its daemon is reported as a clean exit by the next one', async () => {
   const runDir = tempFolder();

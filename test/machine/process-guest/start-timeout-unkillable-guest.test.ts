@@ -3,14 +3,11 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { afterAll, afterEach, expect, test } from 'vitest';
+import { expect, test } from 'vitest';
 import { launchOf, logged } from '../../support/guests.ts';
 import { driverOf, freezeGuards, shell } from '../../support/stand-in.ts';
-import { cleanUp, processesWith, removeFolders, tempFolder, until } from '../qemu/support.ts';
+import { processesWith, tempFolder, until } from '../qemu/support.ts';
 import { lateFastClock } from './fast-clock.ts';
-
-afterEach(cleanUp);
-afterAll(removeFolders);
 
 test('a start that took too long fails as soon as its processes have ended', async () => {
   const runDir = tempFolder();

@@ -2,13 +2,10 @@
 // long before its start has taken too long, and whoever has its lease resumes it.
 
 import { setTimeout as sleep } from 'node:timers/promises';
-import { afterAll, afterEach, expect, test } from 'vitest';
+import { expect, test } from 'vitest';
 import { clock, events, farMs, launchOf, typed } from '../../support/guests.ts';
 import { driverOf, quick, shell } from '../../support/stand-in.ts';
-import { cleanUp, removeFolders, tempFolder } from '../qemu/support.ts';
-
-afterEach(cleanUp);
-afterAll(removeFolders);
+import { tempFolder } from '../qemu/support.ts';
 
 test('a guest whose monitor never answers does not count as running for ever', async () => {
   const driver = await driverOf(shell('while :; do sleep 1; done'), {

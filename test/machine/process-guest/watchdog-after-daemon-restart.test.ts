@@ -1,14 +1,11 @@
 // What a daemon was waiting for when it ended, the next one waits for: that QEMU comes up, or ends.
 
 import { setTimeout as sleep } from 'node:timers/promises';
-import { afterAll, afterEach, expect, test } from 'vitest';
+import { expect, test } from 'vitest';
 import type { Guest } from '../../../src/ports/guests.ts';
 import { clock, events, farMs, launchOf, typed } from '../../support/guests.ts';
 import { driverOf, monitor, quick, shell } from '../../support/stand-in.ts';
-import { cleanUp, removeFolders, tempFolder } from '../qemu/support.ts';
-
-afterEach(cleanUp);
-afterAll(removeFolders);
+import { tempFolder } from '../qemu/support.ts';
 
 /** `program` stands in for QEMU; it may take 3 s to come up, and 1 s to end. */
 function host(program: Parameters<typeof driverOf>[0]) {

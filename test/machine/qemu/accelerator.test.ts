@@ -1,11 +1,9 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterAll, expect, test, vi } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import { createClock } from '../../../src/platform/clock.ts';
 import { bootProblem, cachedProbe } from '../../../src/qemu/accelerator.ts';
-import { removeFolders, tempFolder } from './support.ts';
-
-afterAll(removeFolders);
+import { tempFolder } from './support.ts';
 
 test('the accelerator is tried out once for each boot of the machine', async () => {
   const file = join(tempFolder(), 'accelerator.json');

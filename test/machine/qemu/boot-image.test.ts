@@ -4,11 +4,11 @@
 import type { ExecFileOptions } from 'node:child_process';
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterAll, expect, test, vi } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import { createGuestDriver } from '../../../src/qemu/driver.ts';
 import { log } from '../../support/guests.ts';
 import { quick } from '../../support/stand-in.ts';
-import { removeFolders, tempFolder, until } from './support.ts';
+import { tempFolder, until } from './support.ts';
 
 const storage = vi.hoisted(() => ({ hangs: false }));
 vi.mock('node:fs/promises', async (original) => {
@@ -23,8 +23,6 @@ vi.mock('node:child_process', async (original) => {
     real.execFile(file, args, { ...options, timeout: (options.timeout ?? 0) / 10 }, done);
   return { ...real, execFile };
 });
-
-afterAll(removeFolders);
 
 test('a boot image whose storage does not answer is a problem, until something else is mounted there', async () => {
   const folder = tempFolder();

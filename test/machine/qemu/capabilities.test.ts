@@ -2,13 +2,10 @@
 
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterAll, afterEach, expect, test } from 'vitest';
+import { expect, test } from 'vitest';
 import { createQemuDriver } from '../../../src/qemu/driver.ts';
 import { clock, log, logged } from '../../support/guests.ts';
-import { cleanUp, removeFolders, tempFolder } from './support.ts';
-
-afterEach(cleanUp);
-afterAll(removeFolders);
+import { tempFolder } from './support.ts';
 
 /** A QEMU that counts its starts, and in which KVM does not work. */
 function countingQemu() {

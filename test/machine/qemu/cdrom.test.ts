@@ -3,22 +3,11 @@
 import { execFileSync } from 'node:child_process';
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterAll, afterEach, describe, expect, test } from 'vitest';
+import { describe, expect, test } from 'vitest';
 import { patience } from '../../support/guest-conformance.ts';
 import { clock, farMs, launchOf } from '../../support/guests.ts';
-import { qemuHost } from './hardware-support.ts';
-import { cleanUp, removeFolders, run, tempFolder, until } from './support.ts';
-
-afterEach(cleanUp);
-afterAll(removeFolders);
-
-/** mov dx, 0x3f8; mov al, LETTER; out dx, al; hlt; jmp -3 */
-function bootCode(letter, bytes) {
-  const image = Buffer.alloc(bytes);
-  image.set([0xba, 0xf8, 0x03, 0xb0, letter.charCodeAt(0), 0xee, 0xf4, 0xeb, 0xfd]);
-  image.set([0x55, 0xaa], 510);
-  return image;
-}
+import { bootCode, qemuHost } from './hardware-support.ts';
+import { run, tempFolder, until } from './support.ts';
 
 async function installer() {
   const folder = tempFolder();

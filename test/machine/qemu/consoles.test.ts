@@ -1,44 +1,31 @@
 // Logs and console sockets in a run directory, with servers that stand in for QEMU.
 
 import { once } from 'node:events';
-import {
-  appendFileSync,
-  mkdirSync,
-  mkdtempSync,
-  rmSync,
-  truncateSync,
-  writeFileSync,
-} from 'node:fs';
+import { appendFileSync, mkdirSync, truncateSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:net';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
-import { afterEach, beforeEach, expect, test } from 'vitest';
+import { beforeEach, expect, test } from 'vitest';
 import { createGuestConsoles } from '../../../src/qemu/console/consoles.ts';
 import { runFiles } from '../../../src/qemu/run-files.ts';
+import { cleanUp } from '../../support/clean-up.ts';
 import { SilentLog } from '../../support/silent-log.ts';
 import { VirtualClock } from '../../support/virtual-ports.ts';
+import { tempFolder } from './support.ts';
 
 let runDir, files, clock, consoles;
-const cleanups = [];
 
 beforeEach(() => {
-  runDir = mkdtempSync(join(tmpdir(), 'hf-console-'));
+  runDir = tempFolder();
   files = runFiles(runDir, 'vm');
   mkdirSync(files.dir);
   clock = new VirtualClock();
   consoles = createGuestConsoles({ runDir, clock, log: new SilentLog() });
 });
-afterEach(() => {
-  for (const cleanup of cleanups.splice(0)) cleanup();
-  rmSync(runDir, { recursive: true, force: true });
-});
-
 async function listen(path, onSocket) {
   const server = createServer({ allowHalfOpen: true }, (socket) => {
-    cleanups.push(() => socket.destroy());
+    cleanUp(() => socket.destroy());
     onSocket(socket.on('error', () => {}));
   });
-  cleanups.push(() => server.close());
+  cleanUp(() => server.close());
   await once(server.listen(path), 'listening');
   return server;
 }
@@ -106,7 +93,7 @@ test('reads a display in chunks up to its end', async () => {
   const sent = Buffer.alloc(1_000_000, 'pixels!');
   await listen(files.vncSocket, (socket) => socket.end(sent));
   const channel = await consoles.openVnc('vm');
-  cleanups.push(() => channel.close());
+  cleanUp(() => channel.close());
   const chunks = [];
   for (let bytes; (bytes = await channel.read(10_000)) !== null; ) chunks.push(bytes);
   expect(Math.max(...chunks.map((bytes) => bytes.length))).toBe(10_000);

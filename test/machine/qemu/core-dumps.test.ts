@@ -1,12 +1,9 @@
 import { spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
-import { afterAll, afterEach, expect, test } from 'vitest';
+import { expect, test } from 'vitest';
 import { guestPid, launchOf } from '../../support/guests.ts';
 import { driverOf, monitor } from '../../support/stand-in.ts';
-import { cleanUp, removeFolders, tempFolder } from './support.ts';
-
-afterEach(cleanUp);
-afterAll(removeFolders);
+import { tempFolder } from './support.ts';
 
 test('a guest that crashes writes no core, which would take as long as all of its memory does', async () => {
   spawnSync('prlimit', ['--pid', String(process.pid), '--core=unlimited']); // as a service may have it

@@ -1,28 +1,17 @@
 // The guest's processor in real QEMU: named models and flags, and what a migration's target accepts.
 
-import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
+import { describe, expect, test } from 'vitest';
 import type { GuestCpu } from '../../../src/model/cpu/cpu.ts';
 import { newHardware } from '../../../src/model/vm/hardware.ts';
-import { createQemuDriver } from '../../../src/qemu/driver.ts';
 import { runFiles } from '../../../src/qemu/run-files.ts';
 import { patience } from '../../support/guest-conformance.ts';
 import { migrate, twoHosts } from '../../support/guest-migration.ts';
-import { bootImages, clock, launchOf, log } from '../../support/guests.ts';
-import { askQemu } from './hardware-support.ts';
-import { cleanUp, compileGuard, removeFolders } from './support.ts';
-
-let guardPath = '';
-beforeAll(() => {
-  guardPath = compileGuard();
-});
-afterEach(cleanUp);
-afterAll(removeFolders);
+import { launchOf } from '../../support/guests.ts';
+import { askQemu, qemuDriver } from './hardware-support.ts';
 
 /** Only the firmware runs. */
 async function guestWith(cpu: GuestCpu) {
-  const [one, two] = await twoHosts((options) =>
-    createQemuDriver({ clock, log, bootImages, guardPath, accelerator: 'tcg', ...options }),
-  );
+  const [one, two] = await twoHosts(qemuDriver);
   const hardware = { ...newHardware('pc-q35-7.2', 'qemu64', { disks: [], nics: [] }), ...cpu };
   const launch = launchOf(null, { boot: 'disk', hardware });
   const guest = await one.driver.start(launch);

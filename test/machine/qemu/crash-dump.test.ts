@@ -1,34 +1,23 @@
 // A guest that panics runs on until it has written its crash dump.
 
 import { readFileSync } from 'node:fs';
-import { afterAll, afterEach, expect, test } from 'vitest';
+import { expect, test } from 'vitest';
 import type { Clock } from '../../../src/ports/clock.ts';
-import { createQemuDriver } from '../../../src/qemu/driver.ts';
 import { runUntilDumped } from '../../../src/qemu/guest/crash-dump.ts';
 import type { QmpClient } from '../../../src/qemu/qmp/qmp.ts';
 import { runFiles } from '../../../src/qemu/run-files.ts';
 import { patience } from '../../support/guest-conformance.ts';
-import { bootImages, clock, disk, events, launchOf, log, typed } from '../../support/guests.ts';
+import { bootImages, clock, disk, events, launchOf, typed } from '../../support/guests.ts';
 import { driverOf, monitor } from '../../support/stand-in.ts';
-import { cleanUp, compileGuard, removeFolders, tempFolder, until } from './support.ts';
-
-afterEach(cleanUp);
-afterAll(removeFolders);
+import { qemuDriver } from './hardware-support.ts';
+import { tempFolder, until } from './support.ts';
 
 test('a kernel finishes its panic before the guest counts as crashed', {
   timeout: patience,
 }, async () => {
   const runDir = tempFolder();
   const halting = { ...bootImages.panicking, append: `${bootImages.panicking.append} panic=0` };
-  const driver = await createQemuDriver({
-    host: 'host-1',
-    runDir,
-    guardPath: compileGuard(),
-    clock,
-    log,
-    bootImages: { halting },
-    accelerator: 'tcg',
-  });
+  const driver = await qemuDriver({ runDir, bootImages: { halting } });
   const guest = await driver.start(
     launchOf((await disk(tempFolder())).socket, { boot: 'halting' }),
   );

@@ -2,10 +2,10 @@
 
 import { mkdirSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterAll, expect, test, vi } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import { createGuestDriver } from '../../../src/qemu/driver.ts';
 import { clock, log } from '../../support/guests.ts';
-import { removeFolders, tempFolder } from './support.ts';
+import { tempFolder } from './support.ts';
 
 const device = vi.hoisted(() => ({ isReadOnly: false }));
 vi.mock('node:fs/promises', async (original) => {
@@ -17,7 +17,6 @@ vi.mock('node:fs/promises', async (original) => {
   };
   return { ...real, rm };
 });
-afterAll(removeFolders);
 
 /** `boot`: of the machine, when the guest was started. */
 function leftovers(boot?: string): string {

@@ -24,25 +24,14 @@ import {
   typed,
   untilItCounts,
 } from '../../support/guests.ts';
+import { qemuDriver } from './hardware-support.ts';
 import { compileGuard, tempFolder, until } from './support.ts';
 
-let guardPath = '';
-beforeAll(() => {
-  needGuestImage();
-  guardPath = compileGuard();
-});
+const guardPath = compileGuard();
+beforeAll(needGuestImage);
 
 function driverIn(runDir: string, other: Partial<QemuDriverOptions> = {}): Promise<GuestDriver> {
-  return createQemuDriver({
-    host: 'host-1',
-    runDir,
-    guardPath,
-    clock,
-    log,
-    bootImages,
-    accelerator: 'tcg' as const,
-    ...other,
-  });
+  return qemuDriver({ runDir, ...other });
 }
 
 guestConformance(driverIn);

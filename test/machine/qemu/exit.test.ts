@@ -1,19 +1,18 @@
 // How a guest ended, as far as it can be told.
 
 import { execFileSync } from 'node:child_process';
-import { closeSync, constants, mkdtempSync, openSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { closeSync, constants, openSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterEach, beforeEach, expect, it } from 'vitest';
+import { beforeEach, expect, it } from 'vitest';
 import { exitEvent } from '../../../src/qemu/guest/exit.ts';
 import type { RunFiles } from '../../../src/qemu/run-files.ts';
 import { clock } from '../../support/guests.ts';
+import { tempFolder } from './support.ts';
 
 let folder: string;
 beforeEach(() => {
-  folder = mkdtempSync(join(tmpdir(), 'exit-'));
+  folder = tempFolder();
 });
-afterEach(() => rmSync(folder, { recursive: true }));
 
 const filesWith = (guestLog: string) => ({ guestLog }) as RunFiles;
 

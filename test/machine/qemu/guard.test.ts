@@ -3,27 +3,20 @@
 
 import { existsSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
+import { describe, expect, test } from 'vitest';
 import {
   bootMs,
-  cleanUp,
   compileGuard,
   endWithItsGroup,
   groupOf,
   RawClient,
-  removeFolders,
   run,
   stateOf,
   tempFolder,
   until,
 } from './support.ts';
 
-let guardPath = '';
-beforeAll(() => {
-  guardPath = compileGuard();
-});
-afterEach(cleanUp);
-afterAll(removeFolders);
+const guardPath = compileGuard();
 
 const far = 10 * 60 * 1000;
 /** Writes to the guest's log for ever, from two processes. */

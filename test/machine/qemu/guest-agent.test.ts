@@ -4,16 +4,11 @@ import { existsSync } from 'node:fs';
 import { createServer, type Server, type Socket } from 'node:net';
 import { join } from 'node:path';
 import { setImmediate as turn } from 'node:timers/promises';
-import { afterAll, afterEach, expect, test } from 'vitest';
+import { expect, test } from 'vitest';
 import { AgentPoller } from '../../../src/qemu/agent/agent-poller.ts';
+import { cleanUp } from '../../support/clean-up.ts';
 import { VirtualClock } from '../../support/virtual-ports.ts';
-import { removeFolders, tempFolder, until } from './support.ts';
-
-const ends: (() => void)[] = [];
-afterEach(() => {
-  for (const end of ends.splice(0)) end();
-});
-afterAll(removeFolders);
+import { tempFolder, until } from './support.ts';
 
 async function bench() {
   const path = join(tempFolder(), 'agent.sock');
@@ -52,7 +47,7 @@ async function bench() {
     onAddresses: (addresses) => reported.push(addresses),
   });
   agent.start();
-  ends.push(() => {
+  cleanUp(() => {
     agent.stop();
     server.close();
   });

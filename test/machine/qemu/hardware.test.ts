@@ -2,16 +2,13 @@
 
 import { readFileSync, truncateSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterAll, afterEach, describe, expect, test } from 'vitest';
+import { describe, expect, test } from 'vitest';
 import { legacyHardware, newHardware, withNics } from '../../../src/model/vm/hardware.ts';
 import { cpuOffer } from '../../../src/qemu/devices/cpu.ts';
 import { patience } from '../../support/guest-conformance.ts';
 import { disk, events, launchOf, lines, typed, untilItCounts } from '../../support/guests.ts';
 import { qemuHost } from './hardware-support.ts';
-import { cleanUp, removeFolders, tempFolder, until } from './support.ts';
-
-afterEach(cleanUp);
-afterAll(removeFolders);
+import { tempFolder, until } from './support.ts';
 
 const names = ['disk0', 'disk1', 'disk2'];
 const nic = { name: 'nic0', mac: '52:54:00:00:00:01', model: 'virtio', user: true, restrict: true };

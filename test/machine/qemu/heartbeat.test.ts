@@ -5,13 +5,11 @@ import { existsSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { setImmediate as turn } from 'node:timers/promises';
-import { afterAll, expect, test } from 'vitest';
+import { expect, test } from 'vitest';
 import { HeartbeatReader } from '../../../src/qemu/agent/heartbeat.ts';
 import { log } from '../../support/guests.ts';
 import { VirtualClock } from '../../support/virtual-ports.ts';
-import { removeFolders, tempFolder, until } from './support.ts';
-
-afterAll(removeFolders);
+import { tempFolder, until } from './support.ts';
 
 const sizeBytes = 4 * 2 ** 20;
 

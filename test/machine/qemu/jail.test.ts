@@ -17,10 +17,9 @@ import {
 import { createServer } from 'node:net';
 import { getPriority } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
+import { describe, expect, onTestFinished, test } from 'vitest';
 import { vmId } from '../../../src/model/ids.ts';
 import { createGuestConsoles } from '../../../src/qemu/console/consoles.ts';
-import { createQemuDriver } from '../../../src/qemu/driver.ts';
 import { jailProblem } from '../../../src/qemu/jail/jailer.ts';
 import { defaultFirstUid } from '../../../src/qemu/jail/uids.ts';
 import { vmsWithProcesses } from '../../../src/qemu/processes.ts';
@@ -35,24 +34,10 @@ import {
   log,
   logged,
 } from '../../support/guests.ts';
-import {
-  bootMs,
-  cleanUp,
-  compileGuard,
-  RawClient,
-  removeFolders,
-  run,
-  stateOf,
-  tempFolder,
-  until,
-} from './support.ts';
+import { bootCode, qemuDriver } from './hardware-support.ts';
+import { bootMs, compileGuard, RawClient, run, stateOf, tempFolder, until } from './support.ts';
 
-let guardPath = '';
-beforeAll(() => {
-  guardPath = compileGuard();
-});
-afterEach(cleanUp);
-afterAll(removeFolders);
+const guardPath = compileGuard();
 
 const isRoot = process.getuid() === 0;
 const { vm } = launchOf(null);
@@ -60,8 +45,7 @@ const statusOf = (pid) => readFileSync(`/proc/${pid}/status`, 'latin1');
 
 async function host(other = {}) {
   const runDir = tempFolder();
-  const options = { host: 'host-1', runDir, guardPath, clock, log, bootImages: {}, ...other };
-  const driver = await createQemuDriver({ ...options, accelerator: 'tcg' });
+  const driver = await qemuDriver({ runDir, bootImages: {}, ...other });
   const start = (path, format = 'qcow2') =>
     driver.start(launchOf(null, { boot: 'disk', disks: [{ name: 'disk0', path, format }] }));
   return { driver, runDir, start, files: runFiles(runDir, vm) };
@@ -87,14 +71,7 @@ async function jailed(script, { withinMs = patience, options = [] } = {}) {
   return { home, socket, pid, guard: guard.pid, output };
 }
 
-/** A boot sector that writes D to the serial port. */
-function bootDisk(path) {
-  const image = Buffer.alloc(2 ** 20);
-  image.set([0xba, 0xf8, 0x03, 0xb0, 0x44, 0xee, 0xf4, 0xeb, 0xfd]);
-  image.set([0x55, 0xaa], 510);
-  writeFileSync(path, image);
-}
-
+const bootDisk = (path: string) => writeFileSync(path, bootCode('D'));
 const qcow2 = (path, ...options) =>
   execFileSync('qemu-img', ['create', '-q', '-f', 'qcow2', ...options, path, '1M']);
 const overlay = (path, backing, format) => qcow2(path, '-u', '-b', backing, '-F', format);

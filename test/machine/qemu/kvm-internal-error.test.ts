@@ -1,13 +1,10 @@
 // After an error of KVM QEMU stops the guest for good: it lives on, answers, and says no more than that it has stopped.
 
 import { setTimeout as sleep } from 'node:timers/promises';
-import { afterAll, afterEach, expect, test } from 'vitest';
+import { expect, test } from 'vitest';
 import { events, launchOf, typed } from '../../support/guests.ts';
 import { driverOf, monitor } from '../../support/stand-in.ts';
-import { cleanUp, removeFolders, tempFolder } from './support.ts';
-
-afterEach(cleanUp);
-afterAll(removeFolders);
+import { tempFolder } from './support.ts';
 
 /** It runs for a second. */
 const program = monitor(

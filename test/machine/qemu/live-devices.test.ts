@@ -2,36 +2,18 @@
 
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
+import { describe, expect, test } from 'vitest';
 import { newHardware } from '../../../src/model/vm/hardware.ts';
-import { createQemuDriver } from '../../../src/qemu/driver.ts';
 import { runFiles } from '../../../src/qemu/run-files.ts';
 import { patience } from '../../support/guest-conformance.ts';
 import { beginMigration, migrate, twoHosts } from '../../support/guest-migration.ts';
-import { bootImages, clock, events, launchOf, log, typed } from '../../support/guests.ts';
-import { askQemu } from './hardware-support.ts';
-import { cleanUp, compileGuard, removeFolders, tempFolder, until } from './support.ts';
+import { events, launchOf, typed } from '../../support/guests.ts';
+import { askQemu, bootCode, qemuDriver } from './hardware-support.ts';
+import { tempFolder, until } from './support.ts';
 
-let guardPath = '';
-
-beforeAll(() => {
-  guardPath = compileGuard();
-});
-afterEach(cleanUp);
-afterAll(removeFolders);
-
-const hosts = () =>
-  twoHosts((options) =>
-    createQemuDriver({ clock, log, bootImages, guardPath, accelerator: 'tcg', ...options }),
-  );
-
-/** A disk whose boot sector writes the letter to the serial port: mov dx, 0x3f8; mov al, LETTER; out dx, al; hlt; jmp -3 */
 function bootDisk(name, letter) {
-  const image = Buffer.alloc(2 ** 20);
-  image.set([0xba, 0xf8, 0x03, 0xb0, letter.charCodeAt(0), 0xee, 0xf4, 0xeb, 0xfd]);
-  image.set([0x55, 0xaa], 510);
   const path = join(tempFolder(), name);
-  writeFileSync(path, image);
+  writeFileSync(path, bootCode(letter));
   return { name, path, format: 'raw' };
 }
 
@@ -72,7 +54,7 @@ async function restarted(guest, host) {
 
 describe('a QEMU guest', { timeout: patience }, () => {
   test('boots from SATA, and takes its limits and hot-plugged cards along', async () => {
-    const [one, two] = await hosts();
+    const [one, two] = await twoHosts(qemuDriver);
     const launch = machine({ bootOrder: ['disk2', 'net'], diskLimits: { disk0: { iops: 100 } } });
     let guest = await one.driver.start(launch);
     expect(await booted(one)).toBe('A');
@@ -98,7 +80,7 @@ describe('a QEMU guest', { timeout: patience }, () => {
   });
 
   test('sends one user-mode network, and gets the others back if it stays', async () => {
-    const [one, two] = await hosts();
+    const [one, two] = await twoHosts(qemuDriver);
     const launch = machine({ nics: [card(0), card(1)] });
     const guest = await one.driver.start(launch);
     const networks = async () => (await monitor(one, 'info network')).match(/type=user/g).length;
@@ -110,7 +92,7 @@ describe('a QEMU guest', { timeout: patience }, () => {
   });
 
   test('boots from SCSI, and reports a watchdog that expired without a daemon', async () => {
-    const [one] = await hosts();
+    const [one] = await twoHosts(qemuDriver);
     const guest = await one.driver.start(
       machine({ bootOrder: ['disk1'], settings: { watchdog: true } }),
     );

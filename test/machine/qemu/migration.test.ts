@@ -4,47 +4,33 @@
 import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
+import { beforeAll, describe, expect, test } from 'vitest';
 import { newHardware } from '../../../src/model/vm/hardware.ts';
-import { createQemuDriver } from '../../../src/qemu/driver.ts';
 import { runFiles } from '../../../src/qemu/run-files.ts';
 import { patience } from '../../support/guest-conformance.ts';
 import { beginMigration, migrate, twoHosts } from '../../support/guest-migration.ts';
 import {
-  bootImages,
   clock,
   disk,
   events,
   farMs,
   launchOf,
   lines,
-  log,
   needGuestImage,
   numbers,
   typed,
   untilItCounts,
 } from '../../support/guests.ts';
-import { askQemu } from './hardware-support.ts';
-import { cleanUp, compileGuard, removeFolders, tempFolder, until } from './support.ts';
+import { askQemu, qemuDriver } from './hardware-support.ts';
+import { tempFolder, until } from './support.ts';
 
-let guardPath = '';
+beforeAll(needGuestImage);
 
-beforeAll(() => {
-  needGuestImage();
-  guardPath = compileGuard();
-});
-afterEach(cleanUp);
-afterAll(removeFolders);
-
-const hosts = () =>
-  twoHosts((options) =>
-    createQemuDriver({ clock, log, bootImages, guardPath, accelerator: 'tcg', ...options }),
-  );
 const served = async (name) => ({ name, socket: (await disk(tempFolder())).socket });
 
 describe('a QEMU guest', { timeout: patience }, () => {
   test('keeps the machine that it has, whatever its definition says by now', async () => {
-    const [one, two] = await hosts();
+    const [one, two] = await twoHosts(qemuDriver);
     const names = ['disk0', 'disk1', 'disk2', 'disk3'];
     const [disk1, disk2, disk3, cdrom] = await Promise.all(
       [...names.slice(1), 'cdrom'].map(served),
@@ -97,7 +83,7 @@ describe('a QEMU guest', { timeout: patience }, () => {
   });
 
   test('runs on at its source after an abort, and after a restart of the daemon', async () => {
-    const [one, two] = await hosts();
+    const [one, two] = await twoHosts(qemuDriver);
     // Without recorded hardware, and with nothing to boot: only the firmware runs.
     const launch = launchOf(null, { boot: 'disk', absentDisks: ['disk0'] });
     let guest = await one.driver.start(launch);

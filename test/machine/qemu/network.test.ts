@@ -5,7 +5,7 @@ import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
 import { connect, createServer } from 'node:net';
 import koffi from 'koffi';
-import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
+import { beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { newHardware } from '../../../src/model/vm/hardware.ts';
 import { createQemuDriver } from '../../../src/qemu/driver.ts';
 import { patience } from '../../support/guest-conformance.ts';
@@ -20,10 +20,7 @@ import {
   log,
 } from '../../support/guests.ts';
 import { qemuHost } from './hardware-support.ts';
-import { cleanUp, compileGuard, removeFolders, until } from './support.ts';
-
-afterEach(cleanUp);
-afterAll(removeFolders);
+import { compileGuard, until } from './support.ts';
 
 const isRoot = process.getuid() === 0;
 const mac = '52:54:00:12:34:56';

@@ -1,12 +1,8 @@
 // A daemon that has no file descriptor left for the pipes of a guard: the start fails, the daemon goes on.
 
 import { spawn } from 'node:child_process';
-import { afterAll, afterEach, expect, test } from 'vitest';
+import { expect, test } from 'vitest';
 import { compiled } from '../platform/fixture.ts';
-import { cleanUp, removeFolders } from './support.ts';
-
-afterEach(cleanUp);
-afterAll(removeFolders);
 
 const script = `
   const { openSync } = await import('node:fs');

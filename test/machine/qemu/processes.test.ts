@@ -1,23 +1,12 @@
 // A guest is gone when nothing of it can write any more, which its arguments in /proc do not tell.
 
 import { mkdirSync, writeFileSync } from 'node:fs';
-import { afterAll, afterEach, expect, test } from 'vitest';
+import { expect, test } from 'vitest';
 import { vmId } from '../../../src/model/ids.ts';
 import { killProcessesOf } from '../../../src/qemu/processes.ts';
 import { type RunFiles, runFiles } from '../../../src/qemu/run-files.ts';
 import { clock } from '../../support/guests.ts';
-import {
-  cleanUp,
-  endWithItsGroup,
-  isLocked,
-  removeFolders,
-  run,
-  tempFolder,
-  until,
-} from './support.ts';
-
-afterEach(cleanUp);
-afterAll(removeFolders);
+import { endWithItsGroup, isLocked, run, tempFolder, until } from './support.ts';
 
 /** As it is while the last of a guest dies: no process has its arguments, and its log is still open. */
 async function dying(): Promise<{ files: RunFiles; end(): void }> {

@@ -1,14 +1,11 @@
 // A virtual machine monitor that answers late, once: what happened while no daemon listened is learned all the same.
 
 import { setTimeout as sleep } from 'node:timers/promises';
-import { afterAll, afterEach, expect, test } from 'vitest';
+import { expect, test } from 'vitest';
 import type { GuestEvent } from '../../../src/ports/guests.ts';
 import { events, launchOf, typed } from '../../support/guests.ts';
 import { driverOf, monitor } from '../../support/stand-in.ts';
-import { cleanUp, removeFolders, tempFolder } from './support.ts';
-
-afterEach(cleanUp);
-afterAll(removeFolders);
+import { tempFolder } from './support.ts';
 
 /** The first question for its state waits for six seconds. */
 const program = monitor(`

@@ -2,11 +2,11 @@
 
 import { createServer, type Server, type Socket } from 'node:net';
 import { join } from 'node:path';
-import { afterAll, afterEach, beforeEach, expect, test } from 'vitest';
+import { afterEach, beforeEach, expect, test } from 'vitest';
 import { createClock } from '../../../src/platform/clock.ts';
 import type { Log } from '../../../src/ports/log.ts';
 import { QmpClient, type QmpObject } from '../../../src/qemu/qmp/qmp.ts';
-import { removeFolders, tempFolder, until } from './support.ts';
+import { tempFolder, until } from './support.ts';
 
 const clock = createClock();
 const warnings: string[] = [];
@@ -60,7 +60,6 @@ afterEach(async () => {
   await new Promise((resolve) => server.close(resolve));
   await until(() => closings >= connections);
 });
-afterAll(removeFolders);
 
 async function connect(timeoutMs?: number): Promise<QmpClient> {
   const client = await QmpClient.connect(

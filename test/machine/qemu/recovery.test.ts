@@ -2,10 +2,10 @@
 
 import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterAll, expect, test, vi } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import { createGuestDriver } from '../../../src/qemu/driver.ts';
 import { clock, log } from '../../support/guests.ts';
-import { removeFolders, tempFolder } from './support.ts';
+import { tempFolder } from './support.ts';
 
 const looks = vi.hoisted(() => ({ throughProcesses: 0 }));
 vi.mock('node:fs/promises', async (importActual) => {
@@ -16,8 +16,6 @@ vi.mock('node:fs/promises', async (importActual) => {
   };
   return { ...actual, readdir };
 });
-
-afterAll(removeFolders);
 
 test('all processes are looked through once, however many VMs were ever here', async () => {
   const runDir = tempFolder();

@@ -4,15 +4,13 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { rootCertificates } from 'node:tls';
-import { afterAll, expect, test } from 'vitest';
+import { expect, test } from 'vitest';
 import { ovmfFiles } from '../../../src/qemu/firmware/ovmf.ts';
 import { secureBootTemplate } from '../../../src/qemu/firmware/secure-boot.ts';
 import { addCertificate, hasCertificate } from '../../../src/qemu/firmware/variable-store.ts';
-import { removeFolders, tempFolder } from './support.ts';
+import { tempFolder } from './support.ts';
 
 const template = (): Buffer => readFileSync(ovmfFiles['uefi-secure-boot'].template);
-
-afterAll(removeFolders);
 
 test('certificates join those of their database, if there is room', () => {
   const image = template();

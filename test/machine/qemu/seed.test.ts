@@ -4,16 +4,13 @@ import { execFileSync } from 'node:child_process';
 import { existsSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { afterAll, afterEach, expect, onTestFinished, test, vi } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { parse } from 'yaml';
 import { seedFiles } from '../../../src/qemu/devices/seed-files.ts';
 import { patience } from '../../support/guest-conformance.ts';
 import { expectNothingLeft, launchOf } from '../../support/guests.ts';
 import { qemuHost } from './hardware-support.ts';
-import { cleanUp, removeFolders, tempFolder } from './support.ts';
-
-afterEach(cleanUp);
-afterAll(removeFolders);
+import { tempFolder } from './support.ts';
 
 const read = (text) => parse(text, { version: '1.1' });
 const nics = [0, 1, 2].map((index) => ({

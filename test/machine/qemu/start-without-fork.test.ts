@@ -2,10 +2,10 @@
 // lock is given back only then and another host may be able to start it.
 
 import { setTimeout as sleep } from 'node:timers/promises';
-import { afterAll, afterEach, expect, test, vi } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import { launchOf } from '../../support/guests.ts';
 import { driverOf, monitor } from '../../support/stand-in.ts';
-import { cleanUp, removeFolders, tempFolder } from './support.ts';
+import { tempFolder } from './support.ts';
 
 const host = vi.hoisted(() => ({ hasProcesses: true }));
 vi.mock('node:child_process', async (original) => {
@@ -15,9 +15,6 @@ vi.mock('node:child_process', async (original) => {
     real.spawn(host.hasProcesses ? program : '/nonexistent/EAGAIN', ...rest);
   return { ...real, spawn };
 });
-
-afterEach(cleanUp);
-afterAll(removeFolders);
 
 test.each([
   ['that never ran there', false],

@@ -1,11 +1,11 @@
 // While a process maps a file whose storage hangs, the kernel keeps whoever asks for its arguments waiting, as `ps` does.
 
-import { afterAll, afterEach, expect, test, vi } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import { vmId } from '../../../src/model/ids.ts';
 import { qmpChardev } from '../../../src/qemu/command-line.ts';
 import { vmsWithProcesses } from '../../../src/qemu/processes.ts';
 import { runFiles } from '../../../src/qemu/run-files.ts';
-import { cleanUp, removeFolders, run, tempFolder } from './support.ts';
+import { run, tempFolder } from './support.ts';
 
 const stuck = vi.hoisted(() => ({ pid: 0, asked: 0 }));
 vi.mock('node:fs/promises', async (original) => {
@@ -17,9 +17,6 @@ vi.mock('node:fs/promises', async (original) => {
   };
   return { ...real, readFile };
 });
-
-afterEach(cleanUp);
-afterAll(removeFolders);
 
 test('a process that does not tell its arguments hides no guest, and is asked once', async () => {
   const runDir = tempFolder();

@@ -21,11 +21,16 @@ export function tempFolder(): string {
   return folder;
 }
 
-/** Brings a program up to date, and returns a copy in a folder of this run. */
+const compiled = new Map<string, string>();
+
+/** Brings a program up to date once for each test file, and returns a copy in a folder of this run. */
 function compile(target: string): string {
+  const known = compiled.get(target);
+  if (known !== undefined) return known;
   const path = join(tempFolder(), basename(target));
   execFileSync('make', ['--assume-old=packages', target], { cwd: root });
   copyFileSync(join(root, target), path);
+  compiled.set(target, path);
   return path;
 }
 
@@ -112,7 +117,7 @@ export function endWithItsGroup(leader: number): void {
   groups.push(leader);
 }
 
-/** For afterEach: ends by pid what is left, and waits until it is gone. */
+/** Runs after each test: ends by pid what is left, and waits until it is gone. */
 export async function cleanUp(): Promise<void> {
   for (const group of groups.splice(0)) {
     try {
@@ -137,8 +142,9 @@ export async function cleanUp(): Promise<void> {
   }
 }
 
-/** For afterAll. */
+/** Runs after each test file. */
 export function removeFolders(): void {
+  compiled.clear();
   for (const folder of folders.splice(0)) rmSync(folder, { recursive: true, force: true });
 }
 

@@ -1,13 +1,10 @@
 // A guest puts itself to sleep (ACPI S3), as desktops do when nobody uses them.
 
 import { setTimeout as sleep } from 'node:timers/promises';
-import { afterAll, afterEach, expect, test } from 'vitest';
+import { expect, test } from 'vitest';
 import { events, launchOf, typed } from '../../support/guests.ts';
 import { driverOf, monitor } from '../../support/stand-in.ts';
-import { cleanUp, removeFolders, tempFolder } from './support.ts';
-
-afterEach(cleanUp);
-afterAll(removeFolders);
+import { tempFolder } from './support.ts';
 
 /** It says that it was woken by a reset, which is what the driver tells of. */
 const program = monitor(

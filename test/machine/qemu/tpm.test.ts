@@ -6,15 +6,13 @@ import { once } from 'node:events';
 import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { connect } from 'node:net';
 import { join } from 'node:path';
-import { afterAll, afterEach, beforeAll, expect, test } from 'vitest';
+import { beforeAll, expect, test } from 'vitest';
 import { inspectEfivars, inspectTpmState } from '../../../src/cli/images/firmware-state.ts';
 import {
   bootMs,
-  cleanUp,
   compileGuard,
   groupOf,
   RawClient,
-  removeFolders,
   run,
   stateOf,
   tempFolder,
@@ -23,15 +21,12 @@ import {
 
 const MiB = 2 ** 20;
 const template = '/usr/share/OVMF/OVMF_VARS_4M.fd';
-let guardPath = '';
+const guardPath = compileGuard();
 let clientPath = '';
 beforeAll(() => {
-  guardPath = compileGuard();
   clientPath = join(tempFolder(), 'client');
   execFileSync('gcc', ['-o', clientPath, new URL('tpm-client.c', import.meta.url).pathname]);
 });
-afterEach(cleanUp);
-afterAll(removeFolders);
 
 const hex = (text: string) => Buffer.from(text.replaceAll(' ', ''), 'hex');
 const startup = hex('8001 0000000c 00000144 0000');

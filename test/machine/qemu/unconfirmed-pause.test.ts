@@ -5,13 +5,10 @@ import { execFileSync } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { afterAll, afterEach, expect, test } from 'vitest';
+import { expect, test } from 'vitest';
 import { clock, farMs, launchOf } from '../../support/guests.ts';
 import { driverOf, monitor, quick } from '../../support/stand-in.ts';
-import { cleanUp, processesWith, removeFolders, stateOf, tempFolder, until } from './support.ts';
-
-afterEach(cleanUp);
-afterAll(removeFolders);
+import { processesWith, stateOf, tempFolder, until } from './support.ts';
 
 /** Whoever has called vfork(2) waits uninterruptibly until its child has ended. */
 const source = `

@@ -2,20 +2,10 @@
 // keep it from that for as long as the leases of the others last.
 
 import { setTimeout as sleep } from 'node:timers/promises';
-import { afterAll, afterEach, expect, test } from 'vitest';
+import { expect, test } from 'vitest';
 import { clock, launchOf } from '../../support/guests.ts';
 import { driverOf, freezeGuards, shell } from '../../support/stand-in.ts';
-import {
-  cleanUp,
-  endWithItsGroup,
-  processesWith,
-  removeFolders,
-  tempFolder,
-  until,
-} from './support.ts';
-
-afterEach(cleanUp);
-afterAll(removeFolders);
+import { endWithItsGroup, processesWith, tempFolder, until } from './support.ts';
 
 test('a guard that does not answer does not keep the other guests waiting', async () => {
   const runDir = tempFolder();

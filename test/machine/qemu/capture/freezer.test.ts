@@ -4,14 +4,12 @@ import { once } from 'node:events';
 import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { setImmediate as turn } from 'node:timers/promises';
-import { afterAll, expect, onTestFinished, test } from 'vitest';
+import { expect, onTestFinished, test } from 'vitest';
 import { Freezer } from '../../../../src/qemu/agent/freezer.ts';
 import { whileFrozen } from '../../../../src/runner/capture/freeze.ts';
 import { log } from '../../../support/guests.ts';
 import { VirtualClock } from '../../../support/virtual-ports.ts';
-import { removeFolders, tempFolder } from '../support.ts';
-
-afterAll(removeFolders);
+import { tempFolder } from '../support.ts';
 
 async function bench() {
   const path = join(tempFolder(), 'agent.sock');

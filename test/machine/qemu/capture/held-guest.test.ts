@@ -2,14 +2,11 @@
 
 import { existsSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterAll, afterEach, expect, test } from 'vitest';
+import { expect, test } from 'vitest';
 import { patience } from '../../../support/guest-conformance.ts';
 import { clock, events, farMs, launchOf, needGuestImage, typed } from '../../../support/guests.ts';
 import { qemuHost } from '../hardware-support.ts';
-import { cleanUp, removeFolders, run, tempFolder, until } from '../support.ts';
-
-afterEach(cleanUp);
-afterAll(removeFolders);
+import { run, tempFolder, until } from '../support.ts';
 
 test('a resume after an I/O error waits for the end of a hold', { timeout: patience }, async () => {
   needGuestImage();

@@ -8,14 +8,12 @@ import { HoldfastError } from '../../../../src/model/errors.ts';
 import { createScratchFiles } from '../../../../src/platform/capture/scratch-files.ts';
 import { createStreams } from '../../../../src/platform/net/streams.ts';
 import type { ScratchFiles } from '../../../../src/ports/capture/scratch-files.ts';
-import { createQemuDriver } from '../../../../src/qemu/driver.ts';
 import { runFiles } from '../../../../src/qemu/run-files.ts';
 import { GuestInstant } from '../../../../src/runner/capture/guest-instant.ts';
 import type { CaptureScope } from '../../../../src/runner/capture/scope.ts';
 import { createLocalNbd } from '../../../../src/storage/export/local-nbd.ts';
 import { patience } from '../../../support/guest-conformance.ts';
 import {
-  bootImages,
   clock,
   events,
   launchOf,
@@ -24,8 +22,8 @@ import {
   needGuestImage,
   untilItCounts,
 } from '../../../support/guests.ts';
-import { askQemu } from '../hardware-support.ts';
-import { cleanUp, compileGuard, removeFolders, run, tempFolder, until } from '../support.ts';
+import { askQemu, qemuDriver } from '../hardware-support.ts';
+import { cleanUp, removeFolders, run, tempFolder, until } from '../support.ts';
 
 const sizeBytes = 4 * 2 ** 20;
 const nbd = createLocalNbd(createStreams(), log);
@@ -93,8 +91,8 @@ test('a capture keeps its instant, or breaks and leaves the guest alone', {
   truncateSync(path, sizeBytes);
   run('nbdkit', ['--foreground', '--unix', socket, 'file', path]);
   await until(() => existsSync(socket));
-  const options = { clock, log, bootImages, guardPath: compileGuard(), runDir: tempFolder() };
-  const openDriver = () => createQemuDriver({ ...options, host: 'h1', accelerator: 'tcg' });
+  const runDir = tempFolder();
+  const openDriver = () => qemuDriver({ runDir });
   let guest = await (await openDriver()).start(launchOf(socket));
   let seen = events(guest);
   const countOn = async () => {
@@ -127,7 +125,7 @@ test('a capture keeps its instant, or breaks and leaves the guest alone', {
   // The firmware's state cannot be read: the hold still lasts until the filter is in place.
   const release = guest.layers.release.bind(guest.layers);
   const root = async () =>
-    (await askQemu(runFiles(options.runDir, guest.vm), 'query-blockstats'))[0]['node-name'];
+    (await askQemu(runFiles(runDir, guest.vm), 'query-blockstats'))[0]['node-name'];
   const inserting = vi.spyOn(guest.copyBeforeWrite, 'insert');
   vi.spyOn(guest.layers, 'release').mockImplementationOnce(() => {
     expect(inserting).toHaveResolved();

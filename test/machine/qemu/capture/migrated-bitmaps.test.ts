@@ -3,23 +3,19 @@
 
 import { truncateSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterAll, afterEach, expect, test } from 'vitest';
+import { expect, test } from 'vitest';
 import { createStreams } from '../../../../src/platform/net/streams.ts';
-import { createQemuDriver } from '../../../../src/qemu/driver.ts';
 import { runFiles } from '../../../../src/qemu/run-files.ts';
 import { sink } from '../../../../src/runner/capture/preserved-disk.ts';
 import { createLocalNbd } from '../../../../src/storage/export/local-nbd.ts';
 import { patience } from '../../../support/guest-conformance.ts';
 import { beginMigration, migrate, twoHosts } from '../../../support/guest-migration.ts';
-import { bootImages, clock, farMs, launchOf, log } from '../../../support/guests.ts';
-import { askQemu } from '../hardware-support.ts';
-import { cleanUp, compileGuard, removeFolders, tempFolder } from '../support.ts';
+import { clock, farMs, launchOf, log } from '../../../support/guests.ts';
+import { askQemu, qemuDriver } from '../hardware-support.ts';
+import { tempFolder } from '../support.ts';
 
 const MiB = 2 ** 20;
 const nbd = createLocalNbd(createStreams(), log);
-
-afterEach(cleanUp);
-afterAll(removeFolders);
 
 /** The offsets in MiB at which changes begin; null if they are unknown. */
 async function changesOf(guest, sizeBytes: number, keepAs?: string): Promise<number[] | null> {
@@ -49,10 +45,7 @@ async function changesOf(guest, sizeBytes: number, keepAs?: string): Promise<num
 }
 
 async function backedUp(sizeBytes: number) {
-  const guardPath = compileGuard();
-  const [one, two] = await twoHosts((options) =>
-    createQemuDriver({ clock, log, bootImages, guardPath, accelerator: 'tcg', ...options }),
-  );
+  const [one, two] = await twoHosts(qemuDriver);
   const path = join(tempFolder(), 'image');
   writeFileSync(path, '');
   truncateSync(path, sizeBytes);

@@ -3,36 +3,24 @@
 import { execFileSync, spawnSync } from 'node:child_process';
 import { existsSync, truncateSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
+import { beforeAll, describe, expect, test } from 'vitest';
 import { emptyLayerImage, layerObjectBytes } from '../../../../src/model/storage/layer-image.ts';
-import { createQemuDriver } from '../../../../src/qemu/driver.ts';
 import { patience } from '../../../support/guest-conformance.ts';
 import { migrate, twoHosts } from '../../../support/guest-migration.ts';
 import {
-  bootImages,
-  clock,
   events,
   launchOf,
   lines,
-  log,
   needGuestImage,
   numbers,
   untilItCounts,
 } from '../../../support/guests.ts';
-import { cleanUp, compileGuard, removeFolders, run, tempFolder, until } from '../support.ts';
+import { qemuDriver } from '../hardware-support.ts';
+import { run, tempFolder, until } from '../support.ts';
 
 const sizeBytes = 64 * 2 ** 20;
-let guardPath = '';
 
-beforeAll(() => {
-  needGuestImage();
-  guardPath = compileGuard();
-});
-afterEach(cleanUp);
-afterAll(removeFolders);
-
-const open = (options) =>
-  createQemuDriver({ clock, log, bootImages, guardPath, accelerator: 'tcg', ...options });
+beforeAll(needGuestImage);
 
 /** A raw base and empty layers, each served from a file of fixed size. */
 function chainOf(layers: number) {
@@ -57,7 +45,7 @@ async function mergeUntilHeld(layers, layer: string): Promise<void> {
 
 describe('layers', { timeout: patience }, () => {
   test('are added, migrated and merged while the guest counts, across daemons', async () => {
-    const [one, two] = await twoHosts(open);
+    const [one, two] = await twoHosts(qemuDriver);
     const [base, first, second, third, unused] = await chainOf(4);
     const launch = (...disk0) => launchOf(base.socket, { layers: { disk0 } });
     let guest = await one.driver.start(launch(first));
@@ -113,7 +101,7 @@ describe('layers', { timeout: patience }, () => {
   });
 
   test('are served as one disk, and merged, without a guest', async () => {
-    const { layerFormat } = await open({ host: 'host-1', runDir: tempFolder() });
+    const { layerFormat } = await qemuDriver({ host: 'host-1', runDir: tempFolder() });
     const chain = await chainOf(2);
     const socket = join(tempFolder(), 'served.sock');
     async function io(depth: number, readOnly: boolean, ...commands: string[]) {

@@ -3,12 +3,10 @@
 import { execFileSync } from 'node:child_process';
 import { readFileSync, truncateSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterAll, expect, test } from 'vitest';
+import { expect, test } from 'vitest';
 import { emptyLayerImage, layerObjectBytes } from '../../../../src/model/storage/layer-image.ts';
 import { estimateMergeBytes } from '../../../../src/model/storage/merge-estimate.ts';
-import { removeFolders, tempFolder } from '../support.ts';
-
-afterAll(removeFolders);
+import { tempFolder } from '../support.ts';
 
 const qemuImg = (...args: string[]) =>
   JSON.parse(String(execFileSync('qemu-img', [...args, '--output=json'])));

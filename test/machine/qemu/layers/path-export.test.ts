@@ -3,13 +3,10 @@
 import { execFileSync } from 'node:child_process';
 import { readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterAll, afterEach, expect, test } from 'vitest';
+import { expect, test } from 'vitest';
 import { patience } from '../../../support/guest-conformance.ts';
 import { qemuHost } from '../hardware-support.ts';
-import { cleanUp, processesWith, removeFolders, tempFolder } from '../support.ts';
-
-afterEach(cleanUp);
-afterAll(removeFolders);
+import { processesWith, tempFolder } from '../support.ts';
 
 test('serves a backing chain, and refuses what it must not read', {
   timeout: patience,
