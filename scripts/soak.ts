@@ -16,7 +16,7 @@ import { parseArgs } from 'node:util';
 import { readScenario } from '../src/scenario/read.ts';
 import type { Step } from '../src/scenario/scenario.ts';
 import { writeScenario } from '../src/scenario/write.ts';
-import { drawFaults } from '../src/simulator/explore/draw-faults.ts';
+import { drawFaults } from '../src/simulator/explore/draw/faults.ts';
 import { SeededRandom } from '../src/simulator/world/random.ts';
 
 const root = path.join(import.meta.dirname, '..');
@@ -125,12 +125,7 @@ ${checked
   ])
   .join('\n')}
 `);
-  const stage = {
-    hosts: quiet.cluster.hosts,
-    vms: quiet.vms.map(({ name }) => name),
-    durationMs: faultsMs,
-    networks,
-  };
+  const stage = { ...quiet.cluster, vms: quiet.vms, durationMs: faultsMs, networks };
   const drawn = Array.from({ length: batches }, (_, index) =>
     drawBatch(random.stream(`batch ${index}`), stage),
   );

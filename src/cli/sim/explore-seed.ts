@@ -6,7 +6,7 @@ import type { Scenario } from '../../scenario/scenario.ts';
 import { writeScenario } from '../../scenario/write.ts';
 import { asScenario } from '../../simulator/explore/as-scenario.ts';
 import { type Exploration, explore } from '../../simulator/explore/explore-run.ts';
-import { faultPointText } from '../../simulator/explore/fault-points.ts';
+import { faultPointText } from '../../simulator/explore/fault-points/actions.ts';
 import type { Plan } from '../../simulator/explore/plan.ts';
 import { shrink } from '../../simulator/explore/shrink.ts';
 import { runScenario } from '../../simulator/run/run.ts';

@@ -3,7 +3,7 @@
 
 import { parentPort } from 'node:worker_threads';
 import { inOwnTurn, settlePromises } from '../../platform/promises.ts';
-import { planOf } from '../../simulator/explore/plan.ts';
+import { planOf } from '../../simulator/explore/draw/plan-of-seed.ts';
 import { type Finding, findingOf, runSeed, shrinkFound } from './explore-seed.ts';
 
 export type WorkerTask =

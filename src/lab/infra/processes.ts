@@ -48,9 +48,9 @@ export function readArguments(pid: number, root = '/proc'): string[] {
 }
 
 /** The inode of the process's network namespace; null if the process is gone. */
-export function networkOf(pid: number, root = '/proc'): number | null {
+export function networkOf(pid: number): number | null {
   try {
-    return Number(/\d+/.exec(readlinkSync(`${root}/${pid}/ns/net`))?.[0]);
+    return Number(/\d+/.exec(readlinkSync(`/proc/${pid}/ns/net`))?.[0]);
   } catch {
     return null;
   }

@@ -2,15 +2,7 @@
 // from the processes, the hosts' decisions from their logs. `metadataSetsRefused` stays 0: only the simulator's
 // alternative strategies refuse metadata writes.
 
-import {
-  counterOf,
-  counterOfEvent,
-  type Moments,
-  momentOf,
-  noCounts,
-  noMoments,
-} from '../../scenario/run-counts.ts';
-import type { CounterName, RecoveryResult } from '../../scenario/scenario.ts';
+import { RunCounts } from '../../scenario/run-counts.ts';
 import type { Entry } from './host-logs.ts';
 import { type Change, type Instance, Instances, stoppedSince } from './instances.ts';
 
@@ -23,55 +15,40 @@ export type RunEvent =
   /** A user powered the VM off, so its next start is not a recovery. */
   | { readonly what: 'switchedOff'; readonly at: number; readonly vm: string };
 
-export interface RunRecord {
-  readonly counters: Record<CounterName, number>;
-  readonly recoveries: readonly RecoveryResult[];
-}
-
 /** Replays all that happened, in order of time. Counting begins at `zero`. */
-export function recordOf(history: readonly RunEvent[], zero: number): RunRecord {
+export function recordOf(history: readonly RunEvent[], zero: number): RunCounts {
   const replay = new Replay(zero);
   for (const one of history.toSorted((a, b) => a.at - b.at)) replay.take(one);
   return replay;
 }
 
-class Replay implements RunRecord {
-  readonly counters: Record<CounterName, number> = noCounts();
-  readonly recoveries: RecoveryResult[] = [];
+class Replay extends RunCounts {
   readonly #zero: number;
   readonly #instances = new Instances();
   readonly #current = new Map<string, Instance>();
-  readonly #moments = new Map<string, Moments>();
-  readonly #faults: { readonly at: number; readonly hosts: ReadonlySet<string> }[] = [];
-  readonly #switchedOff = new Set<string>();
   /** VMs whose guest was placed and reported before its process was seen, with the time of that report. */
   readonly #readyEarly = new Map<string, number>();
 
   constructor(zero: number) {
+    super();
     this.#zero = zero;
   }
 
   take(one: RunEvent): void {
     if (one.what === 'change') this.#changed(one.change);
     else if (one.what === 'entry') this.#onLogEntry(one.entry);
-    else if (one.what === 'switchedOff') this.#switchedOff.add(one.vm);
-    else if (one.hosts.length > 0) this.#faults.push({ at: one.at, hosts: new Set(one.hosts) });
+    else if (one.what === 'switchedOff') this.switchedOff(one.vm);
+    else this.fault(one.at - this.#zero, one.hosts);
   }
 
   #onLogEntry({ event, point, vm, at }: Entry): void {
     if (at < this.#zero) return;
-    const counter = counterOf[point ?? ''] ?? counterOfEvent[event ?? ''];
-    if (counter !== undefined) this.counters[counter] += 1;
+    this.count(point ?? event ?? '');
     if (event === null || vm === null) return;
     const atMs = Math.round(at - this.#zero);
-    if (event === 'failover.detected') {
-      this.#moments.set(vm, { ...noMoments });
-      this.#readyEarly.delete(vm);
-    }
-    const moment = momentOf[event];
-    const moments = this.#moments.get(vm);
-    if (moment !== undefined && moments !== undefined) moments[moment] = atMs;
-    if (event === 'vm.ready') this.#ready(vm, atMs);
+    if (event === 'failover.detected') this.#readyEarly.delete(vm);
+    if (event === 'vm.ready' && this.isPlaced(vm)) this.#readyEarly.set(vm, atMs);
+    else this.noteEvent(vm, event, atMs);
   }
 
   #changed(change: Change): void {
@@ -100,33 +77,14 @@ class Replay implements RunRecord {
   #began(instance: Instance, at: number, before: Instance | undefined): void {
     const { vm } = instance;
     this.#current.set(vm, instance);
-    const isByUser = this.#switchedOff.delete(vm);
-    const moments = this.#moments.get(vm) ?? noMoments;
-    this.#moments.delete(vm);
     const readyAtMs = this.#readyEarly.get(vm) ?? null;
     this.#readyEarly.delete(vm);
-    if (at < this.#zero || before === undefined || isByUser) return;
-    this.recoveries.push({
-      vm,
-      from: before.host,
-      to: instance.host,
-      failedAtMs: this.#failedAtMs(before.host, stoppedSince(before) ?? at),
-      ...moments,
-      startedAtMs: Math.min(Math.round(at - this.#zero), readyAtMs ?? Number.POSITIVE_INFINITY),
-      guestReadyAtMs: readyAtMs,
-    });
-  }
-
-  #failedAtMs(host: string, stoodAt: number): number {
-    const fault = this.#faults.findLast((one) => one.at <= stoodAt && one.hosts.has(host));
-    return Math.round((fault?.at ?? stoodAt) - this.#zero);
-  }
-
-  #ready(vm: string, atMs: number): void {
-    const index = this.recoveries.findLastIndex((one) => one.vm === vm);
-    const found = this.recoveries[index];
-    if (typeof this.#moments.get(vm)?.placedAtMs === 'number') this.#readyEarly.set(vm, atMs);
-    else if (found !== undefined && found.guestReadyAtMs === null)
-      this.recoveries[index] = { ...found, guestReadyAtMs: atMs };
+    const atMs = Math.min(Math.round(at - this.#zero), readyAtMs ?? Number.POSITIVE_INFINITY);
+    const former =
+      at < this.#zero || before === undefined
+        ? null
+        : { host: before.host, stoppedAtMs: (stoppedSince(before) ?? at) - this.#zero };
+    const isRecovery = this.noteStart(vm, instance.host, atMs, former);
+    if (isRecovery && readyAtMs !== null) this.noteEvent(vm, 'vm.ready', readyAtMs);
   }
 }

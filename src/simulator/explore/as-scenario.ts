@@ -2,7 +2,7 @@
 // applied, fault points become steps at the times when they fired, and the final healing is written out.
 
 import type { Scenario, ScenarioVm, Step, StepKind } from '../../scenario/scenario.ts';
-import { cephEnds } from './ceph/ending.ts';
+import { cephEnds } from './ending/ceph.ts';
 import type { Exploration } from './explore-run.ts';
 import type { Plan } from './plan.ts';
 

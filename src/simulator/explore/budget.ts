@@ -33,7 +33,7 @@ interface Known {
   readonly record: ObjectRecord;
 }
 
-interface Knowledge {
+interface ObjectEntry {
   committed: Known | null;
   /** The newest record that was proposed: it may still be chosen, or have been chosen already. */
   proposed: Known | null;
@@ -47,7 +47,7 @@ const detectingIntervalMs = 1000;
 export class Budget implements Observer {
   readonly #world: World;
   readonly #faultBound: FaultBound;
-  readonly #objects = new Map<ObjectId, Knowledge>();
+  readonly #objects = new Map<ObjectId, ObjectEntry>();
   /** Hosts whose main disks have lost their contents, or that no longer belong to the cluster; and data devices (as
    * stores) that have lost theirs, once or permanently. */
   readonly #lost = new Set<string>();

@@ -15,18 +15,18 @@ import { applyUnannounced } from '../run/steps.ts';
 import type { Machine } from '../world/machine.ts';
 import type { World } from '../world/world.ts';
 import { hasLostData } from './budget.ts';
-import { cephEnds } from './ceph/ending.ts';
+import { cephEnds } from './ending/ceph.ts';
 import {
   diskChangeProblems,
   expectedVms,
   orphanProblems,
   reachable,
   snapshotProblems,
-} from './expected-state.ts';
+} from './ending/expected-state.ts';
+import { endOperations, MigrationLeftovers } from './ending/maintenance.ts';
+import { OperationAudit } from './ending/operation-audit.ts';
+import { SnapshotAudit } from './ending/snapshot-audit.ts';
 import { type Done, Faults } from './faults.ts';
-import { endOperations, MigrationLeftovers } from './operations/ending.ts';
-import { OperationAudit } from './operations/operation-audit.ts';
-import { SnapshotAudit } from './operations/snapshot-audit.ts';
 import type { Plan } from './plan.ts';
 
 export interface ExploreOptions {

@@ -8,8 +8,8 @@ import type { VirtualGuest } from '../world/guest/guest.ts';
 import type { Machine } from '../world/machine.ts';
 import type { Observer, World } from '../world/world.ts';
 import { Budget } from './budget.ts';
-import { type FaultPoint, stepsOf } from './fault-points.ts';
-import { isMigrationPoint, type Migrating } from './operations/migration-faults.ts';
+import { type FaultPoint, stepsOf } from './fault-points/actions.ts';
+import { isMigrationPoint, type Migrating } from './fault-points/migration.ts';
 import type { Plan } from './plan.ts';
 
 export interface Done {

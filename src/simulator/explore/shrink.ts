@@ -5,7 +5,7 @@
 
 import type { Scenario, ScenarioHost, ScenarioVm, Step } from '../../scenario/scenario.ts';
 import { defaultWorkload } from '../run/set-up.ts';
-import type { FaultPoint } from './fault-points.ts';
+import type { FaultPoint } from './fault-points/actions.ts';
 import type { Plan } from './plan.ts';
 
 /** Runs a plan. Returns when, from time 0, it failed in the wanted way; null: it did not. */

@@ -3,15 +3,7 @@
 import type { ClusterEvent } from '../../model/events.ts';
 import type { HostId } from '../../model/ids.ts';
 import type { Point } from '../../ports/probe.ts';
-import {
-  counterOf,
-  counterOfEvent,
-  type Moments,
-  momentOf,
-  noCounts,
-  noMoments,
-} from '../../scenario/run-counts.ts';
-import type { CounterName, RecoveryResult } from '../../scenario/scenario.ts';
+import { RunCounts } from '../../scenario/run-counts.ts';
 import type { VirtualGuest } from '../world/guest/guest.ts';
 import type { Machine } from '../world/machine.ts';
 import type { Observer, World } from '../world/world.ts';
@@ -25,18 +17,13 @@ interface Instance {
   wasPaused?: boolean;
 }
 
-export class RunRecord implements Observer {
-  readonly counters: Record<CounterName, number> = noCounts();
-  readonly recoveries: RecoveryResult[] = [];
+export class RunRecord extends RunCounts implements Observer {
   readonly #world: World;
   readonly #instances = new Map<string, Instance>();
-  readonly #moments = new Map<string, Moments>();
-  readonly #faults: { readonly atMs: number; readonly hosts: ReadonlySet<string> }[] = [];
-  /** VMs that users have powered off: their next start is not a recovery. */
-  readonly #switchedOff = new Set<string>();
   #isOn = false;
 
   constructor(world: World) {
+    super();
     this.#world = world;
     world.observe(this);
   }
@@ -46,32 +33,13 @@ export class RunRecord implements Observer {
     this.#isOn = true;
   }
 
-  /** A fault befell these hosts: VMs that stop there from now on count as failed at this time. */
-  fault(hosts: readonly string[]): void {
-    if (hosts.length > 0) this.#faults.push({ atMs: this.#world.nowMs(), hosts: new Set(hosts) });
-  }
-
-  switchedOff(vm: string): void {
-    this.#switchedOff.add(vm);
-  }
-
   reached(_machine: Machine, point: Point): void {
-    if (!this.#isOn) return;
-    const counter = counterOf[point.at];
-    if (counter !== undefined) this.counters[counter] += 1;
+    if (this.#isOn) this.count(point.at);
   }
 
-  emitted(_machine: Machine, event: ClusterEvent): void {
-    const counter = counterOfEvent[event.type];
-    if (this.#isOn && counter !== undefined) this.counters[counter] += 1;
-    const name = event.vmName;
-    if (name === undefined) return;
-    const atMs = Math.round(this.#world.nowMs());
-    if (event.type === 'failover.detected') this.#moments.set(name, { ...noMoments });
-    const moment = momentOf[event.type];
-    const moments = this.#moments.get(name);
-    if (moment !== undefined && moments !== undefined) moments[moment] = atMs;
-    if (event.type === 'vm.ready') this.#ready(name, atMs);
+  emitted(_machine: Machine, { type, vmName }: ClusterEvent): void {
+    if (this.#isOn) this.count(type);
+    if (vmName !== undefined) this.noteEvent(vmName, type, Math.round(this.#world.nowMs()));
   }
 
   guestChanged(machine: Machine, guest: VirtualGuest): void {
@@ -98,33 +66,8 @@ export class RunRecord implements Observer {
       if (this.#isOn && before?.wasPaused === true) this.counters.pauses -= 1;
       return;
     }
-    const isByUser = this.#switchedOff.delete(guest.name);
-    const moments = this.#moments.get(guest.name) ?? noMoments;
-    this.#moments.delete(guest.name);
-    if (!this.#isOn || before === undefined || isByUser) return;
     const atMs = Math.round(this.#world.nowMs());
-    this.recoveries.push({
-      vm: guest.name,
-      from: before.machine,
-      to: machine.name,
-      failedAtMs: this.#failedAtMs(before.machine, before.stoodSinceMs ?? atMs),
-      ...moments,
-      startedAtMs: atMs,
-      guestReadyAtMs: null,
-    });
-  }
-
-  #failedAtMs(machine: HostId, stoodSinceMs: number): number {
-    const fault = this.#faults.findLast(
-      (one) => one.atMs <= stoodSinceMs && one.hosts.has(machine),
-    );
-    return Math.round(fault?.atMs ?? stoodSinceMs);
-  }
-
-  #ready(name: string, atMs: number): void {
-    const index = this.recoveries.findLastIndex((one) => one.vm === name);
-    const found = this.recoveries[index];
-    if (found === undefined || found.guestReadyAtMs !== null) return;
-    this.recoveries[index] = { ...found, guestReadyAtMs: atMs };
+    const former = before && { host: before.machine, stoppedAtMs: before.stoodSinceMs ?? atMs };
+    this.noteStart(guest.name, machine.name, atMs, this.#isOn && former ? former : null);
   }
 }

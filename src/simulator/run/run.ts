@@ -65,7 +65,7 @@ export function* scenarioScript(scenario: Scenario, options: RunOptions): Script
       if ('atMs' in check && check.atMs === atMs) checks.now(check);
     for (const step of scenario.steps) {
       if (step.atMs !== atMs) continue;
-      record.fault(definitionOf(step.kind).affects?.(step, stage) ?? []);
+      record.fault(world.nowMs(), definitionOf(step.kind).affects?.(step, stage) ?? []);
       if (step.kind === 'powerOff') record.switchedOff(step.vm);
       checks.applied(step, apply(world, step, scenario.vms));
     }

@@ -8,6 +8,7 @@ import type { HaStorage } from '../../ha/api.ts';
 import { type HostId, hostId, type VmId } from '../../model/ids.ts';
 import type { JsonValue } from '../../model/json.ts';
 import type { NamespaceRecord, ObjectRecord } from '../../model/record.ts';
+import { defaultVm, mebibyte } from '../../scenario/defaults.ts';
 import type { ScenarioHost, ScenarioVm, Strategies } from '../../scenario/scenario.ts';
 
 /** The metadata service of the file's content: one key per VM, because one value is at most 16 KiB. */
@@ -15,7 +16,6 @@ export const fileService = 'ha-file';
 
 export const fileName = 'ha-protection';
 const segmentPrefix = 'ha-segment-';
-const MiB = 2 ** 20;
 
 export const segmentName = (host: HostId): string => `${segmentPrefix}${host}`;
 
@@ -24,14 +24,11 @@ export function isHidden(name: string): boolean {
   return name === fileName || name.startsWith(segmentPrefix);
 }
 
-/** The VMs that the simulator has to create for these strategies. `fileHosts` places the single file of `central-file`
- * and `witness-file`; as in the patent's example, the data is on the first two hosts, and the third one only votes. The
- * first f+1 of 2f+1 must not be witnesses. */
-export function hiddenVms(
-  strategies: Strategies,
-  hosts: readonly ScenarioHost[],
-  fileHosts: readonly string[] = hosts.slice(0, 3).map((host) => host.name),
-): ScenarioVm[] {
+/** The VMs that the simulator has to create for these strategies. The single file of `central-file` and `witness-file`
+ * is placed as in the patent's example: the data is on the first two hosts, which must not be witnesses, and the third
+ * one only votes. */
+export function hiddenVms(strategies: Strategies, hosts: readonly ScenarioHost[]): ScenarioVm[] {
+  const fileHosts = hosts.slice(0, 3).map((host) => host.name);
   switch (strategies.protection) {
     case 'namespace-metadata':
     case 'per-vm-file':
@@ -53,24 +50,15 @@ function odd(hosts: readonly string[]): readonly string[] {
 
 function hiddenVm(name: string, on: readonly string[]): ScenarioVm {
   return {
+    ...defaultVm,
     name,
-    on: null,
-    cpus: 1,
-    memoryBytes: 16 * MiB,
-    disksBytes: [MiB],
+    memoryBytes: 16 * mebibyte,
+    disksBytes: [mebibyte],
     policy: { failuresToTolerate: (on.length - 1) / 2, stripes: 1 },
     components: on,
-    objects: {},
     required: ['namespace'],
-    storage: 'object',
     protected: false,
     priority: 'lowest',
-    after: [],
-    separate: null,
-    readyWhen: null,
-    affinity: null,
-    isolationResponse: null,
-    whenHung: null,
     powered: false,
   };
 }

@@ -523,22 +523,7 @@ export class Machine {
         cluster: virtualCluster,
         name,
         kind,
-        members: {
-          list: () =>
-            world.members.filter(
-              (one) => !this.removed.has(one.name) && !this.unheardOf.has(one.name),
-            ),
-          removed: () => world.members.filter((member) => this.removed.has(member.name)),
-          all: () => ({ removed: [...this.removed], unheardOf: [...this.unheardOf] }),
-          isRemoved: (host) => this.removed.has(host),
-          isLastIssuer: () => false,
-          remove: async (host) => {
-            if (this.memberWriteMs > 0) await this.#pause(this.memberWriteMs, process);
-            this.removed.add(host);
-            world.hostRemoved(host);
-          },
-          merge: (told) => this.#mergeMembers(told as Record<'removed' | 'unheardOf', HostId[]>),
-        },
+        members: this.#members(process),
         policyFile: {
           read: async () => this.#policies,
           write: async (content) => {
@@ -561,6 +546,24 @@ export class Machine {
       },
       parts,
     );
+  }
+
+  #members(process: Process): HostOptions['members'] {
+    const world = this.#world;
+    return {
+      list: () =>
+        world.members.filter((one) => !this.removed.has(one.name) && !this.unheardOf.has(one.name)),
+      removed: () => world.members.filter((member) => this.removed.has(member.name)),
+      all: () => ({ removed: [...this.removed], unheardOf: [...this.unheardOf] }),
+      isRemoved: (host) => this.removed.has(host),
+      isLastIssuer: () => false,
+      remove: async (host) => {
+        if (this.memberWriteMs > 0) await this.#pause(this.memberWriteMs, process);
+        this.removed.add(host);
+        world.hostRemoved(host);
+      },
+      merge: (told) => this.#mergeMembers(told as Record<'removed' | 'unheardOf', HostId[]>),
+    };
   }
 
   #threadsOf(daemon: Process): VirtualThreads {

@@ -1,48 +1,13 @@
 // Draws the faults of a plan as scenario steps: what breaks, and when it heals. The frequency and duration of each kind
 // are drawn once per seed, so one seed is a flapping network and another is hosts that keep crashing.
 
-import type {
-  NetworkChoice,
-  ScenarioHost,
-  ScenarioVm,
-  Step,
-  StepKind,
-} from '../../scenario/scenario.ts';
-import type { SeededRandom } from '../world/random.ts';
-
-interface Stage {
-  readonly hosts: readonly ScenarioHost[];
-  readonly vms: readonly string[];
-  readonly durationMs: number;
-  readonly networks: 'separate' | 'shared';
-}
-
-/** `afterMs`: time since the fault began. */
-interface Act {
-  readonly afterMs: number;
-  readonly step: StepKind;
-}
-
-type Kind =
-  | 'crash'
-  | 'blackout'
-  | 'daemon'
-  | 'upgrade'
-  | 'freeze'
-  | 'partition'
-  | 'isolate'
-  | 'block'
-  | 'heal'
-  | 'guest'
-  | 'hang'
-  | 'user'
-  | 'slow'
-  | 'full'
-  | 'dead';
+import type { NetworkChoice, ScenarioHost, Step, StepKind } from '../../../scenario/scenario.ts';
+import type { SeededRandom } from '../../world/random.ts';
+import { type Act, type Scope, type StepsWithOptions, spans } from './choices.ts';
 
 /** The relative frequency of each kind in the seeds that have it; more than half of the seeds leave a given kind
  * out. */
-const usual: Readonly<Record<Kind, number>> = {
+const usual = {
   crash: 6,
   blackout: 1,
   daemon: 5,
@@ -60,6 +25,8 @@ const usual: Readonly<Record<Kind, number>> = {
   dead: 1.5,
 };
 
+type Kind = keyof typeof usual;
+
 /** Drawn once per seed, for all of its faults. */
 interface Swarm {
   readonly weights: readonly (readonly [Kind, number])[];
@@ -70,26 +37,19 @@ interface Swarm {
   readonly spans: readonly (readonly [number, number])[];
 }
 
-const spans = [
-  [50, 800],
-  [500, 3000],
-  [2000, 9000],
-  [8000, 30_000],
-] as const;
-
-export function drawFaults(random: SeededRandom, stage: Stage): Step[] {
-  const swarm = drawSwarm(random.stream('swarm'), stage);
+export function drawFaults(random: SeededRandom, scope: Scope): Step[] {
+  const swarm = drawSwarm(random.stream('swarm'), scope);
   const when = random.stream('when');
   const steps: Step[] = [];
   let atMs = 200;
-  for (let count = 0; atMs < stage.durationMs && count < 120; count += 1) {
+  for (let count = 0; atMs < scope.durationMs && count < 120; count += 1) {
     // Mostly apart, at times on top of each other.
     const gapMs = when.chance(0.25) ? when.next() * 300 : -Math.log(1 - when.next()) * swarm.paceMs;
     atMs = Math.ceil(atMs + gapMs);
     const own = random.stream(`fault ${count}`);
-    for (const { afterMs, step } of drawFault(own, swarm, stage)) {
+    for (const [afterMs, step] of drawFault(own, swarm, scope)) {
       const whenMs = Math.ceil(atMs + afterMs);
-      if (whenMs < stage.durationMs) steps.push({ atMs: whenMs, ...step });
+      if (whenMs < scope.durationMs) steps.push({ atMs: whenMs, ...step });
     }
   }
   return steps.sort((a, b) => a.atMs - b.atMs);
@@ -97,11 +57,7 @@ export function drawFaults(random: SeededRandom, stage: Stage): Step[] {
 
 /** Guests that hang until they are killed. These clusters get shorter timings: with the default ones, detecting a
  * single hang takes half of the fault phase. */
-export function drawHangs(
-  random: SeededRandom,
-  vms: readonly ScenarioVm[],
-  durationMs: number,
-): { readonly steps: Step[]; readonly options: Readonly<Record<string, number>> } {
+export function drawHangs(random: SeededRandom, { vms, durationMs }: Scope): StepsWithOptions {
   if (!random.chance(0.25)) return { steps: [], options: {} };
   const steps = Array.from({ length: random.pick([1, 2, 4, 8]) }, (_, hang): Step => {
     const own = random.stream(`hang ${hang}`);
@@ -118,11 +74,7 @@ export function drawHangs(
 
 /** Corruption comes early, if at all: later there is hardly a time at which nothing else is broken. It hits the replica
  * that is read, and the guest is killed, so that the VM's next guest soon reads it. */
-export function drawRot(
-  random: SeededRandom,
-  vms: readonly ScenarioVm[],
-  durationMs: number,
-): Step[] {
+export function drawRot(random: SeededRandom, { vms, durationMs }: Scope): Step[] {
   const safe = vms.filter((vm) => vm.policy.failuresToTolerate > 0);
   if (safe.length === 0 || !random.chance(0.2)) return [];
   return [4000, 20_000, 40_000].flatMap((latestMs): Step[] => {
@@ -141,11 +93,7 @@ export function drawRot(
 
 /** Disks that are put back as they were some time ago, or into the wrong host. This happens early, for the reason given
  * at `drawRot`. */
-export function drawImages(
-  random: SeededRandom,
-  hosts: readonly ScenarioHost[],
-  durationMs: number,
-): { readonly steps: Step[]; readonly options: Readonly<Record<string, number>> } {
+export function drawImages(random: SeededRandom, { hosts, durationMs }: Scope): StepsWithOptions {
   if (!random.chance(0.2)) return { steps: [], options: {} };
   const { name: host, devices = [] } = random.pick(hosts);
   const device = random.pick([undefined, ...devices.map(({ name }) => name)]);
@@ -170,12 +118,7 @@ function hasDevice({ devices = [] }: ScenarioHost, device: string): boolean {
 }
 
 /** Devices on which some operations fail for a while, on hosts that hold objects. */
-export function drawErrors(
-  random: SeededRandom,
-  hosts: readonly ScenarioHost[],
-  vms: readonly ScenarioVm[],
-  durationMs: number,
-): Step[] {
+export function drawErrors(random: SeededRandom, { hosts, vms, durationMs }: Scope): Step[] {
   const used = hosts.filter(({ name }) => vms.some((vm) => vm.components?.includes(name)));
   if (used.length === 0 || !random.chance(0.2)) return [];
   const count = random.pick([1, 2, 4, 8]);
@@ -196,7 +139,7 @@ export function drawErrors(
   );
 }
 
-function drawSwarm(random: SeededRandom, stage: Stage): Swarm {
+function drawSwarm(random: SeededRandom, scope: Scope): Swarm {
   const kinds = Object.entries(usual) as [Kind, number][];
   const drawn = kinds.map(([kind, weight]): [Kind, number] => [
     kind,
@@ -209,49 +152,49 @@ function drawSwarm(random: SeededRandom, stage: Stage): Swarm {
   return {
     weights: weights.length > 0 ? weights : [random.pick(kinds)],
     paceMs: random.pick([700, 1500, 3000, 3000, 6000, 12_000]),
-    networks: stage.networks === 'shared' || networks.length === 0 ? ['both'] : networks,
+    networks: scope.networks === 'shared' || networks.length === 0 ? ['both'] : networks,
     spans: chosen.length > 0 ? chosen : spans,
   };
 }
 
-function drawFault(random: SeededRandom, swarm: Swarm, stage: Stage): Act[] {
+function drawFault(random: SeededRandom, swarm: Swarm, scope: Scope): Act[] {
   const kind = weighted(random, swarm.weights);
-  const host = random.pick(stage.hosts).name;
-  const vm = random.pick(stage.vms);
+  const host = random.pick(scope.hosts).name;
+  const vm = random.pick(scope.vms).name;
   const network = random.pick(swarm.networks);
   const [least, most] = random.pick(swarm.spans);
   const lastsMs = Math.ceil(least + random.next() * (most - least));
   const until = (begin: StepKind, end: StepKind): Act[] => [
-    { afterMs: 0, step: begin },
-    { afterMs: lastsMs, step: end },
+    [0, begin],
+    [lastsMs, end],
   ];
   const heal: StepKind = { kind: 'heal', network };
   switch (kind) {
     case 'crash':
       return until({ kind: 'crash', host }, { kind: 'boot', host });
     case 'blackout':
-      return blackout(random, stage, lastsMs);
+      return blackout(random, scope, lastsMs);
     case 'daemon':
       if (random.stream('ends in order').chance(0.5)) {
-        return [{ afterMs: 0, step: { kind: 'restartDaemon', host } }];
+        return [[0, { kind: 'restartDaemon', host }]];
       }
       return until({ kind: 'stopDaemon', host }, { kind: 'startDaemon', host });
     case 'upgrade':
-      return upgrade(random, stage);
+      return upgrade(random, scope);
     case 'freeze':
-      return [{ afterMs: 0, step: { kind: 'freeze', host, forMs: lastsMs } }];
+      return [[0, { kind: 'freeze', host, forMs: lastsMs }]];
     case 'partition':
-      return until({ kind: 'partition', network, groups: drawGroups(random, stage) }, heal);
+      return until({ kind: 'partition', network, groups: drawGroups(random, scope) }, heal);
     case 'isolate':
       return until({ kind: 'isolate', host, network }, heal);
     case 'block': {
-      const others = stage.hosts.filter((one) => one.name !== host);
+      const others = scope.hosts.filter((one) => one.name !== host);
       return until({ kind: 'block', network, from: host, to: random.pick(others).name }, heal);
     }
     case 'heal':
-      return [{ afterMs: 0, step: { kind: 'heal', network: 'both' } }];
+      return [[0, { kind: 'heal', network: 'both' }]];
     case 'guest':
-      return [{ afterMs: 0, step: { kind: 'killGuest', vm } }];
+      return [[0, { kind: 'killGuest', vm }]];
     case 'hang':
       return until({ kind: 'hangGuest', vm }, { kind: 'killGuest', vm });
     case 'user': {
@@ -268,43 +211,43 @@ function drawFault(random: SeededRandom, swarm: Swarm, stage: Stage): Act[] {
       const fail: StepKind = { kind: 'failDisk', host };
       // The disk stays dead to the end of the fault phase: its host keeps running without it, and others must take
       // over.
-      if (random.stream('stays dead').chance(0.4)) return [{ afterMs: 0, step: fail }];
+      if (random.stream('stays dead').chance(0.4)) return [[0, fail]];
       return until(fail, { kind: 'repairDisk', host });
     }
   }
 }
 
 /** All hosts, or about half of them, lose their power nearly at once, and get it back nearly at once. */
-function blackout(random: SeededRandom, stage: Stage, lastsMs: number): Act[] {
+function blackout(random: SeededRandom, scope: Scope, lastsMs: number): Act[] {
   const share = random.pick([0.5, 1, 1]);
-  const hosts = stage.hosts.map((one) => one.name).filter(() => random.chance(share));
+  const hosts = scope.hosts.map((one) => one.name).filter(() => random.chance(share));
   const togetherMs = random.pick([0, 0, 300]);
   return hosts.flatMap((host): Act[] => [
-    { afterMs: Math.floor(random.next() * togetherMs), step: { kind: 'crash', host } },
-    { afterMs: lastsMs + Math.floor(random.next() * 3000), step: { kind: 'boot', host } },
+    [Math.floor(random.next() * togetherMs), { kind: 'crash', host }],
+    [lastsMs + Math.floor(random.next() * 3000), { kind: 'boot', host }],
   ]);
 }
 
 /** Restarts all daemons, one after the other or nearly so. */
-function upgrade(random: SeededRandom, stage: Stage): Act[] {
+function upgrade(random: SeededRandom, scope: Scope): Act[] {
   const gapMs = random.pick([50, 400, 2000]);
   const downMs = random.pick([20, 200, 1500]);
   const isInOrder = random.stream('ends in order').chance(0.7);
-  return stage.hosts.flatMap(({ name: host }, index): Act[] => {
+  return scope.hosts.flatMap(({ name: host }, index): Act[] => {
     const afterMs = Math.floor(index * gapMs * random.next());
-    if (isInOrder) return [{ afterMs, step: { kind: 'restartDaemon', host } }];
+    if (isInOrder) return [[afterMs, { kind: 'restartDaemon', host }]];
     return [
-      { afterMs, step: { kind: 'stopDaemon', host } },
-      { afterMs: afterMs + downMs, step: { kind: 'startDaemon', host } },
+      [afterMs, { kind: 'stopDaemon', host }],
+      [afterMs + downMs, { kind: 'startDaemon', host }],
     ];
   });
 }
 
 /** Two sides, or three, of which at least two are not empty. */
-function drawGroups(random: SeededRandom, stage: Stage): string[][] {
+function drawGroups(random: SeededRandom, scope: Scope): string[][] {
   const sides = random.chance(0.85) ? 2 : 3;
   const groups: string[][] = Array.from({ length: sides }, () => []);
-  for (const { name } of stage.hosts) random.pick(groups).push(name);
+  for (const { name } of scope.hosts) random.pick(groups).push(name);
   const used = groups.filter((group) => group.length > 0);
   const [only] = used;
   if (used.length > 1 || only === undefined) return used;

@@ -2,24 +2,15 @@
 // plans get a long lull, in which whatever has failed stays so. And since faults keep tombstones from being dropped, some
 // plans begin with a calm prologue in which VMs are removed, forgotten, and brought back by an image.
 
-import { timings } from '../../model/limits.ts';
-import type { Scenario, Step } from '../../scenario/scenario.ts';
-import type { Workload } from '../world/guest/program.ts';
-import type { SeededRandom } from '../world/random.ts';
-import { type FaultBound, quietMs } from './budget.ts';
-import type { FaultPoint } from './fault-points.ts';
-
-/** The parts of a plan that are read or changed here. */
-interface Timeline {
-  readonly scenario: Scenario;
-  readonly faultPoints: readonly FaultPoint[];
-  readonly faultBound: FaultBound;
-  readonly workload: Workload;
-}
+import { timings } from '../../../model/limits.ts';
+import type { Step } from '../../../scenario/scenario.ts';
+import type { SeededRandom } from '../../world/random.ts';
+import { quietMs } from '../budget.ts';
+import { type Plan } from '../plan.ts';
 
 type Options = Readonly<Record<string, number>>;
 
-export function withLongTimes<Plan extends Timeline>(random: SeededRandom, plan: Plan): Plan {
+export function withLongTimes(random: SeededRandom, plan: Plan): Plan {
   const stretched = withLull(random.stream('lull'), plan);
   const { scenario, faultBound } = plan;
   // A VM on shared storage would be recreated with the data of the removed one.
@@ -51,14 +42,14 @@ function drawTombstoneTimers(random: SeededRandom, options: Options) {
 }
 
 /** Options that the plan has already stay: its faults depend on them. */
-function withOptions<Plan extends Timeline>(plan: Plan, more: Options): Plan {
+function withOptions(plan: Plan, more: Options): Plan {
   const { scenario } = plan;
   const cluster = { ...scenario.cluster, options: { ...more, ...scenario.cluster.options } };
   return { ...plan, scenario: { ...scenario, cluster } };
 }
 
 /** Most fixed timers are at most ten minutes long, and a few one hour. A lull costs as much as several other runs. */
-function withLull<Plan extends Timeline>(random: SeededRandom, plan: Plan): Plan {
+function withLull(random: SeededRandom, plan: Plan): Plan {
   if (!random.chance(0.01)) return plan;
   const lullMs = random.chance(0.1) ? 3_700_000 : 660_000;
   const workload = { ...plan.workload, intervalMs: 1000 };
@@ -66,7 +57,7 @@ function withLull<Plan extends Timeline>(random: SeededRandom, plan: Plan): Plan
 }
 
 /** Delays everything from `fromMs` on. */
-function delayed<Plan extends Timeline>(plan: Plan, fromMs: number, byMs: number): Plan {
+function delayed(plan: Plan, fromMs: number, byMs: number): Plan {
   const { scenario, faultPoints } = plan;
   const later = (atMs: number) => (atMs < fromMs ? atMs : atMs + byMs);
   return {
@@ -81,7 +72,7 @@ function delayed<Plan extends Timeline>(plan: Plan, fromMs: number, byMs: number
 }
 
 /** Unless the plan has a short `generationInterval`, the image is too young for its rollback to be detected. */
-function withPrologue<Plan extends Timeline>(random: SeededRandom, plan: Plan): Plan {
+function withPrologue(random: SeededRandom, plan: Plan): Plan {
   const { cluster, vms } = plan.scenario;
   const timers = drawTombstoneTimers(random, cluster.options);
   const host = random.pick(cluster.hosts).name;

@@ -3,18 +3,10 @@
 import { scenarioCeph } from '../../../scenario/cluster.ts';
 import type { Scenario, ScenarioVm, Step, StepKind } from '../../../scenario/scenario.ts';
 import type { SeededRandom } from '../../world/random.ts';
-import { drawCephFaultPoints, drawMigrationFaultPoints, type FaultPoint } from '../fault-points.ts';
+import { type Plan } from '../plan.ts';
+import { type Act, type Draw } from './choices.ts';
+import { drawCephFaultPoints, drawMigrationFaultPoints } from './fault-points.ts';
 
-/** The parts of a plan that are read or changed here. */
-interface Timeline {
-  readonly scenario: Scenario;
-  readonly faultPoints: readonly FaultPoint[];
-  readonly cutFromCeph?: string;
-}
-
-/** A step, and its time after the beginning of the fault. */
-type Act = readonly [afterMs: number, step: StepKind];
-type Draw = (random: SeededRandom, scenario: Scenario) => Act[];
 /** With the share of plans that have it. */
 type Kinds = Readonly<Record<string, readonly [Draw, number]>>;
 
@@ -35,7 +27,7 @@ const faultsOfHosts: Kinds = {
   migration: [drawMigration, 0.5],
 };
 
-export function withCeph<Plan extends Timeline>(random: SeededRandom, plan: Plan): Plan {
+export function withCeph(random: SeededRandom, plan: Plan): Plan {
   const { cluster, durationMs } = plan.scenario;
   if (!random.chance(0.25)) return plan;
   const vms = drawVms(random.stream('VMs'), plan.scenario.vms);

@@ -2,20 +2,17 @@
 // its voters restart or are replaced. So a preparation is followed by an absence of its own, or is put shortly before
 // one of the plan's other faults.
 
-import type { Scenario, Step, StepKind } from '../../scenario/scenario.ts';
-import type { SeededRandom } from '../world/random.ts';
+import type { Scenario, Step, StepKind } from '../../../scenario/scenario.ts';
+import type { SeededRandom } from '../../world/random.ts';
+import { extended, type Plan } from '../plan.ts';
 
-/** Returns the scenario with planned restarts added, in a quarter of the seeds. */
-export function withPlannedRestarts(random: SeededRandom, scenario: Scenario): Scenario {
-  if (!random.chance(0.25)) return scenario;
+/** Returns the plan with planned restarts added, in a quarter of the seeds. */
+export function withPlannedRestarts(random: SeededRandom, plan: Plan): Plan {
+  if (!random.chance(0.25)) return plan;
   const added = Array.from({ length: random.pick([1, 2, 4]) }, (_, index) =>
-    drawRestart(random.stream(`restart ${index}`), scenario),
+    drawRestart(random.stream(`restart ${index}`), plan.scenario),
   );
-  const steps = [
-    ...scenario.steps,
-    ...added.flat().filter((one) => one.atMs < scenario.durationMs),
-  ];
-  return { ...scenario, steps: steps.sort((a, b) => a.atMs - b.atMs) };
+  return extended(plan, added.flat(), []);
 }
 
 function drawRestart(random: SeededRandom, { cluster, vms, steps, durationMs }: Scenario): Step[] {

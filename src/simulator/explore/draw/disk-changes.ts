@@ -1,47 +1,29 @@
 // Draws additions, removals and resizes of disks, scratch disks among them. Many begin shortly before a fault, are hit by
 // a fault point, or race with another operation on their VM.
 
+import { mebibyte } from '../../../scenario/defaults.ts';
 import type { Scenario, Step, StepKind } from '../../../scenario/scenario.ts';
 import type { SeededRandom } from '../../world/random.ts';
-import { drawVia } from '../draw-policies.ts';
-import { drawFaultPointsAtDiskChanges, type FaultPoint } from '../fault-points.ts';
-
-const mebibyte = 2 ** 20;
-
-interface Timeline {
-  readonly scenario: Scenario;
-  readonly faultPoints: readonly FaultPoint[];
-}
+import { calmed, extended, type Plan } from '../plan.ts';
+import { drawTime, drawVia } from './choices.ts';
+import { drawFaultPointsAtDiskChanges } from './fault-points.ts';
 
 /** These plans keep only their later faults, because changes are refused while much is broken. */
-export function withDiskChanges<Plan extends Timeline>(random: SeededRandom, plan: Plan): Plan {
+export function withDiskChanges(random: SeededRandom, plan: Plan): Plan {
   const { scenario } = plan;
   const vms = scenario.vms.filter(({ storage }) => storage === 'object');
   if (!random.chance(0.3) || vms.length === 0) return plan;
-  const { durationMs } = scenario;
-  const calmUntilMs = random.pick([0.1, 0.5, 0.7, 0.9]) * durationMs;
-  const others = scenario.steps.filter(({ atMs }) => atMs >= calmUntilMs);
+  const calm = calmed(plan, random.pick([0.1, 0.5, 0.7, 0.9]));
   const own = Array.from({ length: random.pick([6, 12, 20, 30]) }, (_, index): Step[] => {
     const one = random.stream(String(index));
-    const atMs =
-      others.length > 0 && one.chance(0.25)
-        ? Math.max(0, one.pick(others).atMs - one.below(one.pick([30, 1000])))
-        : one.below(durationMs);
+    const atMs = drawTime(one, calm.scenario, [30, 1000]);
     const vm = one.pick(vms).name;
     const change = { atMs, ...drawChange(one, scenario, vm) };
     if (!one.chance(0.3)) return [change];
     const nearMs = Math.max(0, atMs + one.pick([-1, 1]) * one.below(one.pick([20, 1000])));
     return [change, ...drawRace(one, scenario, vm, nearMs)];
   }).flat();
-  const steps = [...others, ...own].filter(({ atMs }) => atMs < durationMs);
-  return {
-    ...plan,
-    scenario: { ...scenario, steps: steps.sort((a, b) => a.atMs - b.atMs) },
-    faultPoints: [
-      ...plan.faultPoints.filter(({ fromMs }) => fromMs >= calmUntilMs),
-      ...drawFaultPointsAtDiskChanges(random.stream('fault points'), own),
-    ],
-  };
+  return extended(calm, own, drawFaultPointsAtDiskChanges(random.stream('fault points'), own));
 }
 
 function drawChange(random: SeededRandom, { cluster }: Scenario, vm: string): StepKind {

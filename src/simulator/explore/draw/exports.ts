@@ -1,16 +1,11 @@
 // Draws disk exports as steps of a plan: a VM is powered off, and its disk is served and used for a while, as for a
 // backup.
 
-import type { ScenarioHost, ScenarioVm, Step } from '../../scenario/scenario.ts';
-import type { SeededRandom } from '../world/random.ts';
-import { drawVia } from './draw-policies.ts';
+import type { Step } from '../../../scenario/scenario.ts';
+import type { SeededRandom } from '../../world/random.ts';
+import { drawVia, type Scope } from './choices.ts';
 
-export function drawExports(
-  random: SeededRandom,
-  hosts: readonly ScenarioHost[],
-  vms: readonly ScenarioVm[],
-  durationMs: number,
-): Step[] {
+export function drawExports(random: SeededRandom, { hosts, vms, durationMs }: Scope): Step[] {
   if (vms.length === 0 || !random.chance(0.25)) return [];
   const steps: Step[] = [];
   const rounds = 1 + random.below(4);

@@ -1,6 +1,6 @@
 // What a fault point does when it fires.
 
-import type { StepKind } from '../../scenario/scenario.ts';
+import type { StepKind } from '../../../scenario/scenario.ts';
 
 export interface FaultPointSteps {
   readonly begin: readonly StepKind[];

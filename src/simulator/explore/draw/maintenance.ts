@@ -1,15 +1,13 @@
 // Draws planned operations as steps of a plan: migrations, maintenance, shutdowns, timing profiles and periods with HA
 // disarmed. Some of them begin shortly before one of the plan's faults, which then meets them while they are under way.
 
+import { mebibyte } from '../../../scenario/defaults.ts';
 import type { Scenario, Step, StepKind } from '../../../scenario/scenario.ts';
 import type { SeededRandom } from '../../world/random.ts';
-import { drawVia } from '../draw-policies.ts';
-
-/** A step, and its time after the beginning of the operation. */
-type Act = readonly [afterMs: number, step: StepKind];
-type Draw = (random: SeededRandom, scenario: Scenario) => Act[];
-
-const mebibyte = 2 ** 20;
+import { calmed, extended, type Plan } from '../plan.ts';
+import { type Act, type Draw, drawTime, drawVia } from './choices.ts';
+import { drawMigrationFaultPoints } from './fault-points.ts';
+import { drawPlacementRules } from './placement-rules.ts';
 
 /** Each kind with the share of plans that have it, and the numbers of times that it may occur. */
 const kinds: Readonly<Record<string, readonly [Draw, number, readonly number[]]>> = {
@@ -23,18 +21,29 @@ const kinds: Readonly<Record<string, readonly [Draw, number, readonly number[]]>
   protection: [drawProtection, 0.1, [1, 2]],
 };
 
-export function drawOperations(random: SeededRandom, scenario: Scenario): Step[] {
-  const { steps: faults, durationMs } = scenario;
+/** Adds these to 40% of the plans. Most of those keep only their later faults, because migrations are refused while
+ * much is broken. */
+export function withMaintenance(random: SeededRandom, plan: Plan): Plan {
+  if (!random.chance(0.4)) return plan;
+  const calm = calmed(plan, random.pick([0, 0.4, 0.7, 0.9]));
+  const vms = random.chance(0.35)
+    ? drawPlacementRules(random.stream('rules'), plan.scenario)
+    : plan.scenario.vms;
+  const scenario = { ...calm.scenario, vms };
+  const steps = drawSteps(random.stream('steps'), scenario);
+  const faultPoints = drawMigrationFaultPoints(random.stream('fault points'), steps);
+  return extended({ ...calm, scenario }, steps, faultPoints);
+}
+
+function drawSteps(random: SeededRandom, scenario: Scenario): Step[] {
+  const { durationMs } = scenario;
   const steps: Step[] = [];
   for (const [name, [draw, share, counts]] of Object.entries(kinds)) {
     const swarm = random.stream(name);
     const count = swarm.chance(share) ? swarm.pick(counts) : 0;
     for (let index = 0; index < count; index += 1) {
       const own = swarm.stream(String(index));
-      const atMs =
-        faults.length > 0 && own.chance(0.25)
-          ? Math.max(0, own.pick(faults).atMs - own.below(own.pick([300, 2000])))
-          : own.below(durationMs);
+      const atMs = drawTime(own, scenario, [300, 2000]);
       for (const [afterMs, step] of draw(own, scenario))
         steps.push({ atMs: atMs + afterMs, ...step });
     }

@@ -1,14 +1,14 @@
 // Draws devices that become slow and stay so, in some seeds, with a detection time short enough that their replicas are
 // moved while the other faults of the seed happen.
 
-import type { ScenarioHost, Step } from '../../scenario/scenario.ts';
-import type { SeededRandom } from '../world/random.ts';
+import type { Step } from '../../../scenario/scenario.ts';
+import type { SeededRandom } from '../../world/random.ts';
+import { type Scope, type StepsWithOptions } from './choices.ts';
 
 export function drawSlowDevices(
   random: SeededRandom,
-  hosts: readonly ScenarioHost[],
-  durationMs: number,
-): { readonly steps: Step[]; readonly options: Record<string, number> } {
+  { hosts, durationMs }: Scope,
+): StepsWithOptions {
   if (!random.chance(0.15)) return { steps: [], options: {} };
   const devices = hosts.flatMap(({ name: host, devices = [] }) => [
     { host },

@@ -1,52 +1,14 @@
-// Faults injected at probe points. When a host reaches a named point of a protocol for the n-th time, it loses power,
-// its daemon or its network, or stalls, before the next line runs. A fault at a random time would rarely hit these
-// lines.
-
-import { type Point, snapshotSteps } from '../../ports/probe.ts';
-import type { NetworkChoice, Step, StepKind } from '../../scenario/scenario.ts';
-import type { SeededRandom } from '../world/random.ts';
-import type { FaultPointSteps } from './fault-point-steps.ts';
+import { type Point, snapshotSteps } from '../../../ports/probe.ts';
+import type { Step } from '../../../scenario/scenario.ts';
+import type { SeededRandom } from '../../world/random.ts';
+import type { FaultPoint, FaultPointAction } from '../fault-points/actions.ts';
 import {
   handOverPoints,
-  type Migrating,
-  type MigrationAction,
-  migrationActionSteps,
   migrationActions,
   migrationPoints,
   rollbackPoints,
-} from './operations/migration-faults.ts';
-
-/** `overtaken`: the host stalls, and the daemons of all others are restarted meanwhile.
- * `isolateThenFreeze`: the host can no longer change a record, and freezes a moment later. `reconnectToCeph`: all other
- * hosts reach Ceph again, so that the writes which they have sent arrive. */
-export type FaultPointAction =
-  | 'crash'
-  | 'stopDaemon'
-  | 'restartDaemon'
-  | 'freeze'
-  | 'isolate'
-  | 'blackout'
-  | 'overtaken'
-  | 'freezeHost'
-  | 'cutFromCeph'
-  | 'freezeOsd'
-  | 'isolateThenFreeze'
-  | 'reconnectToCeph'
-  | MigrationAction;
-
-export interface FaultPoint {
-  readonly point: Point['at'];
-  /** Which occurrence of the point fires, counted over all hosts from time `fromMs`; the first is 1. */
-  readonly occurrence: number;
-  readonly fromMs: number;
-  readonly action: FaultPointAction;
-  /** At a point of a migration: the end that is hit; absent: the host that reaches the point. */
-  readonly victim?: 'source' | 'target';
-  /** The network of an isolation. */
-  readonly network: NetworkChoice;
-  /** Time until the power, the daemon, or the network is back. */
-  readonly lastsMs: number;
-}
+} from '../fault-points/migration.ts';
+import { spans } from './choices.ts';
 
 /** Each point with the highest occurrence that is drawn: a frequent one should not always fire at its first. */
 const points: readonly (readonly [Point['at'], number])[] = [
@@ -135,7 +97,10 @@ export function drawFaultPoints(random: SeededRandom, durationMs: number): Fault
 }
 
 /** Fault points at the points at which these changes of policy are made. */
-export function drawFaultPointsAt(random: SeededRandom, changes: readonly Step[]): FaultPoint[] {
+export function drawFaultPointsAtPolicies(
+  random: SeededRandom,
+  changes: readonly Step[],
+): FaultPoint[] {
   const [first] = changes;
   if (first === undefined) return [];
   const count = random.pick([0, 1, 1, 2, 3]);
@@ -146,7 +111,7 @@ export function drawFaultPointsAt(random: SeededRandom, changes: readonly Step[]
 }
 
 /** Fault points while one of these VMs is made or removed. */
-export function drawFaultPointsDuring(
+export function drawFaultPointsAtRemovals(
   random: SeededRandom,
   removals: readonly Step[],
 ): FaultPoint[] {
@@ -261,12 +226,7 @@ export function drawFaultPointsAtMixed(random: SeededRandom, steps: readonly Ste
 
 function drawFaultPoint(random: SeededRandom, from: typeof points, durationMs: number): FaultPoint {
   const [point, often] = random.pick(from);
-  const [least, most] = random.pick([
-    [50, 800],
-    [500, 3000],
-    [2000, 9000],
-    [8000, 30_000],
-  ] as const);
+  const [least, most] = random.pick(spans);
   const occurrence = 1 + random.below(often);
   const fromMs = random.below(durationMs);
   const drawn = random.pick(actions);
@@ -279,82 +239,4 @@ function drawFaultPoint(random: SeededRandom, from: typeof points, durationMs: n
     network: random.pick(['storage', 'ha', 'both'] as const),
     lastsMs: Math.ceil(least + random.next() * (most - least)),
   };
-}
-
-const restartMs = 40;
-const guestIsUpMs = 500;
-
-/** What a fault point does to its victim. `others`: the other hosts that are not stalled. `migrating`: null at the
- * points of other protocols. */
-export function stepsOf(
-  faultPoint: FaultPoint,
-  host: string,
-  others: readonly string[],
-  migrating: Migrating | null,
-): FaultPointSteps {
-  const { action, network, lastsMs } = faultPoint;
-  const endAfterMs = lastsMs;
-  switch (action) {
-    case 'crash':
-      return { begin: [{ kind: 'crash', host }], end: [{ kind: 'boot', host }], endAfterMs };
-    case 'blackout': {
-      // The host that was hit comes last, because it is stopped in the middle of its line.
-      const hosts = [...others, host];
-      return {
-        begin: hosts.map((one) => ({ kind: 'crash', host: one })),
-        end: hosts.map((one) => ({ kind: 'boot', host: one })),
-        endAfterMs,
-      };
-    }
-    case 'stopDaemon': {
-      const end: StepKind = { kind: 'startDaemon', host };
-      return { begin: [{ kind: 'stopDaemon', host }], end: [end], endAfterMs };
-    }
-    case 'restartDaemon':
-      return { begin: [{ kind: 'restartDaemon', host }], end: [], endAfterMs };
-    case 'freeze':
-    case 'freezeHost':
-      return { begin: [{ kind: action, host, forMs: lastsMs }], end: [], endAfterMs };
-    case 'cutFromCeph':
-      return {
-        begin: [{ kind: action, host }],
-        end: [{ kind: 'reconnectToCeph', host }],
-        endAfterMs,
-      };
-    case 'reconnectToCeph':
-      return { begin: others.map((one) => ({ kind: action, host: one })), end: [], endAfterMs };
-    case 'isolateThenFreeze':
-      return {
-        begin: [{ kind: 'isolate', host, network: 'storage' }],
-        end: [{ kind: 'freezeHost', host, forMs: lastsMs }],
-        endAfterMs: guestIsUpMs,
-        afterwards: [{ kind: 'heal', network: 'storage' }],
-      };
-    case 'freezeOsd': {
-      const osds = [0];
-      return { begin: [{ kind: action, osds }], end: [{ kind: 'thawOsd', osds }], endAfterMs };
-    }
-    case 'isolate': {
-      const end: StepKind = { kind: 'heal', network };
-      return { begin: [{ kind: 'isolate', host, network }], end: [end], endAfterMs };
-    }
-    case 'overtaken':
-      return {
-        begin: [
-          { kind: 'freeze', host, forMs: lastsMs },
-          ...others.map((one): StepKind => ({ kind: 'stopDaemon', host: one })),
-        ],
-        end: others.map((one) => ({ kind: 'startDaemon', host: one })),
-        endAfterMs: restartMs,
-      };
-    default:
-      if (migrating === null) throw new Error(`${action} needs a point of a migration`);
-      return migrationActionSteps(action, faultPoint, migrating);
-  }
-}
-
-export function faultPointText(faultPoint: FaultPoint): string {
-  const { action, point, occurrence, fromMs, lastsMs } = faultPoint;
-  const victim = faultPoint.victim === undefined ? '' : ` (${faultPoint.victim})`;
-  return `${action}${victim} at ${point}, occurrence ${occurrence} after ${fromMs} ms, for ${lastsMs} ms`;
 }

@@ -1,10 +1,7 @@
-// Draws hosts with several devices, in some seeds: which VMs they store, and the faults of single devices. It uses its
-// own random streams, so it does not affect seeds without devices.
-
-import type { ScenarioDevice, ScenarioHost, ScenarioVm, Step } from '../../scenario/scenario.ts';
-import type { SeededRandom } from '../world/random.ts';
-
-const gibibyte = 2 ** 30;
+import { gibibyte } from '../../../scenario/defaults.ts';
+import type { ScenarioDevice, ScenarioHost, ScenarioVm, Step } from '../../../scenario/scenario.ts';
+import type { SeededRandom } from '../../world/random.ts';
+import { type Scope } from './choices.ts';
 
 /** In a quarter of the seeds, gives seven tenths of the full hosts one or two fast devices. */
 export function drawDevices(random: SeededRandom, hosts: readonly ScenarioHost[]): ScenarioHost[] {
@@ -35,11 +32,7 @@ export function drawClasses(
   });
 }
 
-export function drawDeviceFaults(
-  random: SeededRandom,
-  hosts: readonly ScenarioHost[],
-  durationMs: number,
-): Step[] {
+export function drawDeviceFaults(random: SeededRandom, { hosts, durationMs }: Scope): Step[] {
   const devices = hosts.flatMap(({ name: host, devices = [] }) =>
     devices.map(({ name: device }) => ({ host, device })),
   );

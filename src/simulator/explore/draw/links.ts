@@ -1,32 +1,24 @@
 // Draws half-broken links as steps of a plan: the link of one host flaps, the whole network flaps, or a host's port
 // drops large frames.
 
-import type { NetworkChoice, ScenarioCluster, Step, StepKind } from '../../scenario/scenario.ts';
-import type { SeededRandom } from '../world/random.ts';
+import type { NetworkChoice, Step, StepKind } from '../../../scenario/scenario.ts';
+import type { SeededRandom } from '../../world/random.ts';
+import { type Scope } from './choices.ts';
 
 /** How long a quarantine takes to begin, at least. */
 const detectionMs = 15_000;
 
 /** Adds link faults to the others in a fifth of the seeds. Mostly the others then begin later: their healing and their
  * restarts of daemons would keep every quarantine from beginning. */
-export function withLinkFaults(
-  random: SeededRandom,
-  cluster: ScenarioCluster,
-  durationMs: number,
-  others: readonly Step[],
-): readonly Step[] {
+export function withLinkFaults(random: SeededRandom, scope: Scope, others: Step[]): Step[] {
   if (!random.chance(0.2)) return others;
-  const steps = drawLinkFaults(random, cluster, durationMs);
+  const steps = drawLinkFaults(random, scope);
   const beginMs = steps[0]?.atMs ?? 0;
   const quietUntilMs = random.chance(0.75) ? beginMs + detectionMs + random.below(detectionMs) : 0;
   return [...others.filter(({ atMs }) => atMs >= quietUntilMs), ...steps];
 }
 
-function drawLinkFaults(
-  random: SeededRandom,
-  { hosts, networks }: ScenarioCluster,
-  durationMs: number,
-): Step[] {
+function drawLinkFaults(random: SeededRandom, { hosts, networks, durationMs }: Scope): Step[] {
   const network: NetworkChoice = networks === 'shared' || random.chance(0.2) ? 'both' : 'storage';
   const host = random.pick(hosts).name;
   const beginMs = 300 + random.below(Math.floor(durationMs / 8));

@@ -3,16 +3,12 @@
 
 import type { Scenario, Step, StepKind } from '../../../scenario/scenario.ts';
 import type { SeededRandom } from '../../world/random.ts';
-import { drawVia } from '../draw-policies.ts';
-import { drawFaultPointsAtSnapshots, type FaultPoint } from '../fault-points.ts';
-
-interface Timeline {
-  readonly scenario: Scenario;
-  readonly faultPoints: readonly FaultPoint[];
-}
+import { extended, type Plan } from '../plan.ts';
+import { drawTime, drawVia } from './choices.ts';
+import { drawFaultPointsAtSnapshots } from './fault-points.ts';
 
 /** It only adds to a plan, and begins before the plan's first fault if it can: a snapshot needs a healthy cluster. */
-export function withSnapshots<Plan extends Timeline>(random: SeededRandom, plan: Plan): Plan {
+export function withSnapshots(random: SeededRandom, plan: Plan): Plan {
   const { scenario } = plan;
   const able = scenario.vms.filter(({ storage }) => storage !== 'shared');
   if (!random.chance(0.5) || able.length === 0) return plan;
@@ -20,28 +16,17 @@ export function withSnapshots<Plan extends Timeline>(random: SeededRandom, plan:
   const own = [...vms]
     .flatMap((vm) => drawChain(random.stream(vm), scenario, vm))
     .filter(({ atMs }) => atMs < scenario.durationMs);
-  return {
-    ...plan,
-    scenario: { ...scenario, steps: [...scenario.steps, ...own].sort((a, b) => a.atMs - b.atMs) },
-    faultPoints: [
-      ...plan.faultPoints,
-      ...drawFaultPointsAtSnapshots(random.stream('fault points'), own),
-    ],
-  };
+  return extended(plan, own, drawFaultPointsAtSnapshots(random.stream('fault points'), own));
 }
 
 function drawChain(random: SeededRandom, scenario: Scenario, vm: string): Step[] {
-  const { steps: others, durationMs, cluster } = scenario;
-  const drawTime = (): number =>
-    others.length > 0 && random.chance(0.25)
-      ? Math.max(0, random.pick(others).atMs - random.below(random.pick([30, 1000])))
-      : random.below(durationMs);
+  const time = (): number => drawTime(random, scenario, [30, 1000]);
   const early = [0, 700, 1400].slice(0, 1 + random.below(3)).map((ms) => ms + random.below(200));
-  const later = Array.from({ length: random.pick([4, 8, 16]) }, drawTime).sort((a, b) => a - b);
+  const later = Array.from({ length: random.pick([4, 8, 16]) }, time).sort((a, b) => a - b);
   /** The snapshots that exist if every request succeeds. */
   let names: string[] = [];
   return [...early, ...later].flatMap((atMs, index): Step[] => {
-    const via = drawVia(random, cluster.hosts);
+    const via = drawVia(random, scenario.cluster.hosts);
     const isNew = index < early.length || names.length === 0 || random.chance(0.4);
     const snapshot = isNew ? `s${index}` : random.pick(names);
     let step: StepKind = { kind: 'createSnapshot', vm, snapshot, via };

@@ -1,9 +1,7 @@
-// Draws policy changes for existing disks, as steps of a plan. Meanwhile guests write and hosts fail, and the previous
-// change may still be in progress.
-
-import { hostsNeeded } from '../../model/policy.ts';
-import type { ScenarioHost, ScenarioVm, Step } from '../../scenario/scenario.ts';
-import type { SeededRandom } from '../world/random.ts';
+import { hostsNeeded } from '../../../model/policy.ts';
+import type { ScenarioHost, Step } from '../../../scenario/scenario.ts';
+import type { SeededRandom } from '../../world/random.ts';
+import { drawVia, type Scope } from './choices.ts';
 
 /** Returns those of the wanted numbers of failures that a cluster of these hosts can tolerate. */
 export function possibleFailures(
@@ -17,17 +15,7 @@ export function possibleFailures(
   });
 }
 
-/** The host that a user asks; null: any that answers. */
-export function drawVia(random: SeededRandom, hosts: readonly ScenarioHost[]): string | null {
-  return random.chance(0.5) ? random.pick(hosts).name : null;
-}
-
-export function drawPolicyChanges(
-  random: SeededRandom,
-  hosts: readonly ScenarioHost[],
-  vms: readonly ScenarioVm[],
-  durationMs: number,
-): Step[] {
+export function drawPolicyChanges(random: SeededRandom, { hosts, vms, durationMs }: Scope): Step[] {
   if (vms.length === 0 || !random.chance(0.35)) return [];
   const possible = possibleFailures([0, 1, 1, 2, 2, 3], hosts);
   const hasFast = hosts.some(({ devices = [] }) => devices.length > 0);

@@ -1,18 +1,13 @@
 // Draws removals as steps of a plan: of hosts, and of VMs, which are then recreated under the same name. The simulated
 // users retry, amid faults.
 
-import type { ScenarioHost, ScenarioVm, Step } from '../../scenario/scenario.ts';
-import type { SeededRandom } from '../world/random.ts';
-import { drawVia } from './draw-policies.ts';
+import type { Step } from '../../../scenario/scenario.ts';
+import type { SeededRandom } from '../../world/random.ts';
+import { drawVia, type Scope } from './choices.ts';
 
 const whatUsersDo = ['powerOff', 'removeVm', 'createVm', 'powerOn'] as const;
 
-export function drawRemovals(
-  random: SeededRandom,
-  hosts: readonly ScenarioHost[],
-  vms: readonly ScenarioVm[],
-  durationMs: number,
-): Step[] {
+export function drawRemovals(random: SeededRandom, { hosts, vms, durationMs }: Scope): Step[] {
   if (vms.length === 0 || !random.chance(0.35)) return [];
   const steps: Step[] = [];
   const rounds = 1 + random.below(4);
@@ -34,11 +29,7 @@ export function drawRemovals(
 
 /** Removes hosts that are off, or cut off, as far as the host that is asked can tell. They may come back all the
  * same. */
-export function drawHostRemovals(
-  random: SeededRandom,
-  hosts: readonly ScenarioHost[],
-  durationMs: number,
-): Step[] {
+export function drawHostRemovals(random: SeededRandom, { hosts, durationMs }: Scope): Step[] {
   if (hosts.length < 4 || !random.chance(0.15)) return [];
   const steps: Step[] = [];
   const count = random.pick([1, 1, 2]);

@@ -3,7 +3,7 @@
 
 import { migrationSteps, type Point } from '../../../ports/probe.ts';
 import type { NetworkChoice, StepKind } from '../../../scenario/scenario.ts';
-import type { FaultPointSteps } from '../fault-point-steps.ts';
+import type { FaultPointSteps } from './steps.ts';
 
 export type MigrationPoint = Extract<Point, { readonly from: string; readonly to: string }>;
 

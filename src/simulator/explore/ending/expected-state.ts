@@ -2,20 +2,20 @@
 // objects are reachable), and that no orphans are left. It is derived from the committed records, not from what hosts
 // report.
 
-import { protectionOf } from '../../model/ha/protection.ts';
-import type { VmId } from '../../model/ids.ts';
+import { protectionOf } from '../../../model/ha/protection.ts';
+import type { VmId } from '../../../model/ids.ts';
 import {
   components,
   isQuorum,
   type NamespaceRecord,
   type ObjectRecord,
-} from '../../model/record.ts';
-import { layersOf } from '../../model/snapshots/chain.ts';
-import { diskMovesKey, readMoveState } from '../../model/storage/disk-move.ts';
-import { hardDisks, objectDisks, runnerService, specOf } from '../../model/vm/vm.ts';
-import type { Ledger } from '../checkers/ledger.ts';
-import type { Expected } from '../checkers/liveness.ts';
-import type { World } from '../world/world.ts';
+} from '../../../model/record.ts';
+import { layersOf } from '../../../model/snapshots/chain.ts';
+import { diskMovesKey, readMoveState } from '../../../model/storage/disk-move.ts';
+import { hardDisks, objectDisks, runnerService, specOf } from '../../../model/vm/vm.ts';
+import type { Ledger } from '../../checkers/ledger.ts';
+import type { Expected } from '../../checkers/liveness.ts';
+import type { World } from '../../world/world.ts';
 
 /** Returns a function that says whether the hosts that answer can decide about an object, and have its data. `lost`:
  * hosts whose main disk is not the one with which the objects were made, and further devices that are gone. */

@@ -3,16 +3,12 @@
 
 import type { Scenario, ScenarioVm, Step, StepKind } from '../../../scenario/scenario.ts';
 import type { SeededRandom } from '../../world/random.ts';
-import { drawVia } from '../draw-policies.ts';
-import { drawFaultPointsAtMixed, type FaultPoint } from '../fault-points.ts';
-
-interface Timeline {
-  readonly scenario: Scenario;
-  readonly faultPoints: readonly FaultPoint[];
-}
+import { extended, type Plan } from '../plan.ts';
+import { drawVia } from './choices.ts';
+import { drawFaultPointsAtMixed } from './fault-points.ts';
 
 /** It only adds to a plan. */
-export function withMixedOperations<Plan extends Timeline>(random: SeededRandom, plan: Plan): Plan {
+export function withMixedOperations(random: SeededRandom, plan: Plan): Plan {
   const { scenario } = plan;
   const { steps: others, durationMs } = scenario;
   const vms = scenario.vms.filter(({ storage }) => storage === 'object');
@@ -34,14 +30,7 @@ export function withMixedOperations<Plan extends Timeline>(random: SeededRandom,
     }
   }
   const kept = own.filter(({ atMs }) => atMs < durationMs);
-  return {
-    ...plan,
-    scenario: { ...scenario, steps: [...others, ...kept].sort((a, b) => a.atMs - b.atMs) },
-    faultPoints: [
-      ...plan.faultPoints,
-      ...drawFaultPointsAtMixed(random.stream('fault points'), kept),
-    ],
-  };
+  return extended(plan, kept, drawFaultPointsAtMixed(random.stream('fault points'), kept));
 }
 
 function drawRequest(

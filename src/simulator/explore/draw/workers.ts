@@ -1,7 +1,7 @@
 // Draws the hosts' I/O workers, in 30% of the seeds: any number on each host, none included, and stalls of single threads.
 
-import type { Scenario, Step } from '../../scenario/scenario.ts';
-import type { SeededRandom } from '../world/random.ts';
+import type { Scenario, Step } from '../../../scenario/scenario.ts';
+import type { SeededRandom } from '../../world/random.ts';
 
 export function withWorkers(random: SeededRandom, scenario: Scenario): Scenario {
   if (!random.chance(0.3)) return scenario;

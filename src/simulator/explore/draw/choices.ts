@@ -1,0 +1,39 @@
+// What the parts of a plan have in common when they are drawn.
+
+import type {
+  Scenario,
+  ScenarioCluster,
+  ScenarioHost,
+  StepKind,
+} from '../../../scenario/scenario.ts';
+import type { SeededRandom } from '../../world/random.ts';
+
+/** What faults may hit, and until when. */
+export type Scope = ScenarioCluster & Pick<Scenario, 'vms' | 'durationMs'>;
+
+/** Steps, and the timings that they need. */
+export type StepsWithOptions = Pick<Scenario, 'steps'> & Pick<ScenarioCluster, 'options'>;
+
+/** A step, and its time after the beginning of its fault or operation. */
+export type Act = readonly [afterMs: number, step: StepKind];
+export type Draw = (random: SeededRandom, scenario: Scenario) => Act[];
+
+/** Bounds of how long a fault lasts. */
+export const spans = [
+  [50, 800],
+  [500, 3000],
+  [2000, 9000],
+  [8000, 30_000],
+] as const;
+
+/** The host that a user asks; null: any that answers. */
+export function drawVia(random: SeededRandom, hosts: readonly ScenarioHost[]): string | null {
+  return random.chance(0.5) ? random.pick(hosts).name : null;
+}
+
+/** Any time, but often one that is at most one of `leadsMs` before a step. */
+export function drawTime(random: SeededRandom, scenario: Scenario, leadsMs: number[]): number {
+  const { steps, durationMs } = scenario;
+  if (steps.length === 0 || !random.chance(0.25)) return random.below(durationMs);
+  return Math.max(0, random.pick(steps).atMs - random.below(random.pick(leadsMs)));
+}

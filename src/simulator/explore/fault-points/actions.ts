@@ -1,0 +1,118 @@
+// Faults injected at probe points. When a host reaches a named point of a protocol for the n-th time, it loses power,
+// its daemon or its network, or stalls, before the next line runs. A fault at a random time would rarely hit these
+// lines.
+
+import { type Point } from '../../../ports/probe.ts';
+import type { NetworkChoice, StepKind } from '../../../scenario/scenario.ts';
+import { type Migrating, type MigrationAction, migrationActionSteps } from './migration.ts';
+import type { FaultPointSteps } from './steps.ts';
+
+/** `overtaken`: the host stalls, and the daemons of all others are restarted meanwhile.
+ * `isolateThenFreeze`: the host can no longer change a record, and freezes a moment later. `reconnectToCeph`: all other
+ * hosts reach Ceph again, so that the writes which they have sent arrive. */
+export type FaultPointAction =
+  | 'crash'
+  | 'stopDaemon'
+  | 'restartDaemon'
+  | 'freeze'
+  | 'isolate'
+  | 'blackout'
+  | 'overtaken'
+  | 'freezeHost'
+  | 'cutFromCeph'
+  | 'freezeOsd'
+  | 'isolateThenFreeze'
+  | 'reconnectToCeph'
+  | MigrationAction;
+
+export interface FaultPoint {
+  readonly point: Point['at'];
+  /** Which occurrence of the point fires, counted over all hosts from time `fromMs`; the first is 1. */
+  readonly occurrence: number;
+  readonly fromMs: number;
+  readonly action: FaultPointAction;
+  /** At a point of a migration: the end that is hit; absent: the host that reaches the point. */
+  readonly victim?: 'source' | 'target';
+  /** The network of an isolation. */
+  readonly network: NetworkChoice;
+  /** Time until the power, the daemon, or the network is back. */
+  readonly lastsMs: number;
+}
+
+const restartMs = 40;
+const guestIsUpMs = 500;
+
+/** What a fault point does to its victim. `others`: the other hosts that are not stalled. `migrating`: null at the
+ * points of other protocols. */
+export function stepsOf(
+  faultPoint: FaultPoint,
+  host: string,
+  others: readonly string[],
+  migrating: Migrating | null,
+): FaultPointSteps {
+  const { action, network, lastsMs } = faultPoint;
+  const endAfterMs = lastsMs;
+  switch (action) {
+    case 'crash':
+      return { begin: [{ kind: 'crash', host }], end: [{ kind: 'boot', host }], endAfterMs };
+    case 'blackout': {
+      // The host that was hit comes last, because it is stopped in the middle of its line.
+      const hosts = [...others, host];
+      return {
+        begin: hosts.map((one) => ({ kind: 'crash', host: one })),
+        end: hosts.map((one) => ({ kind: 'boot', host: one })),
+        endAfterMs,
+      };
+    }
+    case 'stopDaemon': {
+      const end: StepKind = { kind: 'startDaemon', host };
+      return { begin: [{ kind: 'stopDaemon', host }], end: [end], endAfterMs };
+    }
+    case 'restartDaemon':
+      return { begin: [{ kind: 'restartDaemon', host }], end: [], endAfterMs };
+    case 'freeze':
+    case 'freezeHost':
+      return { begin: [{ kind: action, host, forMs: lastsMs }], end: [], endAfterMs };
+    case 'cutFromCeph':
+      return {
+        begin: [{ kind: action, host }],
+        end: [{ kind: 'reconnectToCeph', host }],
+        endAfterMs,
+      };
+    case 'reconnectToCeph':
+      return { begin: others.map((one) => ({ kind: action, host: one })), end: [], endAfterMs };
+    case 'isolateThenFreeze':
+      return {
+        begin: [{ kind: 'isolate', host, network: 'storage' }],
+        end: [{ kind: 'freezeHost', host, forMs: lastsMs }],
+        endAfterMs: guestIsUpMs,
+        afterwards: [{ kind: 'heal', network: 'storage' }],
+      };
+    case 'freezeOsd': {
+      const osds = [0];
+      return { begin: [{ kind: action, osds }], end: [{ kind: 'thawOsd', osds }], endAfterMs };
+    }
+    case 'isolate': {
+      const end: StepKind = { kind: 'heal', network };
+      return { begin: [{ kind: 'isolate', host, network }], end: [end], endAfterMs };
+    }
+    case 'overtaken':
+      return {
+        begin: [
+          { kind: 'freeze', host, forMs: lastsMs },
+          ...others.map((one): StepKind => ({ kind: 'stopDaemon', host: one })),
+        ],
+        end: others.map((one) => ({ kind: 'startDaemon', host: one })),
+        endAfterMs: restartMs,
+      };
+    default:
+      if (migrating === null) throw new Error(`${action} needs a point of a migration`);
+      return migrationActionSteps(action, faultPoint, migrating);
+  }
+}
+
+export function faultPointText(faultPoint: FaultPoint): string {
+  const { action, point, occurrence, fromMs, lastsMs } = faultPoint;
+  const victim = faultPoint.victim === undefined ? '' : ` (${faultPoint.victim})`;
+  return `${action}${victim} at ${point}, occurrence ${occurrence} after ${fromMs} ms, for ${lastsMs} ms`;
+}
