@@ -4,6 +4,7 @@
 import { expect, test } from 'vitest';
 import { hostId, vmId } from '../../model/ids.ts';
 import { timings } from '../../model/limits.ts';
+import { inOwnTurn, settlePromises } from '../../platform/promises.ts';
 import type { Point } from '../../ports/probe.ts';
 import { productStrategies, type Strategies } from '../../scenario/scenario.ts';
 import type { Storage } from '../../storage/api/storage.ts';
@@ -20,23 +21,10 @@ import { countingPartsFor, partsFor } from './strategies.ts';
 const MiB = 2 ** 20;
 const GiB = 2 ** 30;
 
-/** Runs all promise reactions, from outside of any. */
-const settle = (process as unknown as { _tickCallback(): void })._tickCallback;
+const settle = settlePromises();
 
 /** A test's body must itself be no promise reaction, or nothing could settle while it runs. */
-function inTurn(body: () => void): () => Promise<void> {
-  return () =>
-    new Promise((resolve, reject) => {
-      setImmediate(() => {
-        try {
-          body();
-          resolve();
-        } catch (error) {
-          reject(error);
-        }
-      });
-    });
-}
+const inTurn = (body: () => void) => () => inOwnTurn(body);
 
 interface VmOptions {
   readonly isProtected?: boolean;
