@@ -65,7 +65,7 @@ export function stateOf(schedule: Schedule, now: number): ScheduleState {
   return hasFailed(schedule) ? 'failed' : 'ok';
 }
 
-export function nextAfter({ calendar }: ScheduleSettings, time: number): number {
+function nextAfter({ calendar }: ScheduleSettings, time: number): number {
   return nextOccurrence(parseCalendar(calendar), time);
 }
 

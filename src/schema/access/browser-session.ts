@@ -1,10 +1,5 @@
 // Schemas of browser sessions and one-time login links.
 //
-//   POST   /v1/browser-session        BrowserLoginRequest -> BrowserSessionReply, and the cookie
-//   GET    /v1/browser-session        -> BrowserSessionReply, or status 401
-//   DELETE /v1/browser-session        logs out
-//   POST   /v1/login-links            LoginLinkRequest -> LoginLinkReply
-//
 // With the cookie, every request other than a GET needs the header `csrfHeader` with the session's `csrfToken`.
 
 import { type Static, Type } from 'typebox';
@@ -55,5 +50,3 @@ export const LoginLinkSchema = closed({
 
 export type BrowserLoginRequest = Static<typeof BrowserLoginRequestSchema>;
 export type BrowserSessionReply = Infer<typeof BrowserSessionSchema>;
-export type LoginLinkRequest = Static<typeof LoginLinkRequestSchema>;
-export type LoginLinkReply = Infer<typeof LoginLinkSchema>;

@@ -1,6 +1,6 @@
 // The generated pages of docs/reference match the code, and the examples in the docs are valid.
 
-import { globSync, readFileSync, writeFileSync } from 'node:fs';
+import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { silentProgram } from '../../../scripts/reference/command-tree.ts';
@@ -32,8 +32,13 @@ it('the example of a VM file is valid', async () => {
 
 it('the manual names only commands and options that exist', () => {
   const root = join(import.meta.dirname, '../../..');
-  const pages = ['README.md', 'docs/*.md', 'docs/operating/*.md', 'docs/reference/equivalents.md'];
-  const lines = globSync(pages, { cwd: root })
+  const inFolder = (folder) => readdirSync(join(root, folder)).map((name) => join(folder, name));
+  const lines = [
+    'README.md',
+    ...['docs', 'docs/operating'].flatMap(inFolder),
+    'docs/reference/equivalents.md',
+  ]
+    .filter((page) => page.endsWith('.md'))
     .map((page) => readFileSync(join(root, page), 'utf8').replaceAll('\\\n', ''))
     .flatMap((text) => text.match(/(?<=(?:^ *|`|[$|] )holdfast )[^`\n#|;&>]+/gm) ?? []);
   expect(lines).toContain('vm list');
