@@ -18,6 +18,8 @@ export class UnreadableError extends DiskError {
 export interface ReadTimeout {
   readonly clock: Clock;
   readonly ms: number;
+  /** The same for a writer. */
+  readonly writeMs: number;
 }
 
 /** After this time an unreadable block is tried as any other: the error may have passed, and a device that is only busy

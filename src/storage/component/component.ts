@@ -346,11 +346,15 @@ class Component implements OpenComponent {
       this.unreportedErrors.delete(offset);
       done(componentError(unreported.error, this.parts.name));
     } else {
+      const { timeout } = this.parts;
+      const beganMs = timeout?.clock.now() ?? 0;
       this.inFlight.began();
       return (error, translate = componentError) => {
         this.inFlight.ended();
-        if (error !== null && token !== this.token) {
-          this.unreportedErrors.set(offset, { length, error });
+        if (error !== null) {
+          // A writer that has timed out keeps its token until it opens the component again.
+          const isLate = timeout !== null && timeout.clock.now() - beganMs >= timeout.writeMs;
+          if (isLate || token !== this.token) this.unreportedErrors.set(offset, { length, error });
         }
         if (error?.kind === 'failed') this.syncs.doubt();
         done(error === null ? null : translate(error, this.parts.name));

@@ -199,7 +199,7 @@ export class OpenComponents {
       () => this.newToken(),
       this.unrecordedLosses.has(id),
       this.cache,
-      { clock, ms: timeoutMs / 4 },
+      { clock, ms: timeoutMs / 4, writeMs: timeoutMs },
     );
     this.unrecordedLosses.delete(id);
     return component;

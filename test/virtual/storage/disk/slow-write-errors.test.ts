@@ -64,15 +64,9 @@ async function expectWriteToEnd(takesMs: number, hasFlush: boolean): Promise<voi
   expect(ended.sort()).toEqual(hasFlush ? ['flush', 'write'] : ['write']);
 }
 
-it.each(cases.filter(([takesMs]) => takesMs !== 2300))(
+it.each(cases)(
   'a write that the last copy does not take is done once the other one is back (after %d ms, beside a flush: %s)',
   expectWriteToEnd,
-);
-
-// A known defect: an error that comes just after the timeout is never seen as a refusal. So the write is sent again for
-// ever, and keeps the range locked that the resync needs.
-it.fails.each([false, true])('the same after 2300 ms (beside a flush: %s)', (hasFlush) =>
-  expectWriteToEnd(2300, hasFlush),
 );
 
 it.each(cases)(
