@@ -83,8 +83,9 @@ export class Disks {
       (one) => one.id !== component,
     );
     if (others.some((one) => this.#copies.holds(one, stamp))) return;
-    // A merge copies the writes of any epoch.
+    // A disk move copies the writes of any epoch to its target, which is not yet a disk of the VM. So does a merge.
     const namespace = this.#ledger.namespace(record.vm);
+    if (namespace?.disks.includes(record.id) === false) return;
     if (namespace && specOf(namespace).snapshots?.some(({ state }) => state === 'removing')) return;
     this.#report(
       'no-stale-write',

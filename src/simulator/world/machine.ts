@@ -463,6 +463,7 @@ export class Machine {
       this.#clock,
       { vm: id, name, epoch: epoch(info.epoch) },
       served,
+      info.spec.disks.some((one) => one.name === disk && 'policy' in one),
     );
     this.#diskUsers.add(user);
     const giveBack = () => {

@@ -37,6 +37,15 @@ describe('a run', () => {
     expect(first.run.violations).toEqual([]);
   });
 
+  it.each([
+    ['moves old writes into the store', 2534],
+    ['serves a disk that has moved to Ceph', 2602],
+    ['resumes a guest that hung before its suspend', 2332],
+  ])('that %s finds nothing', async (_what, seed) => {
+    const { run } = await story(planOf(seed));
+    expect([...run.violations, ...run.livenessProblems]).toEqual([]);
+  });
+
   it('begins when all hosts reach each other, also where first words are lost', async () => {
     const plan = { ...planOf(996103), faultPoints: [] };
     const { cluster } = plan.scenario;

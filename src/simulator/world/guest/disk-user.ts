@@ -10,6 +10,7 @@ export class DiskUser implements DiskWriter {
   readonly vm: VmId;
   readonly name: string;
   readonly epoch: Epoch;
+  readonly #isInStore: boolean;
   readonly #process: Process;
   readonly #program: Program;
 
@@ -18,7 +19,9 @@ export class DiskUser implements DiskWriter {
     clock: MachineClock,
     of: { readonly vm: VmId; readonly name: string; readonly epoch: Epoch },
     disk: ServedDisk,
+    isInStore: boolean,
   ) {
+    this.#isInStore = isInStore;
     this.vm = of.vm;
     this.name = of.name;
     this.epoch = of.epoch;
@@ -35,7 +38,7 @@ export class DiskUser implements DiskWriter {
   }
 
   bypassesStore(): boolean {
-    return false;
+    return !this.#isInStore;
   }
 
   end(): void {

@@ -209,7 +209,7 @@ export class VirtualGuest implements DiskWriter {
   }
 
   memory(): GuestMemory {
-    return this.#program.memory;
+    return { ...this.#program.memory, wasHeard: this.wasHeard };
   }
 
   /** Makes an incoming guest an instance of the VM. False: its process has exited, or the deadline has passed. */
@@ -217,6 +217,7 @@ export class VirtualGuest implements DiskWriter {
     if (this.#state === 'exited' || deadlineMs <= this.#with.clock.now()) return false;
     this.epoch = epoch;
     this.isHung = memory.isHung;
+    this.wasHeard = memory.wasHeard === true;
     this.#isIncoming = false;
     this.#deadlineMs = deadlineMs;
     this.#useImages();

@@ -83,6 +83,8 @@ export interface GuestMemory {
   readonly known: readonly number[];
   readonly unflushed: readonly (readonly WriteToken[])[];
   readonly isHung: boolean;
+  /** The QEMU driver hands this over with the memory too. */
+  readonly wasHeard?: boolean;
 }
 
 export class Program {
