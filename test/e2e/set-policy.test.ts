@@ -23,11 +23,9 @@ beforeAll(async () => {
   const disk = { sizeBytes: 64 * MiB };
   const hosts = ['host-1', 'host-2', 'host-3'];
   const policy = { failuresToTolerate: 1, stripes: 1 };
-  await daemons
-    .client('host-1')
-    .call('POST /v1/vms', {
-      body: { name: 'db', memoryBytes: 96 * MiB, disks: [disk], hosts, policy },
-    });
+  await daemons.client('host-1').call('POST /v1/vms', {
+    body: { name: 'db', memoryBytes: 96 * MiB, disks: [disk], hosts, policy },
+  });
   load = new DiskLoad({
     folder: daemons.cluster.folder,
     vm: 'db',

@@ -17,6 +17,11 @@ interface Refusal {
 const refusals: readonly Refusal[] = [
   // The other operation has come first, and has taken away what this one needs.
   { beside: ['stop', 'suspend', 'reboot', 'revert'], error: /^not-running/ },
+  {
+    of: ['migrate'],
+    beside: ['stop', 'suspend', 'revert'],
+    error: /has moved or stopped meanwhile/,
+  },
   { beside: ['suspend'], error: /is (being )?suspended/ },
   { of: ['export', 'exportSnapshot', 'start'], beside: ['start'], error: /^already-running/ },
   { beside: ['removeSnapshot', 'revert'], error: /has no snapshot|is being removed/ },
@@ -40,6 +45,8 @@ const refusals: readonly Refusal[] = [
     error: /^conflict.* migrat/,
   },
   { of: ['restore', 'prune'], beside: ['prune'], error: /^unknown-backup/ },
+  // A policy is only accepted if the hosts that are up can meet it.
+  { of: ['setPolicy'], beside: ['hostDown'], error: /^policy-unsatisfiable/ },
 ];
 
 /** `index` is that of the operation in its step. */
