@@ -19,8 +19,6 @@ export interface Route extends RouteDefinition {
   readonly supports: readonly Convention[];
   /** It reads a list, and takes `limit` and `cursor`. */
   readonly isPaged: boolean;
-  /** The connection turns into a WebSocket or another protocol. */
-  readonly isUpgrade: boolean;
 }
 
 const usualParams: Readonly<Record<string, TObject>> = {
@@ -52,7 +50,6 @@ function routeOf(key: RouteKey, declared: RouteDefinition): Route {
     summary: status === undefined ? summary : summary.replace(/\.$/, ` (status ${status}).`),
     supports: conventionsOf(method, definition),
     isPaged,
-    isUpgrade: typeof reply === 'string' && /^(status 101|a WebSocket)/.test(reply),
   };
 }
 

@@ -35,6 +35,8 @@ export interface RouteDefinition {
   readonly reply?: TSchema | readonly [TSchema] | string;
   /** The handler sends server-sent `events`, each a `reply`, or `lines` of JSON, of which the first is one. */
   readonly stream?: 'events' | 'lines';
+  /** The connection changes to another protocol, with status 101. */
+  readonly isUpgrade?: true;
   /** In place of `status` and `reply`: the reply is a task, with status 202, and this is its result. */
   readonly taskResult?: TSchema;
 

@@ -48,6 +48,7 @@ export const consoleRoutes = {
     role: 'operator',
     summary: 'Connect to the display.',
     details: 'Send `Connection: Upgrade` and `Upgrade: rfb`.',
+    isUpgrade: true,
     reply: 'status 101, then raw RFB in both directions (not WebSocket)',
     audit: 'console',
   },
@@ -56,6 +57,7 @@ export const consoleRoutes = {
     summary: 'Connect a browser to the serial console.',
     details: `It follows the VM through restarts and migrations. ${socketDetails}`,
     query: closed({ lines: LogQuerySchema.properties.lines }),
+    isUpgrade: true,
     reply:
       'a WebSocket: output and input as binary messages, and `{host, power, problem}` as a text message whenever that changes',
     audit: 'console',
@@ -64,6 +66,7 @@ export const consoleRoutes = {
     role: 'operator',
     summary: 'Connect a browser to the display.',
     details: socketDetails,
+    isUpgrade: true,
     reply: 'a WebSocket with RFB in binary messages',
     audit: 'console',
   },

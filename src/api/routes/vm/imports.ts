@@ -46,6 +46,7 @@ export const importRoutes = {
     needs: remoteWrites,
     summary: 'Connect to a disk of an import, from another machine.',
     details: 'Send `Connection: Upgrade` and `Upgrade: nbd`.',
+    isUpgrade: true,
     reply: 'status 101, then raw NBD in both directions',
     audit: 'upload',
   },

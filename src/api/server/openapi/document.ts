@@ -99,7 +99,7 @@ function operationOf(route: Route): object {
 }
 
 function requestBodyOf(route: Route): object {
-  const body = route.body as Partial<TObject> | undefined;
+  const body: Partial<TObject> | undefined = route.body;
   if (body === undefined) return {};
   const content = { 'application/json': { schema: jsonSchema(body, 'request') } };
   return { requestBody: { required: (body.required?.length ?? 0) > 0, content } };
