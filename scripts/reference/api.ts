@@ -96,6 +96,8 @@ const exampleInputs: Partial<Record<RouteKey, object>> = {
   'POST /v1/vms/:vm/recover': { name: 'web2', acceptDataLoss: true },
   'GET /v1/vms/:vm/logs': { lines: '20' },
   'POST /v1/vms/:vm/console/input': { data: 'bHMK' },
+  'POST /v1/vms/:vm/agent/exec': { program: 'df', args: ['-h'] },
+  'POST /v1/vms/:vm/agent/set-password': { user: 'root', password: 'PASSWORD' },
   'POST /v1/vms/:vm/disks/:disk/move': { to: 'fast' },
   'POST /v1/vms/:vm/disks/:disk/policy': { policy: 'mirror-3' },
   'POST /v1/vms/:vm/disks/:disk/serve': { socket: '/tmp/web.sock', readOnly: true },

@@ -22,6 +22,7 @@ import { createPolicySetting } from './disk/policy.ts';
 import { createDiskResizing } from './disk/resize.ts';
 import { serveDisk } from './disk/serve.ts';
 import { routedMetadata } from './forward/metadata.ts';
+import { GuestAgents } from './guest-agent/guest-agents.ts';
 import type { ClusterHistory } from './history/history.ts';
 import { HostRemoval } from './host/removal.ts';
 import type { PlannedDowntime } from './maintenance/planned-downtime.ts';
@@ -66,6 +67,7 @@ export function createManager(context: ManagerContext, parts: HostedParts) {
     snapshots: createSnapshots(context),
     migrations: createMigrations(context),
     consoles: createConsoles(context),
+    guestAgents: new GuestAgents(context),
 
     // Disks and storage
     ...createDiskChanges(context),

@@ -1,7 +1,7 @@
 // A database in a Debian guest through a snapshot, backups, a failover, a restore, a revert and a suspend, with the commands
 // that a user types. It needs the image of `make debian-image`.
 
-import { existsSync } from 'node:fs';
+import { existsSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { image, MINUTE_MS } from './support/debian-guest.ts';
@@ -45,6 +45,25 @@ class Database {
   }
 }
 
+/** The real guest agent, through a host that does not run the VM. */
+async function checkAgent(cluster: RealCluster): Promise<void> {
+  const command = ['--socket', cluster.socket('host-3'), 'vm', 'agent', 'db', '--timeout', '2m'];
+  const agent = (...args: string[]) => cluster.run(...command, ...args);
+  expect((await agent('ping')).out).toMatch(/version \d/);
+  const large = await agent('exec', '--', 'sh', '-c', 'yes | head -c 2000000; exit 3');
+  expect(large.err).toMatch(/truncated.*exited with code 3/s);
+  expect([large.status, large.out.length]).toEqual([1, 256 * 1024]);
+
+  const file = join(cluster.folder, 'password');
+  writeFileSync(file, 'new secret');
+  expect((await agent('exec', '--input-file', file, 'cat')).out).toBe('new secret');
+  expect(await agent('set-password', 'nobody', '--password-file', file)).toMatchObject({
+    status: 0,
+    err: '',
+  });
+  expect((await agent('exec', 'grep', 'nobody', '/etc/shadow')).out).toMatch(/^nobody:\$/);
+}
+
 test('a database keeps its rows through a snapshot, backups, a failover, a restore and a suspend', {
   timeout: 15 * MINUTE_MS,
 }, async ({ onTestFinished }) => {
@@ -75,6 +94,7 @@ test('a database keeps its rows through a snapshot, backups, a failover, a resto
   const beforeSnapshot = await first.commits();
   await ask('snapshot', 'create', 'db', 'early');
   const afterSnapshot = await first.commits();
+  await checkAgent(cluster);
   const full = await backUp();
   await first.commits();
 

@@ -19,6 +19,7 @@ import { diskRoutes } from './storage/disks.ts';
 import { storageRoutes } from './storage/storage.ts';
 import { consoleRoutes } from './vm/console.ts';
 import { definitionRoutes } from './vm/definitions.ts';
+import { guestAgentRoutes } from './vm/guest-agent.ts';
 import { importRoutes } from './vm/imports.ts';
 import { migrationRoutes } from './vm/migration.ts';
 import { powerRoutes } from './vm/power.ts';
@@ -41,6 +42,7 @@ export const generalRoutes = {
   ...snapshotRoutes,
   ...importRoutes,
   ...consoleRoutes,
+  ...guestAgentRoutes,
   ...diskRoutes,
   ...storageRoutes,
   ...cephRoutes,

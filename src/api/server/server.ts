@@ -30,6 +30,7 @@ import { ServedDisks } from './storage/served-disks.ts';
 import { storageHandlers } from './storage/storage-handlers.ts';
 import { consoleHandlers } from './vm/console-handlers.ts';
 import { definitionHandlers } from './vm/definition-handlers.ts';
+import { guestAgentHandlers } from './vm/guest-agent-handlers.ts';
 import { importHandlers } from './vm/import-handlers.ts';
 import { migrationHandlers } from './vm/migration-handlers.ts';
 import { OpenConsoles } from './vm/open-consoles.ts';
@@ -115,6 +116,7 @@ export function addRoutes(
     ...powerHandlers(manager),
     ...definitionHandlers(manager),
     ...recoverHandlers(manager),
+    ...guestAgentHandlers(manager),
     ...migrationHandlers(manager),
     ...snapshotHandlers(manager),
     ...importHandlers(manager, imports),

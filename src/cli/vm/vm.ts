@@ -23,6 +23,7 @@ import { guestMemoryText } from '../tables/machine.ts';
 import { vmTable, vmText } from '../tables/vm.ts';
 import { tagsArgument } from '../values/machine-options.ts';
 import { metadataCommands } from './metadata.ts';
+import { addAgent } from './vm-agent.ts';
 import { addCreate } from './vm-create.ts';
 import { addRecover } from './vm-recover.ts';
 import { addSet } from './vm-set.ts';
@@ -84,6 +85,7 @@ export function vmCommands(session: Session): Command {
   addSet(vm, session);
   vm.addCommand(cdromCommands(session));
   addConsoleCommands(vm, session);
+  addAgent(vm, session);
   vm.addCommand(metadataCommands(session));
 
   vm.command('remove')

@@ -5,7 +5,7 @@
 export interface GuestFreezer {
   /** From the request to freeze until the agent has confirmed the thaw. */
   readonly mayBeFrozen: boolean;
-  /** The agent is within its time for a freeze or its thaw, and sends no heartbeats meanwhile. */
+  /** The agent is within its time for a freeze, its thaw or a command, and sends no heartbeats meanwhile. */
   readonly isAgentBusy: boolean;
   /** Resolves with null when the guest is frozen, or with why it is not. `thaw` must follow in both cases. The guest is
    * thawed after `maxMs` at the latest. */
@@ -14,4 +14,40 @@ export interface GuestFreezer {
   thaw(): Promise<string | null>;
 }
 
-export type GuestAgent = GuestFreezer;
+export interface ProgramOutput {
+  readonly base64: string;
+  readonly isTruncated: boolean;
+}
+
+export interface ProgramEnd {
+  readonly exitCode: number | null;
+  readonly signal: number | null;
+  readonly stdout: ProgramOutput;
+  readonly stderr: ProgramOutput;
+}
+
+/** Users' commands. They travel between hosts in this form, as their outcomes do. */
+export interface AgentCommands {
+  info: { request: null; result: { version: string } };
+  exec: {
+    request: { program: string; args: readonly string[]; input: string };
+    result: { pid: number };
+  };
+  /** Null while the program runs. The agent reports its end only once. */
+  status: { request: { pid: number }; result: ProgramEnd | null };
+  setPassword: { request: { user: string; password: string }; result: null };
+}
+
+/** `notNow`: the command was not sent. `lost`: it may have been carried out. `refused`: the agent reports an error. */
+export type AgentOutcome<Name extends keyof AgentCommands = keyof AgentCommands> =
+  | { readonly kind: 'done'; readonly result: AgentCommands[Name]['result'] }
+  | { readonly kind: 'noAgent' }
+  | { readonly kind: 'notNow' | 'lost' | 'refused'; readonly why: string };
+
+export interface GuestAgent extends GuestFreezer {
+  /** Sends the command at most once. Never rejects, and settles in bounded time. A freeze waits for it. */
+  run<Name extends keyof AgentCommands>(
+    name: Name,
+    request: AgentCommands[Name]['request'],
+  ): Promise<AgentOutcome<Name>>;
+}

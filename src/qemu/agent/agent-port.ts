@@ -1,18 +1,47 @@
-// The port of a guest's QEMU guest agent. It takes one connection at a time, so the poller gives way to its other users.
+// The port of a guest's QEMU guest agent. It takes one connection at a time: the poller gives way to users' commands, and
+// both give way to a freeze.
 
-import type { GuestAgent } from '../../ports/hypervisor/guest-agent.ts';
+import type {
+  AgentCommands,
+  AgentOutcome,
+  GuestAgent,
+} from '../../ports/hypervisor/guest-agent.ts';
 import { AgentPoller, type AgentPollerOptions } from './agent-poller.ts';
+import { AgentSession } from './agent-session.ts';
+import { translations } from './commands.ts';
 import { Freezer, type FreezerOptions } from './freezer.ts';
+
+const syncMs = 5000;
+/** Long enough for a slow guest to send the largest output. */
+const commandMs = 60_000;
 
 interface AgentPortOptions extends AgentPollerOptions, Omit<FreezerOptions, 'polling'> {}
 
 export class AgentPort implements GuestAgent {
+  readonly #options: AgentPortOptions;
   readonly #poller: AgentPoller;
   readonly #freezer: Freezer;
+  #isStarted = false;
+  /** From the request to freeze until the freezer has closed its connection. */
+  #isWithFreezer = false;
+  #command: Promise<unknown> | null = null;
+  /** That of the command, once the agent has answered on it. */
+  #session: AgentSession | null = null;
 
   constructor(options: AgentPortOptions) {
+    this.#options = options;
     this.#poller = new AgentPoller(options);
-    this.#freezer = new Freezer({ ...options, polling: this.#poller });
+    const polling = {
+      stop: () => {
+        this.#isWithFreezer = true;
+        this.#poller.stop();
+      },
+      start: () => {
+        this.#isWithFreezer = false;
+        this.#pollIfFree();
+      },
+    };
+    this.#freezer = new Freezer({ ...options, polling });
   }
 
   get mayBeFrozen(): boolean {
@@ -20,30 +49,90 @@ export class AgentPort implements GuestAgent {
   }
 
   get isAgentBusy(): boolean {
-    return this.#freezer.isAgentBusy;
+    return this.#freezer.isAgentBusy || this.#session !== null;
   }
 
   /** Begins to poll, after thawing a guest that an earlier daemon has left frozen. */
   start(): void {
+    this.#isStarted = true;
     if (this.mayBeFrozen) void this.thaw();
-    else this.#poller.start();
+    else this.#pollIfFree();
   }
 
   stop(): void {
+    this.#isStarted = false;
     this.#poller.stop();
     this.#freezer.disconnect();
+    this.#session?.close();
   }
 
   onReset(): void {
     this.#poller.forgetAddresses();
     this.#freezer.forget();
+    this.#session?.close();
   }
 
-  freeze(maxMs: number): Promise<string | null> {
+  async freeze(maxMs: number): Promise<string | null> {
+    this.#isWithFreezer = true;
+    if (this.#command !== null) await this.#command;
     return this.#freezer.freeze(maxMs);
   }
 
   thaw(): Promise<string | null> {
     return this.#freezer.thaw();
+  }
+
+  async run<Name extends keyof AgentCommands>(
+    name: Name,
+    request: AgentCommands[Name]['request'],
+  ): Promise<AgentOutcome<Name>> {
+    const why = this.#command === null ? this.#obstacle() : 'the guest agent is busy';
+    if (why !== null) return { kind: 'notNow', why };
+    const command = this.#send(name, request);
+    this.#command = command;
+    const outcome = await command;
+    this.#command = null;
+    this.#pollIfFree();
+    return outcome;
+  }
+
+  #obstacle(): string | null {
+    if (!this.#isStarted || !this.#options.isRunning()) return 'the guest is paused';
+    return this.#isWithFreezer || this.mayBeFrozen ? 'the guest is frozen' : null;
+  }
+
+  async #send<Name extends keyof AgentCommands>(
+    name: Name,
+    request: AgentCommands[Name]['request'],
+  ): Promise<AgentOutcome<Name>> {
+    const { path, clock, isPortOpen, onAnswer } = this.#options;
+    const command = translations[name];
+    try {
+      if (!(await isPortOpen())) return { kind: 'noAgent' };
+      this.#poller.stop();
+      this.#session = await AgentSession.open(path, clock, syncMs);
+      const why = this.#obstacle();
+      if (why !== null) return { kind: 'notNow', why };
+      const reply = await this.#session.ask(
+        command.execute,
+        commandMs,
+        command.argumentsOf(request),
+      );
+      onAnswer();
+      if ('error' in reply) return { kind: 'refused', why: reply.error };
+      const result = command.resultOf((reply.value ?? {}) as Record<string, unknown>);
+      if (result === undefined) return { kind: 'lost', why: "the guest agent's answer is invalid" };
+      return { kind: 'done', result };
+    } catch {
+      const kind = this.#session === null ? 'notNow' : 'lost';
+      return { kind, why: 'the guest agent does not answer' };
+    } finally {
+      this.#session?.close();
+      this.#session = null;
+    }
+  }
+
+  #pollIfFree(): void {
+    if (this.#isStarted && !this.#isWithFreezer && this.#command === null) this.#poller.start();
   }
 }

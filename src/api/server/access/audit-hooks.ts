@@ -10,9 +10,8 @@ import { errorReply } from '../error-replies.ts';
 import { isLocal, sourceOf, tokenOf } from './callers.ts';
 
 /** Only these are copied from a body or query: any other key may hold a secret. */
-const recordedKeys = 'name user role enabled port vm disk on to force boot policy protected'.split(
-  ' ',
-);
+const recordedKeys =
+  'name user role enabled port vm disk on to force boot policy protected program'.split(' ');
 const maxTextLength = 200;
 
 function kindOf(request: FastifyRequest): AuditKind | null {

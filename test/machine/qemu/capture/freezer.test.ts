@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { setImmediate as turn } from 'node:timers/promises';
-import { expect, onTestFinished, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { Freezer } from '../../../../src/qemu/agent/freezer.ts';
 import { whileFrozen } from '../../../../src/runner/capture/freeze.ts';
 import { log } from '../../../support/guests.ts';
@@ -73,7 +73,7 @@ async function bench() {
     }
   }
   const isAsBefore = () => !guest.isFrozen && !host.mayBeFrozen && host.isPolling;
-  return { guest, thaw, host, freezer, go, isAsBefore };
+  return { guest, thaw, host, freezer: Object.assign(freezer, { run: vi.fn<() => never>() }), go, isAsBefore };
 }
 
 test('thaws the guest after the work, also if that fails', async () => {

@@ -23,6 +23,7 @@ const Screen = lazy(async () => (await import('../../console/screen.tsx')).Scree
 const HardwareTab = lazy(async () => (await import('./hardware/hardware-tab.tsx')).HardwareTab);
 const SnapshotsTab = lazy(async () => (await import('./snapshots/snapshots-tab.tsx')).SnapshotsTab);
 const BackupsTab = lazy(async () => (await import('../backups/backups-page.tsx')).BackupsTab);
+const AgentTab = lazy(async () => (await import('./agent/agent-tab.tsx')).AgentTab);
 
 const tabs = {
   '': 'Summary',
@@ -31,6 +32,7 @@ const tabs = {
   backups: 'Backups',
   console: 'Console',
   screen: 'Screen',
+  agent: 'Agent',
   timeline: 'Timeline',
 };
 
@@ -38,6 +40,7 @@ function Tab({ vm, tab }: { vm: VmDetailReply; tab: string }) {
   if (tab === 'hardware') return <HardwareTab key={vm.id} vm={vm} />;
   if (tab === 'snapshots') return <SnapshotsTab key={vm.id} vm={vm} />;
   if (tab === 'backups') return <BackupsTab key={vm.id} vm={vm} />;
+  if (tab === 'agent') return <AgentTab key={vm.id} vm={vm.id} />;
   if (tab === 'timeline') return <VmTimeline vm={vm.id} />;
   if (tab !== 'console' && tab !== 'screen') return <VmSummary vm={vm} />;
   const reason = refusal('operator');

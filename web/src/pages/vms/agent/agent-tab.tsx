@@ -1,0 +1,120 @@
+// A VM's guest agent: ping it, run a program, or set a password.
+
+import './agent.css';
+import { useState } from 'preact/hooks';
+import { agentLimits } from '../../../../../src/model/vm/guest-agent.ts';
+import type { ExecReply } from '../../../../../src/schema/vm/guest-agent.ts';
+import { call } from '../../../api/client.ts';
+import { Button } from '../../../components/button.tsx';
+import { Card } from '../../../components/card.tsx';
+import { Dialog } from '../../../components/dialog.tsx';
+import { binder, TextAreaField, TextField } from '../../../components/fields.tsx';
+import { toast } from '../../../components/toast.tsx';
+
+const blank = {
+  program: '',
+  args: '',
+  input: '',
+  seconds: String(agentLimits.defaultTimeoutMs / 1000),
+};
+
+export function AgentTab({ vm }: { vm: string }) {
+  const [dialog, setDialog] = useState<'exec' | 'password' | null>(null);
+  const [values, setValues] = useState(blank);
+  const [end, setEnd] = useState<ExecReply | null>(null);
+  const bind = binder(values, setValues);
+  const close = () => setDialog(null);
+
+  async function ping(): Promise<void> {
+    const { version } = await call('POST /v1/vms/:vm/agent/ping', { vm, body: {} });
+    toast(`The guest agent answers (version ${version})`);
+  }
+
+  async function exec(): Promise<void> {
+    const { program, input, seconds } = values;
+    const args = values.args.split('\n').filter((line) => line !== '');
+    const body = { program, args, input, timeoutMs: Number(seconds) * 1000 };
+    setEnd(null);
+    setEnd(await call('POST /v1/vms/:vm/agent/exec', { vm, body }));
+  }
+
+  return (
+    <div class="stack">
+      <Card title="Guest agent">
+        <div class="stack">
+          <p class="muted">The guest must run qemu-guest-agent. It needs no network.</p>
+          <div class="row">
+            <Button needs="operator" onClick={ping}>
+              Ping
+            </Button>
+            <Button needs="operator" onClick={() => setDialog('exec')}>
+              Run a program
+            </Button>
+            <Button needs="operator" onClick={() => setDialog('password')}>
+              Set a password
+            </Button>
+          </div>
+        </div>
+      </Card>
+      {end && <Result end={end} />}
+      {dialog === 'password' && <PasswordDialog vm={vm} onClose={close} />}
+      {dialog === 'exec' && (
+        <Dialog title="Run a program" submitLabel="Run" onClose={close} onSubmit={exec}>
+          <TextField label="Program" required {...bind('program')} />
+          <TextAreaField label="Arguments" hint="One on each line." {...bind('args')} />
+          <TextAreaField label="Input" {...bind('input')} />
+          <TextField
+            label="Seconds to wait"
+            hint="The program goes on after that, and if you cancel."
+            type="number"
+            required
+            min={1}
+            max={agentLimits.maxTimeoutMs / 1000}
+            {...bind('seconds')}
+          />
+        </Dialog>
+      )}
+    </div>
+  );
+}
+
+function Result({ end }: { end: ExecReply }) {
+  return (
+    <Card
+      title={end.exitCode === null ? `Ended by signal ${end.signal}` : `Exit code ${end.exitCode}`}
+    >
+      <div class="stack">
+        <Output name="Standard output" text={end.stdout} isTruncated={end.stdoutTruncated} />
+        <Output name="Standard error" text={end.stderr} isTruncated={end.stderrTruncated} />
+      </div>
+    </Card>
+  );
+}
+
+function Output({ name, text, isTruncated }: { name: string; text: string; isTruncated: boolean }) {
+  return (
+    <div>
+      <h3>{isTruncated ? `${name} (truncated)` : name}</h3>
+      {text === '' ? <p class="muted">None</p> : <pre class="agent-output">{text}</pre>}
+    </div>
+  );
+}
+
+function PasswordDialog({ vm, onClose }: { vm: string; onClose: () => void }) {
+  const [values, setValues] = useState({ user: '', password: '', again: '' });
+  const bind = binder(values, setValues);
+  const secret = { type: 'password', autocomplete: 'new-password', required: true } as const;
+  async function save(): Promise<void> {
+    const { user, password, again } = values;
+    if (password !== again) throw new Error('The two passwords differ.');
+    await call('POST /v1/vms/:vm/agent/set-password', { vm, body: { user, password } });
+    toast(`Set the password of ${user}`);
+  }
+  return (
+    <Dialog title="Set a password in the guest" onClose={onClose} onSubmit={save}>
+      <TextField label="User" required {...bind('user')} />
+      <TextField label="New password" {...secret} {...bind('password')} />
+      <TextField label="Repeat the password" {...secret} {...bind('again')} />
+    </Dialog>
+  );
+}
