@@ -73,7 +73,14 @@ async function bench() {
     }
   }
   const isAsBefore = () => !guest.isFrozen && !host.mayBeFrozen && host.isPolling;
-  return { guest, thaw, host, freezer: Object.assign(freezer, { run: vi.fn<() => never>() }), go, isAsBefore };
+  return {
+    guest,
+    thaw,
+    host,
+    freezer: Object.assign(freezer, { run: vi.fn<() => never>() }),
+    go,
+    isAsBefore,
+  };
 }
 
 test('thaws the guest after the work, also if that fails', async () => {
