@@ -27,6 +27,8 @@ export const nullable = <Schema extends TSchema>(schema: Schema) =>
 
 /** What the reference says about a key. */
 export interface KeyNotes {
+  /** Of a string that has other values too. Generated clients have constants for these. */
+  readonly knownValues?: readonly string[];
   readonly meaning?: string;
   readonly defaultText?: string;
   /** The key is a former name of this one. It is accepted, and not suggested. */

@@ -1,7 +1,7 @@
 // Schemas of a VM's network cards, cloud-init settings and virtual hardware.
 
 import { Type } from 'typebox';
-import { cpuModelPattern } from '../../model/cpu/cpu.ts';
+import { basicCpuModels, cpuModelPattern } from '../../model/cpu/cpu.ts';
 import { cpuFlagPattern, maxCpuFlags } from '../../model/cpu/flags.ts';
 import { ipv4Pattern } from '../../model/vm/ip.ts';
 import { maxNicQueues, maxNics, nicModels } from '../../model/vm/nic.ts';
@@ -156,6 +156,7 @@ export const hardwareChoice = {
   cpuModel: optional(
     Type.String({
       pattern: cpuModelPattern,
+      knownValues: basicCpuModels,
       description: 'a CPU model such as auto, host, x86-64-v3 or EPYC-Rome-v2',
     }),
     'CPU model of the guest. The VM runs only on hosts that offer it.',
@@ -174,7 +175,7 @@ export const hardwareChoice = {
 
 export const HardwareReply = closed({
   machineType: text('QEMU machine type.'),
-  cpuModel: text('CPU model.'),
+  cpuModel: Type.String({ meaning: 'CPU model.', knownValues: basicCpuModels }),
   baseCpuFlags: optional(Type.Array(Type.String()), 'The CPU flags that were chosen for the VM.'),
   cpuFlags: optional(Type.Array(Type.String()), "The user's CPU flags, which override those."),
   addressBits: optional(

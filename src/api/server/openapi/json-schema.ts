@@ -65,6 +65,7 @@ function inline(schema: object, use: Use): JsonSchema {
       const entries = Object.entries(value as object).map(([name, part]) => [name, inner(part)]);
       result[key] = Object.fromEntries(entries);
     } else if (key === 'anyOf' || key === 'allOf') result[key] = (value as object[]).map(inner);
+    else if (key === 'knownValues') result['anyOf'] = [{ enum: value }, { type: 'string' }];
     else if (key === 'items') result[key] = inner(value);
     else if (key !== 'additionalProperties' || use === 'request') result[key] = value;
   }
