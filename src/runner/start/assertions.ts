@@ -1,4 +1,4 @@
-// The simulator's cheap invariants, asserted in production wherever a guest is about to run. None can fail unless
+// The cheap invariants, asserted in production wherever a guest is about to run. None can fail unless
 // Holdfast has a bug. Then only that VM fails: its start is torn down, or its paused guest is killed.
 
 import { HoldfastError } from '../../model/errors.ts';
@@ -28,7 +28,7 @@ export function assertMayRun(context: RunnerContext, entry: LocalVm, deadlineMs:
   }
 }
 
-/** The simulator recognises the log line, and fails the run. */
+/** Tests recognise the log line, and fail. */
 function fail({ log }: RunnerContext, { vm, name }: LocalVm, what: string): never {
   const text = `VM ${name}: assertion failed: ${what}`;
   log.error(text, { vm });
