@@ -4,6 +4,7 @@
 import { asHoldfastError, isError } from '../model/errors.ts';
 import type { Guest } from '../ports/guests.ts';
 import type { PowerListener } from './api.ts';
+import type { ImageWriters } from './ceph/image-writers.ts';
 import type { RunnerContext } from './context.ts';
 import { gatherScratchDisks } from './disk-changes/scratch.ts';
 import type { DiskMoves } from './disk-move/disk-moves.ts';
@@ -21,6 +22,7 @@ interface Parts {
   readonly teardown: Teardown;
   readonly fencing: Fencing;
   readonly disks: GuestDisks;
+  readonly writers: ImageWriters;
   readonly diskMoves: DiskMoves;
   readonly sweeps: readonly Sweepable[];
   readonly snapshots: Pick<Snapshots, 'chains'>;
@@ -131,6 +133,7 @@ export class Adopter {
     const { vms, disks, fencing } = this.#parts;
     entry.reopenProblem = null;
     disks.followRecord(entry);
+    void this.#parts.writers.adopted(entry);
     gatherScratchDisks(this.#context, vms, entry);
     fencing.queueResume(entry); // a step of its own: a retry of this step does nothing once the disks are open
     vms.changed(entry);

@@ -7,7 +7,7 @@ import { type JsonValue, sameJson } from '../../model/json.ts';
 import { type CephClient, cephClientsKey, readClients } from '../../model/storage/clients.ts';
 import { diskMovesKey, readMoveState } from '../../model/storage/disk-move.ts';
 import type { RbdDisk } from '../../model/vm/rbd-disk.ts';
-import { isRbdDisk, isRemovedDisk, runnerService } from '../../model/vm/vm.ts';
+import { isRbdDisk, isRemovedDisk, rbdDisks, runnerService } from '../../model/vm/vm.ts';
 import { pause } from '../../ports/clock.ts';
 import type { RunnerContext } from '../context.ts';
 import { ImageFence } from './image-fence.ts';
@@ -205,6 +205,19 @@ export class ImageWriters {
       log.warn(`${name}: its writes wait until Ceph expires its former lock: ${String(error)}`);
     }
     await noted;
+  }
+
+  /** For an adopted guest: repeats `migrated` if the earlier daemon ended before it. A start would have dropped all
+   * earlier clients of the VM's disks, so those of this host are the target's. Never rejects. */
+  async adopted(locked: LockedVm): Promise<void> {
+    const { self, storage } = this.#context;
+    const disks = rbdDisks(storage.vm(locked.vm)?.spec.disks ?? []);
+    const own = this.listed(locked.vm).filter((one) => one.host === self && isLiveWriter(one));
+    const isOfMigration = (client: CephClient): boolean =>
+      client.epoch < locked.epoch &&
+      disks.some((disk) => disk.storage === client.storage && disk.image === client.image);
+    const addresses = own.map(({ address }) => address);
+    if (own.some(isOfMigration)) await this.migrated(locked, addresses);
   }
 
   #value(vm: VmId, key = cephClientsKey): JsonValue {

@@ -41,6 +41,7 @@ describe('a run', () => {
     ['moves old writes into the store', 2534],
     ['serves a disk that has moved to Ceph', 2602],
     ['resumes a guest that hung before its suspend', 2332],
+    ['restarts the target daemon just after a migration on Ceph', 2768],
   ])('that %s finds nothing', async (_what, seed) => {
     const { run } = await story(planOf(seed));
     expect([...run.violations, ...run.livenessProblems]).toEqual([]);
