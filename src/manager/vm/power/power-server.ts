@@ -17,6 +17,8 @@ export function servePowerRequests(context: HostContext): void {
   peer.serve('manager.start', async ({ vm, knowledge }, { from, isAwaited }) => {
     assertRequestIsFresh(context);
     storage.importEntries(knowledge);
+    // The requester cannot know of an operation that is still taking the lock.
+    if (runner.operations.busyWith(vm) !== null) await runner.operations.makeWay(vm, 'start');
     // The runner lists the VM before this handler returns, so of two rivals that arrive at once, the second is refused.
     const refusal = context.upgrade.has('Advanced placement rules') ? ha.ruleRefusal(vm) : null;
     if (refusal !== null) {

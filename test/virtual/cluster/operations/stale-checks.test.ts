@@ -63,3 +63,15 @@ it('publishes no backup of a stopped VM whose lease has lapsed during the copy',
   world.partition('storage', [[name]]);
   expect((await ended(cluster, manager, task)).error?.message).toContain('lost its lock');
 });
+
+it('lets a start wait for an operation that is still taking the lock', async () => {
+  const { cluster, begin } = await busyWeb();
+  await cluster.wait(cluster.at(1).stopVm('web', { force: true }));
+  await cluster.run(2000);
+  const resize = begin('diskResize');
+  const started = cluster.at(1).startVm('web', { on: 'host-1' }).catch(String);
+  await cluster.run(500);
+  resize.end();
+  expect(await cluster.wait(started)).toMatchObject({ host: 'host-1' });
+  expect(resize.state).toBe('done');
+});
