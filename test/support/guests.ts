@@ -87,7 +87,10 @@ export function exitOf(guest: Guest) {
 /** Waits for proof that the guest runs: it reports two more numbers. */
 export async function untilItCounts(seen: readonly GuestEvent[]): Promise<void> {
   const before = numbers(seen).length;
-  await until(() => numbers(seen).length >= before + 2);
+  await until(
+    () => numbers(seen).length >= before + 2,
+    () => seen.slice(-5),
+  );
 }
 
 /** The process of the guest, as an outsider finds it: it names the run directory, and is not the guard. */

@@ -2,10 +2,19 @@
 
 import { afterAll, afterEach } from 'vitest';
 import { poisonFreeBuffers } from '../../src/ports/buffers.ts';
-import { cleanUp, removeFolders } from '../machine/qemu/support.ts';
+import { cleanUp, openWaits, removeFolders } from '../machine/qemu/support.ts';
 import { runCleanUps } from './clean-up.ts';
 
 poisonFreeBuffers();
 afterEach(runCleanUps);
 afterEach(cleanUp);
+afterEach(({ task }) => {
+  const waits = [...openWaits];
+  openWaits.clear();
+  if (task.result?.state !== 'fail') return;
+  for (const [{ stack }, evidence] of waits) {
+    const message = `still waiting ${JSON.stringify(evidence())}`;
+    task.result.errors?.push({ name: 'Error', message, stack });
+  }
+});
 afterAll(removeFolders);

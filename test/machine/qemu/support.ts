@@ -37,12 +37,24 @@ function compile(target: string): string {
 export const compileGuard = (): string => compile('dist/qemu/guard');
 export const compileProcessGuest = (): string => compile('dist/process-guest/process-guest');
 
+/** The calls of `until` that have not returned, each with its stack. A failed test prints them. */
+export const openWaits = new Map<Error, () => unknown>();
+
 /** Waits until the condition holds, and returns what it found; the test's own time limit bounds it. */
-export async function until<T>(what: () => T | Promise<T>): Promise<NonNullable<T>> {
-  for (;;) {
-    const found = await what();
-    if (found) return found;
-    await sleep(10);
+export async function until<T>(
+  what: () => T | Promise<T>,
+  evidence: () => unknown = () => '',
+): Promise<NonNullable<T>> {
+  const wait = new Error('still waiting');
+  openWaits.set(wait, evidence);
+  try {
+    for (;;) {
+      const found = await what();
+      if (found) return found;
+      await sleep(10);
+    }
+  } finally {
+    openWaits.delete(wait);
   }
 }
 
