@@ -90,6 +90,8 @@ describe('layers', { timeout: patience }, () => {
 
     guest = await one.driver.start(launchOf(base.socket));
     const again = events(guest);
+    // SeaBIOS hangs for ever if it is reset in its first milliseconds.
+    await untilItCounts(again);
     // A reset during a hold must not leave the processors stopped.
     await guest.layers.hold();
     await guest.reset();
