@@ -238,7 +238,7 @@ export function apiPage(): string {
       '- [Using the API](../operating/api.md) explains pages, tasks, conditions and retries.',
       '- `:vm` is the name or the id of a VM. Sizes are in bytes.',
       `- ${valueTypes.name}`,
-      '- A request with an unknown key is refused. A body has at most 256 KiB, and may be left out if no key is required.',
+      '- A request with an unknown key is refused. A body has a [size limit](sizes.md#api), and may be left out if no key is required.',
       '- A failure has a status of 400 or more and the body `{code, message, todo}`; see [errors](errors.md).',
       '- While a request other than `GET` runs, the host sends `102 Processing` every 5 s.',
     ].join('\n'),

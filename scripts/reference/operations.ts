@@ -7,6 +7,7 @@ import {
   operationRules,
   requestOutcome,
 } from '../../src/model/operations/conflicts.ts';
+import { forwardingSection } from './forwarding.ts';
 import { page, table } from './markdown.ts';
 
 const kinds = Object.keys(operationRules) as OperationKind[];
@@ -57,5 +58,6 @@ export function operationsPage(): string {
         finalStep,
       ]),
     ),
+    ...forwardingSection(),
   ]);
 }

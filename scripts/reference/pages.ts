@@ -4,8 +4,10 @@ import { apiPage } from './api.ts';
 import { errorsPage, eventsPage } from './catalogues.ts';
 import { cliPage } from './cli.ts';
 import { configurationPage } from './configuration.ts';
+import { featureLevelsPage } from './feature-levels.ts';
 import { operationsPage } from './operations.ts';
 import { sizesPage } from './sizes.ts';
+import { timingsPage } from './timings.ts';
 import { vmFilePage } from './vm-file.ts';
 
 export const referencePages: Readonly<Record<string, () => string>> = {
@@ -17,4 +19,6 @@ export const referencePages: Readonly<Record<string, () => string>> = {
   'errors.md': errorsPage,
   'operations.md': operationsPage,
   'sizes.md': sizesPage,
+  'timings.md': timingsPage,
+  'feature-levels.md': featureLevelsPage,
 };

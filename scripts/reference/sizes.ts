@@ -1,16 +1,15 @@
 // docs/reference/sizes.md.
 
-import { haLimits } from '../../src/ha/limits.ts';
 import { limits } from '../../src/model/limits.ts';
 import { formatSize } from '../../src/model/quantities.ts';
 import { maxSnapshots } from '../../src/model/snapshots/snapshot.ts';
 import { maxTags } from '../../src/model/vm/machine-settings.ts';
 import { maxNics } from '../../src/model/vm/nic.ts';
+import { apiLimitsSection } from './api-limits.ts';
 import { page, table } from './markdown.ts';
 
 const sizes = {
   'Data devices of a host': limits.maxDevices,
-  'Concurrent starts on a host in a failover': `${haLimits.startsAtFirst} at first, then ${haLimits.startsAtLeast} to ${haLimits.startsAtMost}`,
   'Memory of a VM': `${formatSize(limits.minMemoryBytes)} to ${formatSize(limits.maxMemoryBytes)}`,
   'CPUs of a VM': `${limits.maxCpus}, and no more than its host has`,
   'Disks of a VM': limits.maxDisks,
@@ -34,5 +33,6 @@ export function sizesPage(): string {
       Object.entries(sizes).map(([item, limit]) => [item, String(limit)]),
     ),
     'Names of VMs and hosts have letters, digits, hyphens, dots and underscores, with a letter or digit at each end. They are case-sensitive, and two cannot differ in case alone. Names of clusters, sites and policies have lower-case letters, digits and hyphens.',
+    ...apiLimitsSection(),
   ]);
 }

@@ -25,6 +25,7 @@ export const featureLevels = {
   'A cluster shutdown': 2,
   'A disk on Ceph': 2,
   'A durable history': 2,
+  'A host name with dots, capitals or underscores': 2,
   'A point-in-time view of a VM': 2,
   'A snapshot': 2,
   'A standby guest': 2,

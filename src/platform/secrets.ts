@@ -14,7 +14,7 @@ interface Cost {
 /** 32 MiB; one of the settings that OWASP recommends. */
 const defaultCost: Cost = { N: 2 ** 15, r: 8, p: 3 };
 const maxMemoryBytes = 256 * 2 ** 20;
-const maxPendingHashes = 8;
+export const maxPendingHashes = 8;
 const keyBytes = 32;
 const hashFormat = /^scrypt:(\d+):(\d+):(\d+):([\w-]+):([\w-]{43})$/;
 

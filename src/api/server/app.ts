@@ -13,7 +13,7 @@ import { parseJsonExactly } from './json-body.ts';
 
 export type App = FastifyInstance;
 
-const maxBodyBytes = 256 * 1024;
+export const maxBodyBytes = 256 * 1024;
 /** Enough for the names of ten thousand VMs in a URL. */
 const maxHeaderBytes = 1024 * 1024;
 

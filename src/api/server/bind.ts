@@ -11,7 +11,7 @@ import { Replays } from './conventions/replays.ts';
 import { SettingTags } from './conventions/setting-tags.ts';
 import type { AnyHandler, Handlers } from './handlers.ts';
 
-const maxSecretBodyBytes = 4096;
+export const maxSecretBodyBytes = 4096;
 
 export function bindRoutes<Table = never>(
   app: App,

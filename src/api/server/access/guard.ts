@@ -13,7 +13,7 @@ import { isLocal, setToken } from './callers.ts';
 import { hostReach } from './host-reach.ts';
 
 /** Requests in progress, streams included. */
-const maxRequestsPerUser = 128;
+export const maxRequestsPerUser = 128;
 /** Expiry comes without a notification. */
 const recheckMs = 1000;
 

@@ -43,13 +43,13 @@ export interface ListenerStatus {
   readonly problem: string | null;
 }
 
-const maxConnections = 2048;
-const maxConnectionsPerAddress = 256;
+export const maxConnections = 2048;
+export const maxConnectionsPerAddress = 256;
 const retryMs = 5000;
 /** The request that has closed the port still gets its reply. */
 const drainMs = 5000;
 
-const serverLimits = {
+export const serverLimits = {
   minVersion: 'TLSv1.3',
   handshakeTimeout: 10_000,
   headersTimeout: 10_000,

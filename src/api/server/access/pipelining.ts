@@ -4,7 +4,7 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 
-const maxWaiting = 16;
+export const maxWaiting = 16;
 const waiting = new WeakMap<Socket, number>();
 
 export function inTurn(

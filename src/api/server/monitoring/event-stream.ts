@@ -4,7 +4,7 @@
 
 import type { ServerResponse } from 'node:http';
 
-const maxUnsentBytes = 4 * 1024 * 1024;
+export const maxUnsentBytes = 4 * 1024 * 1024;
 
 export interface EventStreams {
   /** Begins a stream, and returns a function that sends a message on it. `onEnd` is called once. */

@@ -17,8 +17,8 @@ import { tokenOf } from '../access/callers.ts';
 import { assertUpgrade, webSocketProtocol } from '../console-upgrade.ts';
 import { errorReply } from '../error-replies.ts';
 
-const maxSockets = 64;
-const maxSocketsPerUser = 16;
+export const maxSockets = 64;
+export const maxSocketsPerUser = 16;
 /** The limit of RFC 6455. */
 const maxReasonBytes = 123;
 const normalClosure = 1000;

@@ -1,0 +1,42 @@
+// docs/reference/feature-levels.md.
+
+import { knownNeeds, supportedLevel } from '../../src/model/feature-level.ts';
+import { type Feature, featureLevels } from '../../src/model/older-releases.ts';
+import { described, page, table } from './markdown.ts';
+
+/** For the features whose name makes sense only in their refusal. */
+const titles: Partial<Record<Feature, string>> = {
+  'Advanced placement rules':
+    'Several or required anti-affinity groups, `together`, ranks, failback and restart limits',
+  'This setting': 'Any other cluster setting',
+  'This setting of the virtual hardware': 'Optional guest hardware and I/O limits',
+};
+
+const needs = {
+  rbd: 'has a disk on Ceph',
+  'guest-devices': 'has optional hardware or I/O limits',
+  firmware: 'has UEFI firmware or a TPM',
+  template: 'is a template',
+  'scratch-disks': 'has a scratch disk',
+  snapshots: 'has snapshots',
+  checkpoints: 'has saved memory',
+};
+
+function levelSection(level: number): string[] {
+  const features = (Object.keys(featureLevels) as Feature[])
+    .filter((feature) => featureLevels[feature] === level)
+    .map((feature) => `- ${titles[feature] ?? feature}`);
+  return [`### Level ${level}`, features.join('\n')];
+}
+
+export function featureLevelsPage(): string {
+  const levels = Array.from({ length: supportedLevel }, (_, index) => index + 1);
+  return page('Feature levels and needs', 'src/model/older-releases.ts', [
+    '## Levels',
+    `A new cluster is at level ${supportedLevel}. An older one gets these features when its [upgrade](../operating/upgrade.md#feature-levels) is finished.`,
+    ...levels.flatMap(levelSection),
+    '## Needs',
+    "A VM's record lists the features that a host must know to run, change or repair it. Other hosts still vote on its objects.",
+    table(['Need', 'The VM'], described(knownNeeds, needs)),
+  ]);
+}

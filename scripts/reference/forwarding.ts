@@ -1,0 +1,56 @@
+// The forwarded requests, for docs/reference/operations.md. Each feature registers its own when a host starts, so they
+// are found in the manager's source.
+
+import { readdirSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { described, table } from './markdown.ts';
+
+const commands = {
+  createVm: '`vm create`',
+  showVm: '`vm show`',
+  changeVm: '`vm set`',
+  setBoot: '`vm set`, for what the VM boots',
+  setRequired: '`vm set`, for whether a disk is required',
+  setCdromEjected: '`vm cdrom`',
+  startVm: '`vm start`, `vm resume`',
+  stopVm: '`vm stop`',
+  suspendVm: '`vm suspend`',
+  rebootVm: '`vm reboot`',
+  resetVm: '`vm reset`',
+  startMigration: '`vm migrate`',
+  cancelMigration: '`vm migrate --cancel`',
+  cloneVm: '`vm clone`',
+  readMetadata: '`vm metadata get`',
+  setMetadata: '`vm metadata set`',
+  removeVm: '`vm remove`',
+  addDisk: '`disk add`, without an image',
+  moveDisk: '`disk move`',
+  resizeDisk: '`disk resize`',
+  setDiskPolicy: '`disk set-policy`',
+  removeDisk: '`disk remove`',
+  createSnapshot: '`snapshot create`',
+  listSnapshots: '`snapshot list`',
+  revertSnapshot: '`snapshot revert`',
+  removeSnapshot: '`snapshot remove`',
+  createBackup: '`backup create`',
+  beginRestore: '`backup restore`',
+  setSchedule: '`backup schedule set`',
+  runSchedule: '`backup schedule run`',
+  removeSchedule: '`backup schedule remove`',
+};
+
+function forwardedMethods(): string[] {
+  const folder = join(import.meta.dirname, '../../src/manager');
+  return readdirSync(folder, { recursive: true, encoding: 'utf8' })
+    .filter((file) => file.endsWith('.ts') && !file.endsWith('.test.ts'))
+    .map((file) => readFileSync(join(folder, file), 'utf8'))
+    .flatMap((source) => source.match(/(?<=\b(?:routed|offer)\(\s*')\w+/g) ?? []);
+}
+
+export function forwardingSection(): string[] {
+  return [
+    '## Forwarded requests',
+    'While the storage network is split, a host that cannot reach a VM [forwards](../internals/protocols/forwarding.md) these requests to one that can.',
+    table(['request', 'command'], described(forwardedMethods(), commands)),
+  ];
+}
