@@ -1,4 +1,4 @@
-// The object store of one host: implements the parts of `Storage` (api/) with the parts that wiring.ts builds, and
+// The object store of one host: implements the parts of `Storage` (api/) with the parts that wiring/ builds, and
 // starts and stops them in order.
 
 import { HoldfastError } from '../model/errors.ts';
@@ -26,7 +26,12 @@ import { createSpareDisks } from './objects/spare-disks.ts';
 import { changedSpec } from './objects/spec-change.ts';
 import { createSalvage } from './salvage/salvage.ts';
 import { serveSalvage } from './salvage/server.ts';
-import { assembleStore, type StoreOptions, type StoreParts } from './wiring.ts';
+import { addConsensus } from './wiring/consensus.ts';
+import { addDisks } from './wiring/disks.ts';
+import { openLocalState, type StoreOptions } from './wiring/local-state.ts';
+import { addRepair, type StoreParts } from './wiring/repair.ts';
+import { addViews } from './wiring/views.ts';
+import { addVmObjects } from './wiring/vm-objects.ts';
 
 interface Lifecycle {
   /** Starts to send heartbeats, to answer requests and to bring the directory up to date. */
@@ -214,4 +219,12 @@ function lifecycle(parts: StoreParts): Lifecycle {
       if (!(parts.journal instanceof HoldfastError)) await parts.journal.close();
     },
   };
+}
+
+/** Opens the devices and builds all parts, from the bottom up, but starts none. Each stage takes the parts of the earlier
+ * ones, and returns them with its own. Parts subscribe to the directory and to peer sessions when they are constructed,
+ * and are notified in that order. */
+async function assembleStore(options: StoreOptions): Promise<StoreParts> {
+  const local = await openLocalState(options);
+  return addRepair(addVmObjects(addViews(addDisks(addConsensus(local)))));
 }

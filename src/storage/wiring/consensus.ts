@@ -1,0 +1,139 @@
+// Wires heartbeats, leases, registers and locks. They refer to each other, so the earlier ones get callbacks.
+
+import { HoldfastError } from '../../model/errors.ts';
+import { followTimingProfile } from '../../model/settings/timing-profile.ts';
+import { OperationSpace } from '../devices/operation-space.ts';
+import { SlowDevices } from '../devices/slow-devices.ts';
+import { type DirectoryEntry } from '../directory/directory.ts';
+import { Records } from '../directory/records.ts';
+import type { Journal } from '../journal/journal.ts';
+import { confirmationClient, serveConfirmations } from '../lock/confirm.ts';
+import { Heartbeats } from '../lock/heartbeat.ts';
+import { LeaseHolder } from '../lock/holder.ts';
+import { Locks } from '../lock/locks.ts';
+import { LeaseVoter } from '../lock/voter.ts';
+import { type StoreMember, storeReachability } from '../objects/host-views.ts';
+import { createRegisters } from '../register/registers.ts';
+import type { Local } from './local-state.ts';
+
+/** A journal that commits faster than this does not report its speed. */
+const minReportedCommitMs = 10;
+
+export type WithConsensus = ReturnType<typeof addConsensus>;
+
+export function addConsensus(parts: Local) {
+  const { options, self, peer, clock, random, log, probe, timings } = parts;
+  const { journal, incarnation, longestLease, devices, directory, sync } = parts;
+  const inForce =
+    options.settings === undefined
+      ? () => timings
+      : followTimingProfile(timings, options.settings, () => heartbeats.retime());
+  const voter = new LeaseVoter({
+    clock,
+    probe,
+    incarnation,
+    longestLeaseMs: () => longestLease?.ms ?? timings.leaseDurationMs,
+    reachableSince: (host) => heartbeats.reachableSince(host),
+    regainMs: 4 * timings.heartbeatIntervalMs,
+  });
+  const holder: LeaseHolder = new LeaseHolder({
+    clock,
+    log,
+    probe,
+    leaseDurationMs: timings.leaseDurationMs,
+    safetyMarginMs: timings.safetyMarginMs,
+    confirm: confirmationClient(peer, timings.registerTimeoutMs),
+    reconfirm: (vm, epoch) => locks.reconfirm(vm, epoch),
+    beatNow: (hosts) => heartbeats.beatNow(hosts),
+  });
+  const slowDevices = wireSlowDevices(parts, () => heartbeats);
+  const space: OperationSpace = new OperationSpace({
+    self: parts.self,
+    clock,
+    members: parts.memberHosts,
+    reportOf: (host) => (heartbeats.isReachable(host) && heartbeats.lastFrom(host)?.store) || null,
+    diskOf: (object) => directory.disk(object),
+    announce: () => heartbeats.beatNow(parts.memberHosts()),
+  });
+  const heartbeats: Heartbeats = new Heartbeats({
+    peer,
+    clock,
+    timings,
+    inForce,
+    incarnation,
+    holder,
+    members: parts.memberHosts,
+    voter: () => voter,
+    store: () => ({
+      ...slowDevices.judge(devices.report()),
+      ...commitLatency(journal),
+      ...space.report(),
+      ...(options.thresholds === undefined ? {} : { thresholds: options.thresholds }),
+    }),
+    digest: () => directory.digest(),
+    allowLease: (leaseMs) => longestLease?.asked(leaseMs),
+    onDigest: (host, digest) => sync.onDigest(host, digest),
+  });
+
+  const registers = createRegisters({
+    peer,
+    clock,
+    random,
+    log,
+    probe,
+    journal,
+    timings,
+    admission: voter,
+    commitMs: (host) =>
+      heartbeats.isReachable(host) ? (heartbeats.lastFrom(host)?.store.commitMs ?? 0) : null,
+    onCommitted: (record, ballot, notified) => {
+      const entry = { record, ballot };
+      if (directory.update(entry)) sync.announce(entry, notified);
+    },
+    onLearned: (record, ballot) => directory.update({ record, ballot }),
+    onMissed: (host, objects) => sync.want(host, objects),
+  });
+  for (const accepted of registers.committed()) directory.update(accepted);
+  // A voter that missed a commit learns of it here, whichever hosts are down: see register.md, "Learning".
+  directory.onChange(({ id }) => {
+    const { record, ballot } = directory.get(id) as DirectoryEntry;
+    registers.learn(record, ballot);
+  });
+  serveConfirmations(peer, registers, voter);
+
+  const records = new Records({ registers, directory, self });
+  const locks = new Locks({
+    peer,
+    clock,
+    log,
+    probe,
+    timings,
+    directory,
+    records,
+    holder,
+    voter,
+    accepted: (object) => registers.accepted(object)?.record ?? null,
+    isReachable: (host) => heartbeats.isReachable(host),
+    commitLatency: () => commitLatency(journal),
+  });
+  const isReachable = storeReachability(heartbeats);
+  return { ...parts, holder, heartbeats, registers, records, locks, isReachable, inForce, space };
+}
+
+function wireSlowDevices(parts: Local, heartbeats: () => Heartbeats): SlowDevices {
+  const { options, self, clock, timings } = parts;
+  const reportOf = ({ host, kind }: StoreMember) =>
+    kind === 'full' && heartbeats().isReachable(host) ? heartbeats().lastFrom(host)?.store : null;
+  return new SlowDevices({
+    self,
+    clock,
+    slowAfterMs: timings.slowDeviceAfterMs,
+    emit: parts.emit,
+    reports: () => options.members().flatMap((member) => reportOf(member) ?? []),
+  });
+}
+
+function commitLatency(journal: Journal | HoldfastError): { commitMs?: number } {
+  const commitMs = journal instanceof HoldfastError ? 0 : Math.round(journal.commitMs);
+  return commitMs < minReportedCommitMs ? {} : { commitMs };
+}

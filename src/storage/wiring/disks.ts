@@ -1,0 +1,56 @@
+// Wires the writer side: the disks that this host exports to its guests.
+
+import { FailingReplicas } from '../disk/failing-replicas.ts';
+import { inThisThread } from '../export/data-plane.ts';
+import { hostPresence } from '../export/host-presence.ts';
+import { ServedDisks } from '../export/served-disks.ts';
+import { LinkMonitor } from '../link/link-monitor.ts';
+import { DeviceBackoff } from '../placement/device-backoff.ts';
+import { createWorkers } from '../workers/control/workers.ts';
+import type { WithConsensus } from './consensus.ts';
+
+export type WithDisks = ReturnType<typeof addDisks>;
+
+export function addDisks(parts: WithConsensus) {
+  const { options, peer, clock, log, probe, timings, emit } = parts;
+  const { directory, records, holder, heartbeats, isReachable, inForce } = parts;
+  const deviceBackoff = new DeviceBackoff(clock);
+  const failingReplicas = new FailingReplicas(clock);
+  const members = parts.memberHosts;
+  const link = new LinkMonitor({ peer, clock, timings, inForce, heartbeats, members, emit });
+  directory.onChange((record) => failingReplicas.onRecord(record));
+  const presence = hostPresence(heartbeats, clock, timings);
+  const { workers: threads, streams, isRemoved } = options;
+  const workers =
+    threads &&
+    createWorkers({
+      ...parts,
+      threads,
+      failingReplicas,
+      presence,
+      members,
+      isRemoved,
+      ownLink: link.paths,
+    });
+  parts.onRollback.push(() => workers?.disconnect());
+  const disks = new ServedDisks({
+    peer,
+    clock,
+    log,
+    probe,
+    timings,
+    emit,
+    directory,
+    records,
+    holder,
+    heartbeats,
+    isReachable,
+    deviceBackoff,
+    failingReplicas,
+    ownLink: link.paths,
+    presence,
+    dataPlane: workers?.disks ?? inThisThread(holder, { clock, log, streams }),
+    socketPath: options.socketPath,
+  });
+  return { ...parts, deviceBackoff, failingReplicas, link, workers, disks };
+}

@@ -1,0 +1,116 @@
+// The first stage of the store: opens the devices, the journal and the directory.
+
+import { HoldfastError } from '../../model/errors.ts';
+import type { EventType } from '../../model/events.ts';
+import { incarnation as asIncarnation, type HostId, type VmId } from '../../model/ids.ts';
+import type { Timings } from '../../model/limits.ts';
+import type { ClusterSettings } from '../../model/settings/settings.ts';
+import type { Peer } from '../../peer/peer.ts';
+import type { Clock } from '../../ports/clock.ts';
+import type { Log } from '../../ports/log.ts';
+import type { Probe } from '../../ports/probe.ts';
+import type { Random } from '../../ports/random.ts';
+import type { Streams } from '../../ports/streams.ts';
+import type { WorkerThreads } from '../../ports/workers.ts';
+import type { VmImages } from '../api/catalog.ts';
+import { measured } from '../devices/measured-disk.ts';
+import { type DeviceOptions, openMainStore, openPool } from '../devices/open.ts';
+import { RollbackDetector } from '../devices/rollback-detector.ts';
+import { createDirectory } from '../directory/directory.ts';
+import { DirectorySync } from '../directory/sync.ts';
+import { LongestLease } from '../lock/longest-lease.ts';
+import { type StoreMember } from '../objects/host-views.ts';
+import { trackUsage } from '../placement/usage.ts';
+
+export interface StoreOptions extends DeviceOptions {
+  readonly peer: Peer;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly log: Log;
+  readonly probe: Probe;
+  readonly streams: Streams;
+  /** Absent: disk I/O runs on this thread. */
+  readonly workers?: WorkerThreads | undefined;
+  readonly timings: Timings;
+  /** Hosts of the cluster, this one included, and whether they hold data. */
+  readonly members: () => readonly StoreMember[];
+  /** The host was a member and has been removed permanently. */
+  readonly isRemoved: (host: HostId) => boolean;
+  /** Absent: nothing is set. */
+  readonly settings?: Pick<ClusterSettings, 'get' | 'all' | 'onChange'>;
+  /** Absent: no VM has a disk on Ceph. */
+  readonly images?: VmImages;
+  /** Path of the socket that serves a disk of a VM. */
+  readonly socketPath: (vm: VmId, disk: string) => string;
+  readonly emit: (
+    type: EventType,
+    text: string,
+    vm?: { readonly vm: VmId; readonly name: string },
+  ) => void;
+}
+
+export type Local = Awaited<ReturnType<typeof openLocalState>>;
+
+export async function openLocalState(options: StoreOptions) {
+  const { peer, clock, random, probe, timings, emit } = options;
+  const self = peer.self;
+  const log = options.log.child('storage');
+  const memberHosts = () => options.members().map(({ host }) => host);
+  const isMember = (host: HostId) => options.members().some((member) => member.host === host);
+
+  const disk = measured(options.disk, clock);
+  const rollbacks = new RollbackDetector({
+    peer,
+    clock,
+    random,
+    log,
+    intervalMs: timings.agingIntervalMs,
+  });
+  const opening = { self, clock, random, log, disk, rollbacks, emit };
+  const onRollback = [options.onRollback];
+  const journal = await openMainStore(
+    {
+      ...options,
+      onRollback(error, note) {
+        for (const listener of onRollback) listener(error, note);
+      },
+    },
+    opening,
+  );
+  const isDamaged = journal instanceof HoldfastError;
+  if (isDamaged) emit('storage.damaged', `The store of ${self} is not used: ${journal.message}`);
+  // A store that cannot be read gives no incarnation. The host then votes for nothing, but its heartbeats must still
+  // not be taken for those of an earlier start.
+  const incarnation = isDamaged
+    ? asIncarnation(Math.floor(clock.wallTime()))
+    : journal.superblock.state.incarnation;
+
+  const directory = createDirectory();
+  const usage = trackUsage(directory);
+  const sync = new DirectorySync({ peer, clock, log, timings, directory, isMember });
+  const longestLease = isDamaged ? null : new LongestLease(journal.superblock, clock, log);
+  const { devices, mainDevice } = await openPool(options, opening, journal, usage);
+  return {
+    options,
+    self,
+    peer,
+    clock,
+    random,
+    log,
+    probe,
+    timings,
+    emit,
+    memberHosts,
+    isMember,
+    rollbacks,
+    onRollback,
+    journal,
+    incarnation,
+    longestLease,
+    devices,
+    mainDevice,
+    directory,
+    usage,
+    sync,
+  };
+}

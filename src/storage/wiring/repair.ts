@@ -1,0 +1,142 @@
+// Wires background work: repair of running and powered-off VMs, and garbage collection of components and tombstones.
+
+import { typedPeer } from '../../peer/typed-peer.ts';
+import { deviceWith } from '../devices/report.ts';
+import { isSupported } from '../directory/needs.ts';
+import { Tombstones } from '../directory/tombstones.ts';
+import { availableBytesOn, devicesAt, withReplicasBuilt } from '../placement/offers.ts';
+import { createLayoutChange } from '../repair/layout-change.ts';
+import { createOfflineRepair } from '../repair/offline-repair.ts';
+import { createPolicyChange } from '../repair/policy-change.ts';
+import type { RelocationMessages } from '../repair/relocation/messages.ts';
+import { Relocations } from '../repair/relocation/relocations.ts';
+import { createRelocation } from '../repair/relocation/requests.ts';
+import { createRepair, type Repair } from '../repair/repair.ts';
+import { createVoterChange } from '../repair/voter-change.ts';
+import type { WithVmObjects } from './vm-objects.ts';
+
+export type StoreParts = ReturnType<typeof addRepair>;
+
+export function addRepair(parts: WithVmObjects) {
+  const { options, self, peer, clock, log, timings, directory, records, registers } = parts;
+  const { locks, holder, heartbeats, disks, absence, hostViews, components } = parts;
+  const policyChange = createPolicyChange({
+    isReachable: parts.isReachable,
+    directory,
+    records,
+    placementHosts: () => hostViews.placementHosts(),
+    members: () => options.members().length,
+  });
+  const view = clusterView(parts, (object): boolean => repair.isStepRunning(object));
+  const repair: Repair = wireRepair(parts, view, policyChange);
+  const relocation = createRelocation({
+    ...view,
+    clock,
+    timings,
+    peer: typedPeer<RelocationMessages>(peer),
+    log: log.child('balance'),
+    members: parts.memberHosts,
+    settings: options.settings,
+  });
+  const offlineRepair = createOfflineRepair({
+    self,
+    clock,
+    timings,
+    directory,
+    locks,
+    holder,
+    disks,
+    absence,
+    log: log.child('repair'),
+    relocations: view.relocations,
+    isMember: parts.isMember,
+    isHostReachable: (host) => heartbeats.isReachable(host),
+    isWithoutStore: (host) => heartbeats.lastFrom(host)?.store.id === null,
+    isStoreReachable: parts.isReachable,
+    devicesWithCapacity: () =>
+      hostViews
+        .placementHosts()
+        .flatMap(devicesAt)
+        .flatMap((device) => (availableBytesOn(device) > 0 ? device.store : [])),
+    isStepRunning: (object) => repair.isStepRunning(object),
+  });
+  directory.onChange((record, previous) => {
+    if (record.kind === 'disk' && isSupported(record)) components.objectChanged(record, previous);
+    if (record.kind === 'tombstone' && previous?.kind !== 'namespace') {
+      components.objectDeleted(record.id);
+    }
+  });
+  const tombstones = new Tombstones({
+    peer,
+    clock,
+    log,
+    timings,
+    directory,
+    registers,
+    members: parts.memberHosts,
+    isReachable: (host) => heartbeats.isReachable(host),
+    objectsHere: () => components.objects(),
+  });
+  return { ...parts, policyChange, repair, relocation, offlineRepair, tombstones };
+}
+
+/** What repair and relocation believe about the cluster. */
+function clusterView(parts: WithVmObjects, isStepRunning: Repair['isStepRunning']) {
+  const { options, clock, directory, absence, sites, hostViews, deviceBackoff, failingReplicas } =
+    parts;
+  const placementHosts = () =>
+    hostViews.placementHosts().map((host) => deviceBackoff.apply(withReplicasBuilt(host)));
+  const view = { directory, sites, placementHosts, isStoreReachable: parts.isReachable };
+  const relocations = new Relocations({
+    ...view,
+    clock,
+    isStepRunning,
+    settings: options.settings,
+  });
+  return { ...view, absence, failingReplicas, relocations };
+}
+
+function wireRepair(
+  parts: WithVmObjects,
+  view: ReturnType<typeof clusterView>,
+  policyChange: ReturnType<typeof createPolicyChange>,
+) {
+  const { self, peer, clock, log, probe, timings, emit, directory, records, holder } = parts;
+  const { heartbeats, isReachable, disks, deviceBackoff, absence, sites } = parts;
+  const { placementHosts, relocations } = view;
+  return createRepair({
+    ...view,
+    self,
+    clock,
+    timings,
+    emit,
+    holder,
+    log: log.child('repair'),
+    policyChange,
+    voterChange: createVoterChange({
+      self,
+      records,
+      holder,
+      probe,
+      isReachable,
+      isFull: (host) => heartbeats.lastFrom(host)?.store.isFull === true,
+    }),
+    openDisks: () => disks.openDisks(),
+    layoutChange: createLayoutChange({
+      peer,
+      clock,
+      directory,
+      sites,
+      relocations,
+      placementHosts,
+      deviceBackoff,
+      openDisk: (record) => disks.openDisk(record),
+      deviceOf({ host, store }) {
+        const report = heartbeats.isReachable(host) ? heartbeats.lastFrom(host)?.store : undefined;
+        return report === undefined ? null : deviceWith(report, store);
+      },
+      isAway: ({ host, store }) => !isReachable(host, store),
+      isLost: ({ host, store }) => absence.isGone(host, store),
+    }),
+  });
+}

@@ -1,0 +1,73 @@
+// Wires what is derived from the directory and the heartbeats.
+
+import { type HostId } from '../../model/ids.ts';
+import { AccessibleVms } from '../directory/accessible-vms.ts';
+import { HostViews } from '../objects/host-views.ts';
+import { ObjectViews } from '../objects/object-views.ts';
+import { createResyncReports } from '../objects/resync-progress.ts';
+import { VmViews } from '../objects/vm-views.ts';
+import { createSites } from '../placement/sites.ts';
+import { createAbsence } from '../repair/absence.ts';
+import type { WithDisks } from './disks.ts';
+import type { StoreOptions } from './local-state.ts';
+
+export type WithViews = ReturnType<typeof addViews>;
+
+export function addViews(parts: WithDisks) {
+  const { options, peer, clock, timings, directory, usage, heartbeats, isReachable, disks } = parts;
+  const accessibleVms = new AccessibleVms(directory, isReachable);
+  const resyncReports = createResyncReports({
+    peer,
+    clock,
+    own: () => disks.resyncs(),
+    ownOf(object) {
+      const record = directory.disk(object);
+      const resync = record === null ? null : disks.openDisk(record)?.resync();
+      return resync == null ? null : { object, ...resync };
+    },
+  });
+  const sites = createSites({
+    clock,
+    members: options.members,
+    // Nothing is spread to a host in maintenance.
+    isReachable: (host) => heartbeats.isReachable(host) && maintenanceOf(options, host) === null,
+    settledMs: timings.repairDelayMs / 10,
+  });
+  const vmViews = new VmViews(directory, isReachable, accessibleVms);
+  const hostViews = new HostViews(heartbeats, usage, () =>
+    options.members().map((member) => {
+      const maintenance = maintenanceOf(options, member.host);
+      return maintenance === null ? member : { ...member, maintenance };
+    }),
+  );
+  const objectViews = new ObjectViews({
+    directory,
+    heartbeats,
+    isReachable,
+    sites,
+    resyncOf: (object) => resyncReports.of(object),
+  });
+  const absence = createAbsence({
+    clock,
+    timings,
+    usage,
+    heartbeats,
+    members: parts.memberHosts,
+    isExpectedBack: (host) => maintenanceOf(options, host) === 'on',
+  });
+  return {
+    ...parts,
+    accessibleVms,
+    resyncReports,
+    sites,
+    vmViews,
+    hostViews,
+    objectViews,
+    absence,
+  };
+}
+
+function maintenanceOf({ settings }: StoreOptions, host: HostId): 'on' | 'evacuate' | null {
+  const setting = settings?.get('maintenance', host) ?? null;
+  return setting === null ? null : setting.evacuateData ? 'evacuate' : 'on';
+}

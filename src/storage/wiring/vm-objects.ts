@@ -1,0 +1,118 @@
+// Wires the components on this host's devices, and the creation, removal, metadata and watches of VMs.
+
+import { createComponentStore } from '../component/store.ts';
+import { defaultThresholds } from '../devices/fullness.ts';
+import { deviceWith } from '../devices/report.ts';
+import { AccessibleVms } from '../directory/accessible-vms.ts';
+import { isSupported } from '../directory/needs.ts';
+import { floorOf } from '../journal/floor.ts';
+import { VmCreator } from '../objects/create.ts';
+import { Janitor } from '../objects/janitor.ts';
+import { createMetadata } from '../objects/metadata.ts';
+import { VmRemover } from '../objects/remove.ts';
+import { Watches } from '../objects/watches.ts';
+import { availableBytesOn, lessAwaited } from '../placement/offers.ts';
+import type { WithViews } from './views.ts';
+
+export type WithVmObjects = ReturnType<typeof addVmObjects>;
+
+export function addVmObjects(parts: WithViews) {
+  const { options, self, peer, clock, random, log, timings, memberHosts, isReachable } = parts;
+  const { directory, sync, records, locks, holder, heartbeats } = parts;
+  const { accessibleVms, sites, vmViews, hostViews, absence } = parts;
+  const components = wireComponents(parts);
+  const remover = new VmRemover({
+    self,
+    directory,
+    records,
+    locks,
+    holder,
+    images: options.images,
+    fetchFromAll: (objects) => sync.fetchFrom(memberHosts(), objects),
+    isGone: ({ host, store }) => absence.isGone(host, store),
+    isRemoved: ({ host }) => options.isRemoved(host),
+    isReplaced: ({ host, store }) => absence.isReplaced(host, store),
+  });
+  const creator = new VmCreator({
+    peer,
+    random,
+    log,
+    directory,
+    records,
+    locks,
+    holder,
+    remover,
+    sites,
+    images: options.images,
+    marksPins: () => floorOf(parts.journal).floor() >= 2,
+    caughtUp: () => sync.caughtUp(),
+    placementHosts: () => hostViews.placementHosts(),
+    members: options.members,
+  });
+  const janitor = new Janitor({
+    self,
+    clock,
+    log,
+    directory,
+    records,
+    creator,
+    remover,
+    isReachable,
+    images: options.images,
+    intervalMs: timings.directorySyncMs,
+    members: memberHosts,
+  });
+
+  // Most hosts never need this second index, so it is built on first use.
+  let namespaces: AccessibleVms | null = null;
+  function accessibleNamespaces(): AccessibleVms {
+    namespaces ??= new AccessibleVms(directory, isReachable, 'namespace');
+    return namespaces;
+  }
+  const metadata = createMetadata({
+    directory,
+    records,
+    accessibleVms: (scope) => (scope === 'vm' ? accessibleVms : accessibleNamespaces()),
+    accessibility: (vms, scope) => vmViews.accessibilityAmong(vms, scope),
+  });
+  const watches = new Watches({
+    clock,
+    directory,
+    heartbeats,
+    accessibleVms,
+    accessibleNamespaces,
+  });
+  return { ...parts, components, creator, remover, janitor, metadata, watches };
+}
+
+/** The server side: the replicas on this host's devices. */
+function wireComponents({ options, peer, clock, log, timings, emit, ...parts }: WithViews) {
+  const { directory, devices, incarnation } = parts;
+  return createComponentStore({
+    peer,
+    clock,
+    log,
+    incarnation,
+    pool: devices,
+    owner: parts.workers?.components,
+    scrubIntervalMs: timings.scrubIntervalMs,
+    timeoutMs: timings.componentTimeoutMs,
+    onBadBlock(object, text) {
+      const vm = directory.disk(object)?.vm;
+      const namespace = vm === undefined ? null : directory.namespace(vm);
+      emit('storage.badBlock', text, namespace ?? undefined);
+    },
+    isDeleted: (object) => directory.isDeleted(object),
+    diskOf(object) {
+      // Components that seem orphaned may be named in fields that this build does not know.
+      const record = directory.disk(object);
+      return record !== null && isSupported(record) ? record : null;
+    },
+    freeBytesForReplicas(store) {
+      const report = devices.report();
+      const device = store === undefined ? report : deviceWith(report, store);
+      const { fullAtPercent } = options.thresholds ?? defaultThresholds;
+      return device === null ? 0 : availableBytesOn({ ...lessAwaited(device), fullAtPercent });
+    },
+  });
+}
