@@ -2,7 +2,7 @@
 // target only in `settle`. The launch record names the block copy before QEMU is told, for a later daemon.
 
 import { HoldfastError, isError } from '../../model/errors.ts';
-import { type Clock, pause } from '../../ports/clock.ts';
+import { pause } from '../../ports/clock.ts';
 import type { ServedDisk } from '../../ports/guests.ts';
 import type {
   BlockCopy,
@@ -11,22 +11,17 @@ import type {
 } from '../../ports/hypervisor/block-copy.ts';
 import { deviceId } from '../devices/disk-buses.ts';
 import { nbdNode, pathNode } from '../devices/disks.ts';
-import type { LaunchChange } from '../guest/launch-file.ts';
+import type { GuestAccess } from '../guest/access.ts';
 import { importDisk } from '../jail/sockets.ts';
-import { type QmpClient, type QmpObject, textOf } from '../qmp/qmp.ts';
+import { type QmpObject, textOf } from '../qmp/qmp.ts';
 import { blockNodes } from '../qmp/queries.ts';
-import { guestFailed, type LaunchRecord, type RunFiles } from '../run-files.ts';
+import { guestFailed } from '../run-files.ts';
 import { runTool } from '../tool.ts';
 
-interface QemuBlockCopyOptions {
-  readonly files: RunFiles;
-  readonly guardPath: string;
-  readonly clock: Clock;
-  /** Throws if the guest is not running or its monitor is not connected. */
-  qmp(): QmpClient;
-  record(): LaunchRecord | null;
-  save(change: LaunchChange): Promise<void>;
-}
+type QemuBlockCopyOptions = Pick<
+  GuestAccess,
+  'files' | 'guardPath' | 'clock' | 'qmp' | 'record' | 'save'
+>;
 
 const jobId = 'disk-move';
 const pollMs = 5;

@@ -6,25 +6,15 @@
 
 import { HoldfastError } from '../../model/errors.ts';
 import { type CopyBeforeWrite, clusterBytes } from '../../ports/capture/copy-before-write.ts';
-import { type Clock, pause } from '../../ports/clock.ts';
+import { pause } from '../../ports/clock.ts';
 import type { ServedObject } from '../../ports/hypervisor/disk-layers.ts';
 import { deviceId } from '../devices/disk-buses.ts';
-import type { LaunchChange } from '../guest/launch-file.ts';
+import type { GuestAccess } from '../guest/access.ts';
 import { importDisk } from '../jail/sockets.ts';
 import { ifRefused, stepTimeoutMs } from '../layers/commit-job.ts';
-import { type QmpClient, type QmpObject, textOf } from '../qmp/qmp.ts';
+import { type QmpObject, textOf } from '../qmp/qmp.ts';
 import { blockNodes } from '../qmp/queries.ts';
 import { guestFailed, type LaunchRecord } from '../run-files.ts';
-
-interface LiveFiltersOptions {
-  readonly vm: string;
-  readonly clock: Clock;
-  /** Throws if the guest is not running or its monitor is not connected. */
-  qmp(): QmpClient;
-  isMigrating(): boolean;
-  record(): LaunchRecord | null;
-  save(change: LaunchChange): Promise<void>;
-}
 
 const filterNode = (disk: string): string => `${disk}-cbw`;
 const targetNode = (disk: string): string => `${disk}-old`;
@@ -36,10 +26,10 @@ const pollMs = 10;
 const maxConsumers = 4;
 
 export class LiveFilters implements CopyBeforeWrite {
-  readonly #options: LiveFiltersOptions;
+  readonly #options: GuestAccess;
   #idle: Promise<unknown> = Promise.resolve();
 
-  constructor(options: LiveFiltersOptions) {
+  constructor(options: GuestAccess) {
     this.#options = options;
   }
 

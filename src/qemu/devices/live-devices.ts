@@ -6,31 +6,22 @@ import { HoldfastError, isError } from '../../model/errors.ts';
 import type { DiskLimits } from '../../model/vm/disk-settings.ts';
 import type { Nic } from '../../model/vm/nic.ts';
 import type { CdromName } from '../../model/vm/vm.ts';
-import type { Clock, Timer } from '../../ports/clock.ts';
+import type { Timer } from '../../ports/clock.ts';
 import type { ServedDisk } from '../../ports/guests.ts';
 import type { GuestDevices } from '../../ports/hypervisor/guest-devices.ts';
-import type { Log } from '../../ports/log.ts';
+import type { GuestAccess } from '../guest/access.ts';
 import { importDisk } from '../jail/sockets.ts';
 import { plugIn } from '../qmp/hotplug.ts';
-import type { QmpClient } from '../qmp/qmp.ts';
 import { throttle } from '../qmp/throttle.ts';
-import { guestFailed, type LaunchRecord } from '../run-files.ts';
+import { guestFailed } from '../run-files.ts';
 import { addImage, drivesOf, isInDrive, updateDrive } from './cdrom.ts';
-import { LiveNics, type LiveNicsOptions } from './live/live-nics.ts';
+import { LiveNics } from './live/live-nics.ts';
 import { nicUnusable } from './nic-problems.ts';
 import { attachTap } from './taps.ts';
 
-export interface LiveDevicesOptions extends LiveNicsOptions {
-  readonly clock: Clock;
-  readonly log: Log;
-  /** Throws if the guest is not running or its monitor is not connected. */
-  qmp(): QmpClient;
+interface LiveDevicesOptions extends GuestAccess {
   /** A process guest cannot. */
   readonly canThrottle: boolean;
-  isRunning(): boolean;
-  isMigrating(): boolean;
-  record(): LaunchRecord | null;
-  save(change: Partial<LaunchRecord>): Promise<void>;
 }
 
 const retryMs = 5000;

@@ -1,11 +1,10 @@
 // One guest as the daemon sees it: a set of connections to processes that outlive the daemon. The guard reports whether
-// the guest runs and how it exited (process.ts). QEMU's monitor carries commands and machine events. The heartbeat port
-// or the QEMU guest agent shows that the guest's OS is alive. Each connection is re-established if it breaks.
+// the guest runs and how it exited (process.ts). QEMU's monitor carries commands and machine events. guest-os.ts follows
+// the guest's OS. Each connection is re-established if it breaks.
 
 import { HoldfastError, isError } from '../../model/errors.ts';
 import type { Epoch, HostId, VmId } from '../../model/ids.ts';
 import type { CdromName } from '../../model/vm/vm.ts';
-import type { Clock } from '../../ports/clock.ts';
 import { settlesWithin } from '../../ports/clock.ts';
 import type {
   DiskActivity,
@@ -22,9 +21,7 @@ import type {
   OutgoingMigration,
   OutgoingRequest,
 } from '../../ports/hypervisor/migration.ts';
-import type { Log } from '../../ports/log.ts';
 import { AgentPort } from '../agent/agent-port.ts';
-import { HeartbeatReader } from '../agent/heartbeat.ts';
 import { QemuBlockCopy } from '../block-copy/block-copy.ts';
 import { LiveFilters } from '../capture/live-filters.ts';
 import { LiveDisks } from '../devices/live/live-disks.ts';
@@ -40,31 +37,19 @@ import { createDiskSizes } from '../qmp/disk-sizes.ts';
 import { isHeld } from '../qmp/holds.ts';
 import { Monitor } from '../qmp/monitor.ts';
 import type { QmpClient } from '../qmp/qmp.ts';
-import { isAgentPortOpen } from '../qmp/report-ports.ts';
-import {
-  deviceTimeout,
-  guestFailed,
-  type LaunchRecord,
-  type RunFiles,
-  removeRunFiles,
-} from '../run-files.ts';
+import { deviceTimeout, guestFailed, type LaunchRecord, removeRunFiles } from '../run-files.ts';
 import type { SavedMemoryReader } from '../saved-memory/memory-object.ts';
-import { runUntilDumped } from './crash-dump.ts';
+import type { GuestAccess } from './access.ts';
 import { GuestEventQueue } from './event-queue.ts';
 import { type Exited, exitEvent } from './exit.ts';
 import type { GuardStatus, GuestExit } from './guard-client.ts';
+import { GuestOs } from './guest-os.ts';
 import { type LaunchChange, LaunchFile } from './launch-file.ts';
 import { GuestProcess } from './process.ts';
 import { processUsage } from './usage.ts';
 import { QemuWatchdog } from './watchdog.ts';
 
-export interface GuestContext {
-  /** This host's name, for messages. */
-  readonly host: string;
-  readonly files: RunFiles;
-  readonly guardPath: string;
-  readonly clock: Clock;
-  readonly log: Log;
+interface GuestContext extends Pick<GuestAccess, 'host' | 'files' | 'guardPath' | 'clock' | 'log'> {
   /** How the guest was started; null if that record is lost. */
   readonly launch: LaunchRecord | null;
   readonly machine: GuestMachine;
@@ -78,8 +63,6 @@ const powerDownRepeatMs = 5000;
 /** How long stopping a guest may wait for its run files. The VM's lock is held until the guest has stopped, and
  * leftover files are no reason to hold it. */
 const filesTimeoutMs = 3000;
-/** QEMU reopens the ports of a migrated guest one by one, after its processors have started. */
-const portsReopenMs = 1000;
 
 /** `Promise.withResolvers`, which Node 20 lacks. */
 function deferred() {
@@ -108,22 +91,19 @@ export class QemuGuest implements Guest {
   readonly #events: GuestEventQueue;
   readonly #process: GuestProcess;
   readonly #watchdog: QemuWatchdog;
-  readonly #heartbeat: HeartbeatReader;
+  readonly #os: GuestOs;
   readonly #monitor: Monitor;
   readonly #devices: LiveDevices;
   readonly #migration: GuestMigration;
-  /** Until then closed ports say nothing about the guest. */
-  #portsKnownAtMs = 0;
   /** Settles when QEMU first responds, or the guest is paused or exits. */
   readonly #up = deferred();
   /** Killed, powered off or detached: no more events, no more reconnects. */
   #isReleased = false;
   #hasResponded = false;
-  #isPanicReported = false;
   #killing: Promise<void> | null = null;
 
   constructor(identity: Pick<Guest, 'vm' | 'name' | 'epoch'>, context: GuestContext) {
-    const { files, clock, log } = context;
+    const { files, clock, log, machine } = context;
     this.vm = identity.vm;
     this.name = identity.name;
     this.wasMigrating = context.launch?.migration === 'stopped';
@@ -139,28 +119,33 @@ export class QemuGuest implements Guest {
       process: this.#process,
       isReleased: () => this.#isReleased,
     });
-    this.#heartbeat = new HeartbeatReader({
-      path: files.heartbeatSocket,
-      clock,
-      log,
-      onLine: (line) => this.#onHeartbeat(line),
-    });
+    const access = this.#createAccess(context);
+    this.#os = this.#createOs(access);
+    this.agent = this.#os.agent;
     this.#monitor = this.#createMonitor(context);
-    this.agent = context.machine.hasAgentPort ? this.#createAgent(context) : undefined;
-    this.#devices = this.#createDevices(context);
-    this.#migration = this.#createMigration(context);
-    this.blockCopy = new QemuBlockCopy({
-      files,
-      clock,
-      guardPath: context.guardPath,
-      qmp: () => this.#requireQmp(),
-      record: () => this.#launch.record,
-      save: (change) => (this.#isReleased ? Promise.resolve() : this.#saveOrThrow(change)),
+    this.#devices = new LiveDevices({
+      ...access,
+      canThrottle: machine.hasAgentPort,
+      save: (change) => (this.#isReleased ? Promise.resolve() : this.#launch.update(change)),
     });
-    this.diskSizes = createDiskSizes(() => this.#requireQmp(), clock);
-    this.hotplug = this.#createHotplug(context);
-    this.layers = context.machine.layerFormat && new LiveLayers(this.#blockAccess());
-    this.copyBeforeWrite = this.layers && new LiveFilters(this.#blockAccess());
+    this.#migration = new GuestMigration({
+      ...access,
+      machine,
+      streams: context.streams,
+      setDeadline: (deadlineMs) => this.#setDeadline(deadlineMs),
+      activated: () => this.#onActivated(),
+      crash: () => this.#process.requireGuard().kill(),
+    });
+    this.blockCopy = new QemuBlockCopy(access);
+    this.diskSizes = createDiskSizes(access.qmp, clock);
+    this.hotplug = new LiveDisks({
+      ...access,
+      isQemu: machine.hasAgentPort,
+      attachAbsent: (disk) => this.attachDisk(disk),
+    });
+    const isMigrating = () => this.#migration.isActive && !this.#migration.isSaving;
+    this.layers = machine.layerFormat && new LiveLayers({ ...access, isMigrating });
+    this.copyBeforeWrite = this.layers && new LiveFilters({ ...access, isMigrating });
     this.#up.promise.catch(() => {});
   }
 
@@ -222,7 +207,7 @@ export class QemuGuest implements Guest {
     if (record?.ends !== undefined) this.#watchdog.watchExit();
     if (record?.restarts === true) this.#repeatPowerDown();
     if (record?.watchdogExpired === true) this.#events.emit({ type: 'watchdog' });
-    this.#endDump();
+    this.#os.endDump();
   }
 
   /** For an adopted guest whose processors a migration may have stopped. Only the holder of the lease may start them, so
@@ -240,22 +225,22 @@ export class QemuGuest implements Guest {
   /** For a guest that was started to receive a migration: admits the source's stream, or loads the saved memory. */
   async receive(source: HostId | SavedMemoryReader, machine: RunningMachine): Promise<void> {
     // Otherwise the guest would find its port disconnected when it arrives.
-    this.#heartbeat.start();
+    this.#os.heartbeat.start();
     await this.#migration.receive(source, machine);
   }
 
   async machineState(): Promise<MachineState> {
-    this.#assertMayLeave();
+    this.#os.assertMayLeave();
     return this.#migration.machineState();
   }
 
   async migrate(request: OutgoingRequest): Promise<OutgoingMigration> {
-    this.#assertMayLeave();
+    this.#os.assertMayLeave();
     return this.#migration.send(request);
   }
 
   async saveMemory(to: ServedDisk): Promise<OutgoingMigration> {
-    this.#assertMayLeave();
+    this.#os.assertMayLeave();
     return this.#migration.save(to);
   }
 
@@ -276,7 +261,7 @@ export class QemuGuest implements Guest {
   handle(onEvent: (event: GuestEvent) => void): void {
     this.#events.setHandler(onEvent);
     if (this.state === 'exited' || this.#isReleased) return;
-    this.#heartbeat.start();
+    this.#os.heartbeat.start();
     if (this.incoming === null) this.agent?.start();
   }
 
@@ -346,7 +331,7 @@ export class QemuGuest implements Guest {
   async powerOff(): Promise<void> {
     const { clock, log } = this.#context;
     this.#release();
-    this.#stopHeartbeats();
+    this.#os.stopListening();
     try {
       await this.#process.requireGuard().kill();
       this.#process.markKilled();
@@ -419,7 +404,7 @@ export class QemuGuest implements Guest {
   }
 
   #onActivated(): void {
-    this.#portsKnownAtMs = this.#context.clock.now() + portsReopenMs;
+    this.#os.onMigrated();
     if (this.#isReleased || this.state === 'exited') return;
     this.#monitor.onHeartbeat();
     if (this.#events.hasHandler) this.agent?.start();
@@ -437,52 +422,8 @@ export class QemuGuest implements Guest {
     this.#release();
     this.#process.guard?.close();
     this.#monitor.close();
-    this.#stopHeartbeats();
+    this.#os.stopListening();
     this.#watchdog.cancelStart();
-  }
-
-  #stopHeartbeats(): void {
-    this.#heartbeat.stop();
-    this.agent?.stop();
-  }
-
-  async #onPanic(canContinue: boolean): Promise<void> {
-    const { machine, clock, log } = this.#context;
-    if (canContinue && machine.hasAgentPort && !this.#isReleased) {
-      this.#events.emit({ type: 'dumping' });
-      try {
-        await this.#saveOrThrow({ hasPanicked: true });
-        const qmp = this.#requireQmp();
-        const mustStayStopped =
-          (await isHeld(qmp, () => this.#launch.record)) || this.#migration.isActive;
-        if (!mustStayStopped) await runUntilDumped(qmp, clock);
-      } catch (error) {
-        log.debug('no longer waiting for a crash dump', { vm: this.name, error: String(error) });
-      }
-    }
-    this.#reportPanic();
-  }
-
-  /** A guest that was continued after a panic has crashed, whatever it does next. */
-  #endDump(): void {
-    if (this.#launch.record?.hasPanicked === true) this.#reportPanic();
-  }
-
-  #reportPanic(): void {
-    if (!this.#isPanicReported) this.#events.emit({ type: 'panicked' });
-    this.#isPanicReported = true;
-  }
-
-  /** Wherever its memory went, nobody would thaw it, or know of its panic. */
-  #assertMayLeave(): void {
-    if (this.#launch.record?.hasPanicked === true) {
-      throw new HoldfastError('conflict', `The guest of VM ${this.name} has panicked`, {
-        todo: '',
-      });
-    }
-    if (this.agent?.mayBeFrozen !== true) return;
-    const text = `The file systems of VM ${this.name} may be frozen: its guest agent has not confirmed the thaw`;
-    throw new HoldfastError('conflict', text, { todo: 'Wait for that, or reset the VM.' });
   }
 
   /** A guest that was still booting has missed the request; one that received it ignores the repeat. */
@@ -520,12 +461,6 @@ export class QemuGuest implements Guest {
     });
   }
 
-  #onHeartbeat(line: string): void {
-    if (!this.hasSentHeartbeat || this.hasAgentStopped) this.#save({ heard: true, mute: false });
-    this.#events.emit({ type: 'heartbeat', line });
-    this.#monitor.onHeartbeat();
-  }
-
   /** Waits for QEMU's last events before it reports the exit: SHUTDOWN and its reason may still be in the socket. */
   async #reportExit(exit: GuestExit | null): Promise<void> {
     await this.#monitor.drainEvents();
@@ -544,6 +479,31 @@ export class QemuGuest implements Guest {
     );
   }
 
+  #createAccess(context: GuestContext): GuestAccess {
+    return {
+      ...context,
+      vm: this.name,
+      isRunning: () => !this.#isReleased && this.state === 'running',
+      isMigrating: () => this.#migration.isActive,
+      qmp: () => this.#requireQmp(),
+      record: () => this.#launch.record,
+      save: (change) => (this.#isReleased ? Promise.resolve() : this.#saveOrThrow(change)),
+      betweenChanges: (task) => this.#devices.betweenChanges(task),
+    };
+  }
+
+  #createOs(access: GuestAccess): GuestOs {
+    return new GuestOs({
+      ...access,
+      hasAgentPort: this.#context.machine.hasAgentPort,
+      state: () => this.state,
+      isReleased: () => this.#isReleased,
+      saveInBackground: (change) => this.#save(change),
+      emit: (event) => this.#events.emit(event),
+      onHeartbeat: () => this.#monitor.onHeartbeat(),
+    });
+  }
+
   #createProcess({ files, clock, log }: GuestContext): GuestProcess {
     return new GuestProcess({
       name: this.name,
@@ -560,7 +520,7 @@ export class QemuGuest implements Guest {
           this.#events.emit({ type: 'paused' });
         },
         exited: (exit) => {
-          this.#stopHeartbeats();
+          this.#os.stopListening();
           void this.#reportExit(exit);
         },
       },
@@ -585,25 +545,11 @@ export class QemuGuest implements Guest {
           this.#devices.reconcile();
           this.#up.resolve();
         },
-        portsClosed: () => {
-          if (!this.hasSentHeartbeat || this.hasAgentStopped) return;
-          if (this.#migration.isActive || clock.now() < this.#portsKnownAtMs) return;
-          this.#save({ mute: true });
-          this.#events.emit({ type: 'mute' });
-        },
-        panicked: (canContinue) => void this.#onPanic(canContinue),
+        portsClosed: () => this.#os.onPortsClosed(),
+        panicked: (canContinue) => void this.#os.onPanic(canContinue),
         dumpAnnounced: () => this.#events.emit({ type: 'dumping' }),
-        watchdogExpired: () => {
-          this.#save({ watchdogExpired: true });
-          this.#events.emit({ type: 'watchdog' });
-        },
-        reset: () => {
-          this.#endDump();
-          if (this.#launch.record?.watchdogExpired === true) this.#save({ watchdogExpired: false });
-          if (this.hasSentHeartbeat) this.#save({ heard: false, mute: false });
-          this.#events.emit({ type: 'reset' });
-          this.agent?.onReset();
-        },
+        watchdogExpired: () => this.#os.onWatchdogExpired(),
+        reset: () => this.#os.onReset(),
         ioError: (node, detail) => {
           const disk =
             this.disks?.find((it) => node === it || node.startsWith(`${it}-`)) ?? 'unknown';
@@ -611,98 +557,11 @@ export class QemuGuest implements Guest {
         },
         migration: (status) => this.#migration.report(status),
         shutdown: (ends) => {
-          this.#endDump();
+          this.#os.endDump();
           this.#save({ ends });
           this.#watchdog.watchExit();
         },
       },
-    });
-  }
-
-  #createAgent({ files, clock, log }: GuestContext): AgentPort {
-    return new AgentPort({
-      vm: this.name,
-      path: files.agentSocket,
-      clock,
-      log,
-      isRunning: () => this.state === 'running',
-      onAddresses: (addresses) => this.#events.emit({ type: 'addresses', addresses }),
-      isPortOpen: () => isAgentPortOpen(this.#requireQmp()),
-      isGone: () => this.#isReleased || this.state === 'exited',
-      onAnswer: () => this.#onHeartbeat('the guest agent answers'),
-      onThawFailed: (detail) => this.#events.emit({ type: 'thawFailed', detail }),
-      mayBeFrozen: () => this.#launch.record?.mayBeFrozen === true,
-      record: async (mayBeFrozen) => {
-        if (this.#launch.record === null || this.#isReleased) {
-          throw guestFailed('a freeze cannot be recorded');
-        }
-        await this.#saveOrThrow({ mayBeFrozen });
-      },
-    });
-  }
-
-  #createMigration({ host, files, clock, log, machine, streams }: GuestContext): GuestMigration {
-    return new GuestMigration({
-      vm: this.name,
-      host,
-      files,
-      clock,
-      log,
-      machine,
-      streams,
-      isRunning: () => !this.#isReleased && this.state === 'running',
-      qmp: () => this.#requireQmp(),
-      record: () => this.#launch.record,
-      save: (change) => (this.#isReleased ? Promise.resolve() : this.#saveOrThrow(change)),
-      betweenChanges: (task) => this.#devices.betweenChanges(task),
-      setDeadline: (deadlineMs) => this.#setDeadline(deadlineMs),
-      activated: () => this.#onActivated(),
-      crash: () => this.#process.requireGuard().kill(),
-    });
-  }
-
-  #createHotplug({ files, guardPath, clock, machine }: GuestContext): LiveDisks {
-    return new LiveDisks({
-      vm: this.name,
-      files,
-      guardPath,
-      clock,
-      isQemu: machine.hasAgentPort,
-      qmp: () => this.#requireQmp(),
-      isMigrating: () => this.#migration.isActive,
-      record: () => this.#launch.record,
-      save: (change) => (this.#isReleased ? Promise.resolve() : this.#saveOrThrow(change)),
-      betweenChanges: (task) => this.#devices.betweenChanges(task),
-      attachAbsent: (disk) => this.attachDisk(disk),
-    });
-  }
-
-  #blockAccess() {
-    return {
-      vm: this.name,
-      clock: this.#context.clock,
-      qmp: () => this.#requireQmp(),
-      isMigrating: () => this.#migration.isActive && !this.#migration.isSaving,
-      record: () => this.#launch.record,
-      save: (change: LaunchChange) =>
-        this.#isReleased ? Promise.resolve() : this.#saveOrThrow(change),
-    };
-  }
-
-  #createDevices({ host, files, guardPath, clock, log, machine }: GuestContext): LiveDevices {
-    return new LiveDevices({
-      vm: this.name,
-      host,
-      files,
-      guardPath,
-      clock,
-      log,
-      canThrottle: machine.hasAgentPort,
-      qmp: () => this.#requireQmp(),
-      isRunning: () => !this.#isReleased && this.state === 'running',
-      isMigrating: () => this.#migration.isActive,
-      record: () => this.#launch.record,
-      save: (change) => (this.#isReleased ? Promise.resolve() : this.#launch.update(change)),
     });
   }
 }

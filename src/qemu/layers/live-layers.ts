@@ -2,7 +2,6 @@
 // before QEMU is told, for a later daemon. Which layers the guest has is always asked of QEMU.
 
 import { HoldfastError } from '../../model/errors.ts';
-import type { Clock } from '../../ports/clock.ts';
 import type {
   GuestLayers,
   LayerWork,
@@ -10,31 +9,21 @@ import type {
   ServedObject,
 } from '../../ports/hypervisor/disk-layers.ts';
 import { nbdNode } from '../devices/disks.ts';
-import type { LaunchChange } from '../guest/launch-file.ts';
+import type { GuestAccess } from '../guest/access.ts';
 import { importDisk } from '../jail/sockets.ts';
-import type { QmpClient, QmpObject } from '../qmp/qmp.ts';
+import type { QmpObject } from '../qmp/qmp.ts';
 import { blockNodes } from '../qmp/queries.ts';
 import { guestFailed, type LaunchRecord } from '../run-files.ts';
 import { CommitJob, ifRefused, stepTimeoutMs } from './commit-job.ts';
 import { flushLayer, type GuestChain, guestChains, layerNames, layerNode } from './nodes.ts';
 
-interface LiveLayersOptions {
-  readonly vm: string;
-  readonly clock: Clock;
-  /** Throws if the guest is not running or its monitor is not connected. */
-  qmp(): QmpClient;
-  isMigrating(): boolean;
-  record(): LaunchRecord | null;
-  save(change: LaunchChange): Promise<void>;
-}
-
 type Work = NonNullable<LaunchRecord['layerWork']>;
 
 export class LiveLayers implements GuestLayers {
-  readonly #options: LiveLayersOptions;
+  readonly #options: GuestAccess;
   readonly #job: CommitJob;
 
-  constructor(options: LiveLayersOptions) {
+  constructor(options: GuestAccess) {
     this.#options = options;
     this.#job = new CommitJob(options.qmp, options.clock);
   }

@@ -7,7 +7,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { asHoldfastError, HoldfastError, isError } from '../../model/errors.ts';
 import type { MigrationLimits } from '../../model/ha/migration.ts';
 import type { Epoch, HostId } from '../../model/ids.ts';
-import { type Clock, pause } from '../../ports/clock.ts';
+import { pause } from '../../ports/clock.ts';
 import type { ServedDisk } from '../../ports/guests.ts';
 import type {
   IncomingMigration,
@@ -15,15 +15,14 @@ import type {
   OutgoingMigration,
   OutgoingRequest,
 } from '../../ports/hypervisor/migration.ts';
-import type { Log } from '../../ports/log.ts';
 import { drivesOf } from '../devices/cdrom.ts';
 import { unsentNetworks } from '../devices/nics.ts';
 import { restoreBackend, type UserNetwork, unplugBackend } from '../devices/user-networks.ts';
-import type { LaunchChange } from '../guest/launch-file.ts';
+import type { GuestAccess } from '../guest/access.ts';
 import type { GuestMachine } from '../guest-machine.ts';
 import { layerNames } from '../layers/nodes.ts';
 import type { QmpClient } from '../qmp/qmp.ts';
-import { guestFailed, type LaunchRecord, type RunFiles } from '../run-files.ts';
+import { guestFailed } from '../run-files.ts';
 import {
   openMemoryObject,
   type SavedMemoryReader,
@@ -43,22 +42,9 @@ import { tryToRun } from './processors.ts';
 import { MigrationStatus, setCapabilities } from './status.ts';
 import type { MigrationStreams } from './streams.ts';
 
-export interface GuestMigrationOptions {
-  /** Names of the VM and of this host, for messages. */
-  readonly vm: string;
-  readonly host: string;
-  readonly files: RunFiles;
-  readonly clock: Clock;
-  readonly log: Log;
+interface GuestMigrationOptions extends GuestAccess {
   readonly machine: GuestMachine;
   readonly streams: MigrationStreams | undefined;
-  isRunning(): boolean;
-  /** Throws if the guest is not running or its monitor is not connected. */
-  qmp(): QmpClient;
-  record(): LaunchRecord | null;
-  save(change: LaunchChange): Promise<void>;
-  /** Runs the task when no device is being changed. */
-  betweenChanges<T>(task: () => Promise<T>): Promise<T>;
   /** Replaces the guard's deadline, and lifts a pause. */
   setDeadline(deadlineMs: number): Promise<void>;
   /** The processors of an incoming guest have started. */

@@ -8,35 +8,24 @@ import { attachmentOf } from '../../../model/vm/disk-settings.ts';
 import { withDiskPlace, withoutPlace } from '../../../model/vm/hardware.ts';
 import type { PathDisk } from '../../../model/vm/path-disk.ts';
 import { type DiskSpec, isPathDisk } from '../../../model/vm/vm.ts';
-import type { Clock } from '../../../ports/clock.ts';
 import type { ServedDisk } from '../../../ports/guests.ts';
 import type { DiskHotplug, DiskPresence } from '../../../ports/hypervisor/disk-hotplug.ts';
+import type { GuestAccess } from '../../guest/access.ts';
 import { imageChain } from '../../jail/image-chain.ts';
 import { importDisk } from '../../jail/sockets.ts';
 import { chainNodes } from '../../layers/nodes.ts';
 import type { StartedMachine } from '../../machine-launch.ts';
 import { PathProbes } from '../../path-probes.ts';
-import type { QmpClient } from '../../qmp/qmp.ts';
 import { blockNodes, deviceIds, hasIoThread } from '../../qmp/queries.ts';
 import { throttle } from '../../qmp/throttle.ts';
-import { guestFailed, type LaunchRecord, type RunFiles } from '../../run-files.ts';
+import { guestFailed, type LaunchRecord } from '../../run-files.ts';
 import { runTool } from '../../tool.ts';
 import { deviceId, diskDevice } from '../disk-buses.ts';
 import { emptyNodeName, type ImageLayer, nbdNode, pathNode } from '../disks.ts';
 
-interface LiveDisksOptions {
-  readonly vm: string;
-  readonly files: RunFiles;
-  readonly guardPath: string;
-  readonly clock: Clock;
+interface LiveDisksOptions extends GuestAccess {
   /** False for a process guest, which takes any disk and has no limits. */
   readonly isQemu: boolean;
-  /** Throws if the guest is not running or its monitor is not connected. */
-  qmp(): QmpClient;
-  isMigrating(): boolean;
-  record(): LaunchRecord | null;
-  save(change: Partial<LaunchRecord>): Promise<void>;
-  betweenChanges<T>(task: () => Promise<T>): Promise<T>;
   /** Attaches a disk that the guest was started without. */
   attachAbsent(disk: ServedDisk): Promise<void>;
 }

@@ -5,10 +5,10 @@
 import { isError } from '../../../model/errors.ts';
 import { withCards } from '../../../model/vm/hardware.ts';
 import { isBridged, type Nic } from '../../../model/vm/nic.ts';
+import type { GuestAccess } from '../../guest/access.ts';
 import type { NicLayout, StartedMachine } from '../../machine-launch.ts';
-import type { QmpClient } from '../../qmp/qmp.ts';
 import { deviceIds } from '../../qmp/queries.ts';
-import { guestFailed, type LaunchRecord, type RunFiles, type Tap } from '../../run-files.ts';
+import { guestFailed, type Tap } from '../../run-files.ts';
 import { runTool } from '../../tool.ts';
 import { checkNics } from '../nic-problems.ts';
 import {
@@ -24,17 +24,6 @@ import { attachTap, tapPrefix, tapsOf } from '../taps.ts';
 import { addUserNetwork, netdevId, unplugBackend, userNetworks } from '../user-networks.ts';
 import { canUseVhost, vhostDevice } from '../vhost.ts';
 
-export interface LiveNicsOptions {
-  /** Names of the VM and of this host, for messages. */
-  readonly vm: string;
-  readonly host: string;
-  readonly files: RunFiles;
-  readonly guardPath: string;
-  qmp(): QmpClient;
-  record(): LaunchRecord | null;
-  save(change: Partial<LaunchRecord>): Promise<void>;
-}
-
 const noFreePort = 'the guest was started without a free port for it';
 
 const layoutOf = (machine: StartedMachine): NicLayout =>
@@ -48,9 +37,9 @@ function firstFree(isTaken: (index: number) => boolean): number {
 
 /** The caller runs one method at a time. */
 export class LiveNics {
-  readonly #options: LiveNicsOptions;
+  readonly #options: GuestAccess;
 
-  constructor(options: LiveNicsOptions) {
+  constructor(options: GuestAccess) {
     this.#options = options;
   }
 

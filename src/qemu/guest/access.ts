@@ -1,0 +1,26 @@
+// What the parts of a guest (devices, layers, block copies, migration) share: its monitor and its launch record.
+
+import type { Clock } from '../../ports/clock.ts';
+import type { Log } from '../../ports/log.ts';
+import type { QmpClient } from '../qmp/qmp.ts';
+import { type LaunchRecord, type RunFiles } from '../run-files.ts';
+import { type LaunchChange } from './launch-file.ts';
+
+export interface GuestAccess {
+  /** Names of the VM and of this host, for messages. */
+  readonly vm: string;
+  readonly host: string;
+  readonly files: RunFiles;
+  readonly guardPath: string;
+  readonly clock: Clock;
+  readonly log: Log;
+  isRunning(): boolean;
+  isMigrating(): boolean;
+  /** Throws if the guest is not running or its monitor is not connected. */
+  qmp(): QmpClient;
+  record(): LaunchRecord | null;
+  /** Does nothing once the guest was killed, powered off or detached. */
+  save(change: LaunchChange): Promise<void>;
+  /** Runs the task when no device is being changed. */
+  betweenChanges<T>(task: () => Promise<T>): Promise<T>;
+}

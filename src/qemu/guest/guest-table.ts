@@ -1,0 +1,92 @@
+// The guests of this host, and what is still being removed of those that have ended. Starts and recovery both fill it.
+
+import { type VmId } from '../../model/ids.ts';
+import { type Clock, pause } from '../../ports/clock.ts';
+import type { Guest, GuestLaunch } from '../../ports/guests.ts';
+import type { Log } from '../../ports/log.ts';
+import type { GuestMachine } from '../guest-machine.ts';
+import type { MigrationStreams } from '../migration/streams.ts';
+import { type LaunchRecord, type RunFiles } from '../run-files.ts';
+import { GuardClient } from './guard-client.ts';
+import { QemuGuest } from './guest.ts';
+
+export interface GuestTableOptions {
+  /** This host's name, for messages. */
+  readonly host: string;
+  /** Holds one folder per guest. Its path must be short, because Unix sockets lie in those folders. */
+  readonly runDir: string;
+  /** The guard program. */
+  readonly guardPath: string;
+  /** `now()` must return CLOCK_BOOTTIME in ms and never run ahead of it: the guard compares deadlines with that
+   * clock. */
+  readonly clock: Clock;
+  readonly log: Log;
+  /** Absent: guests can neither leave nor arrive by migration. */
+  readonly streams?: MigrationStreams;
+}
+
+const guardTimeoutMs = 10_000;
+const endAgainMs = 1000;
+
+export class GuestTable {
+  readonly options: GuestTableOptions;
+  readonly machine: GuestMachine;
+  readonly guests = new Map<VmId, QemuGuest>();
+  /** Work on the files of ended guests that has not finished yet. */
+  readonly clearing = new Map<VmId, Promise<unknown>>();
+
+  constructor(options: GuestTableOptions, machine: GuestMachine) {
+    this.options = options;
+    this.machine = machine;
+  }
+
+  create(
+    identity: Pick<GuestLaunch, 'vm' | 'name' | 'epoch'>,
+    files: RunFiles,
+    launch: LaunchRecord | null,
+  ): QemuGuest {
+    return new QemuGuest(identity, {
+      host: this.options.host,
+      files,
+      guardPath: this.options.guardPath,
+      clock: this.options.clock,
+      log: this.options.log,
+      launch,
+      machine: this.machine,
+      streams: this.options.streams,
+      gone: (guest, clearing) => {
+        if (this.guests.get(guest.vm) === guest) this.guests.delete(guest.vm);
+        if (clearing !== null) this.clearLate(guest.vm, clearing);
+      },
+    });
+  }
+
+  connectGuard(files: RunFiles, timeoutMs = guardTimeoutMs): Promise<GuardClient> {
+    const options = { clock: this.options.clock, timeoutMs };
+    const nothing = { pausedByDeadline() {}, exited() {}, closed() {} };
+    return GuardClient.connect(files.guardSocket, options, nothing);
+  }
+
+  /** Ends the guest of a failed start, however long that takes: the caller gives the VM's lock back as soon as it
+   * learns of the failure. */
+  async undo(guest: Guest): Promise<void> {
+    for (;;) {
+      try {
+        await guest.kill();
+        return;
+      } catch (error) {
+        const fields = { vm: guest.vm, error: String(error) };
+        this.options.log.error('cannot kill a guest whose start failed; will retry', fields);
+        await pause(this.options.clock, endAgainMs);
+      }
+    }
+  }
+
+  /** Blocks starts of this VM on this host until `cleared` settles: a late removal would delete the files of the next
+   * guest. */
+  clearLate(vm: VmId, cleared: Promise<unknown>): void {
+    this.clearing.set(vm, cleared);
+    const done = () => void this.clearing.delete(vm);
+    cleared.then(done, done);
+  }
+}

@@ -1,0 +1,149 @@
+// The two steps of a start that the driver has admitted: the guest's run files, then its guard and its process.
+
+import { existsSync } from 'node:fs';
+import { HoldfastError } from '../../model/errors.ts';
+import { settlesWithin } from '../../ports/clock.ts';
+import type { GuestLaunch } from '../../ports/guests.ts';
+import { firmwareGuardOptions } from '../devices/firmware.ts';
+import { rbdDisksOf, removeCephFiles, writeCephFiles } from '../devices/rbd.ts';
+import { tapsOf } from '../devices/taps.ts';
+import type { GuestCommand } from '../guest-machine.ts';
+import { hasNoListener } from '../line-socket.ts';
+import { type MachineLaunch } from '../machine-launch.ts';
+import { startedMachine } from '../migration/machine-state.ts';
+import { killProcessesOf } from '../processes.ts';
+import {
+  deviceTimeout,
+  guestFailed,
+  type LaunchRecord,
+  type RunFiles,
+  removeRunFiles,
+  tailOf,
+  writeLaunch,
+} from '../run-files.ts';
+import { GuardClient, startGuard } from './guard-client.ts';
+import { QemuGuest } from './guest.ts';
+import type { GuestTable } from './guest-table.ts';
+import { startError } from './start-error.ts';
+import { startTimeoutMs } from './watchdog.ts';
+
+export function refusal(launch: GuestLaunch, reason: string): HoldfastError {
+  return guestFailed(`VM ${launch.name} cannot be started: ${reason}`);
+}
+
+/** Removes what an earlier guest left behind, and writes the run files. Gives up if the run directory's device
+ * hangs, because another host may be able to start the VM. */
+export async function prepareFiles(
+  table: GuestTable,
+  launch: MachineLaunch,
+  files: RunFiles,
+  isJailed: boolean,
+): Promise<LaunchRecord> {
+  const { vm } = launch;
+  if (table.clearing.has(vm)) throw deviceTimeout(launch.name, files);
+  const prepared = clear(table, launch, files).then(() =>
+    writeFiles(table, launch, files, isJailed),
+  );
+  if (await settlesWithin(table.options.clock, startTimeoutMs, prepared)) return prepared;
+  table.clearLate(
+    vm,
+    prepared.then(() => removeRunFiles(files)),
+  );
+  throw deviceTimeout(launch.name, files);
+}
+
+async function writeFiles(
+  table: GuestTable,
+  launch: MachineLaunch,
+  files: RunFiles,
+  isJailed: boolean,
+): Promise<LaunchRecord> {
+  const machine = startedMachine(launch, table.machine.accelerator);
+  const record = await writeLaunch(files, launch, tapsOf(launch, files), isJailed, machine);
+  try {
+    await table.machine.prepare?.(launch, files);
+    await writeCephFiles(launch, files);
+  } catch (error) {
+    await removeRunFiles(files).catch(() => undefined);
+    throw error;
+  }
+  return record;
+}
+
+/** Removes what an earlier guest of the VM left behind. Throws if that guest has not ended. */
+async function clear(table: GuestTable, launch: GuestLaunch, files: RunFiles): Promise<void> {
+  await table.guests.get(launch.vm)?.kill();
+  // No folder means that no process is left: if an earlier daemon left one without a folder, this daemon ended it
+  // when it started. Searching all processes again would take longer than everything else here.
+  if (!existsSync(files.dir)) return;
+  let guard: GuardClient;
+  try {
+    guard = await table.connectGuard(files);
+  } catch (error) {
+    if (!hasNoListener(error)) throw error;
+    if (!(await killProcessesOf(files, table.options.clock))) {
+      throw guestFailed(`VM ${launch.name}: processes of an earlier start do not exit`);
+    }
+    await removeRunFiles(files);
+    return;
+  }
+  try {
+    const { state } = await guard.status();
+    if (state !== 'exited') throw guestFailed(`VM ${launch.name} is ${state} on this host already`);
+    await guard.release();
+  } finally {
+    guard.close();
+  }
+}
+
+export async function launchGuest(
+  table: GuestTable,
+  launch: GuestLaunch,
+  files: RunFiles,
+  record: LaunchRecord,
+  command: GuestCommand,
+): Promise<QemuGuest> {
+  const { clock } = table.options;
+  const guest = table.create(launch, files, record);
+  let tooLong: HoldfastError | null = null;
+  const timer = clock.after(startTimeoutMs, () => {
+    tooLong = guestFailed(`VM ${launch.name}: QEMU did not respond within ${startTimeoutMs} ms`);
+    void guest.kill().catch(() => {});
+  });
+  try {
+    await startGuard({
+      guardPath: table.options.guardPath,
+      socket: files.guardSocket,
+      vm: launch.vm,
+      name: launch.name,
+      epoch: launch.epoch,
+      deadlineMs: launch.deadlineMs,
+      log: files.guestLog,
+      cwd: files.dir,
+      jailOptions: command.jailOptions,
+      firmwareOptions: firmwareGuardOptions(launch, files, record.jail !== undefined),
+      command: [table.machine.program, ...command.argv],
+    }).ready;
+    const nowMs = clock.now();
+    const status = await guest.connectGuard();
+    if (nowMs >= status.nowMs + 1) {
+      throw guestFailed(`this host's clock is ${nowMs - status.nowMs} ms ahead of the guard's`);
+    }
+    await guest.waitUntilUp();
+    if (rbdDisksOf(launch).length > 0) {
+      // Its Ceph clients would connect later, and nobody would know that they have to be fenced.
+      if (!guest.hasResponded)
+        throw refusal(launch, 'it was paused before it had opened its images');
+      removeCephFiles(files).catch(() => undefined);
+    }
+  } catch (error) {
+    await table.undo(guest);
+    const cause = tooLong ?? error;
+    const said = await tailOf(files.guestLog, clock, record.logOffset).catch(() => '');
+    throw startError({ host: table.options.host, launch, files, command }, said, cause);
+  } finally {
+    timer.cancel();
+  }
+  table.guests.set(launch.vm, guest);
+  return guest;
+}
