@@ -261,7 +261,7 @@ class DurableAcceptor implements Acceptor {
     if (order <= 0) return answer(null, { answer: 'accepted' });
     if (record === null) return answer(null, this.#notVoter(object, voter));
     this.#admission.learned(accepted?.record ?? null, record);
-    // This may be below a promise: see docs/internals/protocols/register.md, "`learn` beyond a promise".
+    // This may be below a promise: see docs/internals/protocols/register.md, "Learning ignores promises".
     this.#change(object, register, {
       ...register.state,
       accepted: { ballot, record, history },
