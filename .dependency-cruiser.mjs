@@ -8,7 +8,7 @@ import { machineTests } from './scripts/test-groups.ts';
 export const core = ['model', 'ports', 'peer', 'storage', 'runner', 'ha', 'manager', 'host'];
 
 /** Module -> the modules, or parts of modules, that it may import besides itself. */
-export const mayImport = {
+const mayImport = {
   model: [],
   schema: ['model'],
   ports: ['model'],

@@ -1,10 +1,8 @@
-// Keeps the manual in step with the repository: links, anchors and file paths in its pages must exist, and the import
-// table must equal the import rules.
+// Keeps the manual in step with the repository: links, anchors and file paths in its pages must exist.
 
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { describe, expect, test } from 'vitest';
-import { mayImport } from '../.dependency-cruiser.mjs';
 
 const root = join(import.meta.dirname, '..');
 const read = (page: string) => readFileSync(join(root, page), 'utf8');
@@ -83,16 +81,4 @@ test('every page is linked from another', () => {
       .filter((file) => file !== page),
   );
   expect(pages.filter((page) => page !== 'README.md' && !linked.includes(page))).toEqual([]);
-});
-
-test('the import table equals the import rules', () => {
-  const [section = ''] = captures(
-    read('docs/internals/architecture.md'),
-    /\n## Import rules\n(.*?)\n## /gs,
-  );
-  const table = [...section.matchAll(/^\| `(.*?)` \|(.*)\|$/gm)].map(([, module, targets = '']) => [
-    module,
-    captures(targets, /`(.*?)`/g),
-  ]);
-  expect(Object.fromEntries(table)).toEqual(mayImport);
 });

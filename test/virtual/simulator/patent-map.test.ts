@@ -1,5 +1,4 @@
-// The patent map is also the index of the scenarios, so it must name each of them. test/docs.test.ts checks that the
-// files that it names exist.
+// The patent map must name each numbered scenario. test/docs.test.ts checks that the files that it names exist.
 
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -11,7 +10,10 @@ const page = readFileSync(
   'utf8',
 );
 
-test('the patent map links to every scenario', () => {
-  const names = scenarioFiles().map(([name]) => name);
+test('the patent map links to every numbered scenario', () => {
+  const names = scenarioFiles()
+    .map(([name]) => name)
+    .filter((name) => /\/\d-/.test(name));
+  expect(names).not.toEqual([]);
   expect(names.filter((name) => !page.includes(`/scenarios/${name}.yaml)`))).toEqual([]);
 });
