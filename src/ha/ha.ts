@@ -3,7 +3,7 @@
 // other input.
 
 import { HoldfastError } from '../model/errors.ts';
-import type { ClusterEvent, EventDetails, EventType } from '../model/events.ts';
+import type { ClusterEvent } from '../model/events.ts';
 import type { DrainReason } from '../model/ha/drain.ts';
 import { haService } from '../model/ha/protection.ts';
 import type { HostKind } from '../model/host.ts';
@@ -15,23 +15,22 @@ import {
   followTimingProfile,
   timingProfileOf,
 } from '../model/settings/timing-profile.ts';
-import { noPayload } from '../peer/frame.ts';
 import type { Peer } from '../peer/peer.ts';
 import { type TypedPeer, type TypedReply, typedPeer } from '../peer/typed-peer.ts';
-import type { Clock, Timer } from '../ports/clock.ts';
+import type { Clock } from '../ports/clock.ts';
 import type { Log } from '../ports/log.ts';
 import type { Probe } from '../ports/probe.ts';
 import type { Random } from '../ports/random.ts';
 import type { VmRunner } from '../runner/api.ts';
 import { serveMasterRequests } from './agent/agent.ts';
 import { DisarmWatch } from './agent/disarm-watch.ts';
-import { ProtectionAgent } from './agent/protection-agent.ts';
+import { ProtectionReporter } from './agent/protection-reporter.ts';
 import { ReachabilityReport } from './agent/reachability-report.ts';
 import { WaitListCache } from './agent/wait-list-cache.ts';
 import type { Ha, HaHostView, HaStorage, HostState } from './api.ts';
+import { type Emit, emitterOf } from './events.ts';
 import type { OrderedStart } from './failover/io.ts';
 import { Recoveries } from './failover/recoveries.ts';
-import { haLimits } from './limits.ts';
 import { Master } from './master/master.ts';
 import { ElectionState } from './membership/election-state.ts';
 import { FailureDetector } from './membership/failure-detector.ts';
@@ -46,6 +45,7 @@ import { MigrationModule } from './migration/module.ts';
 import { lessStarts, Targets } from './placement/targets.ts';
 import { Evacuation } from './quarantine/evacuation.ts';
 import { QuarantineEvents } from './quarantine/quarantine-events.ts';
+import { TurnLoop } from './turn-loop.ts';
 import { ProtectionView } from './view/protection-view.ts';
 import { ownVmAccess, type VmAccess } from './view/vm-access.ts';
 
@@ -83,7 +83,6 @@ class HaModule implements Ha {
   readonly #peer: TypedPeer<HaMessages>;
   readonly #clock: Clock;
   readonly #log: Log;
-  readonly #timings: Timings;
   readonly #inForce: () => FailoverTimings;
   readonly #membership: Membership;
   readonly #states: HostStates;
@@ -94,44 +93,32 @@ class HaModule implements Ha {
   readonly #view: ProtectionView;
   readonly #own: VmAccess;
   readonly #reachability: ReachabilityReport;
-  readonly #protection: ProtectionAgent;
+  readonly #protection: ProtectionReporter;
   readonly #recoveries = new Recoveries();
   readonly #heartbeats: HeartbeatSender;
   readonly #waitList: WaitListCache;
   readonly #evacuation: Evacuation;
   readonly #disarm: DisarmWatch;
-  readonly #quarantines = new QuarantineEvents((type, text) => this.#emit(type, text));
+  readonly #quarantines: QuarantineEvents;
+  readonly #emit: Emit;
+  readonly #turns: TurnLoop;
 
-  #isRunning = false;
-  #isTurnDue = false;
-  #timer: Timer | null = null;
   #nextBeatMs = 0;
   #isBeatDue = false;
   #drain: DrainReason | null = null;
 
   #master: Master | null = null;
-  #isProtectionDue = true;
-  /** VMs that run here and whose records changed since the last review. */
-  readonly #changedVms = new Set<VmId>();
-  #reviewedFor = '';
 
   constructor(options: HaOptions) {
     const { self, kind, clock, timings, storage, runner, random } = options;
     this.#options = options;
+    this.#emit = emitterOf(self, clock, options.emit);
+    this.#turns = new TurnLoop(clock, (nowMs) => this.#turnSafely(nowMs));
     this.#self = self;
     this.#peer = typedPeer<HaMessages>(options.peer);
     this.#clock = clock;
-    this.#timings = timings;
     this.#log = options.log;
-    this.#inForce = followTimingProfile(timings, options.settings, () => {
-      this.#isBeatDue = true;
-      const profile = timingProfileOf(options.settings);
-      const lease = `${this.#inForce().leaseDurationMs / 1000} s`;
-      this.#emit(
-        'ha.timingChanged',
-        `${self} uses the timing profile ${profile}: leases last ${lease}.`,
-      );
-    });
+    this.#inForce = followTimingProfile(timings, options.settings, () => this.#timingChanged());
     this.#membership = new Membership(self, timings, this.#inForce);
     const instance = random.stream('ha').id();
     this.#heartbeats = new HeartbeatSender({
@@ -143,6 +130,7 @@ class HaModule implements Ha {
     this.#waitList = new WaitListCache(this.#peer);
     this.#states = new HostStates(self, this.#log);
     this.#election = this.#createElection();
+    this.#quarantines = new QuarantineEvents(this.#emit);
     this.#stalls = new StallDetector(this.#inForce);
     this.#detector = new FailureDetector({
       self,
@@ -153,7 +141,7 @@ class HaModule implements Ha {
       clock,
       log: this.#log,
       reachableHosts: () => storage.reachableHosts(),
-      emit: (type, text) => this.#emit(type, text),
+      emit: this.#emit,
     });
     this.#targets = new Targets({ self, kind, membership: this.#membership, runner, storage });
     this.#view = new ProtectionView(storage, clock);
@@ -165,15 +153,18 @@ class HaModule implements Ha {
       instance,
       notifyMaster: (master) => this.#peer.send(master, 'ha.news', null),
     });
-    this.#protection = this.#createProtectionAgent();
+    this.#protection = new ProtectionReporter(
+      { ...options, peer: this.#peer, emit: this.#emit, master: () => this.#masterToReportTo() },
+      this.#view,
+    );
     this.#disarm = new DisarmWatch({
       clock,
       settings: options.settings,
       members: options.members,
       membership: this.#membership,
-      emit: (type, text) => this.#emit(type, text),
+      emit: this.#emit,
     });
-    options.settings.onChange(() => this.#scheduleTurn());
+    options.settings.onChange(() => this.#turns.schedule());
     this.#evacuation = this.#createEvacuation();
     this.migrations = this.#createMigrations(instance);
     this.#listenToHosts();
@@ -218,7 +209,7 @@ class HaModule implements Ha {
   }
 
   protectionStatus(vm: VmId) {
-    return this.#view.status(vm, this.#protection.stateOf(vm));
+    return this.#view.status(vm, this.#protection.agent.stateOf(vm));
   }
 
   targets() {
@@ -246,7 +237,7 @@ class HaModule implements Ha {
   }
 
   hasStalledSince(atMs: number): boolean {
-    return this.#isRunning && this.#stalls.hasStalledSince(atMs, this.#clock.now());
+    return this.#turns.isRunning && this.#stalls.hasStalledSince(atMs, this.#clock.now());
   }
 
   waiting() {
@@ -262,22 +253,21 @@ class HaModule implements Ha {
   }
 
   start(): void {
-    const problem = timingsProblem(this.#timings);
+    const problem = timingsProblem(this.#options.timings);
     if (problem !== null) {
       this.#states.set(this.#self, 'initializationError', problem);
       return;
     }
     const nowMs = this.#clock.now();
-    this.#isRunning = true;
+    this.#turns.isRunning = true;
     this.#stalls.start(nowMs);
-    this.#election.start(nowMs, this.#timings.failAfterMs); // there may be a master: listen first
+    this.#election.start(nowMs, this.#options.timings.failAfterMs); // there may be a master: listen first
     this.#runningChanged();
-    this.#turnSafely();
+    this.#turns.run();
   }
 
   stop(): void {
-    this.#isRunning = false;
-    this.#timer?.cancel();
+    this.#turns.stop();
     this.#master?.close();
     this.#master = null;
     this.migrations.abdicated();
@@ -292,7 +282,7 @@ class HaModule implements Ha {
     peer.on('ha.heartbeat', (from, beat) => this.#onHeartbeat(from, beat));
     peer.on('ha.vms', (from, list) => this.#onVmList(from, list));
     peer.on('ha.wantVms', (from) => {
-      if (this.#isRunning) this.#heartbeats.sendList([from]);
+      if (this.#turns.isRunning) this.#heartbeats.sendList([from]);
     });
     peer.on('ha.waiting', (from, list) => this.#waitList.receive(from, list, this.#clock.now()));
     peer.on('ha.protect', (from, report, _payload, reply) =>
@@ -301,7 +291,7 @@ class HaModule implements Ha {
     peer.on('ha.unprotect', (_from, report) => this.#master?.protector.forget(report));
     peer.on('ha.news', (from) => {
       this.#master?.vmAccess.onReportChanged(from);
-      this.#scheduleTurn();
+      this.#turns.schedule();
     });
     serveMasterRequests({
       peer,
@@ -315,7 +305,7 @@ class HaModule implements Ha {
     });
     peer.onSession((host, isUp, end) => {
       if (end === 'closed') this.#membership.closed(host);
-      if (!isUp || !this.#isRunning) return;
+      if (!isUp || !this.#turns.isRunning) return;
       this.#heartbeats.sendList([host]);
       this.#beat([host], this.#clock.now());
     });
@@ -324,15 +314,15 @@ class HaModule implements Ha {
   #listenToRunner(): void {
     const { runner } = this.#options;
     runner.onChange(() => {
-      if (this.#isRunning) this.#runningChanged();
+      if (this.#turns.isRunning) this.#runningChanged();
     });
     runner.onPoweredOn((vm, epoch) => {
-      this.#protection.poweredOn(vm, epoch);
-      this.#isProtectionDue = true;
-      this.#scheduleTurn();
+      this.#protection.agent.poweredOn(vm, epoch);
+      this.#protection.runningChanged();
+      this.#turns.schedule();
     });
     runner.checkIncoming?.((vm) => this.#targets.refusalHere(vm, true, this.#clock.now()));
-    runner.onPoweredOff((vm, epoch) => this.#protection.poweredOff(vm, epoch));
+    runner.onPoweredOff((vm, epoch) => this.#protection.agent.poweredOff(vm, epoch));
   }
 
   #listenToStorage(): void {
@@ -364,20 +354,18 @@ class HaModule implements Ha {
   #protectionChanged(vms: readonly VmId[]): void {
     this.#view.changed();
     this.#targets.rulesChanged(vms);
-    const concerned = vms.filter((vm) => this.#protection.isConcerned(vm));
-    for (const vm of concerned) this.#changedVms.add(vm);
-    if (concerned.length > 0) this.#isProtectionDue = true;
-    if (concerned.length > 0 || this.#master !== null) this.#scheduleTurn();
+    if (this.#protection.recordsChanged(vms) || this.#master !== null) this.#turns.schedule();
   }
 
   /** False while the module is stopped, and just after a stall. */
   #isListening(nowMs: number): boolean {
-    return this.#isRunning && !this.#stalls.isRecovering(nowMs);
+    return this.#turns.isRunning && !this.#stalls.isRecovering(nowMs);
   }
 
   #onHeartbeat(from: HostId, beat: Heartbeat): void {
     const nowMs = this.#clock.now();
-    if (this.#isListening(nowMs) && this.#detector.receive(from, beat, nowMs)) this.#scheduleTurn();
+    if (this.#isListening(nowMs) && this.#detector.receive(from, beat, nowMs))
+      this.#turns.schedule();
   }
 
   #onVmList(from: HostId, list: VmList): void {
@@ -385,7 +373,7 @@ class HaModule implements Ha {
     if (!this.#isListening(nowMs)) return;
     if (!this.#membership.receiveList(from, list, nowMs)) return;
     // Agents only remember the list: with 64 hosts that are all starting VMs, lists arrive all the time.
-    if (this.#master !== null || this.#recoveries.awaited(nowMs).size > 0) this.#scheduleTurn();
+    if (this.#master !== null || this.#recoveries.awaited(nowMs).size > 0) this.#turns.schedule();
   }
 
   #onProtectReport(from: HostId, report: ProtectReport, reply: TypedReply<null>): void {
@@ -394,15 +382,19 @@ class HaModule implements Ha {
       return;
     }
     this.#master.protector.report(from, report);
-    this.#scheduleTurn();
+    this.#turns.schedule();
     reply.ok(null);
   }
 
-  #reportProtect(master: HostId, report: ProtectReport): void {
-    const done = (error: HoldfastError | null) => {
-      if (error !== null) this.#log.debug(`${report.name}: ${error.message}; will report it again`);
-    };
-    this.#peer.request(master, 'ha.protect', report, noPayload, haLimits.protectTimeoutMs, done);
+  #timingChanged(): void {
+    const { self, settings } = this.#options;
+    this.#isBeatDue = true;
+    const profile = timingProfileOf(settings);
+    const lease = `${this.#inForce().leaseDurationMs / 1000} s`;
+    this.#emit(
+      'ha.timingChanged',
+      `${self} uses the timing profile ${profile}: leases last ${lease}.`,
+    );
   }
 
   #runningChanged(): void {
@@ -410,24 +402,15 @@ class HaModule implements Ha {
     if (drain !== this.#drain) this.#isBeatDue = true;
     this.#drain = drain;
     this.#heartbeats.listChanged();
-    this.#isProtectionDue = true;
+    this.#protection.runningChanged();
     this.#membership.vms.update(this.#self, this.#options.runner.running(), this.#clock.now());
     this.#master?.runningChanged();
-    this.#scheduleTurn();
+    this.#turns.schedule();
   }
 
   // ---- the turn -----------------------------------------------------------------------------------
 
-  #scheduleTurn(): void {
-    if (this.#isTurnDue || !this.#isRunning) return;
-    this.#isTurnDue = true;
-    this.#clock.defer(() => this.#turnSafely());
-  }
-
-  #turnSafely(): void {
-    if (!this.#isRunning) return;
-    this.#isTurnDue = false;
-    const nowMs = this.#clock.now();
+  #turnSafely(nowMs: number): number {
     let pauseMs = 1;
     try {
       this.#turn(nowMs);
@@ -435,16 +418,15 @@ class HaModule implements Ha {
       pauseMs = brokenTurnPauseMs;
       this.#log.error(`the HA loop failed: ${String(error)}`);
     }
-    this.#timer?.cancel();
     const dueMs = Math.min(
       this.#nextBeatMs,
       this.#membership.nextExpiryMs(),
       this.#election.nextWakeMs(nowMs),
       this.#heartbeats.nextListMs(),
-      this.#protection.nextWakeMs(),
+      this.#protection.agent.nextWakeMs(),
       this.#master?.nextWakeMs() ?? Number.POSITIVE_INFINITY,
     );
-    this.#timer = this.#clock.after(Math.max(pauseMs, dueMs - nowMs), () => this.#turnSafely());
+    return Math.max(pauseMs, dueMs - nowMs);
   }
 
   #turn(nowMs: number): void {
@@ -463,7 +445,7 @@ class HaModule implements Ha {
       this.#reviewQuarantines(nowMs);
       this.#beat(this.#membership.hosts(), nowMs);
     }
-    this.#reviewProtection(nowMs);
+    this.#protection.review(nowMs);
     const master = this.#master;
     master?.advance(nowMs);
     if (master !== null) {
@@ -489,16 +471,6 @@ class HaModule implements Ha {
       this.#quarantines.update(host, beat?.link?.quarantine ?? null);
     }
     this.#evacuation.advance(link.quarantine, this.#disarm.current === null, nowMs);
-  }
-
-  #reviewProtection(nowMs: number): void {
-    const master = this.#masterToReportTo()?.name ?? '';
-    const isDue = this.#isProtectionDue || master !== this.#reviewedFor;
-    if (!isDue && nowMs < this.#protection.nextWakeMs()) return;
-    this.#isProtectionDue = false;
-    this.#reviewedFor = master;
-    this.#protection.review(nowMs, this.#changedVms);
-    this.#changedVms.clear();
   }
 
   /** Reports the first heartbeat of each guest that this host restarted as master. */
@@ -555,8 +527,8 @@ class HaModule implements Ha {
       timings: this.#inForce,
       term: this.term(),
       electionSinceMs: this.#election.sinceMs,
-      emit: (type, text, vm, details) => this.#emit(type, text, vm, details),
-      scheduleTurn: () => this.#scheduleTurn(),
+      emit: this.#emit,
+      scheduleTurn: () => this.#turns.schedule(),
     });
   }
 
@@ -574,25 +546,9 @@ class HaModule implements Ha {
       onAbdicated: (why) => this.#abdicated(why),
       onChange: () => {
         this.#isBeatDue = true;
-        this.#scheduleTurn(); // the others may all be waiting for this host
+        this.#turns.schedule(); // the others may all be waiting for this host
       },
     });
-  }
-
-  #createProtectionAgent(): ProtectionAgent {
-    const { storage, runner } = this.#options;
-    return new ProtectionAgent(
-      {
-        running: () => runner.running(),
-        vm: (vm) => storage.vm(vm),
-        master: () => this.#masterToReportTo(),
-        report: (master, report) => this.#reportProtect(master, report),
-        forget: (master, report) => this.#peer.send(master, 'ha.unprotect', report),
-        onProtected: (id, name) =>
-          this.#emit('vm.protected', `${name} is protected.`, { id, name }),
-      },
-      this.#view,
-    );
   }
 
   #createEvacuation(): Evacuation {
@@ -608,7 +564,7 @@ class HaModule implements Ha {
       },
       rules: (vms) => this.#targets.rules(vms, clock.now()),
       isProtected: (vm) => this.protectionStatus(vm).status === 'protected',
-      emit: (type, text, vm) => this.#emit(type, text, vm),
+      emit: this.#emit,
     });
   }
 
@@ -634,8 +590,8 @@ class HaModule implements Ha {
         const ordered = this.#master?.ordered() ?? [];
         return this.#targets.list(clock.now(), this.master()).map((it) => lessStarts(it, ordered));
       },
-      emit: (type, text, vm) => this.#emit(type, text, vm),
-      scheduleTurn: () => this.#scheduleTurn(),
+      emit: this.#emit,
+      scheduleTurn: () => this.#turns.schedule(),
     });
   }
 
@@ -650,17 +606,8 @@ class HaModule implements Ha {
 
   #masterToReportTo(): { host: HostId; name: string } | null {
     const host = this.master();
-    return host === null || !this.#isRunning ? null : { host, name: `${host}/${this.term()}` };
-  }
-
-  #emit(
-    type: EventType,
-    text: string,
-    vm?: { readonly id: VmId; readonly name: string },
-    details?: EventDetails,
-  ): void {
-    const more = details === undefined ? {} : { details };
-    const base = { at: this.#clock.wallTime(), host: this.#self, type, text, ...more };
-    this.#options.emit(vm === undefined ? base : { ...base, vm: vm.id, vmName: vm.name });
+    return host === null || !this.#turns.isRunning
+      ? null
+      : { host, name: `${host}/${this.term()}` };
   }
 }

@@ -1,28 +1,22 @@
 // Reports the steps of a master's failovers as events, with the details from which timelines are derived.
 
-import type { EventDetails, EventType } from '../../model/events.ts';
+import type { EventDetails } from '../../model/events.ts';
 import type { VmId } from '../../model/ids.ts';
 import type { FailureDetails } from '../../model/monitoring/history.ts';
 import type { Clock } from '../../ports/clock.ts';
+import type { Emit } from '../events.ts';
 import type { Note } from '../failover/io.ts';
-
-export type EmitForVm = (
-  type: EventType,
-  text: string,
-  vm: { id: VmId; name: string },
-  details?: EventDetails,
-) => void;
 
 export class FailoverEvents {
   readonly #clock: Clock;
-  readonly #emit: EmitForVm;
+  readonly #emit: Emit;
   readonly #electionSinceMs: number;
   readonly #electedAtMs: number;
   /** The names of VMs whose failure was reported, and no outcome yet. */
   readonly #open = new Map<VmId, string>();
 
   /** Must be created when the master is elected. */
-  constructor(options: { clock: Clock; emit: EmitForVm; electionSinceMs: number }) {
+  constructor(options: { clock: Clock; emit: Emit; electionSinceMs: number }) {
     this.#clock = options.clock;
     this.#emit = options.emit;
     this.#electionSinceMs = options.electionSinceMs;

@@ -15,6 +15,7 @@ import type { Probe } from '../../ports/probe.ts';
 import type { Random } from '../../ports/random.ts';
 import type { StorageAccess, StorageLocks } from '../../storage/api/storage.ts';
 import type { Waiting } from '../api.ts';
+import type { Emit } from '../events.ts';
 import type { AttemptsToSave } from '../failover/attempts.ts';
 import { Failover } from '../failover/failover.ts';
 import type { Action, Disarm, LockView, Note, OrderedStart } from '../failover/io.ts';
@@ -26,7 +27,7 @@ import type { HaMessages } from '../messages.ts';
 import type { FailoverState } from '../migration/context.ts';
 import type { Targets } from '../placement/targets.ts';
 import type { VmAccess } from '../view/vm-access.ts';
-import { type EmitForVm, FailoverEvents } from './failover-events.ts';
+import { FailoverEvents } from './failover-events.ts';
 import { type HungGuest, HungGuests } from './hung-guests.ts';
 import { Monitor } from './monitor.ts';
 import { PartitionVmAccess } from './partition-vm-access.ts';
@@ -57,7 +58,7 @@ interface MasterOptions {
   readonly term: Term;
   /** When this host entered that election. */
   readonly electionSinceMs: number;
-  readonly emit: EmitForVm;
+  readonly emit: Emit;
   /** Schedules a call of `advance`. */
   readonly scheduleTurn: () => void;
 }

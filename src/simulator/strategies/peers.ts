@@ -8,6 +8,7 @@
 
 import { ProtectionAgent } from '../../ha/agent/protection-agent.ts';
 import type { Ha, HaHostView, HostState } from '../../ha/api.ts';
+import { type Emit, emitterOf } from '../../ha/events.ts';
 import { Recoveries } from '../../ha/failover/recoveries.ts';
 import { Monitor } from '../../ha/master/monitor.ts';
 import { Protector } from '../../ha/master/protector.ts';
@@ -17,13 +18,12 @@ import { describe, stateOf, viewOf } from '../../ha/membership/host-view.ts';
 import { Membership } from '../../ha/membership/membership.ts';
 import type { HaMessages, Heartbeat } from '../../ha/messages.ts';
 import { Targets } from '../../ha/placement/targets.ts';
+import { TurnLoop } from '../../ha/turn-loop.ts';
 import { ProtectionView } from '../../ha/view/protection-view.ts';
 import { ownVmAccess } from '../../ha/view/vm-access.ts';
-import type { EventType } from '../../model/events.ts';
 import { haService } from '../../model/ha/protection.ts';
 import { type HostId, term, type VmId } from '../../model/ids.ts';
 import { type TypedPeer, typedPeer } from '../../peer/typed-peer.ts';
-import type { Timer } from '../../ports/clock.ts';
 import { noMigrations } from './no-migrations.ts';
 import { PeerFailover } from './peer-failover.ts';
 import type { HaOptions, RunningHa } from './shared.ts';
@@ -48,11 +48,10 @@ class PeersHa implements Ha {
   readonly #recoveries = new Recoveries();
   readonly #heartbeats: HeartbeatSender;
   readonly #failover: PeerFailover;
+  readonly #emit: Emit;
+  readonly #turns: TurnLoop;
 
-  #isRunning = false;
-  #isTurnDue = false;
   #isReadDue = true;
-  #timer: Timer | null = null;
   #nextBeatMs = 0;
   #lastTurnMs = 0;
 
@@ -61,6 +60,8 @@ class PeersHa implements Ha {
     const random = options.random.stream('ha');
     const log = options.log;
     this.#options = options;
+    this.#emit = emitterOf(self, clock, options.emit);
+    this.#turns = new TurnLoop(clock, (nowMs) => this.#turn(nowMs));
     this.#peer = typedPeer<HaMessages>(peer);
     this.#membership = new Membership(self, timings);
     const membership = this.#membership;
@@ -79,7 +80,7 @@ class PeersHa implements Ha {
       isDraining: () => false,
       onAttempts,
     });
-    const onSettled = () => this.#scheduleTurn();
+    const onSettled = () => this.#turns.schedule();
     this.#protector = new Protector({ vmAccess, clock, random, log, probe, onSettled });
     this.#protection = new ProtectionAgent(
       {
@@ -88,7 +89,8 @@ class PeersHa implements Ha {
         master: () => ({ host: self, name: self }),
         report: (_self, report) => this.#protector.report(self, report),
         forget: (_self, report) => this.#protector.forget(report),
-        onProtected: (id, name) => this.#emit('vm.protected', `VM ${name} is protected`, id, name),
+        onProtected: (id, name) =>
+          this.#emit('vm.protected', `VM ${name} is protected`, { id, name }),
       },
       this.#view,
     );
@@ -102,8 +104,8 @@ class PeersHa implements Ha {
       targets: () => this.#targets.list(clock.now()),
       isSilent: (host) => host !== self && membership.member(host)?.condition === 'failed',
       onNote: (note) => this.#recoveries.note(note),
-      emit: (type, text, vm, name) => this.#emit(type, text, vm, name),
-      scheduleTurn: () => this.#scheduleTurn(),
+      emit: (type, text, id, name) => this.#emit(type, text, { id, name }),
+      scheduleTurn: () => this.#turns.schedule(),
     });
     this.#listen();
   }
@@ -113,7 +115,7 @@ class PeersHa implements Ha {
   }
 
   master(): HostId | null {
-    return this.#isRunning && this.state === 'master' ? this.#options.self : null;
+    return this.#turns.isRunning && this.state === 'master' ? this.#options.self : null;
   }
 
   /** Always the same, because there are no elections. */
@@ -177,16 +179,15 @@ class PeersHa implements Ha {
   }
 
   start(): void {
-    this.#isRunning = true;
+    this.#turns.isRunning = true;
     this.#lastTurnMs = this.#options.clock.now();
     this.#states.set(this.#options.self, 'election', 'started: waiting for heartbeats');
     this.#runningChanged();
-    this.#turn();
+    this.#turns.run();
   }
 
   stop(): void {
-    this.#isRunning = false;
-    this.#timer?.cancel();
+    this.#turns.stop();
     this.#protector.close();
     this.#failover.close();
   }
@@ -196,23 +197,23 @@ class PeersHa implements Ha {
     const peer = this.#peer;
     peer.on('ha.heartbeat', (from, body) => this.#onHeartbeat(from, body));
     peer.on('ha.vms', (from, list) => {
-      if (this.#isRunning && this.#membership.receiveList(from, list, this.#now()))
-        this.#scheduleTurn();
+      if (this.#turns.isRunning && this.#membership.receiveList(from, list, this.#now()))
+        this.#turns.schedule();
     });
     peer.on('ha.wantVms', (from) => {
-      if (this.#isRunning) this.#heartbeats.sendList([from]);
+      if (this.#turns.isRunning) this.#heartbeats.sendList([from]);
     });
     peer.onSession((host, isUp) => {
-      if (!isUp || !this.#isRunning) return;
+      if (!isUp || !this.#turns.isRunning) return;
       this.#heartbeats.sendList([host]);
       this.#beat(host);
     });
     runner.onChange(() => {
-      if (this.#isRunning) this.#runningChanged();
+      if (this.#turns.isRunning) this.#runningChanged();
     });
     runner.onPoweredOn((vm, epoch) => {
       this.#protection.poweredOn(vm, epoch);
-      this.#scheduleTurn();
+      this.#turns.schedule();
     });
     runner.onPoweredOff((vm, epoch) => this.#protection.poweredOff(vm, epoch));
     storage.watchAccessibility((vms) => {
@@ -229,7 +230,7 @@ class PeersHa implements Ha {
   }
 
   #onHeartbeat(from: HostId, beat: Heartbeat): void {
-    if (!this.#isRunning) return;
+    if (!this.#turns.isRunning) return;
     const before = this.#membership.member(from)?.condition;
     const heard = this.#membership.receiveHeartbeat(from, beat, this.#now());
     if (heard.answer) this.#beat(from);
@@ -237,13 +238,13 @@ class PeersHa implements Ha {
     if (before !== 'linked' && this.#membership.member(from)?.condition === 'linked') {
       this.#emit('host.up', `${from} is online on the HA network`);
     }
-    if (heard.changed) this.#scheduleTurn();
+    if (heard.changed) this.#turns.schedule();
   }
 
   #protectionChanged(): void {
     this.#view.changed();
     this.#isReadDue = true;
-    this.#scheduleTurn();
+    this.#turns.schedule();
   }
 
   #runningChanged(): void {
@@ -251,20 +252,11 @@ class PeersHa implements Ha {
     this.#heartbeats.listChanged();
     this.#membership.vms.update(self, runner.running(), this.#now());
     this.#failover.capacityChanged();
-    this.#scheduleTurn();
+    this.#turns.schedule();
   }
 
-  #scheduleTurn(): void {
-    if (this.#isTurnDue || !this.#isRunning) return;
-    this.#isTurnDue = true;
-    this.#options.clock.defer(() => this.#turn());
-  }
-
-  #turn(): void {
-    this.#isTurnDue = false;
-    if (!this.#isRunning) return;
-    const nowMs = this.#now();
-    const { timings, clock } = this.#options;
+  #turn(nowMs: number): number {
+    const { timings } = this.#options;
     if (nowMs - this.#lastTurnMs > timings.suspectAfterMs) this.#membership.restartTimeouts(nowMs);
     this.#lastTurnMs = nowMs;
     this.#updateMembers(nowMs);
@@ -277,7 +269,6 @@ class PeersHa implements Ha {
     this.#protector.advance(nowMs);
     if (this.master() !== null) this.#compare(nowMs);
     this.#checkGuestsReady(nowMs);
-    this.#timer?.cancel();
     const dueMs = Math.min(
       this.#nextBeatMs,
       this.#membership.nextExpiryMs(),
@@ -286,7 +277,7 @@ class PeersHa implements Ha {
       this.#protector.nextWakeMs(),
       this.#failover.nextWakeMs(),
     );
-    this.#timer = clock.after(Math.max(1, dueMs - nowMs), () => this.#turn());
+    return Math.max(1, dueMs - nowMs);
   }
 
   /** Updates who belongs to the cluster, who is silent, and the state of each host that follows from this. */
@@ -325,7 +316,10 @@ class PeersHa implements Ha {
     for (const vm of this.#recoveries.awaited(nowMs).keys()) {
       const name = ready.has(vm) ? this.#recoveries.ready(vm, self, nowMs) : null;
       if (name === null) continue;
-      this.#emit('failover.guestReady', `The guest of VM ${name} is ready on ${self}`, vm, name);
+      this.#emit('failover.guestReady', `The guest of VM ${name} is ready on ${self}`, {
+        id: vm,
+        name,
+      });
     }
   }
 
@@ -339,11 +333,5 @@ class PeersHa implements Ha {
 
   #now(): number {
     return this.#options.clock.now();
-  }
-
-  #emit(type: EventType, text: string, vm?: VmId, name?: string): void {
-    const { clock, self, emit } = this.#options;
-    const base = { at: clock.wallTime(), host: self, type, text };
-    emit(vm === undefined || name === undefined ? base : { ...base, vm, vmName: name });
   }
 }

@@ -1,0 +1,36 @@
+// Runs HA's turns: when the next one is due, and once after any number of events.
+
+import type { Clock, Timer } from '../ports/clock.ts';
+
+export class TurnLoop {
+  isRunning = false;
+  readonly #clock: Clock;
+  readonly #turn: (nowMs: number) => number;
+  #isDue = false;
+  #timer: Timer | null = null;
+
+  /** `turn` returns the delay until the next turn. */
+  constructor(clock: Clock, turn: (nowMs: number) => number) {
+    this.#clock = clock;
+    this.#turn = turn;
+  }
+
+  schedule(): void {
+    if (this.#isDue || !this.isRunning) return;
+    this.#isDue = true;
+    this.#clock.defer(() => this.run());
+  }
+
+  run(): void {
+    this.#isDue = false;
+    if (!this.isRunning) return;
+    const delayMs = this.#turn(this.#clock.now());
+    this.#timer?.cancel();
+    this.#timer = this.#clock.after(delayMs, () => this.run());
+  }
+
+  stop(): void {
+    this.isRunning = false;
+    this.#timer?.cancel();
+  }
+}
