@@ -102,7 +102,7 @@ export class Cluster {
     });
     for (const machine of options.isFirstRelease === true ? this.world.machines : []) {
       machine.build = firstRelease;
-      machine.levelFile = null;
+      machine.config.levelFile = null;
     }
     this.machines = this.world.machines.map((machine) => new Machine(this, machine));
     this.#invariants = new Invariants(this.world);

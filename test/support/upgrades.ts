@@ -30,7 +30,7 @@ export async function withLateHost(seed = 1) {
   const cluster = new Cluster({ hosts: 4, seed, isFirstRelease: true });
   const late = cluster.machine('host-4');
   const members = cluster.machines.filter((machine) => machine !== late);
-  for (const { virtual } of members) virtual.unheardOf.add(late.name);
+  for (const { virtual } of members) virtual.config.unheardOf.add(late.name);
   for (const machine of members) await machine.boot();
   for (const { name } of members) await install(cluster, name, thisBuild);
 
@@ -39,7 +39,7 @@ export async function withLateHost(seed = 1) {
   function join(issuer: string, build: Build): boolean {
     const { host, virtual } = cluster.machine(issuer);
     if (host === null || build.supportedLevel < host.levels().floor) return false;
-    virtual.unheardOf.delete(late.name);
+    virtual.config.unheardOf.delete(late.name);
     late.virtual.build = build;
     cluster.world.time.after(500, () => late.virtual.powerOn());
     return true;

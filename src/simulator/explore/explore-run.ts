@@ -212,7 +212,7 @@ function switchOffRemoved(world: World): void {
 }
 
 function isRemoved({ machines }: World, { name }: Machine): boolean {
-  return machines.some((one) => one.removed.has(name));
+  return machines.some((one) => one.config.removed.has(name));
 }
 
 function healAll(

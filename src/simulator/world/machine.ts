@@ -4,25 +4,17 @@
 import { createHost, type Host } from '../../host/create-host.ts';
 import type { Member } from '../../host/members.ts';
 import type { HostOptions, HostParts } from '../../host/options.ts';
-import type { Manager } from '../../manager/api.ts';
 import { basicCpuModels } from '../../model/cpu/cpu.ts';
 import type { DeviceClass } from '../../model/device.ts';
 import type { HoldfastError } from '../../model/errors.ts';
 import type { ClusterEvent } from '../../model/events.ts';
-import {
-  type Build,
-  formatLevelFile,
-  newClusterLevels,
-  thisBuild,
-} from '../../model/feature-level.ts';
-import { epoch, type HostId, type VmId, vmId } from '../../model/ids.ts';
+import { type Build, thisBuild } from '../../model/feature-level.ts';
+import { epoch, type HostId, type VmId } from '../../model/ids.ts';
 import type { Timings } from '../../model/limits.ts';
 import type { HostCapabilities } from '../../model/vm/capabilities.ts';
 import type { BackupRepositories } from '../../ports/backup-repositories.ts';
 import type { GuestLaunch } from '../../ports/guests.ts';
-import type { Log, LogFields } from '../../ports/log.ts';
 import type { Point } from '../../ports/probe.ts';
-import type { SmallFile } from '../../ports/small-file.ts';
 import type { WebhookSender } from '../../ports/webhooks.ts';
 import type { VirtualCeph } from './ceph/ceph.ts';
 import { VirtualProvider } from './ceph/provider.ts';
@@ -33,6 +25,7 @@ import { type DeviceSize, VirtualDevice, virtualCluster } from './disk/devices.t
 import { VirtualDisk } from './disk/disk.ts';
 import type { VirtualHistoryFiles } from './disk/history-files.ts';
 import type { SharedDisk } from './disk/shared-disk.ts';
+import { StoredConfig } from './disk/stored-config.ts';
 import type { DiskTruth, Stamp } from './guest/disk-truth.ts';
 import { DiskUser } from './guest/disk-user.ts';
 import type { GuestSurroundings, VirtualGuest } from './guest/guest.ts';
@@ -41,12 +34,11 @@ import type { GuestLoad } from './guest/load.ts';
 import type { StreamReceiver } from './guest/migration.ts';
 import type { DisksOfVm, DiskWriter, ProgramSurroundings, Workload } from './guest/program.ts';
 import type { VirtualNetwork } from './network.ts';
+import { overheardLog, overheardManager } from './overhearing.ts';
 import { MachineClock, Process } from './process.ts';
 import type { SeededRandom } from './random.ts';
 import { LocalStreams } from './streams.ts';
 import type { VirtualTime } from './time.ts';
-import { isTraced } from './trace.ts';
-import { type LogLevel, unexpectedErrorIn } from './unexpected-errors.ts';
 import { VirtualThreads } from './workers/threads.ts';
 
 /** What a machine needs of the world around it. */
@@ -148,34 +140,19 @@ export class Machine {
   pathLookMs = 0;
   /** How long a new daemon searches for the guests that the previous one left. */
   recoverMs = 0;
-  /** How long it takes to write the list of members. */
-  memberWriteMs = 0;
-  /** Hosts whose removal from the cluster this machine knows of. */
-  readonly removed = new Set<HostId>();
-  /** Members that joined through another host, and that this machine does not know of yet. */
-  readonly unheardOf = new Set<HostId>();
+  readonly config: StoredConfig;
   /** The I/O workers of its next daemon. */
   workerCount: number;
   /** Those of the present daemon; null: it has none. */
   threads: VirtualThreads | null = null;
   /** The release that the next daemon runs. */
   build: Build = thisBuild;
-  /** Content of the machine's level file; null: there is none. */
-  levelFile: string | null = formatLevelFile(newClusterLevels);
-  /** How long it takes to write that file. */
-  levelWriteMs = 0;
-  /** Why that file cannot be written; null: it can. */
-  levelWriteFailure: HoldfastError | null = null;
-  /** Content of the machine's settings file; null: there is none. */
-  settingsFile: string | null = null;
   /** The history files of its next daemon; null: that keeps its events only in memory. */
   history: VirtualHistoryFiles | null = null;
   /** The backup repositories of its next daemon, if a test has its own. */
   repositories: BackupRepositories | null = null;
   /** Sends the webhooks of its next daemon, if a test has a receiver. */
   webhookSender: WebhookSender | null = null;
-  /** Content of the machine's policy file. */
-  #policies: string | null = null;
   readonly #world: Surroundings;
   readonly cpus: number;
   /** Passed to its next daemon. */
@@ -192,6 +169,7 @@ export class Machine {
   constructor(world: Surroundings, member: Member, size: MachineSize, drift: number) {
     this.#world = world;
     this.member = member;
+    this.config = new StoredConfig(world);
     this.cpus = size.cpus;
     this.workerCount = size.workers ?? 0;
     this.memoryBytes = size.memoryBytes;
@@ -323,7 +301,9 @@ export class Machine {
     this.#start(process).then(
       (host) => {
         if (!process.isAlive) return;
-        this.host = Object.assign(host, { manager: this.#overheard(host.manager, process) });
+        const removing = this.#world.removing.bind(this.#world);
+        const manager = overheardManager(host.manager, process, removing);
+        this.host = Object.assign(host, { manager });
         host.manager.onEvent((event) => this.#world.emitted(this, event));
       },
       (error: unknown) => {
@@ -338,25 +318,6 @@ export class Machine {
     this.#world.tell(`the daemon of ${this.name} ${how}`);
     this.#endDaemon(false);
     this.#world.time.after(restartMs, () => this.startDaemon());
-  }
-
-  /** Wraps the manager so that the world knows which VMs users want removed. */
-  #overheard(manager: Manager, process: Process): Manager {
-    return {
-      ...manager,
-      removeVm: (nameOrId, ...condition) => {
-        const found = manager.vms().find(({ id, name }) => id === nameOrId || name === nameOrId);
-        let isAnswered = false;
-        const answered = () => {
-          isAnswered = true;
-        };
-        // A VM that this host does not know can be removed only by its id.
-        this.#world.removing(found?.id ?? vmId(nameOrId), () => !isAnswered && process.isAlive);
-        const removal = manager.removeVm(nameOrId, ...condition);
-        removal.then(answered, answered);
-        return removal;
-      },
-    };
   }
 
   /** Kills the daemon (kill -9); its guests run on until their deadlines. */
@@ -500,13 +461,11 @@ export class Machine {
       {
         clock: process,
         random: this.#random.stream('daemon').stream(String(this.#random.next())),
-        log: this.#log(process, ''),
-        probe: { reached: (point) => this.#reached(process, point) },
+        ...this.#threadPorts(process),
         storageNetwork: world.storageNetwork.attach(name, process, this.build.supportedLevel),
         haNetwork: world.haNetwork.attach(name, process, this.build.supportedLevel),
         disk: this.disk.attach(process),
         devices: this.devices.map((device) => device.port(process)),
-        streams: this.streams.attach(process),
         workers: this.threads ?? undefined,
         guests: this.#hypervisor.driver(process),
         ceph: { connect: (access) => new VirtualProvider(world.ceph, name, process, access) },
@@ -524,20 +483,7 @@ export class Machine {
         cluster: virtualCluster,
         name,
         kind,
-        members: this.#members(process),
-        policyFile: {
-          read: async () => this.#policies,
-          write: async (content) => {
-            this.#policies = content;
-          },
-        },
-        settingsFile: {
-          read: async () => this.settingsFile,
-          write: async (content) => {
-            if (process.isAlive) this.settingsFile = content;
-          },
-        },
-        levelFile: this.#levelFile(process),
+        ...this.config.attach(process, this.build),
         build: this.build,
         timings: world.options.timings,
         socketPath: (vm, disk) => `${vm}/${disk}`,
@@ -549,24 +495,6 @@ export class Machine {
     );
   }
 
-  #members(process: Process): HostOptions['members'] {
-    const world = this.#world;
-    return {
-      list: () =>
-        world.members.filter((one) => !this.removed.has(one.name) && !this.unheardOf.has(one.name)),
-      removed: () => world.members.filter((member) => this.removed.has(member.name)),
-      all: () => ({ removed: [...this.removed], unheardOf: [...this.unheardOf] }),
-      isRemoved: (host) => this.removed.has(host),
-      isLastIssuer: () => false,
-      remove: async (host) => {
-        if (this.memberWriteMs > 0) await this.#pause(this.memberWriteMs, process);
-        this.removed.add(host);
-        world.hostRemoved(host);
-      },
-      merge: (told) => this.#mergeMembers(told as Record<'removed' | 'unheardOf', HostId[]>),
-    };
-  }
-
   #threadsOf(daemon: Process): VirtualThreads {
     const world = this.#world;
     const { time, storageNetwork } = world;
@@ -575,11 +503,7 @@ export class Machine {
       daemon,
       count: this.workerCount,
       random: this.#random.stream('threads'),
-      ports: (thread) => ({
-        log: this.#log(thread, ''),
-        probe: { reached: (point) => this.#reached(thread, point) },
-        streams: this.streams.attach(thread),
-      }),
+      ports: (thread) => this.#threadPorts(thread),
       connect: (thread, host, worker, done) => {
         const connect = () => {
           const other = world.machine(host).threads?.running.get(worker);
@@ -594,35 +518,17 @@ export class Machine {
     });
   }
 
-  /** Takes over another machine's member list; returns whether anything was new. */
-  #mergeMembers({ removed, unheardOf }: Record<'removed' | 'unheardOf', HostId[]>): boolean {
-    const gone = removed.filter((host) => !this.removed.has(host));
-    const joined = [...this.unheardOf].filter((host) => !unheardOf.includes(host));
-    for (const host of gone) this.removed.add(host);
-    for (const host of joined) this.unheardOf.delete(host);
-    return gone.length + joined.length > 0;
-  }
-
-  #levelFile(process: Process): SmallFile {
-    // The first release does not know the file, so it must be kept out without it.
-    const isKnown = this.build.supportedLevel > 0;
+  #threadPorts(thread: Process) {
+    const world = this.#world;
     return {
-      read: async () => (isKnown ? this.levelFile : null),
-      write: async (content) => {
-        if (this.levelWriteMs > 0) await this.#pause(this.levelWriteMs, process);
-        if (this.levelWriteFailure !== null) throw this.levelWriteFailure;
-        if (process.isAlive) this.levelFile = content;
-      },
+      log: overheardLog(thread, {
+        traced: (room, text) => world.options.log !== null && world.logged(this, room, text),
+        unexpected: (error) => world.daemonFailed(this, error),
+      }),
+      // What a dead daemon still does has no effect, so observers are not notified.
+      probe: { reached: (point: Point) => void (thread.isAlive && world.reached(this, point)) },
+      streams: this.streams.attach(thread),
     };
-  }
-
-  #reached(process: Process, point: Point): void {
-    // What a dead daemon still does has no effect, so observers are not notified.
-    if (process.isAlive) this.#world.reached(this, point);
-  }
-
-  #pause(ms: number, process: Process): Promise<void> {
-    return new Promise((resolve) => void this.#world.time.after(ms, resolve, process));
   }
 
   #guestSurroundings(launch: GuestLaunch): GuestSurroundings {
@@ -662,23 +568,5 @@ export class Machine {
     if (this.incoming.delete(guest)) this.guests.set(guest.vm, guest);
     if (guest.isClearedAway) this.guests.delete(guest.vm);
     this.#world.guestChanged(this, guest);
-  }
-
-  #log(process: Process, room: string): Log {
-    const world = this.#world;
-    const at = (level: LogLevel) => (message: string, fields?: LogFields) => {
-      if (!process.isAlive) return;
-      const isShown = level !== 'debug' && world.options.log !== null;
-      if (isShown && isTraced(room, fields)) world.logged(this, room, message);
-      const unexpected = unexpectedErrorIn(level, message, fields);
-      if (unexpected !== null) world.daemonFailed(this, unexpected);
-    };
-    return {
-      debug: at('debug'),
-      info: at('info'),
-      warn: at('warn'),
-      error: at('error'),
-      child: (name) => this.#log(process, name),
-    };
   }
 }

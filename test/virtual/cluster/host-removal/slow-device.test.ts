@@ -11,7 +11,7 @@ it.each([0, 2000, 3500])(
     await cluster.makeWeb({ disks: [{ sizeBytes: 4 * 2 ** 20 }] });
     for (const name of ['host-1', 'host-2']) cluster.machine(name).crash();
     await cluster.run(10_000);
-    cluster.machine('host-4').virtual.memberWriteMs = 5000;
+    cluster.machine('host-4').virtual.config.memberWriteMs = 5000;
     const remove = (asked: string, host: string) =>
       cluster
         .machine(asked)

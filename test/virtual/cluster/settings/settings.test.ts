@@ -59,7 +59,8 @@ it('reports a damaged file until an intact host has refilled it, with unknown ki
   });
   for (const machine of cluster.machines) {
     machine.crash();
-    machine.virtual.settingsFile = machine.name === 'host-3' ? intact : intact.replace('t1', 't2');
+    machine.virtual.config.settingsFile =
+      machine.name === 'host-3' ? intact : intact.replace('t1', 't2');
   }
   await cluster.machine('host-1').boot();
   await cluster.machine('host-2').boot();
@@ -77,7 +78,7 @@ it('reports a damaged file until an intact host has refilled it, with unknown ki
   await cluster.run(3000);
   expect(codes()).not.toContain('settings-damaged');
   for (const { virtual } of cluster.machines) {
-    const file = parseSettingsFile(virtual.settingsFile ?? '');
+    const file = parseSettingsFile(virtual.config.settingsFile ?? '');
     expect(file?.incomplete).toBe(false);
     expect([...(file?.entries.values() ?? [])]).toMatchObject([{ kind: 'balancing' }, entry]);
   }
@@ -91,7 +92,7 @@ it('drops the settings of a removed host', async () => {
   await cluster.wait(cluster.at(1).removeHost(hostId('host-4'), { force: false }));
   await cluster.run(1000);
   expect(settingsOf(cluster, 2).all('maintenance').size).toBe(0);
-  expect(cluster.machine('host-2').virtual.settingsFile).not.toContain('host-4');
+  expect(cluster.machine('host-2').virtual.config.settingsFile).not.toContain('host-4');
 });
 
 it('writes nothing below feature level 2', async () => {
@@ -99,5 +100,5 @@ it('writes nothing below feature level 2', async () => {
   await expect(cluster.wait(settingsOf(cluster, 1).set('balancing', on))).rejects.toMatchObject({
     code: 'upgrade-required',
   });
-  expect(cluster.machine('host-1').virtual.settingsFile).toBeNull();
+  expect(cluster.machine('host-1').virtual.config.settingsFile).toBeNull();
 });

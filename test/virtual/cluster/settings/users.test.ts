@@ -91,7 +91,7 @@ it('admits nobody while the settings are damaged, and drops expired tokens from 
   const request = { name: 'short-lived', user: 'ann', lifetimeMs: 10_000 };
   const { token } = await cluster.wait(first.tokens.create(null, request));
   for (const machine of cluster.machines) machine.crash();
-  cluster.machine('host-1').virtual.settingsFile = '{';
+  cluster.machine('host-1').virtual.config.settingsFile = '{';
   await cluster.machine('host-1').boot();
   const access = accessAt(cluster, 1);
   expect(access.port()).toBeNull();
@@ -103,8 +103,8 @@ it('admits nobody while the settings are damaged, and drops expired tokens from 
   await cluster.run(20_000);
   expect(() => access.tokens.authenticate(token)).toThrow('expired');
   for (const { virtual } of cluster.machines) {
-    expect(virtual.settingsFile).toContain('ann');
-    expect(virtual.settingsFile).not.toContain('short-lived');
+    expect(virtual.config.settingsFile).toContain('ann');
+    expect(virtual.config.settingsFile).not.toContain('short-lived');
   }
 });
 

@@ -35,7 +35,7 @@ it.each(Array.from({ length: seeds }, (_, index) => index + 1))('seed %d', async
   const pick = <T>(all: readonly T[]) => all[Math.floor(random.next() * all.length)] as T;
   const members = machines.slice(0, 3);
   const isLockedOut = watchFormats(cluster);
-  for (const { virtual } of machines) virtual.levelWriteMs = random.next() * 4;
+  for (const { virtual } of machines) virtual.config.levelWriteMs = random.next() * 4;
 
   let wasRaised = false;
   function assertInvariant(): void {
@@ -79,7 +79,7 @@ it.each(Array.from({ length: seeds }, (_, index) => index + 1))('seed %d', async
     () => {
       const machine = pick(members);
       machine.killDaemon();
-      machine.virtual.levelFile = 'damaged';
+      machine.virtual.config.levelFile = 'damaged';
       restart(machine);
     },
     () => world.isolate(pick(['storage', 'ha', 'both'] as const), pick(members).name),

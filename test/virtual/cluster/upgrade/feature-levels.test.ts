@@ -138,7 +138,7 @@ describe('finish', () => {
     const removed = cluster.machine('host-3');
     removed.virtual.build = firstRelease;
     await removed.boot();
-    await cluster.until(() => removed.virtual.removed.has(removed.name), 10_000);
+    await cluster.until(() => removed.virtual.config.removed.has(removed.name), 10_000);
   });
 
   it('is refused while a store has failed, and works once it is replaced', async () => {
@@ -159,10 +159,10 @@ describe('finish', () => {
   it('names a host that cannot write its level file, and completes when it can', async () => {
     const cluster = await upgradedCluster();
     const { virtual } = cluster.machine('host-2');
-    virtual.levelWriteFailure = new HoldfastError('disk-full', 'no space for level.json');
+    virtual.config.levelWriteFailure = new HoldfastError('disk-full', 'no space for level.json');
     await expect(finish(cluster)).rejects.toThrow(/not finished yet: host-2 .*no space/);
     expect(await status(cluster)).toMatchObject({ state: 'finishing', level: 0 });
-    virtual.levelWriteFailure = null;
+    virtual.config.levelWriteFailure = null;
     await untilNewestLevel(cluster);
   });
 
@@ -203,13 +203,13 @@ describe('after finish', () => {
   it.each([1, 3])('damaged level files on all %d hosts are restored', async (hosts) => {
     const cluster = await upgradedCluster({ hosts });
     await finish(cluster);
-    const whole = cluster.machine('host-1').virtual.levelFile;
+    const whole = cluster.machine('host-1').virtual.config.levelFile;
     for (const machine of cluster.machines) {
       machine.crash();
-      machine.virtual.levelFile = '{"floor":1,"lev';
+      machine.virtual.config.levelFile = '{"floor":1,"lev';
     }
     await cluster.start();
     await untilNewestLevel(cluster);
-    for (const { virtual } of cluster.machines) expect(virtual.levelFile).toBe(whole);
+    for (const { virtual } of cluster.machines) expect(virtual.config.levelFile).toBe(whole);
   });
 });

@@ -1,0 +1,103 @@
+// What a simulated machine keeps in small files beside its store: members, feature level, settings and policies.
+
+import type { Member } from '../../../host/members.ts';
+import type { HostOptions } from '../../../host/options.ts';
+import type { HoldfastError } from '../../../model/errors.ts';
+import { type Build, formatLevelFile, newClusterLevels } from '../../../model/feature-level.ts';
+import { type HostId } from '../../../model/ids.ts';
+import type { SmallFile } from '../../../ports/small-file.ts';
+import { Process } from '../process.ts';
+import type { VirtualTime } from '../time.ts';
+
+interface Surroundings {
+  readonly time: VirtualTime;
+  readonly members: readonly Member[];
+  hostRemoved(host: HostId): void;
+}
+
+export class StoredConfig {
+  /** How long it takes to write the list of members. */
+  memberWriteMs = 0;
+  /** Hosts whose removal from the cluster this machine knows of. */
+  readonly removed = new Set<HostId>();
+  /** Members that joined through another host, and that this machine does not know of yet. */
+  readonly unheardOf = new Set<HostId>();
+  /** Content of the machine's level file; null: there is none. */
+  levelFile: string | null = formatLevelFile(newClusterLevels);
+  /** How long it takes to write that file. */
+  levelWriteMs = 0;
+  /** Why that file cannot be written; null: it can. */
+  levelWriteFailure: HoldfastError | null = null;
+  /** Content of the machine's settings file; null: there is none. */
+  settingsFile: string | null = null;
+  /** Content of the machine's policy file. */
+  #policies: string | null = null;
+  readonly #world: Surroundings;
+
+  constructor(world: Surroundings) {
+    this.#world = world;
+  }
+
+  attach(process: Process, build: Build) {
+    return {
+      members: this.#members(process),
+      policyFile: {
+        read: async () => this.#policies,
+        write: async (content) => {
+          this.#policies = content;
+        },
+      },
+      settingsFile: {
+        read: async () => this.settingsFile,
+        write: async (content) => {
+          if (process.isAlive) this.settingsFile = content;
+        },
+      },
+      levelFile: this.#levelFile(process, build),
+    } satisfies Partial<HostOptions>;
+  }
+
+  #members(process: Process): HostOptions['members'] {
+    const world = this.#world;
+    return {
+      list: () =>
+        world.members.filter((one) => !this.removed.has(one.name) && !this.unheardOf.has(one.name)),
+      removed: () => world.members.filter((member) => this.removed.has(member.name)),
+      all: () => ({ removed: [...this.removed], unheardOf: [...this.unheardOf] }),
+      isRemoved: (host) => this.removed.has(host),
+      isLastIssuer: () => false,
+      remove: async (host) => {
+        if (this.memberWriteMs > 0) await this.#pause(this.memberWriteMs, process);
+        this.removed.add(host);
+        world.hostRemoved(host);
+      },
+      merge: (told) => this.#mergeMembers(told as Record<'removed' | 'unheardOf', HostId[]>),
+    };
+  }
+
+  /** Takes over another machine's member list; returns whether anything was new. */
+  #mergeMembers({ removed, unheardOf }: Record<'removed' | 'unheardOf', HostId[]>): boolean {
+    const gone = removed.filter((host) => !this.removed.has(host));
+    const joined = [...this.unheardOf].filter((host) => !unheardOf.includes(host));
+    for (const host of gone) this.removed.add(host);
+    for (const host of joined) this.unheardOf.delete(host);
+    return gone.length + joined.length > 0;
+  }
+
+  #levelFile(process: Process, build: Build): SmallFile {
+    // The first release does not know the file, so it must be kept out without it.
+    const isKnown = build.supportedLevel > 0;
+    return {
+      read: async () => (isKnown ? this.levelFile : null),
+      write: async (content) => {
+        if (this.levelWriteMs > 0) await this.#pause(this.levelWriteMs, process);
+        if (this.levelWriteFailure !== null) throw this.levelWriteFailure;
+        if (process.isAlive) this.levelFile = content;
+      },
+    };
+  }
+
+  #pause(ms: number, process: Process): Promise<void> {
+    return new Promise((resolve) => void this.#world.time.after(ms, resolve, process));
+  }
+}

@@ -1,0 +1,52 @@
+// Wraps a daemon's manager and log, so that the world learns what the daemon is asked and what it says.
+
+import type { Manager } from '../../manager/api.ts';
+import { type VmId, vmId } from '../../model/ids.ts';
+import type { Log, LogFields } from '../../ports/log.ts';
+import { Process } from './process.ts';
+import { isTraced } from './trace.ts';
+import { type LogLevel, unexpectedErrorIn } from './unexpected-errors.ts';
+
+/** Reports which VMs users want removed. */
+export function overheardManager(
+  manager: Manager,
+  process: Process,
+  removing: (vm: VmId, isUnderWay: () => boolean) => void,
+): Manager {
+  return {
+    ...manager,
+    removeVm: (nameOrId, ...condition) => {
+      const found = manager.vms().find(({ id, name }) => id === nameOrId || name === nameOrId);
+      let isAnswered = false;
+      const answered = () => {
+        isAnswered = true;
+      };
+      // A VM that this host does not know can be removed only by its id.
+      removing(found?.id ?? vmId(nameOrId), () => !isAnswered && process.isAlive);
+      const removal = manager.removeVm(nameOrId, ...condition);
+      removal.then(answered, answered);
+      return removal;
+    },
+  };
+}
+
+interface LogListener {
+  traced(room: string, message: string): void;
+  unexpected(error: string): void;
+}
+
+export function overheardLog(process: Process, on: LogListener, room = ''): Log {
+  const at = (level: LogLevel) => (message: string, fields?: LogFields) => {
+    if (!process.isAlive) return;
+    if (level !== 'debug' && isTraced(room, fields)) on.traced(room, message);
+    const unexpected = unexpectedErrorIn(level, message, fields);
+    if (unexpected !== null) on.unexpected(unexpected);
+  };
+  return {
+    debug: at('debug'),
+    info: at('info'),
+    warn: at('warn'),
+    error: at('error'),
+    child: (name) => overheardLog(process, on, name),
+  };
+}
