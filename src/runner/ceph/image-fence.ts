@@ -14,11 +14,13 @@ const goneForMs = 3_600_000;
 /** Short enough that the master gets an answer to its start order. */
 const callTimeoutMs = 6000;
 
+type Pools = Pick<CephPools, 'provider' | 'isUndefined'>;
+
 export class ImageFence {
-  readonly #cephPools: CephPools;
+  readonly #cephPools: Pools;
   readonly #clock: Clock;
 
-  constructor(cephPools: CephPools, clock: Clock) {
+  constructor(cephPools: Pools, clock: Clock) {
     this.#cephPools = cephPools;
     this.#clock = clock;
   }
@@ -69,14 +71,27 @@ export class ImageFence {
     }
   }
 
-  /** One request for all, because each change of the osdmap can take a second. */
-  #blocklist(storage: string, clients: readonly CephClient[]): Promise<void> {
+  /** One request for each duration: a client that is gone may have a short entry already, which Ceph cannot extend. They
+   * are sent together, because each change of the osdmap can take a second. */
+  async #blocklist(storage: string, clients: readonly CephClient[]): Promise<void> {
+    // An address may be listed several times, and gets only one entry.
+    const mayBeAlive = ({ address }: CephClient) =>
+      clients.some((one) => one.address === address && one.state === undefined);
+    const gone = clients.filter((one) => !mayBeAlive(one));
+    await Promise.all([
+      this.#request(storage, clients.filter(mayBeAlive), aliveForMs),
+      this.#request(storage, gone, goneForMs),
+    ]);
+  }
+
+  async #request(storage: string, clients: readonly CephClient[], forMs: number): Promise<void> {
+    if (clients.length === 0) return;
     const fenced = this.#cephPools.provider(storage).fence({
       disks: [...new Set(clients.map(({ image }) => image))],
       clients: [...new Set(clients.map(({ address }) => address))],
-      forMs: clients.some(({ state }) => state === undefined) ? aliveForMs : goneForMs,
+      forMs,
     });
-    return this.#inTime(fenced, `storage ${storage} has not confirmed the blocklist`);
+    await this.#inTime(fenced, `storage ${storage} has not confirmed the blocklist`);
   }
 
   #inTime<Result>(call: Promise<Result>, text: string): Promise<Result> {

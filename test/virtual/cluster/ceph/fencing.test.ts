@@ -1,8 +1,17 @@
 // The Ceph clients of a guest are in the VM's record before it writes, and are blocklisted before a successor starts.
 
 import { expect, it } from 'vitest';
-import { cephClientsKey, readClients } from '../../../../src/model/storage/clients.ts';
+import {
+  type CephClient,
+  cephClientsKey,
+  readClients,
+} from '../../../../src/model/storage/clients.ts';
 import { keysOf } from '../../../../src/model/storage/image-metadata.ts';
+import { accessOf } from '../../../../src/model/storage/storage.ts';
+import { ImageFence } from '../../../../src/runner/ceph/image-fence.ts';
+import { cephDefinition } from '../../../../src/simulator/world/ceph/ceph.ts';
+import { VirtualProvider } from '../../../../src/simulator/world/ceph/provider.ts';
+import { MachineClock, Process } from '../../../../src/simulator/world/process.ts';
 import { onCeph, WebOnCeph } from './web-on-ceph.ts';
 
 function listed({ manager }: WebOnCeph) {
@@ -20,6 +29,27 @@ it("a take-over blocklists the dead host's clients, and does not wait for their 
   await web.restarted(8000);
   expect(former.filter((address) => ceph.rados.isBlocklisted(address))).toEqual(former);
   expect(listed(web).map(({ host }) => host)).toEqual([0, 1].flatMap(() => cluster.running('web')));
+});
+
+it('a live client is fenced together with a killed one that has a short entry', async () => {
+  const web = await WebOnCeph.running();
+  const { cluster, ceph } = web;
+  const { time } = cluster.world;
+  const live = { ...(listed(web)[0] as CephClient), address: '192.0.2.1:0/7' };
+  const killed = { ...live, address: '192.0.2.1:0/8', state: 'killed' } as const;
+  const process = new Process(time, new MachineClock(time, 0));
+  const provider = new VirtualProvider(
+    ceph,
+    live.host,
+    process,
+    accessOf(live.storage, cephDefinition),
+  );
+  const fence = new ImageFence({ provider: () => provider, isUndefined: () => false }, process);
+  await cluster.wait(fence.fence([killed]));
+  await cluster.wait(fence.fence([killed, { ...live, state: 'killed' }, live]));
+  const hours = ({ address }: CephClient) =>
+    Math.round(ceph.rados.blocklistedForMs(address) / 3_600_000);
+  expect([killed, live].map(hours)).toEqual([1, 365 * 24]);
 });
 
 it('a guest whose daemon dies before its clients are recorded never runs', async () => {
