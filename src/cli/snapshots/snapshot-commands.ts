@@ -120,9 +120,10 @@ async function newestOf(client: ApiClient, vm: string): Promise<string> {
 }
 
 async function onlyOf(client: ApiClient, vm: string): Promise<string> {
-  const [first, ...others] = (await client.call('GET /v1/vms/:vm/snapshots', { vm })).map(
-    ({ name }) => name,
-  );
+  const all = await client.call('GET /v1/vms/:vm/snapshots', { vm });
+  // A removal that is stopped counts, because the user may mean to resume it.
+  const staying = all.filter(({ state, stopped }) => state !== 'removing' || stopped !== undefined);
+  const [first, ...others] = (staying.length > 0 ? staying : all).map(({ name }) => name);
   if (first === undefined) throw noSnapshots(vm);
   if (others.length === 0) return first;
   const message = `VM ${vm} has several snapshots: ${[first, ...others].join(', ')}`;

@@ -107,7 +107,7 @@ it('lists the disks of all VMs or of one, with those at paths', async () => {
 });
 
 it('takes, lists, reverts to and removes snapshots, and fills in a name that is left out', async () => {
-  const { cli, cluster, runVm } = await twoVms();
+  const { cli, runVm } = await twoVms();
   await runVm('app');
   expect((await cli('snapshot revert app')).err).toContain('VM app has no snapshots');
   expect((await cli('snapshot create app')).out).toBe('Created snapshot snap1 of VM app.\n');
@@ -124,7 +124,7 @@ it('takes, lists, reverts to and removes snapshots, and fills in a name that is 
   expect((await cli('snapshot revert app')).out).toBe('Reverted VM app to snapshot new.\n');
   expect(await cli('snapshot revert app snap1')).toMatchObject({ status: 1, out: '' });
   expect(await cli('snapshot revert app snap1 --remove-later')).toMatchObject({ status: 0 });
-  await cluster.run(15_000); // the later one is removed in the background
+  expect((await cli('snapshot list app')).out).toMatch(/^new .* removing /m);
   expect((await cli('snapshot remove app')).out).toBe('Removed snapshot snap1 of VM app.\n');
 });
 
