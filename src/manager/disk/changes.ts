@@ -1,13 +1,17 @@
 // The tasks of `disk add` and `disk remove`.
 
 import { HoldfastError } from '../../model/errors.ts';
+import type { StoragePolicy } from '../../model/policy.ts';
 import { withRemovedDisk } from '../../model/vm/disk-list.ts';
 import { unusableText } from '../../model/vm/path-disk.ts';
 import {
   type DiskSpec,
+  hardDisks,
   isPathDisk,
   isRbdDisk,
   isRemovedDisk,
+  isScratch,
+  objectDisks,
   type VmSpec,
 } from '../../model/vm/vm.ts';
 import type { FillDisk } from '../../runner/api.ts';
@@ -20,6 +24,7 @@ import {
   withImages,
 } from '../ceph/rbd-disks.ts';
 import type { ManagerContext } from '../context/manager.ts';
+import { externalDisksOf } from '../identity/identity.ts';
 import type { DiskRequest } from '../requests.ts';
 import { assertMayLock } from '../tasks/placement.ts';
 import { withChangedHardware } from '../vm/hardware.ts';
@@ -34,6 +39,8 @@ interface Removal {
   readonly remove: string;
   /** Only snapshots had the disk when the user asked. */
   readonly fromSnapshots?: true;
+  /** What held its data when the user asked, because a later disk may get its name. Release 0.3.0 ignores it. */
+  readonly backing?: string | null;
 }
 
 const diskChange = {
@@ -43,19 +50,22 @@ const diskChange = {
 } as const;
 
 export function createDiskChanges(context: ManagerContext) {
-  const { dispatcher, runner, storage, views, forwarding } = context;
+  const { dispatcher, runner, storage, views, forwarding, identities } = context;
   const add = dispatcher.define<{ change: { add: DiskSpec } }, AddedDisk>({
     ...diskChange,
     kind: 'disk.add',
     addsObjectsTo: ({ vm }) => vm,
     variant: 'add',
     describe: ({ name }) => ({ title: `Add a disk to VM ${name}` }),
-    work: ({ vm, spec }, { change }, { control }) =>
-      runner.diskChanges.add(vm, change.add, control, () => {
-        const alone = { ...spec, disks: [change.add] };
-        assertPathsFree(alone, () => storage.vms());
-        assertImagesFree(alone, () => storage.vms());
-      }),
+    work({ vm, name, spec }, { change }, { control }) {
+      const alone = { ...spec, disks: [change.add] };
+      return identities.holding({ vm, name, values: externalDisksOf(alone.disks) }, () =>
+        runner.diskChanges.add(vm, change.add, control, () => {
+          assertPathsFree(alone, () => storage.vms());
+          assertImagesFree(alone, () => storage.vms());
+        }),
+      );
+    },
   });
   const remove = dispatcher.define<{ change: Removal }, { disk: string }>({
     ...diskChange,
@@ -65,7 +75,7 @@ export function createDiskChanges(context: ManagerContext) {
     describe: ({ name }, { change }) => ({ title: `Remove ${name}/${change.remove}` }),
     async work({ vm }, { change }, { control }) {
       await runner.diskChanges.remove(vm, change.remove, control, () =>
-        assertAsAsked(views.find(vm).spec, change),
+        assertAsAsked(context, views.find(vm), change),
       );
       return { disk: change.remove };
     },
@@ -83,17 +93,34 @@ export function createDiskChanges(context: ManagerContext) {
     removeDisk: forwarding.routed('removeDisk', (vm, disk: string, user: string | null) =>
       remove.request(vm, user, async (view) => {
         const found = diskNamed(view.spec, disk);
+        const change = { remove: disk, backing: backingOf(context, view, found) };
         await pinAddresses(context, view, found);
-        return { change: { remove: disk, ...(isRemovedDisk(found) && { fromSnapshots: true }) } };
+        return { change: { ...change, ...(isRemovedDisk(found) && { fromSnapshots: true }) } };
       }),
     ),
   };
 }
 
-/** Of two equal requests that have waited, the second must not delete the disk from the snapshots. */
-function assertAsAsked({ disks }: VmSpec, { remove, fromSnapshots }: Removal): void {
-  const disk = disks.find(({ name }) => name === remove);
-  if (disk === undefined || isRemovedDisk(disk) === (fromSnapshots === true)) return;
+/** Null if this host does not know the disk's object. */
+function backingOf({ storage }: ManagerContext, { vm }: VmView, disk: DiskSpec): string | null {
+  if (isPathDisk(disk)) return disk.path;
+  if (isRbdDisk(disk)) return `${disk.storage}/${disk.image}`;
+  return (
+    storage.objects(vm).find(({ kind, name }) => kind === 'disk' && name === disk.name)?.object ??
+    null
+  );
+}
+
+/** Of two equal requests that have waited, the second must not delete the disk from the snapshots, nor its successor. */
+function assertAsAsked(context: ManagerContext, view: VmView, removal: Removal): void {
+  const { remove, fromSnapshots, backing = null } = removal;
+  const disk = view.spec.disks.find(({ name }) => name === remove);
+  if (disk === undefined) return;
+  if (backing !== null && backing !== backingOf(context, view, disk)) {
+    const todo = `Check \`holdfast disk list ${view.name}\` before you repeat the command.`;
+    throw new HoldfastError('conflict', 'it was replaced or moved meanwhile', { todo });
+  }
+  if (isRemovedDisk(disk) === (fromSnapshots === true)) return;
   const text = fromSnapshots ? 'the VM has got it back meanwhile' : 'it was removed meanwhile';
   throw new HoldfastError('conflict', text);
 }
@@ -127,6 +154,13 @@ async function importDisk(
   return beginImport(context, view, disk, user);
 }
 
+/** That of the VM's most tolerant hard disk, so that a new one does not weaken its failover. */
+function policyOf({ disks }: VmSpec): StoragePolicy | undefined {
+  return objectDisks(hardDisks(disks).filter((disk) => !isScratch(disk)))
+    .map(({ policy }) => policy)
+    .sort((a, b) => b.failuresToTolerate - a.failuresToTolerate)[0];
+}
+
 /** Checks the disk as `vm create` would. It gets its name when the VM's lock is held. */
 async function define(
   { storage, runner, policies, peer }: ManagerContext,
@@ -140,7 +174,7 @@ async function define(
     { name, memoryBytes, disks: [asked] },
     defaultStorage,
   ).disks;
-  const common = await policies.resolve('policy', undefined);
+  const common = policyOf(view.spec) ?? (await policies.resolve('policy', undefined));
   const disk = { ...(await toDisk(request, 0, common, policies)), name: 'new disk' };
   const alone = { ...view.spec, disks: [disk] };
   if (isPathDisk(disk)) {

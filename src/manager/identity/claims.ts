@@ -1,4 +1,4 @@
-// Keeps two requests from giving one UUID or MAC address to two VMs. A host notes its claim, then asks all others, and
+// Keeps two requests from giving one UUID, MAC address or disk to two VMs. A host notes its claim, then asks all others, and
 // keeps the claim until its directory shows the result. So of two hosts that reach each other, at least one sees the
 // other's claim or VM. See docs/internals/protocols/identity.md.
 
@@ -6,7 +6,7 @@ import type { HostId } from '../../model/ids.ts';
 import { AnyNetwork } from '../../peer/any-network.ts';
 import { pause } from '../../ports/clock.ts';
 import type { HostContext } from '../context/host.ts';
-import { assertUnused, IdentityInUse, ownersAmong } from './identity.ts';
+import { assertUnused, inUse, ownersAmong } from './identity.ts';
 import type { Claim, IdentityMessages, Rival } from './messages.ts';
 
 const requestTimeoutMs = 2000;
@@ -33,13 +33,13 @@ export class IdentityClaims {
     });
   }
 
-  /** Throws `IdentityInUse` if this host knows another VM with one of the values. It asks nobody. */
+  /** Throws `name-in-use` if this host knows another VM with one of the values. It asks nobody. */
   check(claim: Claim): void {
     const { values } = this.#gainOf(claim);
     if (values.length > 0) assertUnused(values, ownersAmong(this.#context.storage.vms()));
   }
 
-  /** Does the work that gives the VM these values, or rejects with `IdentityInUse`. */
+  /** Does the work that gives the VM these values, or rejects with `name-in-use`. */
   async holding<Result>(claim: Claim, work: () => Promise<Result>): Promise<Result> {
     try {
       const gain = this.#gainOf(claim);
@@ -71,7 +71,7 @@ export class IdentityClaims {
       this.check(claim);
       if (rivals.length === 0) return;
       const winner = rivals.find(({ isGranted }) => isGranted);
-      if (winner !== undefined) throw new IdentityInUse(winner.value, `VM ${winner.name}`);
+      if (winner !== undefined) throw inUse(winner.value, `VM ${winner.name}`);
       if (rivals.every(({ host }) => host >= self)) continue;
       // The host with the lower name goes first. This one stands back for longer than that takes to ask again.
       this.#claims.delete(claim);

@@ -8,7 +8,7 @@ import type { Creation } from '../../storage/api/storage.ts';
 import { assertUnowned, withDefaultStorage, withImages } from '../ceph/rbd-disks.ts';
 import { withDiskLayout, withDiskPlaces } from '../clone/layout.ts';
 import type { VmContext } from '../context/vm.ts';
-import { identityOf, ownersAmong } from '../identity/identity.ts';
+import { externalDisksOf, identityOf, ownersAmong } from '../identity/identity.ts';
 import type { VmRequest } from '../requests.ts';
 import { assertCloudInit } from './cloud-init.ts';
 import { hypervisorsOf } from './devices/cpu.ts';
@@ -62,7 +62,8 @@ export function createVmCreation(context: VmContext): VmCreation {
     }
     // What is derived from the VM's random id needs no claim.
     const isGiven = spec.uuid !== undefined || request.nics?.some(({ mac }) => mac !== undefined);
-    const claim = { vm: null, name: spec.name, values: isGiven ? identityOf(spec) : [] };
+    const values = [...(isGiven ? identityOf(spec) : []), ...externalDisksOf(spec.disks)];
+    const claim = { vm: null, name: spec.name, values };
     const vm = await context.identities.holding(claim, () =>
       storage.createVm({ ...spec, ...keyOf(request) }, request, {
         ...(id === undefined ? {} : { vm: id }),

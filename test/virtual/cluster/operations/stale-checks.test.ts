@@ -3,6 +3,7 @@
 import { expect, it } from 'vitest';
 import type { DiskRequest } from '../../../../src/manager/api.ts';
 import type { Task } from '../../../../src/schema/tasks.ts';
+import { Cluster } from '../../../support/cluster.ts';
 import { WebOnCeph } from '../ceph/web-on-ceph.ts';
 import { ended, MiB } from '../tasks/support.ts';
 import { busyWeb } from './busy-web.ts';
@@ -39,6 +40,33 @@ it('leaves a disk in its snapshots if it was removed during the wait', async () 
   expect(kept()).toBeUndefined();
 });
 
+it('removes no disk that has got the name during the wait', async () => {
+  const { cluster, manager, queued, add } = await queueing();
+  await queued(add({ sizeBytes: MiB }));
+  cluster.world.stepApplied({ kind: 'removeDisk', vm: 'web', disk: 'disk1', via: null });
+  const remove = () => manager.removeDisk('web', 'disk1', null);
+  const errors = await queued(remove, add({ sizeBytes: 2 * MiB }), remove);
+  expect(errors).toEqual([null, null, expect.stringContaining('replaced or moved meanwhile')]);
+  expect(manager.vm('web').spec.disks[1]).toMatchObject({ name: 'disk1', sizeBytes: 2 * MiB });
+});
+
+it.each([
+  ['one host', ['host-1', 'host-1', 'host-1']],
+  ['three hosts', ['host-1', 'host-2', 'host-3']],
+] as const)('gives a file to one of three VMs that ask at once on %s', async (_, hosts) => {
+  const cluster = await Cluster.started({ hosts: 3 });
+  for (const name of ['web', 'db']) await cluster.makeWeb({ name, disks: [{ sizeBytes: MiB }] });
+  const at = (index: 0 | 1 | 2) => cluster.machine(hosts[index]).manager;
+  const file = { path: '/mnt/nfs/data.img' };
+  const adding = Promise.all([at(0).addDisk('web', file, null), at(1).addDisk('db', file, null)]);
+  const creating = at(2).createVm({ name: 'app', memoryBytes: 96 * MiB, disks: [file] });
+  const errors = [await cluster.wait(creating.then(() => undefined, String))];
+  for (const task of await cluster.wait(adding))
+    errors.push((await ended(cluster, at(0), task)).error?.message);
+  const refusal: unknown = expect.stringContaining('data.img is already used by VM');
+  expect(errors.filter((error) => error !== undefined)).toEqual([refusal, refusal]);
+});
+
 it('adds no file that has come into use during the wait', async () => {
   const { cluster, manager, queued, add } = await queueing();
   await cluster.wait(manager.stopVm('web', { force: true }));
@@ -69,7 +97,10 @@ it('lets a start wait for an operation that is still taking the lock', async () 
   await cluster.wait(cluster.at(1).stopVm('web', { force: true }));
   await cluster.run(2000);
   const resize = begin('diskResize');
-  const started = cluster.at(1).startVm('web', { on: 'host-1' }).catch(String);
+  const started = cluster
+    .at(1)
+    .startVm('web', { on: cluster.machine('host-1').name })
+    .catch(String);
   await cluster.run(500);
   resize.end();
   expect(await cluster.wait(started)).toMatchObject({ host: 'host-1' });

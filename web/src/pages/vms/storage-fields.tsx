@@ -35,7 +35,12 @@ export function PolicyField({ defaultLabel, ...props }: Props<string>) {
 }
 
 /** Ceph has no policies, so choosing it clears the policy. */
-export function PlacementFields({ value, onChange, defaultLabel }: Props<Placement>) {
+export function PlacementFields({
+  value,
+  onChange,
+  defaultLabel,
+  defaultPolicyLabel = defaultLabel,
+}: Props<Placement> & { readonly defaultPolicyLabel?: string | undefined }) {
   const storages = useStorages();
   const isCeph = (name: string) =>
     storages.find((one) => (name === '' ? one.isDefault : one.name === name))?.type === 'ceph';
@@ -51,7 +56,7 @@ export function PlacementFields({ value, onChange, defaultLabel }: Props<Placeme
       )}
       {!isCeph(value.storage) && (
         <PolicyField
-          defaultLabel={defaultLabel}
+          defaultLabel={defaultPolicyLabel}
           value={value.policy}
           onChange={(policy) => onChange({ ...value, policy })}
         />

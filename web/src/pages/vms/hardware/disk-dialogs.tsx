@@ -70,7 +70,11 @@ export function AddDiskDialog({ vm, onClose }: Omit<DiskDialogProps, 'disk'>) {
       />
       {!form.scratch && (
         <div class="grid vm-fields">
-          <PlacementFields value={placement} onChange={setPlacement} />
+          <PlacementFields
+            value={placement}
+            onChange={setPlacement}
+            defaultPolicyLabel="Same as the VM"
+          />
         </div>
       )}
     </Dialog>
