@@ -55,6 +55,11 @@ export class HostViews {
 
   /** Hosts on which objects could be placed now. */
   placementHosts(): PlacementHost[] {
+    return this.reportedHosts().filter(({ host }) => this.#heartbeats.isReachable(host));
+  }
+
+  /** Also those that are unreachable, as they last reported. */
+  reportedHosts(): PlacementHost[] {
     return this.#members().flatMap((member) => this.#placementHost(member) ?? []);
   }
 
@@ -100,7 +105,6 @@ export class HostViews {
   #placementHost({ host, kind, site = null, maintenance }: StoreMember): PlacementHost | null {
     const store = this.#heartbeats.lastFrom(host)?.store;
     if (store === undefined || store.id === null || store.problem !== null) return null;
-    if (!this.#heartbeats.isReachable(host)) return null;
     const { fullAtPercent } = store.thresholds ?? defaultThresholds;
     const devices = devicesOf(store).flatMap((device): PlacementDevice[] => {
       const { id, problem } = device;

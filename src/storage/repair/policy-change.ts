@@ -25,8 +25,8 @@ import { hasSpace, type PlacementHost } from '../placement/placement.ts';
 import { tooFewHosts } from '../placement/shortage.ts';
 
 export interface PolicyChange {
-  /** Rejects with `unknown-object`, with `policy-unsatisfiable` or `no-capacity` if the reachable hosts do not allow
-   * the policy now, and as changes of records do. */
+  /** Rejects with `unknown-object`, with `policy-unsatisfiable` or `no-capacity` if the hosts do not allow the policy
+   * even when all are up, or too few are up, and as changes of records do. */
   set(vm: NamespaceRecord, disk: string, policy: StoragePolicy): Promise<void>;
   /** Throws if `set` would be refused now. */
   check(vm: NamespaceRecord, disk: string, policy: StoragePolicy): void;
@@ -42,6 +42,8 @@ export function createPolicyChange(options: {
   readonly directory: Directory;
   readonly records: Records;
   readonly placementHosts: () => PlacementHost[];
+  /** Also the unreachable ones. */
+  readonly reportedHosts: () => PlacementHost[];
   readonly isReachable: StoreReachable;
   /** The number of hosts in the cluster. */
   readonly members: () => number;
@@ -54,14 +56,20 @@ export function createPolicyChange(options: {
 
   function assertPossible(record: DiskRecord, policy: StoragePolicy): void {
     const hosts = options.placementHosts();
-    if (hosts.length < hostsNeeded(policy)) throw tooFewHosts(record.name, policy, hosts);
+    // Snapshots and new disks inherit the policy, and cannot be created with fewer hosts up.
+    const isTolerated = hosts.length > policy.failuresToTolerate;
+    if (options.members() < hostsNeeded(policy) || !isTolerated) {
+      throw tooFewHosts(record.name, policy, hosts);
+    }
     const isMoved = !isOnClass(record.blueprint, policy);
     const has = new Set(
       isMoved ? [] : components(record.blueprint).map((component) => component.host),
     );
-    const able = hosts.filter(
-      (host) => has.has(host.host) || hasSpace(host, shapeOf(record, policy), record.sizeBytes),
-    );
+    const able = options
+      .reportedHosts()
+      .filter(
+        (host) => has.has(host.host) || hasSpace(host, shapeOf(record, policy), record.sizeBytes),
+      );
     const replicas = policy.failuresToTolerate + 1;
     if (able.length >= replicas) return;
     const where = policy.deviceClass === undefined ? '' : ` on ${policy.deviceClass} devices`;

@@ -63,6 +63,7 @@ async function followers(records: readonly ObjectRecord[], known: number): Promi
     voterChange: {} as never,
     layoutChange: { step: () => null } as never,
     policyChange: createPolicyChange({
+      reportedHosts: () => [],
       directory,
       records: changes as never,
       members: () => 5,

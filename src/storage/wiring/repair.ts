@@ -25,6 +25,7 @@ export function addRepair(parts: WithVmObjects) {
     directory,
     records,
     placementHosts: () => hostViews.placementHosts(),
+    reportedHosts: () => hostViews.reportedHosts(),
     members: () => options.members().length,
   });
   const view = clusterView(parts, (object): boolean => repair.isStepRunning(object));

@@ -8,8 +8,8 @@ import type { Step } from './steps.ts';
 interface Refusal {
   /** Absent: any operation. */
   readonly of?: readonly OperationName[];
-  /** The step's other operation, its fault or its condition. Absent: any other operation. */
-  readonly beside?: readonly (OperationName | Step['fault'] | 'hostDown')[];
+  /** The step's other operation, or its fault. Absent: any other operation. */
+  readonly beside?: readonly (OperationName | Step['fault'])[];
   /** Matches `CODE: MESSAGE`. */
   readonly error: RegExp;
 }
@@ -32,6 +32,7 @@ const refusals: readonly Refusal[] = [
     error: /at (a|the) path/,
   },
   { of: ['moveToPath'], beside: ['snapshot', 'memorySnapshot'], error: /has snapshots/ },
+  { of: ['removeDisk'], beside: ['moveToPath', 'moveToStore'], error: /or moved meanwhile/ },
   { of: ['moveToStore'], beside: ['moveToStore'], error: /already/ },
   // The table in docs/reference/operations.md refuses or cancels it, and the error names the other operation.
   { beside: ['stop', 'reboot'], error: /is being (stopped|rebooted)/ },
@@ -45,15 +46,13 @@ const refusals: readonly Refusal[] = [
     error: /^conflict.* migrat/,
   },
   { of: ['restore', 'prune'], beside: ['prune'], error: /^unknown-backup/ },
-  // A policy is only accepted if the hosts that are up can meet it.
-  { of: ['setPolicy'], beside: ['hostDown'], error: /^policy-unsatisfiable/ },
 ];
 
 /** `index` is that of the operation in its step. */
 export function isExpected({ code, message }: ApiError, step: Step, index: number): boolean {
-  const { operations, fault, isHostDown } = step;
+  const { operations, fault } = step;
   if (fault !== undefined && faults[fault].errors.some((one) => one === code)) return true;
-  const causes = [operations[1 - index], fault, isHostDown && 'hostDown'];
+  const causes = [operations[1 - index], fault];
   return refusals.some(
     ({ of, beside, error }) =>
       (of?.some((name) => name === operations[index]) ?? true) &&
