@@ -1,11 +1,9 @@
 // Promise wrappers for the callback methods of `DiskFile`, for code off the hot path (open, checkpoint, superblock,
 // component headers).
 
-import type { DiskError, DiskFile, LocalDisk } from './disk.ts';
+import { type DiskFile, type LocalDisk } from './disk.ts';
 
-type Done = (error: DiskError | null) => void;
-
-function promised(start: (done: Done) => void): Promise<void> {
+export function promised(start: (done: (error: Error | null) => void) => void): Promise<void> {
   return new Promise((resolve, reject) =>
     start((error) => (error === null ? resolve() : reject(error))),
   );

@@ -15,6 +15,7 @@
 //     `timeout`           a call that only reads
 //     `outcome-unknown`   a change, which may have happened or may still happen at any later time
 
+import { type HoldfastError } from '../model/errors.ts';
 import type { StorageProblem } from '../model/storage/problem.ts';
 import type { CephAccess } from '../model/storage/storage.ts';
 
@@ -120,4 +121,14 @@ export interface CephPort {
   /** Returns at once. The first call of any provider loads librados and librbd; if they are missing, `probe` reports
    * `missing-package`. */
   connect(access: CephAccess): ImageProvider;
+}
+
+/** An open image to serve over NBD. */
+export interface ImageExport {
+  readonly image: OpenImage;
+  readonly path: string;
+  readonly exportName: string;
+  readonly readOnly: boolean;
+  /** Called for the first request that fails. All later ones fail too. */
+  readonly onError: (error: HoldfastError) => void;
 }

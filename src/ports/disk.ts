@@ -3,27 +3,25 @@
 
 import { DiskError } from '../model/errors.ts';
 
+export type Done = (error: DiskError | null) => void;
+
 export { DiskError };
 
 export interface DiskFile {
   /** Bytes now in the file. */
   readonly sizeBytes: number;
   /** Fills `target` from `offset`; what lies beyond the end of the file reads as zeros. */
-  read(offset: number, target: Uint8Array, done: (error: DiskError | null) => void): void;
+  read(offset: number, target: Uint8Array, done: Done): void;
   /** Finds the first offset from this one on that is not in a hole, as SEEK_DATA does; Infinity if there is none. All
    * before it reads as zeros. If the device cannot tell, or fails, the result is `offset`. */
   nextData(offset: number, done: (next: number) => void): void;
   /** Writes the chunks one after the other from `offset` on; they must not change until `done`. */
-  write(
-    offset: number,
-    chunks: readonly Uint8Array[],
-    done: (error: DiskError | null) => void,
-  ): void;
+  write(offset: number, chunks: readonly Uint8Array[], done: Done): void;
   /** Makes a range, which must lie within the file, read as zeros. Gives its space back if the device can do that, and
    * writes zeros otherwise. The change is visible and durable under the same conditions as a write. */
-  discard(offset: number, length: number, done: (error: DiskError | null) => void): void;
+  discard(offset: number, length: number, done: Done): void;
   /** Makes all writes durable that have called back. */
-  sync(done: (error: DiskError | null) => void): void;
+  sync(done: Done): void;
   /** True after a failed sync. The writes that it should have made durable may be lost, although they can still be
    * read. The file therefore takes no more changes and syncs until it is opened again. */
   readonly hasSyncFailed: boolean;

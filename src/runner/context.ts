@@ -1,6 +1,5 @@
 // What every part of the runner gets from its host.
 
-import type { HoldfastError } from '../model/errors.ts';
 import type { Emit } from '../model/events.ts';
 import type { HostKind } from '../model/host.ts';
 import type { HostId, VmId } from '../model/ids.ts';
@@ -9,7 +8,7 @@ import type { Feature } from '../model/older-releases.ts';
 import type { Peer } from '../peer/peer.ts';
 import type { ScratchFiles } from '../ports/capture/scratch-files.ts';
 import type { Clock } from '../ports/clock.ts';
-import type { OpenImage } from '../ports/disk-provider.ts';
+import { type ImageExport } from '../ports/disk-provider.ts';
 import type { GuestDriver } from '../ports/guests.ts';
 import type { Log } from '../ports/log.ts';
 import type { Probe } from '../ports/probe.ts';
@@ -42,13 +41,7 @@ export interface RunnerContext {
   readonly cephPools: CephPools;
   readonly socketPath: (vm: VmId, disk: string) => string;
   /** Serves an RBD image over NBD. */
-  readonly serveImage: (options: {
-    readonly image: OpenImage;
-    readonly path: string;
-    readonly exportName: string;
-    readonly readOnly: boolean;
-    readonly onError: (error: HoldfastError) => void;
-  }) => Promise<{ close(): Promise<void> }>;
+  readonly serveImage: (options: ImageExport) => Promise<{ close(): Promise<void> }>;
   readonly nbd: LocalNbd;
   readonly scratchFiles: ScratchFiles | undefined;
   /** Connects to the other hosts over the storage network. */

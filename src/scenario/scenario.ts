@@ -1,7 +1,7 @@
 // The type of a parsed scenario: a cluster, its VMs, timed steps, and checks. All defaults are filled in and all units
 // resolved to milliseconds, bytes and fractions. The same scenario runs in the simulator and in the lab.
 
-import type { WaitReason } from '../model/ha/recovery.ts';
+import { type Recovery, type WaitReason } from '../model/ha/recovery.ts';
 import type { ScenarioCluster, ScenarioVm } from './cluster.ts';
 import type { RequestKind, Step } from './steps/steps.ts';
 
@@ -142,17 +142,10 @@ export interface CheckResult {
   readonly pending?: string;
 }
 
-export interface RecoveryResult {
+export interface RecoveryResult extends Recovery {
   readonly vm: string;
   readonly from: string | null;
   readonly to: string | null;
-  readonly failedAtMs: number;
-  readonly detectedAtMs: number | null;
-  readonly lockFreeAtMs: number | null;
-  readonly accessibleAtMs: number | null;
-  readonly placedAtMs: number | null;
-  readonly startedAtMs: number | null;
-  readonly guestReadyAtMs: number | null;
 }
 
 /** Ends long enough after the last step or check to see what it leads to. */

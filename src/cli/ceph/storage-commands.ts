@@ -8,8 +8,9 @@ import { UsageError } from '../shell/failure.ts';
 import type { Session } from '../shell/session.ts';
 import { defined, withHome } from '../shell/settings.ts';
 import { showView, watchOption } from '../shell/watch.ts';
+import { pendingText } from '../tables/pending.ts';
 import { readCephConf, readCephKey } from './ceph-files.ts';
-import { pendingText, savedText, storageTable, storageText } from './storage-views.ts';
+import { savedText, storageTable, storageText } from './storage-views.ts';
 
 const help = {
   name: 'name of the storage',

@@ -2,14 +2,11 @@
 
 import { roundSize } from '../../model/quantities.ts';
 import type { ClusterReply } from '../../schema/cluster/cluster.ts';
-import type {
-  StorageReply,
-  StorageSavedReply,
-  StorageWriteReply,
-} from '../../schema/storage/ceph.ts';
+import type { StorageReply, StorageSavedReply } from '../../schema/storage/ceph.ts';
 import type { Io } from '../shell/io.ts';
 import { columns, pairs } from '../shell/tables.ts';
 import { inline } from '../shell/terminal.ts';
+import { pendingText } from '../tables/pending.ts';
 
 const colours = { ok: 'green', degraded: 'yellow', unavailable: 'red' } as const;
 
@@ -77,10 +74,4 @@ export function savedText(io: Io, saved: StorageSavedReply, headline: string): s
     ),
   ];
   return `${lines.join('\n')}\n${pendingText(io, saved)}`;
-}
-
-export function pendingText(io: Io, { pendingOn }: StorageWriteReply): string {
-  if (pendingOn.length === 0) return '';
-  const hosts = io.style('yellow', `Not yet saved on ${pendingOn.join(', ')}.`);
-  return `${hosts} A host gets the change when it is reached again.\n`;
 }

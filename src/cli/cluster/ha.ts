@@ -3,12 +3,13 @@
 import { Argument, Command, InvalidArgumentError } from '@commander-js/extra-typings';
 import { maxDisarmMs } from '../../model/ha/disarm.ts';
 import { timingProfiles } from '../../model/settings/timing-profile.ts';
-import type { HaChangeReply, HaStatusReply } from '../../schema/cluster/ha.ts';
+import type { HaStatusReply } from '../../schema/cluster/ha.ts';
 import type { Io } from '../shell/io.ts';
 import type { Session } from '../shell/session.ts';
 import { columns, pairs } from '../shell/tables.ts';
 import { timeText } from '../shell/texts.ts';
 import { showView, watchOption } from '../shell/watch.ts';
+import { pendingText } from '../tables/pending.ts';
 import { durationUpTo } from '../values/quantity-arguments.ts';
 
 const fastText = 'VMs restart about 2 s after their host fails, and a stall of 1 s can pause them.';
@@ -68,11 +69,6 @@ function expiry(text: string): number {
 
 function utcText(wallTimeMs: number): string {
   return `${timeText(wallTimeMs)} UTC`;
-}
-
-function pendingText(io: Io, { pendingOn }: HaChangeReply): string {
-  if (pendingOn.length === 0) return '';
-  return `${io.style('yellow', `Not yet saved on ${pendingOn.join(', ')}.`)} A host gets the change when it is reached again.\n`;
 }
 
 function statusText(io: Io, status: HaStatusReply): string {

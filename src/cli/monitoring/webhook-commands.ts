@@ -2,13 +2,14 @@
 
 import { readFile } from 'node:fs/promises';
 import { Command, Option } from '@commander-js/extra-typings';
-import type { WebhookRemovalReply, WebhookReply } from '../../schema/monitoring/webhooks.ts';
+import type { WebhookReply } from '../../schema/monitoring/webhooks.ts';
 import { plainName } from '../shell/arguments.ts';
 import { AlreadyReported, UsageError } from '../shell/failure.ts';
 import type { Io } from '../shell/io.ts';
 import type { Session } from '../shell/session.ts';
 import { columns } from '../shell/tables.ts';
 import { showView, watchOption } from '../shell/watch.ts';
+import { pendingText } from '../tables/pending.ts';
 
 export function webhookCommands(session: Session): Command {
   const webhook = new Command('webhook')
@@ -82,11 +83,6 @@ async function readUrl(file: string | undefined): Promise<string> {
     throw new UsageError(`Cannot read ${file} (${code}).`);
   });
   return text.trim();
-}
-
-function pendingText(io: Io, { pendingOn }: WebhookRemovalReply): string {
-  if (pendingOn.length === 0) return '';
-  return `${io.style('yellow', `Not yet saved on ${pendingOn.join(', ')}.`)} A host gets the change when it is reached again.\n`;
 }
 
 function webhookTable(io: Io, webhooks: readonly WebhookReply[]): string {

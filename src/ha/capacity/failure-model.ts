@@ -3,6 +3,7 @@
 
 import type { LossCause } from '../../model/ha/capacity.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
+import { append } from '../../model/primitives/multimap.ts';
 import type { Quorum } from '../../model/redundancy.ts';
 import { noAccessText } from '../../model/storage/problem.ts';
 import { separateLabels } from '../../model/vm/vm.ts';
@@ -189,10 +190,4 @@ function ruled(one: SnapshotVm, isPresent: boolean): RuledVm {
 function keysOf(one: SnapshotVm, kind: 'separate' | 'together'): readonly string[] {
   if (kind === 'separate') return separateLabels(one);
   return one.together === undefined ? [] : [`together ${one.together}`]; // a label has no spaces
-}
-
-function append<Key, Value>(lists: Map<Key, Value[]>, key: Key, value: Value): void {
-  const list = lists.get(key);
-  if (list === undefined) lists.set(key, [value]);
-  else list.push(value);
 }

@@ -4,6 +4,7 @@
 import type { ProtectionState } from '../../model/ha/protection.ts';
 import { isInForce } from '../../model/ha/restart.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
+import { append } from '../../model/primitives/multimap.ts';
 import type { HaRules } from '../../model/vm/vm.ts';
 import type { RunningVm } from '../api.ts';
 import type { HaState } from '../view/protection-view.ts';
@@ -88,9 +89,7 @@ export class Dependencies {
       open.set(name, known.length);
       if (known.length === 0) acyclic.add(name);
       for (const other of known) {
-        const others = followers.get(other) ?? [];
-        followers.set(other, others);
-        others.push(name);
+        append(followers, other, name);
       }
     }
     for (const name of acyclic) {

@@ -2,6 +2,7 @@
 // with the sum of their needs and the rules of all. If a member runs already, the others follow it one by one.
 
 import type { HostId, VmId } from '../../model/ids.ts';
+import { append } from '../../model/primitives/multimap.ts';
 import { type Labels, noLabels } from './label-counts.ts';
 import type { Preferences } from './placement.ts';
 import type { RuleCheck, Unit } from './rule-check.ts';
@@ -28,9 +29,7 @@ export function bundlesOf(demands: readonly Demand[], rules: RuleCheck): Bundle[
   const lists = new Map<Unit | Demand, Demand[]>();
   for (const demand of demands) {
     const key = unplacedUnit(demand, rules) ?? demand;
-    const list = lists.get(key);
-    if (list === undefined) lists.set(key, [demand]);
-    else list.push(demand);
+    append(lists, key, demand);
   }
   return [...lists.values()].map((members) => {
     const joint = members.reduce(joined);

@@ -3,6 +3,7 @@
 // rivals if they share a `separate` label that either of them requires.
 
 import type { HostId, VmId } from '../../model/ids.ts';
+import { append } from '../../model/primitives/multimap.ts';
 import {
   affinityScore,
   type HaRules,
@@ -259,10 +260,4 @@ function jointAffinity(members: readonly RuledVm[]): HostAffinity | undefined {
     ranks: Object.fromEntries(hosts.map((host) => [host, rankOf(host)])),
     failback: all.some((it) => it.failback === true),
   };
-}
-
-function append<Key, Value>(lists: Map<Key, Value[]>, key: Key, value: Value): void {
-  const list = lists.get(key);
-  if (list === undefined) lists.set(key, [value]);
-  else list.push(value);
 }

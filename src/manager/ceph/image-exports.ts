@@ -6,7 +6,7 @@ import type { VmId } from '../../model/ids.ts';
 import type { IoCounters } from '../../model/monitoring/disk-io.ts';
 import type { RbdDisk } from '../../model/vm/rbd-disk.ts';
 import { rbdDisks } from '../../model/vm/vm.ts';
-import type { OpenImage } from '../../ports/disk-provider.ts';
+import { type ImageExport, type OpenImage } from '../../ports/disk-provider.ts';
 import type { Runner } from '../../runner/api.ts';
 import type {
   OpenDisks,
@@ -34,13 +34,7 @@ interface Context {
   readonly storage: StorageCatalog & StorageDisks;
   readonly runner: Pick<Runner, 'cephPools' | 'imageWriters'>;
   readonly socketPath: (vm: VmId, disk: string) => string;
-  readonly serveImage: (options: {
-    readonly image: OpenImage;
-    readonly path: string;
-    readonly exportName: string;
-    readonly readOnly: boolean;
-    readonly onError: (error: HoldfastError) => void;
-  }) => Promise<Server>;
+  readonly serveImage: (options: ImageExport) => Promise<Server>;
 }
 
 export function createDiskExporter(context: Context): ExportDisks {

@@ -10,7 +10,7 @@
 import { fdatasync, read, writev } from 'node:fs';
 import type { FileHandle } from 'node:fs/promises';
 import { InFlight } from '../../model/primitives/in-flight.ts';
-import { DiskError, type DiskFile } from '../../ports/disk.ts';
+import { DiskError, type DiskFile, type Done } from '../../ports/disk.ts';
 import { DeviceLimiters } from '../linux/call-limiter.ts';
 import { dropCached } from '../linux/fadvise.ts';
 import { punchHole } from '../linux/fallocate.ts';
@@ -18,8 +18,6 @@ import { isHole, nextData } from '../linux/seek-data.ts';
 import { PolledWait } from '../polling.ts';
 import { atEndOfTurn } from '../turn.ts';
 import { CallBatcher } from './batcher.ts';
-
-type Done = (error: DiskError | null) => void;
 
 /** Larger reads and writes are not batched: for them the hand-over to a thread is a small part of the cost. */
 const maxSmallBytes = 16 * 1024;

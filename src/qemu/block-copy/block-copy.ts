@@ -1,7 +1,7 @@
 // Copies a disk of a running guest with QEMU's blockdev-mirror. The job is finalised by hand, so it switches to the
 // target only in `settle`. The launch record names the block copy before QEMU is told, for a later daemon.
 
-import { HoldfastError, isError } from '../../model/errors.ts';
+import { HoldfastError } from '../../model/errors.ts';
 import { pause } from '../../ports/clock.ts';
 import type { ServedDisk } from '../../ports/guests.ts';
 import type {
@@ -13,7 +13,7 @@ import { deviceId } from '../devices/disk-buses.ts';
 import { nbdNode, pathNode } from '../devices/disks.ts';
 import type { GuestAccess } from '../guest/access.ts';
 import { importDisk } from '../jail/sockets.ts';
-import { type QmpObject, textOf } from '../qmp/qmp.ts';
+import { ifRefused, type QmpObject, textOf } from '../qmp/qmp.ts';
 import { blockNodes } from '../qmp/queries.ts';
 import { guestFailed } from '../run-files.ts';
 import { runTool } from '../tool.ts';
@@ -166,9 +166,4 @@ export class QemuBlockCopy implements BlockCopy {
       await pause(clock, pollMs);
     }
   }
-}
-
-/** Ignores that QEMU has refused a command. */
-function ifRefused(error: unknown): void {
-  if (!isError(error, 'guest-failed')) throw error;
 }

@@ -11,8 +11,8 @@ import type { ServedObject } from '../../ports/hypervisor/disk-layers.ts';
 import { deviceId } from '../devices/disk-buses.ts';
 import type { GuestAccess } from '../guest/access.ts';
 import { importDisk } from '../jail/sockets.ts';
-import { ifRefused, stepTimeoutMs } from '../layers/commit-job.ts';
-import { type QmpObject, textOf } from '../qmp/qmp.ts';
+import { stepTimeoutMs } from '../layers/commit-job.ts';
+import { ifRefused, type QmpObject, textOf } from '../qmp/qmp.ts';
 import { blockNodes } from '../qmp/queries.ts';
 import { guestFailed, type LaunchRecord } from '../run-files.ts';
 

@@ -1,10 +1,10 @@
 // QEMU's block-commit job, which merges a layer into the node below it. It is finalised by hand, so the layer stays in
 // its chain until `end`. The job for the top layer is a mirror: it has to be completed before it is `pending`.
 
-import { HoldfastError, isError } from '../../model/errors.ts';
+import { HoldfastError } from '../../model/errors.ts';
 import { type Clock, pause } from '../../ports/clock.ts';
 import type { MergeProgress } from '../../ports/hypervisor/disk-layers.ts';
-import { type QmpClient, type QmpObject, textOf } from '../qmp/qmp.ts';
+import { ifRefused, type QmpClient, type QmpObject, textOf } from '../qmp/qmp.ts';
 import { guestFailed } from '../run-files.ts';
 
 const id = 'layer-merge';
@@ -88,9 +88,4 @@ export class CommitJob {
       await pause(this.#clock, pollMs);
     }
   }
-}
-
-/** Ignores that QEMU has refused a command. */
-export function ifRefused(error: unknown): void {
-  if (!isError(error, 'guest-failed')) throw error;
 }

@@ -11,10 +11,10 @@ import type {
 import { nbdNode } from '../devices/disks.ts';
 import type { GuestAccess } from '../guest/access.ts';
 import { importDisk } from '../jail/sockets.ts';
-import type { QmpObject } from '../qmp/qmp.ts';
+import { ifRefused, type QmpObject } from '../qmp/qmp.ts';
 import { blockNodes } from '../qmp/queries.ts';
 import { guestFailed, type LaunchRecord } from '../run-files.ts';
-import { CommitJob, ifRefused, stepTimeoutMs } from './commit-job.ts';
+import { CommitJob, stepTimeoutMs } from './commit-job.ts';
 import { flushLayer, type GuestChain, guestChains, layerNames, layerNode } from './nodes.ts';
 
 type Work = NonNullable<LaunchRecord['layerWork']>;

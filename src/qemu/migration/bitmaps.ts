@@ -4,9 +4,8 @@
 
 import { clusterBytes } from '../../ports/capture/copy-before-write.ts';
 import { bitmapOf } from '../capture/live-filters.ts';
-import { ifRefused } from '../layers/commit-job.ts';
 import { guestChains } from '../layers/nodes.ts';
-import type { QmpClient, QmpObject } from '../qmp/qmp.ts';
+import { ifRefused, type QmpClient, type QmpObject } from '../qmp/qmp.ts';
 import { nodeSizes } from '../qmp/queries.ts';
 import type { LaunchRecord } from '../run-files.ts';
 

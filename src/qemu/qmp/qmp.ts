@@ -5,7 +5,7 @@
 // After a request times out, its late reply is recognised by its ID and dropped. Unparsable lines are logged and
 // skipped, because QEMU's output contains text from the guest.
 
-import { HoldfastError } from '../../model/errors.ts';
+import { HoldfastError, isError } from '../../model/errors.ts';
 import type { Clock, Timer } from '../../ports/clock.ts';
 import type { Log } from '../../ports/log.ts';
 import { LineSocket } from '../line-socket.ts';
@@ -173,4 +173,9 @@ export class QmpClient {
       guestFailed(`QEMU refused ${pending.command}: ${textOf(reason, 'no reason given')}`),
     );
   }
+}
+
+/** Ignores that QEMU has refused a command. */
+export function ifRefused(error: unknown): void {
+  if (!isError(error, 'guest-failed')) throw error;
 }

@@ -1,6 +1,7 @@
 // The RBD images of all known VMs, by storage, for the probes. Reading all VMs takes milliseconds, so it is done rarely:
 // an image that the index lacks merely counts as affected by any problem of its storage.
 
+import { append } from '../../model/primitives/multimap.ts';
 import { rbdDisks } from '../../model/vm/vm.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { StorageCatalog } from '../../storage/api/storage.ts';
@@ -29,9 +30,7 @@ export class ImageIndex {
     for (const { spec, lifecycle } of this.#catalog.vms()) {
       if (lifecycle !== 'ready') continue;
       for (const { storage, image } of rbdDisks(spec.disks ?? [])) {
-        const images = this.#images.get(storage) ?? [];
-        images.push(image);
-        this.#images.set(storage, images);
+        append(this.#images, storage, image);
       }
     }
   }

@@ -12,40 +12,27 @@ import { settlesWithin } from '../../ports/clock.ts';
 import type { Guest } from '../../ports/guests.ts';
 import type { LockOptions, OpenDisks, VmView } from '../../storage/api/storage.ts';
 import { recordAbsentDisks } from '../absent-disks.ts';
-import type { PowerListener, StartOptions } from '../api.ts';
-import type { ImageWriters } from '../ceph/image-writers.ts';
+import type { StartOptions } from '../api.ts';
 import type { RunnerContext } from '../context.ts';
 import type { DiskSets } from '../disk-changes/disk-set.ts';
 import { renewScratchDisks } from '../disk-changes/scratch.ts';
-import type { Fencing } from '../fencing.ts';
-import type { GuestDisks } from '../guest-disks.ts';
-import type { GuestEvents } from '../guest-events.ts';
-import type { LocalVm, LocalVms } from '../local-vms.ts';
+import type { LocalVm } from '../local-vms.ts';
+import { type TargetParts } from '../migration/target.ts';
 import { discardLostSavedMemory } from '../saved-memory/record.ts';
 import { Resume } from '../saved-memory/resume.ts';
 import type { Snapshots } from '../snapshots/snapshots.ts';
-import { closeDisks, type Teardown } from '../teardown.ts';
-import type { Admission } from './admission.ts';
+import { closeDisks } from '../teardown.ts';
 import { assertMayRun, assertNoEntry } from './assertions.ts';
 import { StartCancellation } from './cancellation.ts';
 import { launchOf, missingDisks } from './launch.ts';
-import type { Standby, Standbys } from './standbys.ts';
+import type { Standby } from './standbys.ts';
 
 /** How long a stopping daemon waits for starts in progress. */
 const drainTimeoutMs = 10_000;
 
-interface Parts {
-  readonly vms: LocalVms;
-  readonly admission: Admission;
-  readonly standbys: Standbys;
-  readonly writers: ImageWriters;
-  readonly teardown: Teardown;
-  readonly fencing: Fencing;
-  readonly disks: GuestDisks;
+interface Parts extends TargetParts {
   readonly diskSets: DiskSets;
   readonly snapshots: Pick<Snapshots, 'completeRevert'>;
-  readonly guestEvents: GuestEvents;
-  readonly onPoweredOn: PowerListener;
 }
 
 /** A start that was admitted. */

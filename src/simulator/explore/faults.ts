@@ -1,6 +1,7 @@
 // Executes the faults of a plan, as far as the budget admits: steps at their times, and fault points when a host
 // reaches them. Records what actually happened, and when.
 
+import { append } from '../../model/primitives/multimap.ts';
 import type { Point } from '../../ports/probe.ts';
 import type { ScenarioVm, StepKind } from '../../scenario/scenario.ts';
 import { apply } from '../run/steps.ts';
@@ -43,9 +44,7 @@ export class Faults implements Observer {
     this.#vms = plan.scenario.vms;
     this.#budget = new Budget(world, plan.faultBound);
     for (const faultPoint of plan.faultPoints) {
-      const armed = this.#armed.get(faultPoint.point) ?? [];
-      armed.push({ faultPoint, seen: 0, isSpent: false });
-      this.#armed.set(faultPoint.point, armed);
+      append(this.#armed, faultPoint.point, { faultPoint, seen: 0, isSpent: false });
     }
     world.observe(this);
   }

@@ -11,6 +11,7 @@ import { HoldfastError } from '../../model/errors.ts';
 import { type ProtectionState, readProtection } from '../../model/ha/protection.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
 import type { JsonValue } from '../../model/json.ts';
+import { append } from '../../model/primitives/multimap.ts';
 import type { Clock } from '../../ports/clock.ts';
 import { fileService, HiddenVm, segmentName } from './hidden-vms.ts';
 import {
@@ -117,9 +118,7 @@ export class SegmentedFile implements ProtectionFile {
       for (const [vm, value] of Object.entries(this.#segment(host).content())) {
         const entry = readEntry(host, value);
         if (entry === null) continue;
-        const entries = all.get(vm as VmId) ?? [];
-        entries.push(entry);
-        all.set(vm as VmId, entries);
+        append(all, vm as VmId, entry);
       }
     }
     return all;

@@ -11,12 +11,16 @@
 // they are (`adopt`) because no replica has a better one. docs/internals/protocols/disk.md says why that is safe.
 
 import { limits } from '../../model/limits.ts';
-import { type BlockCrcs, DiskError, type DiskFile, type LocalDisk } from '../../ports/disk.ts';
+import {
+  type BlockCrcs,
+  DiskError,
+  type DiskFile,
+  type Done,
+  type LocalDisk,
+} from '../../ports/disk.ts';
 import { RegionSet } from '../block/region-set.ts';
 import { type BlockReads, UnreadableError } from './block-reads.ts';
 import type { WriteIntent } from './write-intent.ts';
-
-type Done = (error: DiskError | null) => void;
 
 const { blockBytes } = limits;
 const entriesPerPage = blockBytes / 4;

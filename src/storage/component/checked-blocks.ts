@@ -3,7 +3,7 @@
 import { HoldfastError } from '../../model/errors.ts';
 import { limits } from '../../model/limits.ts';
 import { releaseBuffer, takeBuffer } from '../../ports/buffers.ts';
-import type { DiskError, DiskFile } from '../../ports/disk.ts';
+import { type DiskError, type DiskFile, type Done } from '../../ports/disk.ts';
 import type { BlockChecksums } from './block-checksums.ts';
 import { type BlockReads, UnreadableError } from './block-reads.ts';
 import { componentError } from './errors.ts';
@@ -11,7 +11,6 @@ import { dataPath } from './files.ts';
 import type { ComponentMeta } from './meta.ts';
 import type { ComponentSyncs } from './syncs.ts';
 
-type Done = (error: DiskError | null) => void;
 type WithBytes = (error: DiskError | null, bytes: Uint8Array) => void;
 
 const { blockBytes } = limits;

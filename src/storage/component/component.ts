@@ -7,7 +7,7 @@ import { limits } from '../../model/limits.ts';
 import { InFlight } from '../../model/primitives/in-flight.ts';
 import { compareFences, type Fence } from '../../model/record.ts';
 import type { DiskError, DiskFile, LocalDisk } from '../../ports/disk.ts';
-import type { ZeroOptions } from '../block/block-device.ts';
+import { type Done, type ReadDone, type ZeroOptions } from '../block/block-device.ts';
 import type { FenceResponse } from '../block/messages.ts';
 import type { RegionSet } from '../block/region-set.ts';
 import { BlockChecksums, PageCache } from './block-checksums.ts';
@@ -23,8 +23,6 @@ import { ComponentSyncs } from './syncs.ts';
 import type { WriteIntent } from './write-intent.ts';
 import { type WriteDone, WritePath } from './write-path.ts';
 
-type Done = (error: HoldfastError | null) => void;
-
 const { blockBytes } = limits;
 
 export interface FenceResult {
@@ -39,13 +37,7 @@ export interface OpenComponent {
   fence(fence: Fence): Promise<FenceResult>;
   /** Fails with `bad-block` if a block is not what was written or cannot be read, and with `unsettled-block` if a crash
    * may be the reason that a block does not match its checksum. With `adopt`, such a block is accepted as it is. */
-  read(
-    token: string,
-    offset: number,
-    length: number,
-    adopt: boolean,
-    done: (error: HoldfastError | null, bytes: Uint8Array) => void,
-  ): void;
+  read(token: string, offset: number, length: number, adopt: boolean, done: ReadDone): void;
   /** Finds out how many bytes at the start of the range are known to be empty; see `EmptyRanges`. The scrub has no token,
    * and passes null. */
   emptyBytes(
@@ -192,13 +184,7 @@ class Component implements OpenComponent {
     return result;
   }
 
-  read(
-    token: string,
-    offset: number,
-    length: number,
-    adopt: boolean,
-    done: (error: HoldfastError | null, bytes: Uint8Array) => void,
-  ): void {
+  read(token: string, offset: number, length: number, adopt: boolean, done: ReadDone): void {
     const { blocks } = this;
     const invalid = this.validate(token, offset, length);
     if (invalid !== null) return done(invalid, new Uint8Array(0));

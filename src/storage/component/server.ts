@@ -9,6 +9,7 @@ import { type TypedReply, typedPeer } from '../../peer/typed-peer.ts';
 import { releaseBuffer } from '../../ports/buffers.ts';
 import type { LocalDisk } from '../../ports/disk.ts';
 import type { Log } from '../../ports/log.ts';
+import { type Done } from '../block/block-device.ts';
 import {
   type ComponentMessages,
   decodeRegions,
@@ -28,7 +29,6 @@ import { Responder, type ResponderOptions } from './requests/responder.ts';
 import type { DeviceScheduler, Ended, RequestKind } from './scheduling/device-scheduler.ts';
 
 type Reply = TypedReply<null>;
-type Done = (error: HoldfastError | null) => void;
 
 interface ServerOptions {
   readonly self: HostId;

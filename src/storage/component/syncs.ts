@@ -4,12 +4,10 @@
 // failing file system may neither store the header nor let this daemon continue.
 
 import type { InFlight } from '../../model/primitives/in-flight.ts';
-import { DiskError, type DiskFile, type LocalDisk } from '../../ports/disk.ts';
+import { DiskError, type DiskFile, type Done, type LocalDisk } from '../../ports/disk.ts';
 import type { BlockChecksums } from './block-checksums.ts';
 import type { ComponentHeader } from './header.ts';
 import type { WriteIntent } from './write-intent.ts';
-
-type Done = (error: DiskError | null) => void;
 
 /** After this many bytes the component begins a sync that nobody has asked for. The next sync that a request waits for,
  * of any component on the device, then has less to write. */

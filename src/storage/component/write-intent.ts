@@ -2,10 +2,8 @@
 // the region, cleared only when every component of the blueprint holds the data durably. So the set bits always cover
 // where replicas may differ.
 
-import type { DiskError, DiskFile } from '../../ports/disk.ts';
+import { type DiskError, type DiskFile, type Done } from '../../ports/disk.ts';
 import { RegionSet } from '../block/region-set.ts';
-
-type Done = (error: DiskError | null) => void;
 
 export interface WriteIntent {
   /** Calls back when the bits of these regions are durably set; at once if they are. */

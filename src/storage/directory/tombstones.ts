@@ -17,6 +17,7 @@ import {
 import type { Peer } from '../../peer/peer.ts';
 import { type TypedPeer, typedPeer } from '../../peer/typed-peer.ts';
 import type { Clock, Timer } from '../../ports/clock.ts';
+import { promised } from '../../ports/disk-calls.ts';
 import type { Log } from '../../ports/log.ts';
 import type { Registers } from '../register/registers.ts';
 import type { Directory } from './directory.ts';
@@ -131,9 +132,7 @@ export class Tombstones {
     });
     if (found.length === 0) return [];
     const here = await this.#options.objectsHere();
-    await new Promise<void>((resolve, reject) =>
-      registers.settle((error) => (error === null ? resolve() : reject(error))),
-    );
+    await promised((done) => registers.settle(done));
     return found.map(([object]) => object).filter((object) => !here.has(object));
   }
 

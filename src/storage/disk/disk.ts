@@ -10,7 +10,7 @@ import type { ComponentId, ObjectId } from '../../model/ids.ts';
 import { InFlight } from '../../model/primitives/in-flight.ts';
 import type { Blueprint, Component, Fence } from '../../model/record.ts';
 import { sumProgress } from '../api/progress.ts';
-import type { ZeroOptions } from '../block/block-device.ts';
+import { type Done, type ReadDone, type ZeroOptions } from '../block/block-device.ts';
 import { nameSuffix } from '../block/orphans.ts';
 import { openReplicas } from '../mirror/open-replicas.ts';
 import { createRangeLocks } from '../mirror/range-locks.ts';
@@ -29,7 +29,6 @@ import { Resyncer } from './resync.ts';
 
 const refusedPauseMs = 500;
 
-type Done = (error: HoldfastError | null) => void;
 /** `isRefused`: see `Written`. */
 type Landed = (isRefused?: boolean) => void;
 type Submit = (landed: Landed) => void;
@@ -123,11 +122,7 @@ class Disk implements OpenDisk {
     return this.state.layout.blueprint.thick !== true;
   }
 
-  read(
-    offset: number,
-    length: number,
-    done: (error: HoldfastError | null, bytes: Uint8Array) => void,
-  ): void {
+  read(offset: number, length: number, done: ReadDone): void {
     const { state } = this;
     if (state.isClosed) return done(stopped(), new Uint8Array(0));
     if (this.quiesce.isActive) return this.quiesce.defer(() => this.read(offset, length, done));
@@ -148,12 +143,7 @@ class Disk implements OpenDisk {
     });
   }
 
-  write(
-    offset: number,
-    bytes: Uint8Array,
-    fua: boolean,
-    done: (error: HoldfastError | null) => void,
-  ): void {
+  write(offset: number, bytes: Uint8Array, fua: boolean, done: Done): void {
     if (this.state.isClosed) return done(stopped());
     if (this.quiesce.isActive)
       return this.quiesce.defer(() => this.write(offset, bytes, fua, done));
@@ -161,12 +151,7 @@ class Disk implements OpenDisk {
     this.change(offset, bytes.length, submit, done);
   }
 
-  zero(
-    offset: number,
-    length: number,
-    how: ZeroOptions,
-    done: (error: HoldfastError | null) => void,
-  ): void {
+  zero(offset: number, length: number, how: ZeroOptions, done: Done): void {
     if (this.state.isClosed) return done(stopped());
     if (this.quiesce.isActive)
       return this.quiesce.defer(() => this.zero(offset, length, how, done));
@@ -174,7 +159,7 @@ class Disk implements OpenDisk {
     this.change(offset, length, submit, done);
   }
 
-  flush(done: (error: HoldfastError | null) => void): void {
+  flush(done: Done): void {
     if (this.state.isClosed) return done(stopped());
     if (this.quiesce.isActive) return this.quiesce.defer(() => this.flush(done));
     this.state.io.flush(this.request(() => done(null)));

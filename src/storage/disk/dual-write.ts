@@ -5,10 +5,9 @@
 // different order in each. Therefore all requests are first ordered by their range of the disk, and so is the
 // background copy.
 
-import type { HoldfastError } from '../../model/errors.ts';
 import { limits } from '../../model/limits.ts';
 import { InFlight } from '../../model/primitives/in-flight.ts';
-import type { ZeroOptions } from '../block/block-device.ts';
+import { type ReadDone, type ZeroOptions } from '../block/block-device.ts';
 import { zeroRuns } from '../block/zero-runs.ts';
 import { zeroPieceBytes } from '../mirror/mirror.ts';
 import { createRangeLocks } from '../mirror/range-locks.ts';
@@ -40,11 +39,7 @@ export class DualWriteIo implements DiskIo {
     this.inFlight.idle(then);
   }
 
-  read(
-    offset: number,
-    length: number,
-    done: (error: HoldfastError | null, bytes: Uint8Array) => void,
-  ): void {
+  read(offset: number, length: number, done: ReadDone): void {
     this.locked(offset, length, false, (release) =>
       this.from.read(offset, length, (error, bytes) => {
         done(error, bytes);

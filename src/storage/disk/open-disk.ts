@@ -1,16 +1,15 @@
 // The interface of an open disk towards its exports and repair, and the options with which it is opened.
 
-import type { ComponentId, Epoch, HostId, ObjectId, StoreId } from '../../model/ids.ts';
-import type { Timings } from '../../model/limits.ts';
+import type { ComponentId, Epoch, ObjectId, StoreId } from '../../model/ids.ts';
 import type { Blueprint, Component, DiskRecord, Fence } from '../../model/record.ts';
 import type { Peer } from '../../peer/peer.ts';
-import type { Clock } from '../../ports/clock.ts';
 import type { Log } from '../../ports/log.ts';
 import type { Probe } from '../../ports/probe.ts';
 import type { Progress } from '../api/progress.ts';
 import type { BlockDevice } from '../block/block-device.ts';
 import type { OwnLink } from '../link/path-probes.ts';
 import type { Gate } from '../mirror/mirror.ts';
+import { type OpenContext } from '../mirror/open-replicas.ts';
 import type { FailingReplicas } from './failing-replicas.ts';
 
 /** Changes the disk's record; rejects if the change is refused or its outcome is not known. */
@@ -31,16 +30,13 @@ export type DiskEvent =
   | 'restriping'
   | 'restriped';
 
-export interface DiskOptions {
+export interface DiskOptions extends OpenContext {
   /** Called when a device rejected the data that was copied to a new component. */
   readonly onDeviceError: (store: StoreId, begunAtMs: number) => void;
   readonly failingReplicas: FailingReplicas;
   readonly ownLink: OwnLink;
   readonly object: ObjectId;
-  /** The name in messages, such as `web-1/disk0`. */
-  readonly name: string;
   readonly epoch: Epoch;
-  readonly guestRuns: boolean;
   /** Called when acknowledged writes that were not flushed are lost. The disk answers no request any more: the guest
    * that made the writes has to be killed, and the disk closed. */
   readonly onWritesLost: () => void;
@@ -49,15 +45,7 @@ export interface DiskOptions {
   readonly onEvent: (type: DiskEvent, text: string) => void;
   readonly gate: Gate;
   readonly change: ChangeDisk;
-  /** Whether the host sent a heartbeat recently, so that it is worth waiting for. */
-  readonly isReachable: (host: HostId) => boolean;
-  /** Whether the host was last seen so recently that it may only be restarting. */
-  readonly mayReturn: (host: HostId) => boolean;
-  /** See `OpenContext`. */
-  readonly isPresumedDown?: (host: HostId) => boolean;
   readonly peer: Peer;
-  readonly clock: Clock;
-  readonly timings: Timings;
   readonly log: Log;
   readonly probe: Probe;
 }

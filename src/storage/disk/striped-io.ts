@@ -4,7 +4,7 @@
 import type { HoldfastError } from '../../model/errors.ts';
 import { InFlight } from '../../model/primitives/in-flight.ts';
 import { releaseBuffer, takeBuffer } from '../../ports/buffers.ts';
-import type { ZeroOptions } from '../block/block-device.ts';
+import { type ReadDone, type ZeroOptions } from '../block/block-device.ts';
 import type { EmptyScope, Mirror } from '../mirror/mirror.ts';
 import { diskOffset, segments, stripeRanges } from './stripe-map.ts';
 
@@ -12,11 +12,7 @@ import { diskOffset, segments, stripeRanges } from './stripe-map.ts';
 type Done = (isRefused?: boolean) => void;
 
 export interface DiskIo {
-  read(
-    offset: number,
-    length: number,
-    done: (error: HoldfastError | null, bytes: Uint8Array) => void,
-  ): void;
+  read(offset: number, length: number, done: ReadDone): void;
   /** See `BlockDevice`. */
   emptyBytes(offset: number, length: number, done: (bytes: number) => void): void;
   write(offset: number, bytes: Uint8Array, fua: boolean, done: Done): void;
@@ -41,11 +37,7 @@ export class StripedIo implements DiskIo {
     this.inFlight.idle(then);
   }
 
-  read(
-    offset: number,
-    length: number,
-    done: (error: HoldfastError | null, bytes: Uint8Array) => void,
-  ): void {
+  read(offset: number, length: number, done: ReadDone): void {
     const pieces = segments(this.mirrors.length, this.stripeBytes, offset, length);
     const first = pieces[0];
     if (pieces.length === 1 && first !== undefined) {

@@ -1,17 +1,11 @@
 // Serves an open RBD image over NBD, for import, export and `disk serve`. Guests open their images themselves.
 
 import { asHoldfastError, type HoldfastError } from '../../model/errors.ts';
-import type { OpenImage } from '../../ports/disk-provider.ts';
-import type { BlockDevice, ZeroOptions } from '../block/block-device.ts';
+import { type ImageExport, type OpenImage } from '../../ports/disk-provider.ts';
+import { type BlockDevice, type Done, type ZeroOptions } from '../block/block-device.ts';
 import { type NbdServer, type NbdServerOptions, serveNbd } from './nbd/server.ts';
 
-type Done = (error: HoldfastError | null) => void;
-
-interface ImageExportOptions extends Omit<NbdServerOptions, 'device'> {
-  readonly image: OpenImage;
-  /** Called for the first request that fails. All later ones fail too. */
-  readonly onError: (error: HoldfastError) => void;
-}
+type ImageExportOptions = ImageExport & Omit<NbdServerOptions, 'device'>;
 
 /** `close` disconnects the clients and waits for the writes in flight. It leaves the image open. */
 export async function serveImage(

@@ -2,6 +2,7 @@
 // regained, and are dropped when the lock is lost.
 
 import type { VmId } from '../../model/ids.ts';
+import { append } from '../../model/primitives/multimap.ts';
 import type { LeaseHolder } from '../lock/holder.ts';
 import type { Gate } from '../mirror/mirror.ts';
 
@@ -28,9 +29,7 @@ export function createLeaseGates(holder: LeaseHolder): (vm: VmId) => Gate {
       isOpen: () => holder.deadline(vm) !== null,
       pass(proceed) {
         if (gate.isOpen()) return proceed();
-        const requests = blocked.get(vm) ?? [];
-        requests.push(() => gate.pass(proceed));
-        blocked.set(vm, requests);
+        append(blocked, vm, () => gate.pass(proceed));
       },
     };
     return gate;

@@ -2,6 +2,7 @@
 // locks, each would be compared with all others; here a request checks only its own regions.
 
 import { limits } from '../../model/limits.ts';
+import { append } from '../../model/primitives/multimap.ts';
 import { RegionSet } from '../block/region-set.ts';
 
 export class ClosedRegions {
@@ -62,9 +63,7 @@ export class ClosedRegions {
     for (let region = Math.floor(offset / limits.regionBytes); region <= last; region += 1) {
       if (!this.closed.has(region)) continue;
       const again = () => this.pass(offset, length, proceed);
-      const waiting = this.waiting.get(region);
-      if (waiting === undefined) this.waiting.set(region, [again]);
-      else waiting.push(again);
+      append(this.waiting, region, again);
       return;
     }
     proceed();

@@ -6,7 +6,7 @@ import type { HoldfastError } from '../../model/errors.ts';
 import { limits } from '../../model/limits.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { ProgressMeter } from '../api/progress.ts';
-import type { ZeroOptions } from '../block/block-device.ts';
+import { type ReadDone, type ZeroOptions } from '../block/block-device.ts';
 import { HoleSkipper } from '../block/hole-skipper.ts';
 import { RegionSet } from '../block/region-set.ts';
 import { zeroRuns } from '../block/zero-runs.ts';
@@ -98,11 +98,7 @@ export class Mirror {
     this.replicas.splice(this.replicas.indexOf(replica), 1);
   }
 
-  read(
-    offset: number,
-    length: number,
-    done: (error: HoldfastError | null, bytes: Uint8Array) => void,
-  ): void {
+  read(offset: number, length: number, done: ReadDone): void {
     this.lockBlocks(offset, length, false, (release) => {
       this.readLocked(offset, length, usual, (bytes, bad) => {
         release();

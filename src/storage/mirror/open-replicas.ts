@@ -9,7 +9,7 @@ import { RegionSet } from '../block/region-set.ts';
 import type { Mirror } from './mirror.ts';
 import type { Replica } from './replica.ts';
 
-interface OpenContext {
+export interface OpenContext {
   /** The name in messages, such as `web-1/disk0`. */
   readonly name: string;
   readonly clock: Clock;

@@ -5,6 +5,7 @@
 import { HoldfastError } from '../../model/errors.ts';
 import type { HostId } from '../../model/ids.ts';
 import { limits } from '../../model/limits.ts';
+import { type ReadDone } from '../block/block-device.ts';
 import { isBlockError, type Replica } from './replica.ts';
 
 /** A block that no replica has right. */
@@ -71,7 +72,7 @@ function readBlock(
   mirror: ReadRepairContext,
   block: Range,
   sources: ReadSources,
-  done: (error: HoldfastError | null, bytes: Uint8Array) => void,
+  done: ReadDone,
 ): void {
   const { offset, length } = block;
   const again = () => readBlock(mirror, block, sources, done);

@@ -13,7 +13,7 @@ import { noPayload } from '../../peer/frame.ts';
 import type { Peer } from '../../peer/peer.ts';
 import { type TypedPeer, typedPeer } from '../../peer/typed-peer.ts';
 import type { Clock, Timer } from '../../ports/clock.ts';
-import type { ZeroOptions } from '../block/block-device.ts';
+import { type ReadDone, type ZeroOptions } from '../block/block-device.ts';
 import { type ComponentMessages, decodeRegions, encodeRegions } from '../block/messages.ts';
 import { RegionSet } from '../block/region-set.ts';
 import { SendWindow } from './send-window.ts';
@@ -283,12 +283,7 @@ export class Replica {
   }
 
   /** The errors `bad-block` and `unsettled-block` say nothing against the replica as a whole. */
-  read(
-    offset: number,
-    length: number,
-    adopt: boolean,
-    done: (error: HoldfastError | null, bytes: Uint8Array) => void,
-  ): void {
+  read(offset: number, length: number, adopt: boolean, done: ReadDone): void {
     this.readOnce(offset, length, adopt, (error, bytes) => {
       if (!this.ended) done(error, bytes);
     });
@@ -315,12 +310,7 @@ export class Replica {
   }
 
   /** Like `read`, but also calls back after the disk was closed. */
-  private readOnce(
-    offset: number,
-    length: number,
-    adopt: boolean,
-    done: (error: HoldfastError | null, bytes: Uint8Array) => void,
-  ): void {
+  private readOnce(offset: number, length: number, adopt: boolean, done: ReadDone): void {
     const { timings, clock } = this.options;
     const sentAtMs = clock.now();
     const plain = { component: this.component.id, token: this.token, offset, length };

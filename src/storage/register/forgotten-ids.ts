@@ -4,6 +4,7 @@
 
 import type { ObjectId } from '../../model/ids.ts';
 import { crc32 } from '../../model/primitives/crc32.ts';
+import { append } from '../../model/primitives/multimap.ts';
 
 export const forgottenBucketCount = 256;
 
@@ -27,9 +28,7 @@ export class ForgottenIds {
     this.#ids.add(object);
     const hash = crc32(encoder.encode(object)) >>> 0;
     const index = hash % forgottenBucketCount;
-    const bucket = this.#buckets.get(index);
-    if (bucket === undefined) this.#buckets.set(index, [object]);
-    else bucket.push(object);
+    append(this.#buckets, index, object);
     this.#digests[index] = (this.#digests[index] as number) + hash;
     this.#sum = (this.#sum + hash) >>> 0;
     return true;

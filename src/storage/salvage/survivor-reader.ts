@@ -4,6 +4,7 @@ import { HoldfastError } from '../../model/errors.ts';
 import { limits } from '../../model/limits.ts';
 import type { DiskRecord } from '../../model/record.ts';
 import type { TypedPeer } from '../../peer/typed-peer.ts';
+import { promised } from '../../ports/disk-calls.ts';
 import type { DiskReader } from '../api/export-copy.ts';
 import type { SalvagedDisk, SurvivingDisk } from '../api/salvage.ts';
 import type { BlockDevice } from '../block/block-device.ts';
@@ -176,11 +177,7 @@ export class SurvivorReader implements DiskReader {
       const to = (chunk * stripes.length + stripe) * stripeBytes + within;
       const part = bytes.subarray(at, at + Math.max(0, Math.min(length, target.sizeBytes - to)));
       if (part.every((byte) => byte === 0)) continue;
-      writes.push(
-        new Promise((resolve, reject) => {
-          target.write(to, part, false, (error) => (error === null ? resolve() : reject(error)));
-        }),
-      );
+      writes.push(promised((done) => target.write(to, part, false, done)));
     }
     await Promise.all(writes);
   }

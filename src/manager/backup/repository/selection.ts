@@ -3,6 +3,7 @@
 import type { Backup, BackupList } from '../../../model/backup/backup.ts';
 import { expiredBackups } from '../../../model/backup/retention.ts';
 import { HoldfastError } from '../../../model/errors.ts';
+import { append } from '../../../model/primitives/multimap.ts';
 import type { PruneRequestBody, VerifyRequestBody } from '../../../schema/backup/backups.ts';
 import { refused } from '../../vm/refused.ts';
 
@@ -42,9 +43,7 @@ export function toPrune(list: BackupList, request: PruneRequestBody): string[] {
   if (keep === undefined) return backups === undefined ? [] : ids;
   const byVm = new Map<string, Backup[]>();
   for (const backup of backupsOf(list, vm)) {
-    const own = byVm.get(backup.vm) ?? [];
-    byVm.set(backup.vm, own);
-    own.push(backup);
+    append(byVm, backup.vm, backup);
   }
   return [...byVm.values()].flatMap((own) => expiredBackups(own, keep)).map(({ id }) => id);
 }

@@ -16,6 +16,7 @@ import { importDisk } from '../../jail/sockets.ts';
 import { chainNodes } from '../../layers/nodes.ts';
 import type { StartedMachine } from '../../machine-launch.ts';
 import { PathProbes } from '../../path-probes.ts';
+import { ifRefused } from '../../qmp/qmp.ts';
 import { blockNodes, deviceIds, hasIoThread } from '../../qmp/queries.ts';
 import { throttle } from '../../qmp/throttle.ts';
 import { guestFailed, type LaunchRecord } from '../../run-files.ts';
@@ -268,9 +269,4 @@ function withoutDisk(machine: StartedMachine, name: string): StartedMachine {
       diskLayout: { ...diskLayout, placeholders: without(diskLayout.placeholders, name) },
     }),
   };
-}
-
-/** Ignores that QEMU has refused a command. */
-function ifRefused(error: unknown): void {
-  if (!isError(error, 'guest-failed')) throw error;
 }

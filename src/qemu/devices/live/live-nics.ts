@@ -2,11 +2,11 @@
 // last, and `settle` drops each one whose device QEMU does not have. So a daemon may die at any step, and a guest may
 // release a card at any time: the record describes the machine again before a migration reads it.
 
-import { isError } from '../../../model/errors.ts';
 import { withCards } from '../../../model/vm/hardware.ts';
 import { isBridged, type Nic } from '../../../model/vm/nic.ts';
 import type { GuestAccess } from '../../guest/access.ts';
 import type { NicLayout, StartedMachine } from '../../machine-launch.ts';
+import { ifRefused } from '../../qmp/qmp.ts';
 import { deviceIds } from '../../qmp/queries.ts';
 import { guestFailed, type Tap } from '../../run-files.ts';
 import { runTool } from '../../tool.ts';
@@ -141,8 +141,4 @@ export class LiveNics {
       taps: taps.filter((tap) => nics.some(({ name }) => name === tap.nic)),
     });
   }
-}
-
-function ifRefused(error: unknown): void {
-  if (!isError(error, 'guest-failed')) throw error;
 }

@@ -3,11 +3,9 @@
 // so nothing above it knows of growth. See docs/internals/protocols/disk-resize.md.
 
 import { limits } from '../../../model/limits.ts';
-import type { DiskError, DiskFile } from '../../../ports/disk.ts';
+import { type DiskError, type DiskFile, type Done } from '../../../ports/disk.ts';
 import { BlockChecksums } from '../block-checksums.ts';
 import type { ComponentMeta } from '../meta.ts';
-
-type Done = (error: DiskError | null) => void;
 
 /** The range of the view from `start` to `end` lies at `stored` in the file. */
 interface Extent {

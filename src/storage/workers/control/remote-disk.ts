@@ -1,17 +1,15 @@
 // An open disk that lives in a worker, as repair and the exports see it from the control thread. Methods are calls.
 // What the interface reads synchronously is the last status that the worker has sent; no safety rule depends on that.
 
-import { asHoldfastError, type HoldfastError } from '../../../model/errors.ts';
+import { asHoldfastError } from '../../../model/errors.ts';
 import type { ComponentId, ObjectId } from '../../../model/ids.ts';
 import type { Blueprint, Fence } from '../../../model/record.ts';
 import { noPayload } from '../../../peer/frame.ts';
-import type { ZeroOptions } from '../../block/block-device.ts';
+import { type Done, type ReadDone, type ZeroOptions } from '../../block/block-device.ts';
 import { nameSuffix } from '../../block/orphans.ts';
 import type { DiskResync, FillProgress, OpenDisk } from '../../disk/open-disk.ts';
 import type { DiskMethod, DiskStatus, Handle } from '../procedures.ts';
 import type { Worker } from './worker-pool.ts';
-
-type Done = (error: HoldfastError | null) => void;
 
 export interface RemoteDiskOptions {
   readonly object: ObjectId;
@@ -92,11 +90,7 @@ export class RemoteDisk implements OpenDisk {
     this.worker.calls.call('checkpoint', this.handle).then(done, closed);
   }
 
-  read(
-    offset: number,
-    length: number,
-    done: (error: HoldfastError | null, bytes: Uint8Array) => void,
-  ): void {
+  read(offset: number, length: number, done: ReadDone): void {
     this.worker.calls.call('read', this.handle, offset, length).then(
       ([bytes]) => done(null, bytes),
       (error: unknown) => done(asHoldfastError(error), noPayload),

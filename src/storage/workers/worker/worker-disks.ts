@@ -1,7 +1,7 @@
 // The writer side in a worker: its open disks and their NBD exports. A guest's request is served here from end to end.
 
-import type { HoldfastError } from '../../../model/errors.ts';
 import type { Peer } from '../../../peer/peer.ts';
+import { promised } from '../../../ports/disk-calls.ts';
 import type { WorkerPorts } from '../../../ports/workers.ts';
 import { openDisk } from '../../disk/disk.ts';
 import { stopped } from '../../disk/disk-state.ts';
@@ -230,10 +230,4 @@ function diskStatus(disk: OpenDisk): DiskStatus {
 
 function exportStatus({ connections, requests, inFlight, io }: NbdServer): ExportStatus {
   return { connections, requests, inFlight, io: { ...io } };
-}
-
-function promised(start: (done: (error: HoldfastError | null) => void) => void): Promise<void> {
-  return new Promise((resolve, reject) =>
-    start((error) => (error === null ? resolve() : reject(error))),
-  );
 }
