@@ -27,6 +27,7 @@ import {
 } from '../machine/qemu/support.ts';
 import {
   clock,
+  countingGuest,
   disk,
   events,
   exitOf,
@@ -373,12 +374,7 @@ export function guestConformance(open: OpenDriver): void {
     });
 
     test('that somebody ends with SIGTERM did not switch itself off', async () => {
-      const runDir = tempFolder();
-      const driver = await open(runDir);
-      const { socket } = await disk(tempFolder());
-      const guest = await driver.start(launchOf(socket));
-      const seen = events(guest);
-      await untilItCounts(seen);
+      const { runDir, guest, seen } = await countingGuest(open);
       process.kill(guestPid(runDir), 'SIGTERM');
       expect(await until(() => typed(seen, 'exited'))).toMatchObject({ clean: false });
       guest.detach();

@@ -7,9 +7,14 @@ import { expect } from 'vitest';
 import { epoch, vmId } from '../../src/model/ids.ts';
 import { testKernelLine } from '../../src/model/vm/test-kernel-line.ts';
 import { createClock } from '../../src/platform/clock.ts';
-import type { Guest, GuestEvent, GuestLaunch } from '../../src/ports/guests.ts';
+import {
+  type Guest,
+  type GuestDriver,
+  type GuestEvent,
+  type GuestLaunch,
+} from '../../src/ports/guests.ts';
 import type { Log } from '../../src/ports/log.ts';
-import { processesWith, run, until } from '../machine/qemu/support.ts';
+import { processesWith, run, tempFolder, until } from '../machine/qemu/support.ts';
 
 const image = (name: string): string =>
   new URL(`../../build/guest/${name}`, import.meta.url).pathname;
@@ -116,4 +121,14 @@ export async function expectNothingLeft(runDir: string): Promise<void> {
   await until(() => processesWith(`${runDir}/`).length === 0);
   const files = () => readdirSync(runDir, { recursive: true }).map(String);
   await until(() => !files().some((file) => /\.(sock|json|new|iso)$/.test(file)));
+}
+
+export async function countingGuest(open: (runDir: string) => Promise<GuestDriver>) {
+  const runDir = tempFolder();
+  const driver = await open(runDir);
+  const { socket } = await disk(tempFolder());
+  const guest = await driver.start(launchOf(socket));
+  const seen = events(guest);
+  await untilItCounts(seen);
+  return { runDir, guest, seen };
 }

@@ -10,7 +10,7 @@ import { guestConformance, type OpenDriver } from '../../support/guest-conforman
 import {
   bootImages,
   clock,
-  disk,
+  countingGuest,
   events,
   farMs,
   guardPid,
@@ -21,7 +21,6 @@ import {
   needGuestImage,
   numbers,
   typed,
-  untilItCounts,
 } from '../../support/guests.ts';
 import { compileGuard, compileProcessGuest, stateOf, tempFolder, until } from '../qemu/support.ts';
 
@@ -35,12 +34,7 @@ const open: OpenDriver = (runDir: string, other: Partial<GuestDriverOptions> = {
 guestConformance(open);
 
 test('one that was ended counts as ended, whatever becomes of its files', async () => {
-  const runDir = tempFolder();
-  const driver = await open(runDir);
-  const { socket } = await disk(tempFolder());
-  const guest = await driver.start(launchOf(socket));
-  const seen = events(guest);
-  await untilItCounts(seen);
+  const { runDir, guest } = await countingGuest(open);
   const pid = guestPid(runDir);
   const [folder] = readdirSync(runDir);
   mkdirSync(join(runDir, folder as string, 'launch.json.new')); // can not be removed as a file
@@ -50,12 +44,7 @@ test('one that was ended counts as ended, whatever becomes of its files', async 
 });
 
 test('SIGUSR1 makes a process-guest hang: it says nothing any more, and goes on to be there', async () => {
-  const runDir = tempFolder();
-  const driver = await open(runDir);
-  const { socket } = await disk(tempFolder());
-  const guest = await driver.start(launchOf(socket));
-  const seen = events(guest);
-  await untilItCounts(seen);
+  const { runDir, guest, seen } = await countingGuest(open);
   const pid = guestPid(runDir);
   process.kill(pid, 'SIGUSR1');
   // What was under way comes out; then ten of its intervals pass without a word.

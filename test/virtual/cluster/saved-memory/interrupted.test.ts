@@ -2,43 +2,16 @@
 // the VM runs or is suspended, as its record has decided, and no object is orphaned.
 
 import { expect, it } from 'vitest';
-import type { SavedMemoryStep } from '../../../../src/ports/probe.ts';
+import { interrupter } from '../snapshots/web-with-snapshots.ts';
 import { suspendableWeb } from './suspendable-web.ts';
 
 const faults = ['crash', 'killDaemon'] as const;
 
 async function webWithFault(fault: (typeof faults)[number]) {
   const web = await suspendableWeb();
-  const { cluster, other } = web;
-  let armed: string | null = null;
-  let victim = web.owner;
-  cluster.world.observe({
-    reached({ name }, { at }) {
-      if (at !== armed) return;
-      armed = null;
-      victim = cluster.machine(name);
-      victim[fault]();
-    },
-  });
-  const isWhole = () =>
-    other()
-      .vm('web')
-      .objects.every(({ problems }) => problems.length === 0);
-  async function interrupt(
-    step: SavedMemoryStep | `snapshot.${string}`,
-    begin: () => Promise<unknown>,
-  ) {
-    armed = step;
-    begin().catch(() => undefined);
-    await cluster.until(() => armed === null, 5000, 1);
-    // A dead host returns only after another could have taken the VM.
-    await cluster.run(fault === 'crash' ? 6000 : 200);
-    await victim.boot();
-    await cluster.run(1000);
-    await cluster.until(isWhole, 30_000, 200);
-  }
+  const interrupt = interrupter(web, fault);
   const hasOnly = (objects: number) =>
-    cluster.until(() => web.components() === 2 * objects, 30_000, 200);
+    web.cluster.until(() => web.components() === 2 * objects, 30_000, 200);
   return { ...web, interrupt, hasOnly };
 }
 

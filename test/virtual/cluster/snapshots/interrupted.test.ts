@@ -3,7 +3,7 @@
 
 import { expect, it } from 'vitest';
 import { snapshotSteps } from '../../../../src/ports/probe.ts';
-import { MiB, webWithSnapshots } from './web-with-snapshots.ts';
+import { interrupter, MiB, webWithSnapshots } from './web-with-snapshots.ts';
 
 const onlyForGuests: readonly string[] = ['held', 'switched'];
 
@@ -20,22 +20,9 @@ it.each(cases)(
   '$operation, VM $power: $fault at each step',
   async ({ operation, fault, power }) => {
     const web = await webWithSnapshots(true, { disks: [{ sizeBytes: MiB }, { sizeBytes: MiB }] });
-    const { cluster, other } = web;
+    const { cluster } = web;
     await web.create('a');
-    let armed: string | null = null;
-    let victim = web.owner;
-    cluster.world.observe({
-      reached({ name }, { at }) {
-        if (at !== armed) return;
-        armed = null;
-        victim = cluster.machine(name);
-        victim[fault]();
-      },
-    });
-    const isWhole = () =>
-      other()
-        .vm('web')
-        .objects.every(({ problems }) => problems.length === 0);
+    const interrupt = interrupter(web, fault);
 
     for (const step of snapshotSteps[operation]) {
       if (power === 'off' && onlyForGuests.includes(step)) continue;
@@ -44,20 +31,14 @@ it.each(cases)(
       await web.writes();
       if (power === 'off') await web.stop();
       const boots = cluster.boots('web');
-      armed = `snapshot.${step}`;
       const snapshots = web.snapshots();
       const begin = {
         create: () => snapshots.create('web', { name: 'b' }, null),
         revert: () => snapshots.revert('web', 'a', true, null),
         remove: () => snapshots.remove('web', 'b', null),
       };
-      begin[operation]().catch(() => undefined);
-      await cluster.until(() => armed === null, 5000, 1);
-      // A dead host returns only after another has taken the VM.
-      await cluster.run(fault === 'crash' ? 6000 : 200);
-      await victim.boot();
-      await cluster.run(1000);
-      await cluster.until(() => web.listed().join() === 'a ready' && isWhole(), 30_000, 200);
+      await interrupt(`snapshot.${step}`, begin[operation]);
+      await cluster.until(() => web.listed().join() === 'a ready', 30_000, 200);
       await cluster.until(() => web.components() === 8, 30_000, 200);
       expect([step, web.objects()]).toEqual([step, ['disk0', 'disk0+', 'disk1', 'disk1+']]);
       if (fault === 'killDaemon' && operation !== 'revert')

@@ -5,6 +5,7 @@ import { expect, vi } from 'vitest';
 import type { VmRequest } from '../../../../src/manager/api.ts';
 import { hasTaskEnded } from '../../../../src/model/operations/task.ts';
 import { presentSizes } from '../../../../src/model/snapshots/disk-history.ts';
+import { type SavedMemoryStep } from '../../../../src/ports/probe.ts';
 import type { Task } from '../../../../src/schema/tasks.ts';
 import { Cluster } from '../../../support/cluster.ts';
 
@@ -94,5 +95,37 @@ export async function webWithSnapshots(
       cluster.machines.flatMap(({ disk }) =>
         [...disk.files.keys()].filter((it) => it.endsWith('.data')),
       ).length,
+  };
+}
+
+/** Returns a function that begins an operation, strikes the host that reaches a step, and waits for the recovery. */
+export function interrupter(
+  web: Awaited<ReturnType<typeof webWithSnapshots>>,
+  fault: 'crash' | 'killDaemon',
+) {
+  const { cluster, other } = web;
+  let armed: string | null = null;
+  let victim = web.owner;
+  cluster.world.observe({
+    reached({ name }, { at }) {
+      if (at !== armed) return;
+      armed = null;
+      victim = cluster.machine(name);
+      victim[fault]();
+    },
+  });
+  const isWhole = () =>
+    other()
+      .vm('web')
+      .objects.every(({ problems }) => problems.length === 0);
+  return async (step: SavedMemoryStep | `snapshot.${string}`, begin: () => Promise<unknown>) => {
+    armed = step;
+    begin().catch(() => undefined);
+    await cluster.until(() => armed === null, 5000, 1);
+    // A dead host returns only after another could have taken the VM.
+    await cluster.run(fault === 'crash' ? 6000 : 200);
+    await victim.boot();
+    await cluster.run(1000);
+    await cluster.until(isWhole, 30_000, 200);
   };
 }

@@ -36,6 +36,13 @@ async function expectAll(): Promise<void> {
   expect(await all()).toEqual(lost.map(() => 7));
 }
 
+async function expectAllOnSecondCopy(): Promise<void> {
+  disk.world.crash(one, true); // for good
+  disk.world.open(two);
+  await disk.world.clock.until(() => disk.world.session?.disk != null, 50_000);
+  await expectAll();
+}
+
 /** Makes the device busy until the returned function is called. */
 function isBusy(): () => void {
   const device = disk.world.disk(one);
@@ -69,10 +76,7 @@ describe.each([false, true])('the device is busy: %s', (busy) => {
     await disk.run(60_000);
     expect(disk.world.record.inSync).toHaveLength(2);
     await disk.wait(disk.flush());
-    disk.world.crash(one, true); // for good
-    disk.world.open(two);
-    await disk.world.clock.until(() => disk.world.session?.disk != null, 50_000);
-    await expectAll();
+    await expectAllOnSecondCopy();
   });
 });
 
@@ -95,10 +99,7 @@ it('a copy that comes back has them, though they could not be read just then', a
   end();
   await disk.run(20_000);
   expect(disk.world.record.inSync).toHaveLength(2);
-  disk.world.crash(one, true); // for good
-  disk.world.open(two);
-  await disk.world.clock.until(() => disk.world.session?.disk != null, 50_000);
-  await expectAll();
+  await expectAllOnSecondCopy();
 });
 
 it('a copy that has got a block keeps it, though its source can not give it back again', async () => {
@@ -110,10 +111,7 @@ it('a copy that has got a block keeps it, though its source can not give it back
   disk.unreadable(one, others);
   await disk.run(20_000);
   expect(disk.world.record.inSync).toHaveLength(2);
-  disk.world.crash(one, true); // for good
-  disk.world.open(two);
-  await disk.world.clock.until(() => disk.world.session?.disk != null, 50_000);
-  await expectAll();
+  await expectAllOnSecondCopy();
 });
 
 it('another tree has them, though they could not be read just then', async () => {
