@@ -50,22 +50,29 @@ it('removes no disk that has got the name during the wait', async () => {
   expect(manager.vm('web').spec.disks[1]).toMatchObject({ name: 'disk1', sizeBytes: 2 * MiB });
 });
 
-it.each([
-  ['one host', ['host-1', 'host-1', 'host-1']],
-  ['three hosts', ['host-1', 'host-2', 'host-3']],
-] as const)('gives a file to one of three VMs that ask at once on %s', async (_, hosts) => {
-  const cluster = await Cluster.started({ hosts: 3 });
-  for (const name of ['web', 'db']) await cluster.makeWeb({ name, disks: [{ sizeBytes: MiB }] });
-  const at = (index: 0 | 1 | 2) => cluster.machine(hosts[index]).manager;
-  const file = { path: '/mnt/nfs/data.img' };
-  const adding = Promise.all([at(0).addDisk('web', file, null), at(1).addDisk('db', file, null)]);
-  const creating = at(2).createVm({ name: 'app', memoryBytes: 96 * MiB, disks: [file] });
-  const errors = [await cluster.wait(creating.then(() => undefined, String))];
-  for (const task of await cluster.wait(adding))
-    errors.push((await ended(cluster, at(0), task)).error?.message);
-  const refusal: unknown = expect.stringContaining('data.img is already used by VM');
-  expect(errors.filter((error) => error !== undefined)).toEqual([refusal, refusal]);
-});
+it.each(['host-1', 'host-2'])(
+  'gives a file to only one VM if host-1 and %s ask at once',
+  async (other) => {
+    const cluster = await Cluster.started({ hosts: 3 });
+    const vms = Object.entries({ web: cluster.machine('host-1'), db: cluster.machine(other) });
+    for (const [name] of vms) await cluster.makeWeb({ name, disks: [{ sizeBytes: MiB }] });
+    const oneRefusal: unknown[] = [expect.stringContaining('.img is already used by VM')];
+
+    const adding = vms.map(([name, { manager }]) =>
+      manager.addDisk(name, { path: '/mnt/a.img' }, null),
+    );
+    const errors: (string | undefined)[] = [];
+    for (const task of await cluster.wait(Promise.all(adding)))
+      errors.push((await ended(cluster, cluster.machine(other).manager, task)).error?.message);
+    expect.soft(errors.filter(Boolean)).toEqual(oneRefusal);
+
+    const request = { memoryBytes: 96 * MiB, disks: [{ path: '/mnt/b.img' }] };
+    const creating = vms.map(([name, { manager }]) =>
+      manager.createVm({ ...request, name: `new-${name}` }).then(() => null, String),
+    );
+    expect((await cluster.wait(Promise.all(creating))).filter(Boolean)).toEqual(oneRefusal);
+  },
+);
 
 it('adds no file that has come into use during the wait', async () => {
   const { cluster, manager, queued, add } = await queueing();
