@@ -18,6 +18,8 @@ import type { Observer, World } from '../world/world.ts';
 import type { RunRecord } from './record.ts';
 import type { Request } from './steps.ts';
 
+type Waiting = readonly { readonly name: string; readonly reason: string }[];
+
 /** Collects the results of a run's checks. `now` makes a check of one moment; `results` returns them all at the end. */
 export class Checks implements Observer, Sight {
   readonly #world: World;
@@ -65,10 +67,13 @@ export class Checks implements Observer, Sight {
 
   /** Looks for VMs that wait or are off and never should be; guests report their own states (`guestChanged`). */
   sample(): void {
+    // The status of all hosts is costly: ask at most once.
+    let waiting: Waiting | undefined;
+    const waitingOnce = () => (waiting ??= this.#waiting());
     for (const check of this.#nevers()) {
       if (check.state !== 'waiting' && check.state !== 'off') continue;
       for (const vm of check.vms) {
-        if (this.stateOf(vm).state !== check.state) continue;
+        if (this.stateOf(vm, waitingOnce).state !== check.state) continue;
         if (check.state === 'waiting') this.#break(check, vm);
         else if (!this.#seenOff.some((one) => one.check === check && one.vm === vm)) {
           this.#seenOff.push({ check, vm, atMs: this.#world.nowMs() });
@@ -118,7 +123,11 @@ export class Checks implements Observer, Sight {
     return this.#world.machines.filter(isMaster).map(({ name }) => name);
   }
 
-  stateOf(vm: string): Seen {
+  #waiting(): Waiting {
+    return this.#world.machines.flatMap(({ host }) => host?.manager.status().waiting ?? []);
+  }
+
+  stateOf(vm: string, allWaiting = () => this.#waiting()): Seen {
     const guests = this.#world.machines.flatMap((machine) => {
       const guest = machine.guest(vm);
       return guest === null || guest.state === 'exited' ? [] : [{ on: machine.name, guest }];
@@ -127,10 +136,8 @@ export class Checks implements Observer, Sight {
     if (running.length > 0) {
       return { state: 'running', detail: running.map(({ on }) => on).join(' and ') };
     }
-    for (const { host } of this.#world.machines) {
-      const waiting = host?.manager.status().waiting.find((one) => one.name === vm);
-      if (waiting !== undefined) return { state: 'waiting', detail: waiting.reason };
-    }
+    const waiting = allWaiting().find((one) => one.name === vm);
+    if (waiting !== undefined) return { state: 'waiting', detail: waiting.reason };
     const [paused] = guests;
     if (paused !== undefined) return { state: 'paused', detail: paused.on };
     return { state: 'off', detail: '' };

@@ -108,7 +108,8 @@ export function measured(
 ): MeasuredDisk {
   const watch = new Watch(clock, onError);
   const workers = new Map<number, DeviceFigures>();
-  const figures = () => combined([watch.figures(), ...workers.values()]);
+  const figures = () =>
+    workers.size === 0 ? watch.figures() : combined([watch.figures(), ...workers.values()]);
   return {
     crc32: disk.crc32,
     blockCrcs: disk.blockCrcs,

@@ -2,6 +2,7 @@
 // go. After each step the answers must be the same as after a look at every record.
 
 import { describe, expect, it } from 'vitest';
+import { seedCount } from '../../../test/support/effort.ts';
 import { fc } from '../../../test/support/fast-check.ts';
 import {
   componentId,
@@ -234,7 +235,7 @@ describe('the index of accessible VMs', () => {
           }
         },
       ),
-      { numRuns: Number(process.env['SEEDS'] ?? 150) },
+      { numRuns: seedCount(150) },
     );
     // Most steps must not be about VMs that nobody can reach.
     expect(flips).toBeGreaterThan(1000);

@@ -3,6 +3,7 @@
 // one at least as new as the last acknowledged one.
 
 import { describe, expect, it } from 'vitest';
+import { isLongRun } from '../../../test/support/effort.ts';
 import { fc } from '../../../test/support/fast-check.ts';
 import { SeededRandom } from '../../../test/support/seeded-random.ts';
 import { SilentLog } from '../../../test/support/silent-log.ts';
@@ -249,7 +250,8 @@ describe('loss of power', () => {
     };
     await life(measure);
     expect(measure.journal.superblock.state.journalGeneration).toBeGreaterThan(2);
-    for (const cut of cuts) {
+    // Seven shares no factor with the moduli below, so the sample has each kind of loss.
+    for (const cut of cuts.filter((_, index) => isLongRun || index % 7 === 0)) {
       const bench = new Bench(bounds);
       bench.disk.cutPowerAfter(cut);
       await life(bench);

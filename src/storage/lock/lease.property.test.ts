@@ -3,6 +3,7 @@
 // Once the faults end, some host can run it again.
 
 import { describe, expect, it } from 'vitest';
+import { seedCount } from '../../../test/support/effort.ts';
 import { type LeaseHost, LeaseWorld } from '../../../test/support/lease-world.ts';
 
 interface Plan {
@@ -89,7 +90,7 @@ async function survey(seeds: number, name: string, plan: Plan): Promise<string[]
   return problems;
 }
 
-const seeds = Number(process.env['SEEDS'] ?? 15);
+const seeds = seedCount(15);
 
 describe('leases under random faults', () => {
   it('let one instance run at a time, with three voters', async () => {

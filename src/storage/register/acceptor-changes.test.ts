@@ -3,6 +3,7 @@
 // that ballot is not older than the newest one that the register has reported.
 
 import { describe, expect, it } from 'vitest';
+import { seedCount } from '../../../test/support/effort.ts';
 import { namespace } from '../../../test/support/records.ts';
 import { admitAll } from '../../../test/support/register-cluster.ts';
 import { SeededRandom } from '../../../test/support/seeded-random.ts';
@@ -303,7 +304,7 @@ describe('changes of records', () => {
     async (kind) => {
       const small = { compactionBytes: 2048, compactionFactor: 1, batchBytes: 1024 };
       const counts = new Map<string, number>();
-      for (let seed = 0; seed < Number(process.env['SEEDS'] ?? 150); seed += 1) {
+      for (let seed = 0; seed < seedCount(150); seed += 1) {
         const bench = new Bench(`${kind} ${seed}`, kind === 'small files' ? small : {});
         await live(bench);
         for (const [what, count] of bench.counts) counts.set(what, (counts.get(what) ?? 0) + count);

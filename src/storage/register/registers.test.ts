@@ -3,6 +3,7 @@
 // histories that nothing explains, and deliberate mistakes in the protocol.
 
 import { describe, expect, it } from 'vitest';
+import { seedCount } from '../../../test/support/effort.ts';
 import { linearize, type Operation } from '../../../test/support/linearizability.ts';
 import {
   type ClusterOptions,
@@ -299,7 +300,7 @@ describe('the register is linearizable', () => {
 
   it('while the voters are replaced one by one', async () => {
     let changes = 0;
-    const bound = Number(process.env['SEEDS'] ?? 20);
+    const bound = seedCount(20);
     for (let seed = 4000; seed < 4000 + bound; seed += 1) {
       const { problem, cluster } = await live({ seed, hosts: 6, votersChange: true });
       expect(problem, `seed ${seed}`).toBe(null);

@@ -7,11 +7,11 @@ import { beforeAll, describe, expect, test } from 'vitest';
 import { inOwnTurn, settlePromises } from '../../../src/platform/promises.ts';
 import { readScenario } from '../../../src/scenario/read.ts';
 import { type ComparisonRow, compare, ways } from '../../../src/simulator/run/compare.ts';
+import { isLongRun } from '../../support/effort.ts';
 import { scenarioFiles } from './scenario-files.ts';
 
-const isFull = process.env['COMPARE'] === 'all';
 /** `make test-long` runs all the patent's scenarios; the default is those in which the strategies differ most. */
-const selected = isFull
+const selected = isLongRun
   ? /(?:^|\/)(?:[234]-|compare\/|power-off-during)/
   : /(?:^|\/)(?:2-protection-(?:central|new)|3-failover-(?:namespace|accessible)|compare\/)/;
 
@@ -43,7 +43,7 @@ const showsWeakness = {
   'peers without a master': /central-file|not-all-hosts|namespace-without-disk/,
 };
 const waysFor = (scenario: string) =>
-  ways.filter(({ name }) => isFull || showsWeakness[name].test(scenario));
+  ways.filter(({ name }) => isLongRun || showsWeakness[name].test(scenario));
 
 const rows = new Map<string, Map<string, ComparisonRow>>();
 

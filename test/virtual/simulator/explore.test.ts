@@ -13,6 +13,7 @@ import { planOf } from '../../../src/simulator/explore/draw/plan-of-seed.ts';
 import { type Exploration, explore } from '../../../src/simulator/explore/explore-run.ts';
 import { type Plan } from '../../../src/simulator/explore/plan.ts';
 import { reduce, shrink } from '../../../src/simulator/explore/shrink.ts';
+import { isLongRun } from '../../support/effort.ts';
 import { fc } from '../../support/fast-check.ts';
 import { plantedBugs } from './planted-bugs.ts';
 
@@ -28,14 +29,17 @@ function story(plan: Plan): Promise<{ run: Exploration; lines: string[] }> {
 }
 
 describe('a run', () => {
-  it.each([2, 5, 11, 23])('of seed %i is the same when it is run again', async (seed) => {
-    const first = await story(planOf(seed));
-    const again = await story(planOf(seed));
-    expect(first.lines.length).toBeGreaterThan(10);
-    expect(again.lines.join('\n')).toBe(first.lines.join('\n'));
-    expect(again.run).toEqual(first.run);
-    expect(first.run.violations).toEqual([]);
-  });
+  it.each(isLongRun ? [2, 5, 11, 23] : [2, 5, 23])(
+    'of seed %i is the same when it is run again',
+    async (seed) => {
+      const first = await story(planOf(seed));
+      const again = await story(planOf(seed));
+      expect(first.lines.length).toBeGreaterThan(10);
+      expect(again.lines.join('\n')).toBe(first.lines.join('\n'));
+      expect(again.run).toEqual(first.run);
+      expect(first.run.violations).toEqual([]);
+    },
+  );
 
   it.each([
     ['moves old writes into the store', 2534],

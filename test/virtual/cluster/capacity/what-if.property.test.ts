@@ -6,9 +6,10 @@ import { isError } from '../../../../src/model/errors.ts';
 import { hostId } from '../../../../src/model/ids.ts';
 import { restartPriorities } from '../../../../src/model/vm/vm.ts';
 import { Cluster, MiB } from '../../../support/cluster.ts';
+import { seedCount } from '../../../support/effort.ts';
 import { SeededRandom } from '../../../support/seeded-random.ts';
 
-const seeds = Array.from({ length: Number(process.env['SEEDS'] ?? 7) }, (_, i) => i + 1);
+const seeds = Array.from({ length: seedCount(7) }, (_, i) => i + 1);
 const seen = new Set<string>();
 
 function randomVm(random: SeededRandom, name: string, hosts: readonly string[]): VmRequest {

@@ -5,6 +5,7 @@ import { hostId } from '../../../../src/model/ids.ts';
 import { DiskError } from '../../../../src/ports/disk.ts';
 import type { DiskOperation } from '../../../../src/simulator/world/disk/attached-disk.ts';
 import { Cluster, fastDevices, MiB } from '../../../support/cluster.ts';
+import { settlesWithin } from '../../../support/settles-within.ts';
 
 const repairDelayMs = 20_000;
 
@@ -47,8 +48,9 @@ it.each([
     await cluster.run(1000);
     cluster.machine('host-4').virtual.device('nvme').disk.fault = fault;
     cluster.machine('host-2').virtual.device('nvme').disk.isFailed = true;
-    await cluster.run(repairDelayMs + 300_000);
-    expect(manager.object('web/disk0').problems).toEqual([]);
+    await settlesWithin(cluster, repairDelayMs + 300_000, () => {
+      expect(manager.object('web/disk0').problems).toEqual([]);
+    });
   },
   300_000,
 );

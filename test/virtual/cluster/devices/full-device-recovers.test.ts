@@ -3,6 +3,7 @@
 import { expect, it } from 'vitest';
 import { DiskError } from '../../../../src/ports/disk.ts';
 import { Cluster, MiB } from '../../../support/cluster.ts';
+import { settlesWithin } from '../../../support/settles-within.ts';
 
 it('a store whose device has failed one sync is used again, also where the device is full', async () => {
   const cluster = await Cluster.started({ hosts: 3 });
@@ -24,6 +25,7 @@ it('a store whose device has failed one sync is used again, also where the devic
   expect(failed).toBe(1);
   // Of a store that is not used nothing is removed, either.
   await cluster.wait(manager.removeVm('big'));
-  await cluster.run(600_000);
-  expect(manager.hosts().every(({ storage }) => storage === 'reachable')).toBe(true);
+  await settlesWithin(cluster, 600_000, () => {
+    expect(manager.hosts().every(({ storage }) => storage === 'reachable')).toBe(true);
+  });
 });

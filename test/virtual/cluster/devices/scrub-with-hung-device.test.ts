@@ -3,6 +3,7 @@
 import { expect, it } from 'vitest';
 import { hostId } from '../../../../src/model/ids.ts';
 import { Cluster, fastDevices, MiB } from '../../../support/cluster.ts';
+import { settlesWithin } from '../../../support/settles-within.ts';
 
 it.each([false, true])('rot is found on the main device (another one hangs: %s)', async (hangs) => {
   const cluster = await Cluster.started({
@@ -26,7 +27,8 @@ it.each([false, true])('rot is found on the main device (another one hangs: %s)'
   cluster.workload.intervalMs = 1e9; // from now on only the scrub reads
   await cluster.run(60_000);
   expect(virtual.disk.corrupt(40).length).toBeGreaterThan(0);
-  await cluster.run(10 * 60_000);
-  const told = cluster.machine(one).events.map(({ text }) => text);
-  expect(told.join('\n')).toMatch('was repaired from another replica');
+  await settlesWithin(cluster, 10 * 60_000, () => {
+    const told = cluster.machine(one).events.map(({ text }) => text);
+    expect(told.join('\n')).toMatch('was repaired from another replica');
+  });
 });

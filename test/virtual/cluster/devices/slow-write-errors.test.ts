@@ -4,6 +4,7 @@ import { expect, it } from 'vitest';
 import { DiskError } from '../../../../src/ports/disk.ts';
 import { Cluster, fastDevices, fastPolicy, MiB } from '../../../support/cluster.ts';
 import { mustFire } from '../../../support/must-happen.ts';
+import { settlesWithin } from '../../../support/settles-within.ts';
 
 it.each([
   ['write', 0],
@@ -26,8 +27,9 @@ it.each([
       disk.slowerByMs = isBad ? takesMs : 0; // of this operation alone
       return isBad ? new DiskError('failed', 'no') : null;
     });
-    await cluster.run(1_200_000);
-    expect(manager.object('web/disk0').problems).toEqual([]);
+    await settlesWithin(cluster, 1_200_000, () => {
+      expect(manager.object('web/disk0').problems).toEqual([]);
+    });
   },
   300_000,
 );

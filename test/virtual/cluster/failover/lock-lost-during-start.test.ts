@@ -3,6 +3,7 @@
 import { expect, it } from 'vitest';
 import { hostId } from '../../../../src/model/ids.ts';
 import { Cluster, MiB } from '../../../support/cluster.ts';
+import { settlesWithin } from '../../../support/settles-within.ts';
 
 const others = ['host-1', 'host-2', 'host-3', 'host-4'];
 
@@ -27,6 +28,7 @@ it('a start that hangs where the lock was lost does not hide that the VM is gone
   await cluster.run(10_000);
   const [host = ''] = cluster.running('web');
   cluster.machine(host).crash();
-  await cluster.run(120_000);
-  expect(cluster.running('web')).toHaveLength(1);
+  await settlesWithin(cluster, 120_000, () => {
+    expect(cluster.running('web')).toHaveLength(1);
+  });
 });

@@ -5,6 +5,7 @@ import { expect, it } from 'vitest';
 import { hostId } from '../../../../src/model/ids.ts';
 import { type Timings, timings, timingsProblem } from '../../../../src/model/limits.ts';
 import { Cluster, MiB } from '../../../support/cluster.ts';
+import { settlesWithin } from '../../../support/settles-within.ts';
 
 it('a VM is failed over though one host beats less often than the others expect', async () => {
   const cluster = new Cluster({ hosts: 3 });
@@ -28,6 +29,7 @@ it('a VM is failed over though one host beats less often than the others expect'
   await cluster.wait(manager.startVm('web', { on: hostId('host-2') }));
   await cluster.until(() => manager.vm('web').protection.status === 'protected', 20_000);
   cluster.machine('host-2').crash();
-  await cluster.run(600_000);
-  expect(cluster.running('web')).toHaveLength(1);
+  await settlesWithin(cluster, 600_000, () => {
+    expect(cluster.running('web')).toHaveLength(1);
+  });
 });

@@ -3,6 +3,7 @@
 import { expect, it } from 'vitest';
 import { hostId } from '../../../../src/model/ids.ts';
 import { Cluster, MiB } from '../../../support/cluster.ts';
+import { settlesWithin } from '../../../support/settles-within.ts';
 
 it.each([
   [100, 'reaches', false],
@@ -28,8 +29,9 @@ it.each([
     await cluster.run(10_000);
     expect([manager.status().master, cluster.boots('web')]).toEqual(['host-1', 1]);
     cluster.machine('host-3').crash();
-    await cluster.run(120_000);
-    expect(manager.status().waiting).toEqual([]);
-    expect(cluster.running('web')).toEqual(['host-2']);
+    await settlesWithin(cluster, 120_000, () => {
+      expect(manager.status().waiting).toEqual([]);
+      expect(cluster.running('web')).toEqual(['host-2']);
+    });
   },
 );

@@ -4,6 +4,7 @@
 import { expect, it } from 'vitest';
 import { hostId } from '../../../../src/model/ids.ts';
 import { Cluster, MiB } from '../../../support/cluster.ts';
+import { settlesWithin } from '../../../support/settles-within.ts';
 
 it.each([0, 150, 350])(
   'a VM that was switched off and on again is protected (phase %i ms)',
@@ -38,7 +39,8 @@ it.each([0, 150, 350])(
     expect(isProtected()).toBe(true);
 
     two.crash();
-    await cluster.run(120_000);
-    expect(cluster.running('web')).toHaveLength(1);
+    await settlesWithin(cluster, 120_000, () => {
+      expect(cluster.running('web')).toHaveLength(1);
+    });
   },
 );

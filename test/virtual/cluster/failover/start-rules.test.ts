@@ -52,6 +52,7 @@ it('a VM that must run on one host waits for it, and runs elsewhere when that is
 it.each([30_000, 700_000])(
   'a VM that waits for room starts after the one that it names, whose host died %i ms later',
   async (laterMs) => {
+    cluster.workload.intervalMs = 5000;
     const memoryBytes = 7000 * MiB;
     await runVm('db', 'host-5', { memoryBytes, readyWhen: 'heard' });
     await runVm('app', 'host-4', { memoryBytes, after: ['db'] });

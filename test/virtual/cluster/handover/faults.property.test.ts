@@ -6,6 +6,7 @@ import { expect, it } from 'vitest';
 import { type MigrationStep, migrationSteps } from '../../../../src/ports/probe.ts';
 import { SeededRandom } from '../../../../src/simulator/world/random.ts';
 import type { Machine } from '../../../support/cluster.ts';
+import { isLongRun } from '../../../support/effort.ts';
 import { Migrating } from './support.ts';
 
 const steps = Object.keys(migrationSteps) as MigrationStep[];
@@ -121,33 +122,34 @@ function slice(): typeof matrix {
   return matrix.filter(({ name, step }) => chosen.get(name) === step);
 }
 
-const isLong = process.env['SEEDS'] !== undefined;
+it.each(isLongRun ? matrix : slice())(
+  '$name at $step: $outcome',
+  async ({ fault, step, outcome }) => {
+    const web = await Migrating.setUp();
+    const { cluster, source, target } = web;
+    web.at(step, () => fault.inject(web));
+    await web.begin();
+    await cluster.until(() => web.hasReached(step), 2000);
+    await cluster.run(outcome === 'restarted' || fault.hidesOutcome !== true ? 14_000 : 7000);
 
-it.each(isLong ? matrix : slice())('$name at $step: $outcome', async ({ fault, step, outcome }) => {
-  const web = await Migrating.setUp();
-  const { cluster, source, target } = web;
-  web.at(step, () => fault.inject(web));
-  await web.begin();
-  await cluster.until(() => web.hasReached(step), 2000);
-  await cluster.run(outcome === 'restarted' || fault.hidesOutcome !== true ? 14_000 : 7000);
-
-  const on = { source, target, either: null, restarted: null }[outcome];
-  await web.expectWorking(on, outcome === 'restarted' ? 2 : 1);
-  const [host = ''] = cluster.running('web');
-  expect(cluster.machine(host).manager.vm('web').protection.status).toBe('protected');
-  // The master waits for any VM whose host it does not hear, but it must not find a failure.
-  const failures = web.eventTypes('failover.').filter((type) => type !== 'failover.waiting');
-  if (outcome !== 'restarted') expect(failures).toEqual([]);
-  if (fault.hidesOutcome === true || outcome === 'restarted') return;
-  const end = host === target.name ? 'vm.migrated' : 'vm.migrationFailed';
-  expect(web.eventTypes('vm.migrat')).toEqual(['vm.migrating', end]);
-});
+    const on = { source, target, either: null, restarted: null }[outcome];
+    await web.expectWorking(on, outcome === 'restarted' ? 2 : 1);
+    const [host = ''] = cluster.running('web');
+    expect(cluster.machine(host).manager.vm('web').protection.status).toBe('protected');
+    // The master waits for any VM whose host it does not hear, but it must not find a failure.
+    const failures = web.eventTypes('failover.').filter((type) => type !== 'failover.waiting');
+    if (outcome !== 'restarted') expect(failures).toEqual([]);
+    if (fault.hidesOutcome === true || outcome === 'restarted') return;
+    const end = host === target.name ? 'vm.migrated' : 'vm.migrationFailed';
+    expect(web.eventTypes('vm.migrat')).toEqual(['vm.migrating', end]);
+  },
+);
 
 const revocations = Object.entries(faults).flatMap(([name, fault]) =>
   (['migration.revoking', 'migration.revoked'] as const).map((step) => ({ name, fault, step })),
 );
 
-it.each(isLong ? revocations : revocations.slice(4, 5))(
+it.each(isLongRun ? revocations : revocations.slice(4, 5))(
   '$name at $step, while the takeover is late',
   async ({ name, fault, step }) => {
     const web = await Migrating.setUp();

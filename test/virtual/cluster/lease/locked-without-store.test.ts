@@ -4,6 +4,7 @@
 import { expect, it } from 'vitest';
 import { DiskError } from '../../../../src/ports/disk.ts';
 import { Cluster, MiB } from '../../../support/cluster.ts';
+import { settlesWithin } from '../../../support/settles-within.ts';
 
 const repairDelayMs = 20_000;
 
@@ -17,8 +18,9 @@ it('the disks of the VM are repaired all the same', async () => {
   server.disk.fault = ({ kind }) => (kind === 'sync' ? new DiskError('failed', 'I/O error') : null);
   await server.boot();
   cluster.machine('host-2').crash(); // for good
-  await cluster.run(repairDelayMs + 120_000);
-  const { manager } = cluster.machine('host-1');
-  expect(manager.object('web/disk0').problems).toEqual([]);
-  expect(manager.object('web/namespace').problems).toEqual([]);
+  await settlesWithin(cluster, repairDelayMs + 120_000, () => {
+    const { manager } = cluster.machine('host-1');
+    expect(manager.object('web/disk0').problems).toEqual([]);
+    expect(manager.object('web/namespace').problems).toEqual([]);
+  });
 });

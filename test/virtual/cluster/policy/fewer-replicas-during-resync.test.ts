@@ -3,6 +3,7 @@
 import { expect, it } from 'vitest';
 import { hostId } from '../../../../src/model/ids.ts';
 import { Cluster, MiB } from '../../../support/cluster.ts';
+import { settlesWithin } from '../../../support/settles-within.ts';
 
 it.each([
   ['host-2', 'host-3'],
@@ -33,6 +34,8 @@ it.each([
   await cluster.wait(manager.setDiskPolicy('web', 'disk0', { ...policy, failuresToTolerate: 1 }));
   await cluster.run(10_000);
   cluster.machine(returning).virtual.device('nvme').disk.slowerByMs = 0;
-  await cluster.run(300_000); // much less than `repairDelay`
-  expect(states().filter((one) => one.endsWith(' active'))).toHaveLength(2);
+  // much less than `repairDelay`
+  await settlesWithin(cluster, 300_000, () => {
+    expect(states().filter((one) => one.endsWith(' active'))).toHaveLength(2);
+  });
 });

@@ -3,6 +3,7 @@
 import { expect, it } from 'vitest';
 import { hostId } from '../../../../src/model/ids.ts';
 import { Cluster, MiB } from '../../../support/cluster.ts';
+import { settlesWithin } from '../../../support/settles-within.ts';
 
 it.each(['host-1', 'host-4'])(
   'a copy can be taken away where the devices are full (runs on %s)',
@@ -21,7 +22,8 @@ it.each(['host-1', 'host-4'])(
     const states = () =>
       manager.object('web/disk0').components.map(({ host, state }) => `${host} ${state}`);
     await cluster.wait(manager.setDiskPolicy('web', 'disk0', { ...policy, failuresToTolerate: 0 }));
-    await cluster.run(300_000);
-    expect(states()).toHaveLength(1);
+    await settlesWithin(cluster, 300_000, () => {
+      expect(states()).toHaveLength(1);
+    });
   },
 );

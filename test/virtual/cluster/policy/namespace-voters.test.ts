@@ -3,15 +3,17 @@
 import { expect, it } from 'vitest';
 import { hostId } from '../../../../src/model/ids.ts';
 import { Cluster, fastPolicy, MiB } from '../../../support/cluster.ts';
+import { settlesWithin } from '../../../support/settles-within.ts';
 
 /** Its first disk, and so the VM, shall survive two failures, and does. */
 async function assertSurvivesTwo(cluster: Cluster): Promise<void> {
   const { manager } = cluster.machine('host-1');
   await cluster.run(10_000);
   await cluster.wait(manager.setDiskPolicy('web', 'disk0', 'mirror-3'));
-  await cluster.run(600_000);
-  expect(manager.object('web/disk0').problems).toEqual([]);
-  expect(manager.object('web/namespace').problems).toEqual([]);
+  await settlesWithin(cluster, 600_000, () => {
+    expect(manager.object('web/disk0').problems).toEqual([]);
+    expect(manager.object('web/namespace').problems).toEqual([]);
+  });
 }
 
 it('the VM survives them, too', async () => {
@@ -47,13 +49,15 @@ it('the VM survives them, too, where a host with a copy has lost its main device
   await cluster.runWeb({ disks: [{ sizeBytes: 4 * MiB }], policy });
   const { manager } = cluster.machine('host-1');
   cluster.machine('host-2').virtual.disk.isFailed = true; // its other device works
-  await cluster.run(300_000);
-  expect(manager.objects({ problems: true }).map((one) => [one.label, ...one.problems])).toEqual(
-    [],
-  );
+  await settlesWithin(cluster, 300_000, () => {
+    expect(manager.objects({ problems: true }).map((one) => [one.label, ...one.problems])).toEqual(
+      [],
+    );
+  });
   await cluster.wait(manager.setDiskPolicy('web', 'disk0', { ...policy, failuresToTolerate: 2 }));
-  await cluster.run(600_000);
-  expect(manager.objects({ problems: true }).map((one) => [one.label, ...one.problems])).toEqual(
-    [],
-  );
+  await settlesWithin(cluster, 600_000, () => {
+    expect(manager.objects({ problems: true }).map((one) => [one.label, ...one.problems])).toEqual(
+      [],
+    );
+  });
 }, 300_000);

@@ -3,6 +3,7 @@
 import { expect, it } from 'vitest';
 import { hostId } from '../../../../src/model/ids.ts';
 import { Cluster, fastDevices, fastPolicy, MiB } from '../../../support/cluster.ts';
+import { settlesWithin } from '../../../support/settles-within.ts';
 
 const repairDelayMs = 20_000;
 
@@ -21,7 +22,8 @@ it('a lost copy is made anew on devices like those that the disk is on', async (
     manager.object('web/disk0').components.some((one) => one.host === hostId(host));
   expect(isOn('host-2')).toBe(true);
   cluster.machine('host-2').crash(); // for good
-  await cluster.run(repairDelayMs + 120_000);
-  expect(isOn('host-2')).toBe(false);
-  expect(manager.object('web/disk0').inSync).toHaveLength(2);
+  await settlesWithin(cluster, repairDelayMs + 120_000, () => {
+    expect(isOn('host-2')).toBe(false);
+    expect(manager.object('web/disk0').inSync).toHaveLength(2);
+  });
 });

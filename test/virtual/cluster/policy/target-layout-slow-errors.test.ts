@@ -5,6 +5,7 @@ import { hostId } from '../../../../src/model/ids.ts';
 import { DiskError } from '../../../../src/ports/disk.ts';
 import { Cluster, fastDevices, MiB } from '../../../support/cluster.ts';
 import { mustFire } from '../../../support/must-happen.ts';
+import { settlesWithin } from '../../../support/settles-within.ts';
 
 it.each([0, 10_000])(
   'moves a disk to devices that take it where one of them does not, and says so after %i ms',
@@ -24,8 +25,9 @@ it.each([0, 10_000])(
       return isBad ? new DiskError('failed', 'no') : null;
     });
     await cluster.wait(manager.setDiskPolicy('web', 'disk0', { ...policy, deviceClass: 'fast' }));
-    await cluster.run(1_200_000);
-    expect(manager.object('web/disk0').problems).toEqual([]);
+    await settlesWithin(cluster, 1_200_000, () => {
+      expect(manager.object('web/disk0').problems).toEqual([]);
+    });
   },
   300_000,
 );

@@ -5,6 +5,7 @@ import { hostId } from '../../../../src/model/ids.ts';
 import { DiskError } from '../../../../src/ports/disk.ts';
 import { Cluster, fastDevices, MiB } from '../../../support/cluster.ts';
 import { mustFire } from '../../../support/must-happen.ts';
+import { settlesWithin } from '../../../support/settles-within.ts';
 
 it('moves a disk to devices that take it where one of them does not', async () => {
   const cluster = await Cluster.started({
@@ -19,8 +20,9 @@ it('moves a disk to devices that take it where one of them does not', async () =
     kind === 'write' && file.endsWith('.data') ? new DiskError('failed', 'no') : null,
   );
   await cluster.wait(manager.setDiskPolicy('web', 'disk0', { ...policy, deviceClass: 'fast' }));
-  await cluster.run(600_000);
-  expect(manager.object('web/disk0').problems).toEqual([]);
+  await settlesWithin(cluster, 600_000, () => {
+    expect(manager.object('web/disk0').problems).toEqual([]);
+  });
 }, 300_000);
 
 it.each([false, true])(
@@ -51,8 +53,9 @@ it.each([false, true])(
       await cluster.wait(manager.setDiskPolicy(name, 'disk0', { ...policy, deviceClass: 'fast' }));
     await cluster.run(10_000);
     cluster.machine('host-2').crash();
-    await cluster.run(20_000 + 600_000);
-    expect(manager.object('web/disk0').problems).toEqual([]);
+    await settlesWithin(cluster, 20_000 + 600_000, () => {
+      expect(manager.object('web/disk0').problems).toEqual([]);
+    });
   },
   300_000,
 );

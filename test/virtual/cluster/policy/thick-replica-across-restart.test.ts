@@ -5,6 +5,7 @@
 import { expect, it } from 'vitest';
 import { hostId } from '../../../../src/model/ids.ts';
 import { Cluster, MiB } from '../../../support/cluster.ts';
+import { settlesWithin } from '../../../support/settles-within.ts';
 
 it.each([4000, 4250, 4500])(
   'leaves room for the next attempt (the daemon is away for %i ms)',
@@ -29,7 +30,8 @@ it.each([4000, 4250, 4500])(
     await three.boot().catch(() => cluster.until(() => three.host !== null, 60_000));
     await cluster.run(3000);
     three.disk.slowerByMs = 0;
-    await cluster.run(300_000);
-    expect(disk().inSync.length).toBe(2);
+    await settlesWithin(cluster, 300_000, () => {
+      expect(disk().inSync.length).toBe(2);
+    });
   },
 );

@@ -3,6 +3,7 @@
 import { expect, it } from 'vitest';
 import { hostId } from '../../../../src/model/ids.ts';
 import { Cluster, MiB } from '../../../support/cluster.ts';
+import { settlesWithin } from '../../../support/settles-within.ts';
 
 const repairDelayMs = 20_000;
 
@@ -28,9 +29,10 @@ it.each([repairDelayMs / 2, 5 * repairDelayMs])(
     await cluster.run(awayMs);
     two.virtual.disk.slowerByMs = 0;
     await two.boot();
-    await cluster.run(200_000);
-    expect(manager.vms()).toEqual([]);
-    expect(two.disk.usedBytes).toBeLessThan(20 * MiB);
+    await settlesWithin(cluster, 200_000, () => {
+      expect(manager.vms()).toEqual([]);
+      expect(two.disk.usedBytes).toBeLessThan(20 * MiB);
+    });
   },
 );
 
@@ -50,6 +52,7 @@ it('gives back the space of a copy that the policy does not ask for any more by 
   await cluster.wait(manager.setDiskPolicy('web', 'disk0', { ...policy, failuresToTolerate: 1 }));
   await cluster.until(() => used() > 30 * MiB, 60_000);
   await cluster.wait(manager.setDiskPolicy('web', 'disk0', policy));
-  await cluster.run(300_000);
-  expect(used()).toBeLessThan(20 * MiB);
+  await settlesWithin(cluster, 300_000, () => {
+    expect(used()).toBeLessThan(20 * MiB);
+  });
 });

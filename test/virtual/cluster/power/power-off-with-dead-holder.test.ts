@@ -4,6 +4,7 @@ import { expect, it } from 'vitest';
 import { protectionOf } from '../../../../src/model/ha/protection.ts';
 import { hostId } from '../../../../src/model/ids.ts';
 import { Cluster, MiB } from '../../../support/cluster.ts';
+import { settlesWithin } from '../../../support/settles-within.ts';
 
 it('the VM is repaired, like any other that is off', async () => {
   const cluster = await Cluster.started({ hosts: 7, timings: { repairDelayMs: 30_000 } });
@@ -35,8 +36,9 @@ it('the VM is repaired, like any other that is off', async () => {
     await cluster.run(500);
   }
   expect(isOff).toBe(true);
-  await cluster.run(300_000);
-  expect(manager.objects({ problems: true }).map((one) => [one.label, ...one.problems])).toEqual(
-    [],
-  );
+  await settlesWithin(cluster, 300_000, () => {
+    expect(manager.objects({ problems: true }).map((one) => [one.label, ...one.problems])).toEqual(
+      [],
+    );
+  });
 });

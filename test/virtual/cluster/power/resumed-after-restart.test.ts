@@ -4,6 +4,7 @@ import { afterEach, expect, it, vi } from 'vitest';
 import { HoldfastError } from '../../../../src/model/errors.ts';
 import { GuestHandle } from '../../../../src/simulator/world/guest/guest-handle.ts';
 import { Cluster, MiB } from '../../../support/cluster.ts';
+import { settlesWithin } from '../../../support/settles-within.ts';
 
 afterEach(() => void vi.restoreAllMocks());
 
@@ -25,10 +26,11 @@ it.each([false, true])(
     const resume = vi.spyOn(GuestHandle.prototype, 'resume');
     if (isRefused) resume.mockRejectedValueOnce(refusal);
     cluster.world.heal('storage');
-    await cluster.run(600_000);
-    expect(resume).toHaveBeenCalled();
-    expect(cluster.running('web')).toHaveLength(1);
-    expect(cluster.boots('web')).toBe(1);
+    await settlesWithin(cluster, 600_000, () => {
+      expect(resume).toHaveBeenCalled();
+      expect(cluster.running('web')).toHaveLength(1);
+      expect(cluster.boots('web')).toBe(1);
+    });
   },
   60_000,
 );

@@ -3,6 +3,7 @@
 import { expect, it } from 'vitest';
 import { hostId } from '../../../../src/model/ids.ts';
 import { Cluster, MiB } from '../../../support/cluster.ts';
+import { settlesWithin } from '../../../support/settles-within.ts';
 
 const repairDelayMs = 20_000;
 const on = (...numbers: number[]) => numbers.map((number) => hostId(`host-${number}`));
@@ -26,8 +27,9 @@ it('repairs a disk beside others that lost most of their voters while they were 
   // The copies are about to be made anew (at 24 s), and another host dies, which nobody has noticed yet.
   await cluster.until(() => cluster.now() >= 23_200, 60_000);
   cluster.machine('host-3').crash();
-  await cluster.run(100_000);
-  expect(manager.object('web/disk0').problems).toEqual([]);
+  await settlesWithin(cluster, 100_000, () => {
+    expect(manager.object('web/disk0').problems).toEqual([]);
+  });
 });
 
 it('replaces the votes of the host on which a VM ran that HA can not start', async () => {
@@ -41,8 +43,9 @@ it('replaces the votes of the host on which a VM ran that HA can not start', asy
   expect.soft(manager.object('web/disk0').problems).toEqual([]);
   // Days later.
   cluster.machine('host-2').crash();
-  await cluster.run(repairDelayMs + 100_000);
-  expect(manager.object('web/disk0').problems).toEqual([]);
+  await settlesWithin(cluster, repairDelayMs + 100_000, () => {
+    expect(manager.object('web/disk0').problems).toEqual([]);
+  });
 });
 
 it('goes on with the copy of a VM that HA can not start after the repairing daemon was restarted', async () => {
@@ -63,8 +66,9 @@ it('goes on with the copy of a VM that HA can not start after the repairing daem
   await cluster.run(1000);
   await cluster.machine(by).boot();
   for (const host of ['host-3', 'host-4', 'host-5']) cluster.machine(host).disk.slowerByMs = 0;
-  await cluster.run(100_000);
-  expect(disk().problems).toEqual([]);
+  await settlesWithin(cluster, 100_000, () => {
+    expect(disk().problems).toEqual([]);
+  });
 });
 
 it('makes a copy anew at another site than that of the other copy', async () => {
@@ -87,9 +91,10 @@ it('makes a copy anew at another site than that of the other copy', async () => 
   await cluster.run(1000);
   for (const name of names) await cluster.wait(manager.startVm(name, { on: hostId('host-1') }));
   cluster.machine('host-4').crash();
-  await cluster.run(repairDelayMs + 100_000);
-  expect(names.flatMap((name) => manager.object(`${name}/disk0`).problems)).toEqual([]);
-  expect(names.map(sitesOf)).toEqual(names.map(() => 'ab'));
+  await settlesWithin(cluster, repairDelayMs + 100_000, () => {
+    expect(names.flatMap((name) => manager.object(`${name}/disk0`).problems)).toEqual([]);
+    expect(names.map(sitesOf)).toEqual(names.map(() => 'ab'));
+  });
 });
 
 it('replaces the vote of a host that is gone while its thick copy is being made, however long that takes', async () => {
@@ -111,8 +116,9 @@ it('replaces the vote of a host that is gone while its thick copy is being made,
   cluster.machine('host-3').crash();
   await cluster.run(10_000);
   for (const one of slow) one.slowerByMs = 0;
-  await cluster.run(repairDelayMs + 100_000);
-  expect(manager.object('web/disk0').problems).toEqual([]);
+  await settlesWithin(cluster, repairDelayMs + 100_000, () => {
+    expect(manager.object('web/disk0').problems).toEqual([]);
+  });
 });
 
 it('repairs a thin disk beside thick ones whose copies take hours to make', async () => {

@@ -2,6 +2,7 @@
 
 import { expect, it } from 'vitest';
 import { Cluster, MiB } from '../../../support/cluster.ts';
+import { settlesWithin } from '../../../support/settles-within.ts';
 
 const repairDelayMs = 20_000;
 
@@ -14,6 +15,7 @@ it('makes the copy of an idle disk of a running VM anew, and replaces its vote',
   const disk = () => manager.object('web/disk0');
   expect(disk().problems).toEqual([]);
   cluster.machine('host-2').crash();
-  await cluster.run(repairDelayMs + 600_000);
-  expect(disk().problems).toEqual([]);
+  await settlesWithin(cluster, repairDelayMs + 600_000, () => {
+    expect(disk().problems).toEqual([]);
+  });
 });

@@ -4,6 +4,7 @@
 import { expect, it } from 'vitest';
 import { hostId } from '../../../../src/model/ids.ts';
 import { Cluster, MiB } from '../../../support/cluster.ts';
+import { settlesWithin } from '../../../support/settles-within.ts';
 
 const ids = (...n: number[]) => n.map((i) => hostId(`host-${i}`));
 it.each([false, true])(
@@ -52,8 +53,9 @@ it.each([false, true])(
     await cluster.run(60_000);
     expect(victims.size).toBe(strikes ? 0 : 2);
     await cluster.wait(manager.setDiskPolicy('well', 'disk0', policy));
-    await cluster.run(600_000);
-    expect(manager.object('well/disk0').components).toHaveLength(3);
+    await settlesWithin(cluster, 600_000, () => {
+      expect(manager.object('well/disk0').components).toHaveLength(3);
+    });
   },
   200_000,
 );

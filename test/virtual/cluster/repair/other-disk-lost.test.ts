@@ -3,6 +3,7 @@
 import { expect, it } from 'vitest';
 import { hostId } from '../../../../src/model/ids.ts';
 import { Cluster, MiB } from '../../../support/cluster.ts';
+import { settlesWithin } from '../../../support/settles-within.ts';
 
 const repairDelayMs = 20_000;
 const hosts = (...numbers: number[]) => numbers.map((number) => hostId(`host-${number}`));
@@ -24,8 +25,9 @@ it.each(['off', 'running there'])(
       await cluster.run(3000);
     }
     cluster.machine('host-2').crash();
-    await cluster.run(repairDelayMs + 600_000);
-    expect(manager.object('web/disk0').problems).toEqual([]);
+    await settlesWithin(cluster, repairDelayMs + 600_000, () => {
+      expect(manager.object('web/disk0').problems).toEqual([]);
+    });
   },
 );
 
@@ -44,8 +46,9 @@ it('a guest that hangs is restarted though its disk was away when its daemon was
   await cluster.run(10_000);
   const guest = [...cluster.machine('host-1').virtual.guests.values()][0];
   if (guest !== undefined) guest.isHung = true;
-  await cluster.run(600_000);
-  expect(cluster.boots('web')).toBe(2);
+  await settlesWithin(cluster, 600_000, () => {
+    expect(cluster.boots('web')).toBe(2);
+  });
 });
 
 it('makes them anew though the daemon of the running VM was restarted meanwhile', async () => {

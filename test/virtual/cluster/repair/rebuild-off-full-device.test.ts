@@ -5,6 +5,7 @@ import { hostId } from '../../../../src/model/ids.ts';
 import { DiskError } from '../../../../src/ports/disk.ts';
 import { Cluster, fastDevices, fastPolicy, MiB } from '../../../support/cluster.ts';
 import { mustFire } from '../../../support/must-happen.ts';
+import { settlesWithin } from '../../../support/settles-within.ts';
 
 const repairDelayMs = 20_000;
 
@@ -23,9 +24,10 @@ it.each(['running', 'off'])(
     await cluster.wait(manager.startVm('web', { on: hostId('host-1') }));
     await cluster.until(() => disk().problems.length > 0, 20_000);
     if (power === 'off') await cluster.wait(manager.stopVm('web', { force: true }));
-    await cluster.run(repairDelayMs + 3_600_000 / 4);
-    expect(disk().components.map(({ host }) => host)).not.toContain(hostId('host-2'));
-    expect(disk().problems).toEqual([]);
+    await settlesWithin(cluster, repairDelayMs + 3_600_000 / 4, () => {
+      expect(disk().components.map(({ host }) => host)).not.toContain(hostId('host-2'));
+      expect(disk().problems).toEqual([]);
+    });
   },
 );
 

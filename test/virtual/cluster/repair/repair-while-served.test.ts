@@ -2,6 +2,7 @@
 
 import { expect, it } from 'vitest';
 import { Cluster, MiB } from '../../../support/cluster.ts';
+import { settlesWithin } from '../../../support/settles-within.ts';
 
 const repairDelayMs = 60_000;
 
@@ -16,19 +17,21 @@ async function serve(by: string) {
 it('the host that serves it', async () => {
   const cluster = await serve('host-1');
   cluster.machine('host-1').crash();
-  await cluster.run(repairDelayMs + 900_000);
-  const { manager } = cluster.machine('host-3');
-  expect(manager.objects({ problems: true }).map((one) => [one.label, ...one.problems])).toEqual(
-    [],
-  );
+  await settlesWithin(cluster, repairDelayMs + 900_000, () => {
+    const { manager } = cluster.machine('host-3');
+    expect(manager.objects({ problems: true }).map((one) => [one.label, ...one.problems])).toEqual(
+      [],
+    );
+  });
 });
 
 it('the host of a copy of its other disk', async () => {
   const cluster = await serve('host-6');
   cluster.machine('host-2').crash();
-  await cluster.run(repairDelayMs + 900_000);
-  const { manager } = cluster.machine('host-3');
-  expect(manager.objects({ problems: true }).map((one) => [one.label, ...one.problems])).toEqual(
-    [],
-  );
+  await settlesWithin(cluster, repairDelayMs + 900_000, () => {
+    const { manager } = cluster.machine('host-3');
+    expect(manager.objects({ problems: true }).map((one) => [one.label, ...one.problems])).toEqual(
+      [],
+    );
+  });
 });

@@ -3,6 +3,7 @@
 import { expect, it } from 'vitest';
 import { hostId } from '../../../../src/model/ids.ts';
 import { Cluster, fastDevices, fastPolicy, GiB, MiB } from '../../../support/cluster.ts';
+import { settlesWithin } from '../../../support/settles-within.ts';
 
 const repairDelayMs = 20_000;
 
@@ -139,9 +140,10 @@ it.each([
     cluster.machine('host-4').disk.capacityBytes = roomMiB * MiB;
     cluster.machine('host-2').crash();
     await cluster.run(repairDelayMs);
-    await cluster.run(120_000);
-    const disk = manager.object('web/disk0');
-    expect(disk.components.every(({ state }) => state === 'active')).toBe(true);
+    await settlesWithin(cluster, 120_000, () => {
+      const disk = manager.object('web/disk0');
+      expect(disk.components.every(({ state }) => state === 'active')).toBe(true);
+    });
   },
 );
 
@@ -162,9 +164,10 @@ it('makes a copy anew on another host where one of its two devices failed and th
   const { manager } = cluster.machine('host-1');
   cluster.machine('host-2').virtual.device('nvme').disk.isFailed = true;
   await cluster.run(repairDelayMs);
-  await cluster.run(120_000);
-  const disk = manager.object('web/disk0');
-  expect(disk.components.every(({ state }) => state === 'active')).toBe(true);
+  await settlesWithin(cluster, 120_000, () => {
+    const disk = manager.object('web/disk0');
+    expect(disk.components.every(({ state }) => state === 'active')).toBe(true);
+  });
 });
 
 it('gives back the space of a copy that was being made when the lost one came back', async () => {
@@ -204,9 +207,10 @@ it('gives back the space of a copy that was being made when the lost one came ba
   await cluster.run(3000);
   cluster.machine('host-4').virtual.device('nvme').disk.isFull = true;
   cluster.machine('host-2').virtual.device('nvme').disk.isFailed = true;
-  await cluster.run(repairDelayMs + 120_000);
-  const db = manager.object('db/disk0');
-  expect(db.problems).toEqual([]);
+  await settlesWithin(cluster, repairDelayMs + 120_000, () => {
+    const db = manager.object('db/disk0');
+    expect(db.problems).toEqual([]);
+  });
 });
 
 it('makes a copy anew also where the answer of its first attempt was lost', async () => {
@@ -229,9 +233,10 @@ it('makes a copy anew also where the answer of its first attempt was lost', asyn
   target.slowerByMs = 0;
   storage.heal(hostId('host-1'), hostId('host-4'));
   storage.heal(hostId('host-4'), hostId('host-1'));
-  await cluster.run(120_000);
-  const web = manager.object('web/disk0');
-  expect(web.problems).toEqual([]);
+  await settlesWithin(cluster, 120_000, () => {
+    const web = manager.object('web/disk0');
+    expect(web.problems).toEqual([]);
+  });
 });
 
 it('repairs a disk beside others that shall be moved and whose only copy does not answer', async () => {
@@ -256,9 +261,10 @@ it('repairs a disk beside others that shall be moved and whose only copy does no
     const policy = { failuresToTolerate: 0, stripes: 1, deviceClass: 'large' } as const;
     await cluster.wait(manager.setDiskPolicy(name, 'disk0', policy));
   }
-  await cluster.run(repairDelayMs + 120_000);
-  const web = manager.object('web/disk0');
-  expect(web.problems).toEqual([]);
+  await settlesWithin(cluster, repairDelayMs + 120_000, () => {
+    const web = manager.object('web/disk0');
+    expect(web.problems).toEqual([]);
+  });
 });
 
 it.each(['host', 'device'])(

@@ -3,6 +3,7 @@
 import { expect, it } from 'vitest';
 import { hostId } from '../../../../src/model/ids.ts';
 import { Cluster, MiB } from '../../../support/cluster.ts';
+import { settlesWithin } from '../../../support/settles-within.ts';
 
 it('has two copies on two hosts again', async () => {
   const cluster = new Cluster({
@@ -31,8 +32,9 @@ it('has two copies on two hosts again', async () => {
   cluster.machine('host-1').crash(); // for good
   await cluster.run(10_000);
   for (const name of ['host-2', 'host-3']) cluster.machine(name).virtual.disk.slowerByMs = 0;
-  await cluster.run(1_800_000);
-  const whole = (host: string) =>
-    disk().components.filter((one) => one.host === host && one.state === 'active').length;
-  expect([whole('host-2'), whole('host-3')]).toEqual([2, 2]);
+  await settlesWithin(cluster, 1_800_000, () => {
+    const whole = (host: string) =>
+      disk().components.filter((one) => one.host === host && one.state === 'active').length;
+    expect([whole('host-2'), whole('host-3')]).toEqual([2, 2]);
+  });
 }, 300_000);

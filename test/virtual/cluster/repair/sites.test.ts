@@ -3,6 +3,7 @@
 import { expect, it } from 'vitest';
 import { hostId } from '../../../../src/model/ids.ts';
 import { Cluster, MiB } from '../../../support/cluster.ts';
+import { settlesWithin } from '../../../support/settles-within.ts';
 
 const repairDelayMs = 20_000;
 const sites = ['a', 'a', 'b', 'b', 'c'];
@@ -28,12 +29,13 @@ it('has copies and votes at different sites again, once the other site is back',
   expect(copies()).toEqual(new Set(['a']));
   expect(disk().problems.join()).toMatch(/replicas could be at more sites: .*host-1 \(a\)/);
   for (const host of ['host-3', 'host-4']) await cluster.machine(host).boot();
-  await cluster.run(120_000);
-  expect(copies().size).toBe(2);
-  for (const object of ['web/disk0', 'web/namespace']) {
-    const { voters, problems } = manager.object(object);
-    expect([object, new Set(voters.map(siteOf)).size, problems]).toEqual([object, 3, []]);
-  }
+  await settlesWithin(cluster, 120_000, () => {
+    expect(copies().size).toBe(2);
+    for (const object of ['web/disk0', 'web/namespace']) {
+      const { voters, problems } = manager.object(object);
+      expect([object, new Set(voters.map(siteOf)).size, problems]).toEqual([object, 3, []]);
+    }
+  });
 });
 
 it('stays at the sites that its maker has chosen', async () => {
@@ -41,11 +43,14 @@ it('stays at the sites that its maker has chosen', async () => {
   await cluster.run(60_000);
   const hosts = ['host-1', 'host-2', 'host-5'].map(hostId);
   await cluster.runWeb({ disks: [{ sizeBytes: 4 * MiB }], hosts });
-  await cluster.run(120_000);
-  const { manager } = cluster.machine('host-1');
-  for (const object of ['web/disk0', 'web/namespace']) {
-    const { voters, problems } = manager.object(object);
-    expect([voters, problems]).toEqual([hosts, []]);
-  }
-  expect(manager.object('web/disk0').components.map(({ host }) => host)).toEqual(hosts.slice(0, 2));
+  await settlesWithin(cluster, 120_000, () => {
+    const { manager } = cluster.machine('host-1');
+    for (const object of ['web/disk0', 'web/namespace']) {
+      const { voters, problems } = manager.object(object);
+      expect([voters, problems]).toEqual([hosts, []]);
+    }
+    expect(manager.object('web/disk0').components.map(({ host }) => host)).toEqual(
+      hosts.slice(0, 2),
+    );
+  });
 });

@@ -2,6 +2,7 @@
 
 import { expect, it } from 'vitest';
 import { Cluster, MiB } from '../../../support/cluster.ts';
+import { settlesWithin } from '../../../support/settles-within.ts';
 
 const repairDelayMs = 20_000;
 
@@ -21,9 +22,10 @@ it.each(['running', 'off'])('makes the one anew that can be (the VM is %s)', asy
   cluster.machine('host-2').crash(); // for good
   await cluster.run(repairDelayMs + 60_000);
   cluster.machine('host-3').virtual.replaceDisk();
-  await cluster.run(600_000);
-  const states = manager
-    .object('web/disk0')
-    .components.map(({ host, state }) => `${host} ${state}`);
-  expect(states).toContain('host-3 active');
+  await settlesWithin(cluster, 600_000, () => {
+    const states = manager
+      .object('web/disk0')
+      .components.map(({ host, state }) => `${host} ${state}`);
+    expect(states).toContain('host-3 active');
+  });
 });

@@ -3,6 +3,7 @@
 import { expect, it } from 'vitest';
 import { HoldfastError } from '../../../../src/model/errors.ts';
 import { Cluster, MiB } from '../../../support/cluster.ts';
+import { settlesWithin } from '../../../support/settles-within.ts';
 
 const repairDelayMs = 60_000;
 
@@ -17,9 +18,10 @@ it.each([false, true])(
       virtual.startFailure = new HoldfastError('guest-failed', `${name} can not`);
     }
     cluster.machine('host-1').crash(); // for good
-    await cluster.run(delay + 600_000);
-    const { manager } = cluster.machine('host-2');
-    expect(manager.object('web/disk0').problems).toEqual([]);
+    await settlesWithin(cluster, delay + 600_000, () => {
+      const { manager } = cluster.machine('host-2');
+      expect(manager.object('web/disk0').problems).toEqual([]);
+    });
   },
   300_000,
 );

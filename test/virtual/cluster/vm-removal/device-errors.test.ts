@@ -4,6 +4,7 @@ import { expect, it } from 'vitest';
 import { hostId } from '../../../../src/model/ids.ts';
 import { DiskError } from '../../../../src/ports/disk.ts';
 import { Cluster, fastDevices, MiB } from '../../../support/cluster.ts';
+import { settlesWithin } from '../../../support/settles-within.ts';
 
 it.each(['head', 'data'])(
   'gives back the space of a removed VM though its %s could not be removed at once',
@@ -46,11 +47,12 @@ it('gives back the space of a copy that a further device did not take', async ()
     };
   const { manager } = cluster.machine('host-1');
   await cluster.wait(manager.setDiskPolicy('web', 'disk0', { ...policy, deviceClass: 'fast' }));
-  await cluster.run(300_000);
-  expect(failures).toBe(2);
-  expect(manager.object('web/disk0').problems).toEqual([]);
-  const left = all
-    .flatMap(({ files }) => [...files.keys()])
-    .filter((name) => name.endsWith('.data'));
-  expect(left).toHaveLength(1);
+  await settlesWithin(cluster, 300_000, () => {
+    expect(failures).toBe(2);
+    expect(manager.object('web/disk0').problems).toEqual([]);
+    const left = all
+      .flatMap(({ files }) => [...files.keys()])
+      .filter((name) => name.endsWith('.data'));
+    expect(left).toHaveLength(1);
+  });
 });

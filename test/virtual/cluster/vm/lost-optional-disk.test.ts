@@ -4,6 +4,7 @@
 import { expect, it } from 'vitest';
 import { hostId } from '../../../../src/model/ids.ts';
 import { Cluster, MiB } from '../../../support/cluster.ts';
+import { settlesWithin } from '../../../support/settles-within.ts';
 
 it.each([
   [true, false],
@@ -25,7 +26,8 @@ it.each([
     if (isToldLate) {
       await cluster.wait(cluster.machine('host-1').manager.setRequired('web', 'disk1', false));
     }
-    await cluster.run(1_200_000);
-    expect(cluster.boots('web')).toBe(2);
+    await settlesWithin(cluster, 1_200_000, () => {
+      expect(cluster.boots('web')).toBe(2);
+    });
   },
 );

@@ -4,6 +4,7 @@
 import { describe, expect, it } from 'vitest';
 import { hostId } from '../../../../src/model/ids.ts';
 import { Cluster, type ClusterOptions, MiB } from '../../../support/cluster.ts';
+import { settlesWithin } from '../../../support/settles-within.ts';
 
 const near = ['host-1', 'host-2', 'host-3'];
 
@@ -91,8 +92,9 @@ describe('the only host of the disk is away', () => {
       cluster.machine('host-4').crash();
       await cluster.run(1000);
       if (isRestarted) cluster.machine('host-1').virtual.restartDaemon();
-      await cluster.run(600_000);
-      expect(cluster.boots('web')).toBe(2);
+      await settlesWithin(cluster, 600_000, () => {
+        expect(cluster.boots('web')).toBe(2);
+      });
     },
   );
 

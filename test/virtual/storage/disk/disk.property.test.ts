@@ -5,6 +5,7 @@
 import { describe, expect, it } from 'vitest';
 import type { HostId } from '../../../../src/model/ids.ts';
 import { DiskWorld, type DiskWorldOptions } from '../../../support/disk-world.ts';
+import { seedCount } from '../../../support/effort.ts';
 import { haveRegionsOf } from '../../../support/small-regions.ts';
 
 interface Faults {
@@ -237,7 +238,7 @@ async function survey(seeds: number, make: (seed: number) => DiskWorldOptions, f
   return problems;
 }
 
-const seeds = Number(process.env['SEEDS'] ?? 8);
+const seeds = seedCount(8);
 
 describe('a disk under random faults', () => {
   it('loses nothing while one host at a time fails', async () => {

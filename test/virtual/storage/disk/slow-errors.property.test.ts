@@ -4,6 +4,7 @@
 import { expect, it } from 'vitest';
 import { DiskError } from '../../../../src/ports/disk.ts';
 import { DiskInHand } from '../../../support/disk-in-hand.ts';
+import { seedCount } from '../../../support/effort.ts';
 import { SeededRandom } from '../../../support/seeded-random.ts';
 
 const blocks = 24;
@@ -138,7 +139,7 @@ async function live(seed: number): Promise<string | null> {
 }
 
 it('no request hangs, and nothing wrong is read, whatever drives are slow to refuse', async () => {
-  const more = Number(process.env['SEEDS'] ?? 2);
+  const more = seedCount(2);
   // The first two seeds are regression cases.
   const seeds = [336, 545, ...Array.from({ length: more }, (_, index) => firstSeed + index)];
   const problems: string[] = [];

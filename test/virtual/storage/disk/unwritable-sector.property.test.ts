@@ -4,6 +4,7 @@
 import { expect, it } from 'vitest';
 import { DiskError } from '../../../../src/ports/disk.ts';
 import { DiskInHand } from '../../../support/disk-in-hand.ts';
+import { seedCount } from '../../../support/effort.ts';
 import { SeededRandom } from '../../../support/seeded-random.ts';
 import { haveRegionsOf } from '../../../support/small-regions.ts';
 
@@ -72,7 +73,7 @@ async function live(seed: number): Promise<string> {
 
 it('a place that a device does not take for good costs no more than that', async () => {
   const problems: string[] = [];
-  const count = Number(process.env['SEEDS'] ?? 60);
+  const count = seedCount(60);
   for (let seed = firstSeed; seed < firstSeed + count; seed += 1) {
     const problem = await live(seed);
     if (problem !== '') problems.push(`seed ${seed}: ${problem}`);
