@@ -45,4 +45,3 @@ export const HaChangeSchema = closed({
 });
 
 export type HaStatusReply = Infer<typeof HaStatusSchema>;
-export type HaChangeReply = Infer<typeof HaChangeSchema>;

@@ -62,5 +62,4 @@ export const WebhookTestSchema = closed({
 
 export type WebhookRequestBody = Infer<typeof WebhookRequestSchema>;
 export type WebhookReply = Infer<typeof WebhookSchema>;
-export type WebhookRemovalReply = Infer<typeof WebhookRemovalSchema>;
 export type WebhookTestReply = Infer<typeof WebhookTestSchema>;

@@ -147,7 +147,6 @@ export const StorageRecoverySchema = closed({
 export type StorageRequestBody = Infer<typeof StorageRequestSchema>;
 export type StorageChangeBody = Infer<typeof StorageChangeSchema>;
 export type StorageReply = Infer<typeof StorageSchema>;
-export type StorageWriteReply = Infer<typeof StorageWriteSchema>;
 export type StorageSavedReply = Infer<typeof StorageSavedSchema>;
 export type StorageRecoveryBody = Infer<typeof StorageRecoveryRequestSchema>;
 export type StorageRecoveryReply = Infer<typeof StorageRecoverySchema>;
