@@ -96,7 +96,7 @@ test-kvm: packages-debian package
 	@$(SANDBOX) $(NODE) $(VITEST) --project kvm --bail 1 --reporter verbose
 
 test-long: node24 node_modules/.stamp
-	@SEEDS=200 COMPARE=all $(TS_NODE) $(VITEST) --project virtual .property.test registers.test compare.test
+	@SEEDS=200 $(TS_NODE) $(VITEST) --project virtual
 	@SEEDS=20 $(TS_NODE) $(VITEST) --project machine routes.property.test
 
 test-%:

@@ -11,20 +11,12 @@ export const machineTests = ['src/api/', 'test/machine/', packageTests];
  * than about 7 CPU seconds, except for the scenarios. */
 export const slowVirtualTests = [
   '{src,test}/**/*.property.test.ts',
-  'src/storage/journal/journal.test.ts',
   'src/storage/register/registers.test.ts',
-  'src/storage/journal/full-device.test.ts',
-  'test/virtual/cluster/devices/scrub-with-hung-device.test.ts',
-  'test/virtual/cluster/devices/slow-write-errors.test.ts',
-  'test/virtual/cluster/policy/namespace-voters.test.ts',
-  'test/virtual/cluster/policy/thick-replica-across-restart.test.ts',
   'test/virtual/cluster/repair/concurrent-repairs.test.ts',
   'test/virtual/cluster/repair/repair.test.ts',
   'test/virtual/cluster/repair/unstartable-vm.test.ts',
-  'test/virtual/cluster/vm/lost-optional-disk.test.ts',
-  'test/virtual/cluster/vm-removal/device-errors.test.ts',
   'test/virtual/simulator/compare.test.ts',
-  'test/virtual/storage/disk/slow-write-errors.test.ts',
+  'test/virtual/simulator/explore.test.ts',
 ];
 
 /** Unit tests that also run on the machine's own Node if that is older than 24, because they depend on its version: on

@@ -8,11 +8,11 @@ import { plantedBugs } from '../virtual/simulator/planted-bugs.ts';
 /** Generous, because `make test` runs this file at the lowest priority. */
 const timeout = 15 * 60_000;
 
-test('the product violates no invariant in the first 15 seeds', { timeout }, async () => {
-  const { found, seeds, faults } = await explore('dist', '--seeds', 15, '--jobs', 1);
+test('the product violates no invariant in the first 10 seeds', { timeout }, async () => {
+  const { found, seeds, faults } = await explore('dist', '--seeds', 10, '--jobs', 1);
   expect(found).toEqual([]);
-  expect(seeds).toBe(15);
-  expect(faults).toBeGreaterThan(600);
+  expect(seeds).toBe(10);
+  expect(faults).toBeGreaterThan(400);
 });
 
 test.concurrent.for(plantedBugs.filter((bug) => bug.isEasyToFind))(

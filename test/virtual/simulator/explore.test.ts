@@ -3,6 +3,7 @@
 
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { crc32 } from 'node:zlib';
 import { describe, expect, it } from 'vitest';
 import { timings, timingsProblem } from '../../../src/model/limits.ts';
 import { hostsNeeded } from '../../../src/model/policy.ts';
@@ -23,7 +24,7 @@ function story(plan: Plan): Promise<{ run: Exploration; lines: string[] }> {
   const lines: string[] = [];
   const settle = settlePromises();
   return inOwnTurn(() => ({
-    run: explore(plan, { settle, log: (line) => lines.push(line) }),
+    run: explore(plan, { settle, crc32, log: (line) => lines.push(line) }),
     lines,
   }));
 }

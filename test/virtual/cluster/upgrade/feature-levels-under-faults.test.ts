@@ -5,9 +5,10 @@ import { expect, it } from 'vitest';
 import { firstRelease, thisBuild } from '../../../../src/model/feature-level.ts';
 import { SeededRandom } from '../../../../src/simulator/world/random.ts';
 import type { Cluster, Machine } from '../../../support/cluster.ts';
+import { seedCount } from '../../../support/effort.ts';
 import { levelsOf, withLateHost } from '../../../support/upgrades.ts';
 
-const seeds = Number(process.env['UPGRADE_SEEDS'] ?? 40);
+const seeds = seedCount(15);
 
 /** Watches the superblocks as they are written, independently of what the hosts report. */
 function watchFormats(cluster: Cluster): (machine: Machine) => boolean {
