@@ -28,7 +28,7 @@ export function zeroRuns(bytes: Uint8Array, offset: number): Run[] {
 }
 
 /** Compares aligned words of four bytes, which is four times as fast. Most data ends this at once. */
-function isAllZero(bytes: Uint8Array, from: number, length: number): boolean {
+export function isAllZero(bytes: Uint8Array, from: number, length: number): boolean {
   const end = from + length;
   let at = from;
   for (; at < end && (bytes.byteOffset + at) % 4 !== 0; at += 1) if (bytes[at] !== 0) return false;

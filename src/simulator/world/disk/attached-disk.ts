@@ -7,6 +7,7 @@ import {
   type LocalDisk,
   type SuspectComponents,
 } from '../../../ports/disk.ts';
+import { isAllZero } from '../../../storage/block/zero-runs.ts';
 import type { Receiver } from '../time.ts';
 import { apply, type Change, emptyFile, type StoredFile, supersede } from './stored-file.ts';
 
@@ -284,10 +285,17 @@ class AttachedFile implements DiskFile {
   }
 }
 
-/** Joins the chunks in a new buffer, which nobody else changes. */
+/** Writes of zeros share this, so that filling a thick replica allocates nothing. */
+const zeros = new Uint8Array(4 * 2 ** 20);
+
+/** Joins the chunks in a buffer that nobody changes. */
 function concatenate(chunks: readonly Uint8Array[]): Uint8Array {
+  const length = chunks.reduce((sum, chunk) => sum + chunk.length, 0);
+  if (length <= zeros.length && chunks.every((chunk) => isAllZero(chunk, 0, chunk.length))) {
+    return zeros.subarray(0, length);
+  }
   if (chunks.length === 1) return (chunks[0] as Uint8Array).slice();
-  const whole = new Uint8Array(chunks.reduce((sum, chunk) => sum + chunk.length, 0));
+  const whole = new Uint8Array(length);
   let offset = 0;
   for (const chunk of chunks) {
     whole.set(chunk, offset);
