@@ -2,7 +2,7 @@
 // schema's `description`, because `must match pattern "^[a-z..."` helps nobody.
 
 import type { TSchema } from 'typebox';
-import { Compile } from 'typebox/compile';
+import { Compile, type Validator } from 'typebox/compile';
 import { Settings } from 'typebox/system';
 
 import { currentKeys } from './common.ts';
@@ -20,10 +20,12 @@ export interface Problem {
 
 export type Check = (value: unknown) => Problem[];
 
-/** Compiles a schema to a check; no problems means that the value is valid. */
+/** Turns a schema into a check; no problems means that the value is valid. It is compiled at its first use, because a
+ * daemon makes hundreds at its start, while its guests wait. */
 export function compileCheck(schema: TSchema): Check {
-  const compiled = Compile(schema);
+  let compiled: Validator | undefined;
   return (value) => {
+    compiled ??= Compile(schema);
     if (compiled.Check(value)) return [];
     if (hasMoreParts(value, maxParts))
       return [{ path: [], text: 'the value is invalid, and too large to locate the error' }];

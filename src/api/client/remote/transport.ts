@@ -3,7 +3,6 @@
 
 import { X509Certificate } from 'node:crypto';
 import * as http from 'node:http';
-import * as https from 'node:https';
 import type { ConnectionOptions } from 'node:tls';
 
 export interface RemoteCredentials {
@@ -40,7 +39,8 @@ export function request(
   const remote = remotes.get(socketPath);
   if (remote === undefined) return http.request(options, onResponse);
   const authorization = remote.token === null ? {} : { authorization: `Bearer ${remote.token}` };
-  return https.request(
+  // Loading TLS would take a tenth of the time of a local command.
+  return process.getBuiltinModule('node:https').request(
     {
       ...rest,
       ...hostAndPort(socketPath),
