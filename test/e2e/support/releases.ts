@@ -65,14 +65,17 @@ async function buildIn(folder: string, commit: string): Promise<void> {
   }
 }
 
-/** Whether this checkout has installed every package of the release, in the same version. */
+/** The releases import only types from these. */
+const typePackages = ['node_modules/@fastify/type-provider-typebox'];
+
+/** Whether this checkout has every package that the release's program contains, in the same version. */
 function hasSamePackages(folder: string): boolean {
   const [wanted, installed] = [folder, checkout].map(
     (root) => JSON.parse(readFileSync(join(root, 'package-lock.json'), 'utf8')).packages,
   );
-  return Object.keys(wanted).every(
-    (name) => name === '' || wanted[name].version === installed[name]?.version,
-  );
+  return Object.keys(wanted)
+    .filter((name) => name !== '' && !wanted[name].dev && !typePackages.includes(name))
+    .every((name) => wanted[name].version === installed[name]?.version);
 }
 
 export class MixedCluster extends RealCluster {
