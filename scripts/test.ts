@@ -3,7 +3,7 @@
 //
 // Usage: make test | check | lint
 //
-//   test   The whole suite, except for the tests that boot all of Debian (`make test-debian`).
+//   test   The whole suite, except for the tests that need the Debian image (`make test-debian`).
 //   check  The static checks and the tests on virtual time. It leaves to `test` the slowest of those (see
 //          test-groups.ts), all tests that use the real machine, and the fault exploration.
 //   lint   The static checks alone.
@@ -21,7 +21,6 @@ const MINUTE_MS = 60_000;
 const node = process.execPath;
 const tsNode = 'scripts/node.sh';
 const exploreTest = 'test/e2e/explore.test.ts';
-const backupTest = 'test/e2e/backup.test.ts';
 
 interface Step {
   readonly name: string;
@@ -96,16 +95,12 @@ function allLanes(): Step[][] {
     Number.parseInt(process.versions.node, 10) < 24 && existsSync('build/node24/bin/node');
   const elsewhere = [
     exploreTest,
-    backupTest,
+    'test/e2e/backup.test.ts',
     'test/e2e/debian*',
     ...(hasOlderNode ? olderNodeEndToEnd : ['test/e2e/older-node.test.ts']),
   ];
   const daemons = [live(tests('end-to-end tests', tsNode, 'e2e', excluding(elsewhere), built))];
-  const machine = [
-    tests('unit tests on the machine', tsNode, 'machine*', [], built),
-    setUp('Debian image', 'debian-image', ['Debian packages']),
-    tests('backups of a Debian guest', tsNode, 'e2e', [backupTest], [...built, 'Debian image']),
-  ];
+  const machine = [tests('unit tests on the machine', tsNode, 'machine*', [], built)];
   const compute = [
     ...staticChecks,
     virtualTests(),
