@@ -213,6 +213,9 @@ it('manages a VM through a migration, a failover and a partition', { timeout: 90
   await open('Screen');
   await see(/^Connected$/);
   await inspect('screen');
+  await open('Agent');
+  await inspect('agent');
+  await Promise.all([see('VM web runs no guest agent'), button('Ping').click()]);
 
   // Migrate it, kill its host, and watch the timeline fill.
   await open('Timeline');
