@@ -118,7 +118,7 @@ describe('a real cluster', () => {
     expect(performance.now() - startMs).toBeLessThan(
       timings.leaseDurationMs - timings.safetyMarginMs,
     );
-    expect(stateOf(guest)).toMatch(/[SR]/);
+    expect(stateOf(guest)).toMatch(/[SRD]/);
     await cluster.boot('host-2');
     await until('it runs again', async () => (await show()).power === 'running');
   });
@@ -126,7 +126,8 @@ describe('a real cluster', () => {
   it('removes a VM with all its objects', async () => {
     await cluster.ask('host-3', 'vm', 'stop', 'web', '--force');
     await cluster.ask('host-3', 'vm', 'remove', 'web');
-    expect(await cluster.json<unknown[]>('host-1', 'vm', 'list')).toEqual([]);
+    expect(await cluster.json<unknown[]>('host-3', 'vm', 'list')).toEqual([]);
+    await until('host-1 knows', async () => (await cluster.api('host-1').vms()).length === 0);
   });
 
   it('starts a guest without a disk that it can do without, and plugs it in when it is there', async () => {

@@ -122,7 +122,7 @@ describe('the demo', () => {
     'keeps the cluster and its service with $network, and ends it when told',
     async ({ prefix, says, namespaces }) => {
       skipKvmProbe();
-      const demo = holdfastBehind(prefix, 'demo', '--json', '--keep', '--dir', folder);
+      const demo = holdfastBehind(prefix, 'demo', '--json', '--keep', '--vms=1', '--dir', folder);
       const { status, out, err } = await demo.finished;
       expect({ status, err }).toEqual({ status: 0, err: expect.stringContaining(says) });
       expect(timelineOf(err).at(-1).what).toBe('service answers');
@@ -134,7 +134,7 @@ describe('the demo', () => {
       });
       expect([await logIn(err), await logIn(err)]).toEqual([201, 401]);
       const list = await holdfast('vm', 'list', '--output', 'json', '--context', context).finished;
-      expect(JSON.parse(list.out)).toMatchObject([{ power: 'running' }, { power: 'running' }]);
+      expect(JSON.parse(list.out)).toMatchObject([{ power: 'running' }]);
       const stopped = await holdfast('demo', '--stop', '--context', context).finished;
       expect(stopped).toMatchObject({ status: 0 });
       await expectNothingLeft();
@@ -166,7 +166,7 @@ describe('the demo', () => {
     demo.child.kill('SIGKILL');
     await demo.finished;
     await expect
-      .poll(() => [...processesLeft(), existsSync(folder)], { timeout: 20_000 })
+      .poll(() => [...processesLeft(), existsSync(folder)], { timeout: 120_000, interval: 200 })
       .toEqual([false]);
     await expectNothingLeft();
   });

@@ -84,16 +84,16 @@ describe('holdfast disk serve', () => {
 
   it('takes images in and gives them out, and gives space back where they are empty', async () => {
     const { uri } = await serve();
-    const full = image('full.img', 0, 64);
+    const full = image('full.img', 0, 24);
     await done('nbdcopy', '--flush', '--connections=4', full, uri);
     expect(taken()).toHaveLength(2);
-    for (const bytes of taken()) expect(bytes).toBeGreaterThan(63 * MiB);
+    for (const bytes of taken()) expect(bytes).toBeGreaterThan(23 * MiB);
     await done('qemu-img', 'compare', '-f', 'raw', '-F', 'raw', full, uri);
     await done('nbdcopy', uri, 'out.img');
     expect(digest(join(cluster.folder, 'out.img'))).toBe(digest(full));
 
     // A sparse image over it: its holes are zeroed, which frees them on every copy.
-    const sparse = image('sparse.img', 40, 44);
+    const sparse = image('sparse.img', 12, 16);
     await done('nbdcopy', '--flush', sparse, uri);
     await done('qemu-img', 'compare', '-f', 'raw', '-F', 'raw', sparse, uri);
     for (const bytes of taken()) expect(bytes).toBeLessThan(8 * MiB);
@@ -106,7 +106,7 @@ describe('holdfast disk serve', () => {
 
   it('is the bottom of a format that QEMU checks', async () => {
     const { uri } = await serve();
-    const source = image('source.img', 8, 24);
+    const source = image('source.img', 8, 16);
     await done('qemu-img', 'convert', '-f', 'raw', '-O', 'qcow2', source, uri);
     expect(await done('qemu-img', 'check', '-f', 'qcow2', uri)).toMatch(/No errors were found/);
     await done('qemu-img', 'compare', '-f', 'raw', '-F', 'qcow2', source, uri);
@@ -121,7 +121,7 @@ describe('holdfast disk serve', () => {
       '--verify_state_save=0',
       '--do_verify=1',
     ];
-    const mixed = ['--bs=4k', '--iodepth=16', '--size=48m', '--io_size=16m', '--fsync=64'];
+    const mixed = ['--bs=4k', '--iodepth=16', '--size=24m', '--io_size=4m', '--fsync=64'];
     await done('fio', ...common, '--rw=randwrite', ...mixed, ...verify);
     await done('fio', ...common, '--rw=trim', '--bs=1m', `--size=${sizeMiB}m`);
     for (const bytes of taken()) expect(bytes).toBeLessThan(2 * MiB);

@@ -114,16 +114,14 @@ describe('the guest', () => {
   test('is not confused by a number that was torn while it was written', async () => {
     const first = await boot();
     await first.heartbeat.next(/^wrote 20$/);
-    await first.kill();
-    const second = await boot({ kernelArguments: 'holdfast.interval_ms=100000' });
-    const read = Number((await second.heartbeat.next(/^read/)).slice('read '.length));
-    await second.heartbeat.next(new RegExp(`^wrote ${read + 1}$`));
-    await second.kill();
+    first.command('system_powerdown');
+    await first.exit();
+    const last = first.heartbeat.lastWritten;
     // As if the step after that had been cut off in the middle of its number.
-    await overwrite(new Uint8Array(512).fill(7), ((read + 2) % 2) * 4096 + 1024);
-    const third = await boot();
-    expect(await third.heartbeat.next(/^read/)).toBe(`read ${read + 1}`);
-    expect(await third.heartbeat.next(/^verify/)).toMatch(/^verify ok/);
+    await overwrite(new Uint8Array(512).fill(7), ((last + 1) % 2) * 4096 + 1024);
+    const second = await boot();
+    expect(await second.heartbeat.next(/^read/)).toBe(`read ${last}`);
+    expect(await second.heartbeat.next(/^verify/)).toMatch(/^verify ok/);
   });
 
   test('works on a disk that is too small for anything but the number', async () => {

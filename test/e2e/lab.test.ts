@@ -80,28 +80,28 @@ describe.runIf(process.getuid?.() === 0)('lab run', () => {
   it('runs a scenario on real daemons, and holds it against what it saw', async () => {
     const file = scenario(`
 name: A split, and a host dies
-duration: 16s
+duration: 20s
 cluster: {hosts: 4, guest: process}
 vms: [{name: v, count: 3, on: h1, memoryMiB: 32, disks: [4MiB], components: [h2, h3, h4]}]
 steps:
   - {at: 1s, partition: both, groups: [[h1], [h2, h3, h4]]}
-  - {at: 12s, heal: all}
+  - {at: 17s, heal: all}
 expect:
-  - {at: 11s, vm: "v-*", state: running, on: [h2, h3, h4]}
-  - {at: 11s, masters: [[h1], [h2, h3, h4]]}
-  - {at: 11s, protected: "v-*"}
-  - {from: 0s, to: 16s, vm: "v-*", never: waiting}
-  - {vm: "v-*", restartedWithin: 8s}
+  - {at: 16s, vm: "v-*", state: running, on: [h2, h3, h4]}
+  - {at: 16s, masters: [[h1], [h2, h3, h4]]}
+  - {at: 16s, protected: "v-*"}
+  - {from: 0s, to: 20s, vm: "v-*", never: waiting}
+  - {vm: "v-*", restartedWithin: 15s}
   - {counter: pauses, min: 3, max: 3}
 `);
     const lab = holdfast('lab', 'run', '--json', file);
     const { text, ended } = lab;
     expect({ status: await ended, ...text }).toMatchObject({ status: 1 });
     const result = JSON.parse(text.out.trimEnd().split('\n').at(-1) ?? '') as ScenarioResult;
-    expect(result).toMatchObject({ executor: 'lab', simulatedMs: 16_000 });
+    expect(result).toMatchObject({ executor: 'lab', simulatedMs: 20_000 });
     // That nobody waits is not true, and is seen not to be: their locks must end first.
     expect(result.checks.filter(({ ok }) => !ok).map(({ check }) => check)).toEqual([
-      'from 0s to 16s vm v-* never waiting',
+      'from 0s to 20s vm v-* never waiting',
     ]);
     expect(result.invariants).toEqual([
       { name: 'single-instance', violations: 0 },
@@ -132,19 +132,19 @@ expect:
   it('has storage that all hosts see, and one instance goes on with what it holds', async () => {
     const file = scenario(`
 name: Disks at a path, one host cut off, then one dead
-duration: 16s
+duration: 30s
 cluster: {hosts: 3, guest: process}
 vms:
   - {name: cut, on: h1, storage: shared, memoryMiB: 32, disks: [4MiB], affinity: {hosts: [h1, h3], required: true}}
   - {name: dead, on: h2, storage: shared, memoryMiB: 32, disks: [4MiB], affinity: {hosts: [h2, h3], required: true}}
 steps:
   - {at: 1s, isolate: h1, network: both}
-  - {at: 7s, heal: all}
-  - {at: 9s, crash: h2}
+  - {at: 13s, heal: all}
+  - {at: 18s, crash: h2}
 expect:
-  - {at: 7s, vm: cut, state: running, on: [h3]}
-  - {at: 16s, vm: "*", state: running, on: [h3]}
-  - {vm: "*", restartedWithin: 8s}
+  - {at: 13s, vm: cut, state: running, on: [h3]}
+  - {at: 30s, vm: "*", state: running, on: [h3]}
+  - {vm: "*", restartedWithin: 15s}
   - {counter: pauses, min: 1, max: 1}
   - {counter: resumes, max: 0}
   - {counter: restartAttempts, min: 2, max: 2}

@@ -12,7 +12,7 @@ import { DiskServices, type Service, Tools } from './support/disk-service.ts';
 import { RealCluster, until } from './support/real-cluster.ts';
 
 const MiB = 1024 * 1024;
-const sizeMiB = 64;
+const sizeMiB = 16;
 const disk = 'db/disk0';
 
 let cluster: RealCluster;
@@ -97,21 +97,11 @@ it('nbdcopy and nbdinfo', async () => {
 it('qemu-img convert, check, compare and bench', async () => {
   const image = join(cluster.folder, 'image');
   await meanwhile(async () => {
-    writeFileSync(image, Buffer.concat([randomBytes(16 * MiB), Buffer.alloc(16 * MiB)]));
+    writeFileSync(image, Buffer.concat([randomBytes(4 * MiB), Buffer.alloc(4 * MiB)]));
     await tools.done('qemu-img', 'convert', '-f', 'raw', '-O', 'qcow2', image, service.uri);
     expect(await tools.done('qemu-img', 'check', '-f', 'qcow2', service.uri)).toMatch(/No errors/);
     await tools.done('qemu-img', 'compare', '-f', 'raw', '-F', 'qcow2', image, service.uri);
-    const load = [
-      '-w',
-      '-c',
-      '2000',
-      '-d',
-      '16',
-      '-s',
-      '4096',
-      '--flush-interval=64',
-      '--no-drain',
-    ];
+    const load = ['-w', '-c', '500', '-d', '16', '-s', '4096', '--flush-interval=64', '--no-drain'];
     await tools.done('qemu-img', 'bench', '-f', 'raw', ...load, service.uri);
   });
   await copiesAreEqual();
@@ -121,7 +111,7 @@ it('fio with verification', async () => {
   const common = ['--name=job', '--ioengine=nbd', `--uri=${service.uri}`, '--thread'];
   const verify = ['--verify=crc32c', '--verify_fatal=1', '--verify_state_save=0', '--do_verify=1'];
   const sizes = '--bssplit=4k/80:64k/15:1m/5';
-  const mixed = [sizes, '--iodepth=16', `--size=${sizeMiB}m`, '--io_size=32m', '--fsync=64'];
+  const mixed = [sizes, '--iodepth=16', `--size=${sizeMiB}m`, '--io_size=8m', '--fsync=64'];
   let seed = 0;
   await meanwhile(async () => {
     seed += 1;

@@ -102,11 +102,11 @@ async function isWhole(policy: { failuresToTolerate: number; stripes: number }):
 }
 
 it('gets a copy and voters more, and the daemon that takes the copy is killed', async () => {
+  const before = (await seen('it is served', () => true)).components.map(({ host }) => host);
   await setPolicy('mirror-3');
-  const { components } = await seen('a copy is being made', (one) =>
-    one.components.some(({ state }) => state === 'resyncing'),
-  );
-  const taker = components.find(({ state }) => state === 'resyncing')?.host as string;
+  // On a busy machine the copy may be complete before it is seen.
+  const { components } = await seen('there is a third copy', (one) => one.components.length > 2);
+  const taker = components.find(({ host }) => !before.includes(host))?.host as string;
   await killAndReturn(taker);
   await isWhole({ failuresToTolerate: 2, stripes: 1 });
 });
@@ -115,7 +115,7 @@ it('is spread over stripes, and the daemon that serves it is killed', async () =
   const wide = { failuresToTolerate: 1, stripes: 2 };
   await daemons.client('host-4').call('POST /v1/policies', { body: { name: 'wide', ...wide } });
   await setPolicy('wide');
-  await seen('the stripes are being filled', (one) => one.next.length > 0);
+  await seen('there are stripes', (one) => one.next.length > 0 || one.components.length === 4);
   await killAndReturn(load.host as string);
   await isWhole(wide);
 });

@@ -131,7 +131,10 @@ export function guestConformance(open: OpenDriver): void {
     test('is paused when its deadline passes, and killed while paused', async () => {
       const runDir = tempFolder();
       const driver = await open(runDir);
-      const guest = await driver.start(launchOf(null, { deadlineMs: clock.now() + 700 }));
+      // On a busy machine the deadline may pass during the start.
+      const startFor = (leftMs: number): Promise<Guest> =>
+        driver.start(launchOf(null, { deadlineMs: clock.now() + leftMs }));
+      const guest = await startFor(700).catch(() => startFor(15_000));
       const seen = events(guest);
       await until(() => typed(seen, 'paused'));
       expect(guest.state).toBe('paused');

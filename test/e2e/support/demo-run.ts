@@ -136,7 +136,7 @@ export function commandAfter(err: string, title: string): string[] {
 export async function expectNothingLeft(): Promise<void> {
   expect(processesLeft()).toEqual([]);
   // The kernel closes them when the last thread of a killed process is gone.
-  await vi.waitFor(() => expect(socketsLeft()).toEqual([]), 5_000);
+  await vi.waitFor(() => expect(socketsLeft()).toEqual([]), 60_000);
   expect(namespacesLeft()).toEqual([]);
   expect(existsSync(folder)).toBe(false);
 }

@@ -58,13 +58,14 @@ export class LoneGuest {
   readonly qmp = new Lines();
   readonly #process: ChildProcess;
   readonly #folder: string;
-  readonly #exited: Promise<unknown>;
+  /** The process and its sockets. Their last lines may arrive after the exit. */
+  readonly #closed: Promise<unknown>[];
   #monitor: Socket | undefined;
 
   private constructor(process: ChildProcess, folder: string) {
     this.#process = process;
     this.#folder = folder;
-    this.#exited = once(process, 'exit');
+    this.#closed = [once(process, 'close')];
     if (process.stdout === null) throw new Error('QEMU was started without a serial line');
     createInterface(process.stdout).on('line', (line) => this.console.add(line));
   }
@@ -94,7 +95,7 @@ export class LoneGuest {
       options.folder,
     );
     guest.#monitor = await guest.connect('qmp');
-    createInterface(guest.#monitor).on('line', (line) => guest.qmp.add(line));
+    guest.#collect(guest.#monitor, guest.qmp);
     guest.command('qmp_capabilities');
     if (options.listen ?? true) await guest.listen();
     return guest;
@@ -103,8 +104,15 @@ export class LoneGuest {
   /** Connects to the heartbeat port and collects what it says. */
   async listen(): Promise<Socket> {
     const socket = await this.connect('heartbeat');
-    createInterface(socket).on('line', (line) => this.heartbeat.add(line));
+    this.#collect(socket, this.heartbeat);
     return socket;
+  }
+
+  #collect(socket: Socket, lines: Lines): void {
+    createInterface(socket)
+      .on('line', (line) => lines.add(line))
+      .on('error', () => undefined);
+    this.#closed.push(new Promise((resolve) => socket.once('close', resolve)));
   }
 
   /** A connection to one of the guest's sockets, which QEMU makes a moment after its start. */
@@ -129,11 +137,11 @@ export class LoneGuest {
   /** Cuts the power. */
   async kill(): Promise<void> {
     this.#process.kill('SIGKILL');
-    await this.#exited;
+    await Promise.all(this.#closed);
   }
 
   /** Waits until the guest has switched itself off. */
   async exit(): Promise<void> {
-    await this.#exited;
+    await Promise.all(this.#closed);
   }
 }

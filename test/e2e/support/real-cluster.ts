@@ -16,11 +16,11 @@ import {
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { type ApiClient, createClient } from '../../../src/api/client/client.ts';
 
 const program = fileURLToPath(new URL('../../../bin/holdfast', import.meta.url));
-const pollMs = 50;
 
 /** Ends what names the folder when its input ends, as with tests that are killed themselves. */
 const reaper = `cat; for process in /proc/[0-9]*; do
@@ -148,8 +148,7 @@ export class RealCluster {
 
   /** SIGKILL of the daemon alone. */
   killDaemon(host: string): void {
-    for (const pid of this.#processes(join(this.folder, host, 'config.yaml')))
-      process.kill(pid, 'SIGKILL');
+    this.#kill(join(this.folder, host, 'config.yaml'));
   }
 
   /** Tells the daemon to end, as an upgrade does, and waits until it has. */
@@ -163,7 +162,7 @@ export class RealCluster {
 
   /** SIGKILL of all that runs there, as a loss of power: daemon, guards and guests. */
   cutPower(host: string): void {
-    for (const pid of this.#processes(`${join(this.folder, host)}/`)) process.kill(pid, 'SIGKILL');
+    this.#kill(`${join(this.folder, host)}/`);
   }
 
   guestOf(host: string, vm: string): number | null {
@@ -198,18 +197,21 @@ export class RealCluster {
       .filter((pid) => argumentsOf(pid).some((argument) => argument.includes(text)));
   }
 
-  async end(): Promise<void> {
-    await until('every process of the cluster has ended', async () => {
-      const left = this.#processes(this.folder);
-      for (const pid of left) {
-        try {
-          process.kill(pid, 'SIGKILL');
-        } catch {
-          // it ended by itself
-        }
+  /** Returns how many processes named the text. */
+  #kill(text: string): number {
+    const pids = this.#processes(text);
+    for (const pid of pids) {
+      try {
+        process.kill(pid, 'SIGKILL');
+      } catch {
+        // It has ended meanwhile, as a guest does with its guard.
       }
-      return left.length === 0;
-    });
+    }
+    return pids.length;
+  }
+
+  async end(): Promise<void> {
+    await until('every process of the cluster has ended', () => this.#kill(this.folder) === 0);
     rmSync(this.folder, { recursive: true, force: true });
     this.#reaper.stdin.end();
   }
@@ -239,8 +241,11 @@ export async function until(
   condition: () => Promise<boolean> | boolean,
 ): Promise<void> {
   const limitMs = 120_000;
-  for (let waitedMs = 0; !(await condition()); waitedMs += pollMs) {
+  for (let waitedMs = 0; !(await condition()); ) {
     if (waitedMs > limitMs) throw new Error(`still not so: ${what}`);
-    await new Promise((resolve) => setTimeout(resolve, pollMs));
+    // Most conditions ask a daemon, and take CPU time from what they wait for.
+    const pauseMs = waitedMs < 1000 ? 50 : 150;
+    await sleep(pauseMs);
+    waitedMs += pauseMs;
   }
 }

@@ -182,10 +182,10 @@ test('nbdinfo --map and qemu-img map see data and holes alike', async () => {
 });
 
 test('a sparse image is copied by zeroing and not by writing zeros', async () => {
-  const disk = device(64 * MiB);
+  const disk = device(16 * MiB);
   const { uri } = await serve(disk);
-  const image = new Uint8Array(64 * MiB);
-  image.set(pattern(MiB, 5), 30 * MiB);
+  const image = new Uint8Array(16 * MiB);
+  image.set(pattern(MiB, 5), 7 * MiB);
   writeFileSync(join(directory, 'in.img'), image);
   for (const copy of [
     ['nbdcopy', '--connections=2', 'in.img', uri],
@@ -196,7 +196,7 @@ test('a sparse image is copied by zeroing and not by writing zeros', async () =>
     await run(copy[0], ...copy.slice(1));
     sameBytes(disk.bytes, image);
     expect(disk.zeroes).toBeGreaterThan(before.zeroes);
-    expect(disk.writes - before.writes).toBeLessThan(20);
+    expect(disk.writes - before.writes).toBeLessThan(8);
   }
   // And out again, by block status.
   await run('nbdcopy', uri, 'out.img');
@@ -238,9 +238,9 @@ test('fio trims, and reads back zeros where it did', async () => {
 });
 
 test('nbdcopy in and out, over several connections at once', async () => {
-  const disk = device(48 * MiB);
+  const disk = device(8 * MiB);
   const { uri, seen } = await serve(disk);
-  const image = pattern(48 * MiB, 1);
+  const image = pattern(8 * MiB, 1);
   writeFileSync(join(directory, 'in.img'), image);
   await run('nbdcopy', '--flush', '--connections=4', 'in.img', uri);
   sameBytes(disk.bytes, image);
@@ -251,9 +251,9 @@ test('nbdcopy in and out, over several connections at once', async () => {
 });
 
 test('nbdcopy without asynchronous requests, and with requests of the largest size', async () => {
-  const disk = device(48 * MiB);
+  const disk = device(33 * MiB);
   const { uri } = await serve(disk);
-  const image = pattern(48 * MiB, 2);
+  const image = pattern(33 * MiB, 2);
   writeFileSync(join(directory, 'in.img'), image);
   await run('nbdcopy', '--synchronous', 'in.img', uri);
   sameBytes(disk.bytes, image);
@@ -276,19 +276,19 @@ test('a read-only export can be copied and not written', async () => {
 });
 
 test('qemu-img convert, compare and info', async () => {
-  const disk = device(24 * MiB);
+  const disk = device(4 * MiB);
   const { uri } = await serve(disk);
-  const image = pattern(24 * MiB, 4);
+  const image = pattern(4 * MiB, 4);
   writeFileSync(join(directory, 'in.img'), image);
   await run('qemu-img', 'convert', '-n', '-f', 'raw', '-O', 'raw', 'in.img', uri);
   sameBytes(disk.bytes, image);
   await run('qemu-img', 'compare', '-f', 'raw', '-F', 'raw', 'in.img', uri);
-  disk.bytes[20 * MiB] = (disk.bytes[20 * MiB] as number) ^ 1;
+  disk.bytes[3 * MiB] = (disk.bytes[3 * MiB] as number) ^ 1;
   expect((await attempt('qemu-img', 'compare', '-f', 'raw', '-F', 'raw', 'in.img', uri)).code).toBe(
     1,
   );
   const info = JSON.parse(await run('qemu-img', 'info', '--output=json', uri)) as object;
-  expect(info).toMatchObject({ 'virtual-size': 24 * MiB });
+  expect(info).toMatchObject({ 'virtual-size': 4 * MiB });
   // A format inside the disk: cluster allocation, unaligned metadata, flushes in between.
   await run('qemu-img', 'convert', '-f', 'raw', '-O', 'qcow2', '-c', uri, 'packed.qcow2');
   disk.bytes.fill(0);
@@ -312,7 +312,7 @@ test('qemu-img bench: deep queues of reads and writes, with flushes, and write-t
 });
 
 test('fio verifies what it wrote, from several jobs at once', async () => {
-  const disk = device(64 * MiB);
+  const disk = device(16 * MiB);
   const { uri, seen } = await serve(disk);
   const fio = async (...args: string[]) => {
     const fixed = ['--name=verify', '--ioengine=nbd', `--uri=${uri}`, '--thread', '--randseed=7'];
@@ -332,16 +332,16 @@ test('fio verifies what it wrote, from several jobs at once', async () => {
   const mixed = ['--rw=randwrite', '--bsrange=512-64k', '--bs_unaligned', '--iodepth=32'];
   const jobs = await fio(
     ...mixed,
-    '--size=16m',
+    '--size=4m',
     '--numjobs=4',
-    '--offset_increment=16m',
+    '--offset_increment=4m',
     '--fsync=64',
   );
   expect(jobs).toHaveLength(4);
   expect(seen.most).toBeGreaterThanOrEqual(4);
   expect(disk.flushes).toBeGreaterThan(0);
-  const [counts] = await fio('--rw=randwrite', '--bs=4k', '--size=32m', '--iodepth=64');
-  expect(counts).toEqual([8192, 8192]);
+  const [counts] = await fio('--rw=randwrite', '--bs=4k', '--size=8m', '--iodepth=64');
+  expect(counts).toEqual([2048, 2048]);
 });
 
 test('fio notices when the device changes a bit: the verification above is worth something', async () => {

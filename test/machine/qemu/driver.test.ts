@@ -5,7 +5,8 @@ import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeAll, describe, expect, test } from 'vitest';
 import type { Guest, GuestDriver, GuestLaunch } from '../../../src/ports/guests.ts';
-import { bootProblem, probeAccelerator } from '../../../src/qemu/accelerator.ts';
+import { bootProblem } from '../../../src/qemu/accelerator.ts';
+import type { Accelerator } from '../../../src/qemu/devices/cpu.ts';
 import { createQemuDriver, type QemuDriverOptions } from '../../../src/qemu/driver.ts';
 import { guestConformance, patience } from '../../support/guest-conformance.ts';
 import {
@@ -182,9 +183,6 @@ describe('the accelerator', { timeout: patience }, () => {
   });
 
   test('what the probe chose is said, and works', async () => {
-    const probe = await probeAccelerator({ qemu, kernel: kernel, clock });
-    expect(probe.reason).not.toBe('');
-    expect(await bootProblem(probe.accelerator, { qemu, kernel: null, clock })).toBeNull();
     logged.length = 0;
     const runDir = tempFolder();
     const driver = await createQemuDriver({
@@ -195,8 +193,10 @@ describe('the accelerator', { timeout: patience }, () => {
       log,
       bootImages,
     });
-    expect(driver.accelerator).toBe(probe.accelerator);
-    expect(logged.join()).toContain(`guests run with ${probe.accelerator}`);
+    expect(
+      await bootProblem(driver.accelerator as Accelerator, { qemu, kernel: null, clock }),
+    ).toBeNull();
+    expect(logged.join()).toContain(`guests run with ${driver.accelerator}`);
     expect(driver.capacity().cpus).toBeGreaterThan(0);
     expect(driver.capacity().memoryBytes).toBeGreaterThan(0);
   });

@@ -76,14 +76,15 @@ export function isLocked(path: string): boolean {
   return spawnSync('flock', ['--nonblock', path, 'true']).status !== 0;
 }
 
-/** The living processes of which an argument contains the text. */
-export function processesWith(text: string): number[] {
+/** The living processes of which an argument contains one of the texts. */
+export function processesWith(...texts: string[]): number[] {
   return readdirSync('/proc')
     .filter((entry) => /^\d+$/.test(entry) && Number(entry) !== process.pid)
     .map(Number)
     .filter((pid) => {
       try {
-        return readFileSync(`/proc/${pid}/cmdline`, 'latin1').includes(text);
+        const line = readFileSync(`/proc/${pid}/cmdline`, 'latin1');
+        return texts.some((text) => line.includes(text));
       } catch {
         return false;
       }
@@ -139,19 +140,18 @@ export async function cleanUp(): Promise<void> {
     }
   }
   for (const child of children.splice(0)) child.kill('SIGKILL');
-  for (const folder of folders) {
-    await until(() => {
-      const left = processesWith(`${folder}/`);
-      for (const pid of left) {
-        try {
-          process.kill(pid, 'SIGKILL');
-        } catch {
-          // Gone meanwhile.
-        }
+  if (folders.length === 0) return;
+  await until(() => {
+    const left = processesWith(...folders.map((folder) => `${folder}/`));
+    for (const pid of left) {
+      try {
+        process.kill(pid, 'SIGKILL');
+      } catch {
+        // Gone meanwhile.
       }
-      return left.length === 0;
-    });
-  }
+    }
+    return left.length === 0;
+  });
 }
 
 /** Runs after each test file. */
