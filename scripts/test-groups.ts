@@ -7,14 +7,13 @@ export const packageTests = 'test/suites/package/';
  * time, so load slows them down but cannot change their result; `.dependency-cruiser.mjs` enforces that. */
 export const machineTests = ['src/api/', 'test/machine/', packageTests];
 
-/** Tests on virtual time that `make check` leaves to `make test`: the property tests, and the files that take more
- * than about 7 CPU seconds, except for the scenarios. */
+/** Tests on virtual time that `make check` leaves to `make test`: the property tests, the folders whose tests
+ * simulate minutes of repair, and the files that take more than about 7 CPU seconds, except for the scenarios. */
 export const slowVirtualTests = [
   '{src,test}/**/*.property.test.ts',
   'src/storage/register/registers.test.ts',
-  'test/virtual/cluster/repair/concurrent-repairs.test.ts',
-  'test/virtual/cluster/repair/repair.test.ts',
-  'test/virtual/cluster/repair/unstartable-vm.test.ts',
+  'test/virtual/cluster/{devices,policy,repair}/*.test.ts',
+  'test/virtual/cluster/snapshots/interrupted.test.ts',
   'test/virtual/simulator/compare.test.ts',
   'test/virtual/simulator/explore.test.ts',
 ];

@@ -63,8 +63,10 @@ it('rejects the queued writes of a writer that was fenced meanwhile', async () =
   const { peer } = disk.world.running.get(disk.host(2)) ?? {};
   const take = { component: componentId('disk.m0.s0'), fence: { epoch: 9, open: 1 } };
   await disk.wait(peer?.ask(disk.host(1), 'component.take', take, 2000) as Promise<unknown>);
-  const written = () => disk.world.disk(disk.host(1)).bytesOf('components/disk.m0.s0.data');
-  const count = () => offsets.filter((at) => written()[at] === 1).length;
+  const count = () => {
+    const written = disk.world.disk(disk.host(1)).bytesOf('components/disk.m0.s0.data');
+    return offsets.filter((at) => written[at] === 1).length;
+  };
   const before = count();
   await disk.run(10_000);
   expect(before).toBeLessThan(blocks);
