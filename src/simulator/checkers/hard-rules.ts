@@ -100,7 +100,8 @@ export class HardRules {
   #isMember(host: string): boolean {
     const machine = this.#machines.find(({ name }) => name === host);
     return (
-      machine !== undefined && !this.#machines.some(({ config }) => config.removed.has(machine.name))
+      machine !== undefined &&
+      !this.#machines.some(({ config }) => config.removed.has(machine.name))
     );
   }
 }
