@@ -25,6 +25,27 @@ export type RepositoryAddress = {
   readonly id?: string;
 };
 
+/** How to reach a bucket. Credentials come from here only. */
+export type S3Settings = {
+  readonly endpoint: string;
+  readonly region: string;
+  readonly accessKeyId: string;
+  readonly secretAccessKey: string;
+  /** PEM. Absent: the system's authorities. */
+  readonly caCertificate?: string;
+  /** With Object Lock, nothing can destroy a backup for this many days. */
+  readonly lockDays?: number;
+};
+
+/** An address with the settings of its named repository. `path` may be `s3://bucket/prefix`. It has secrets, so it goes
+ * only to the worker: never into a record, task, event or log. */
+export type RepositoryAccess = RepositoryAddress & {
+  /** The content of a key file, in base64. */
+  readonly key?: string;
+  readonly s3?: S3Settings;
+  readonly maxBytesPerSecond?: number;
+};
+
 export type RepositoryInfo = { readonly id: string; readonly encrypted: boolean };
 
 /** What the creator of a backup says about it. */

@@ -4,7 +4,7 @@ import type {
   Backup,
   BackupDetail,
   BackupList,
-  RepositoryAddress,
+  RepositoryAccess,
   RepositoryInfo,
   VerifyResult,
 } from '../../model/backup/backup.ts';
@@ -27,7 +27,7 @@ export interface Calls {
 export type Request = {
   [Name in keyof Calls]: {
     readonly name: Name;
-    readonly at: RepositoryAddress;
+    readonly at: RepositoryAccess;
     readonly args: Calls[Name]['args'];
   };
 }[keyof Calls];
