@@ -2,47 +2,55 @@
 
 import { asHoldfastError, HoldfastError } from '../../../model/errors.ts';
 import type { Request } from '../calls.ts';
-import { Damage, errnoOf } from './files.ts';
+import { Damage, errnoOf, Unreadable } from './files.ts';
 import type { Job } from './job.ts';
-import { listBackups, StoredBackup } from './manifest.ts';
-import { prune } from './prune.ts';
-import { createRepository, Repository } from './repository.ts';
+import { listBackups, packsOf, StoredBackup } from './manifest.ts';
+import { Repository } from './repository.ts';
 import { restore } from './restore.ts';
 import { verify } from './verify.ts';
 import { writeBackup } from './writer.ts';
 
 export async function carryOut(request: Request, job: Job): Promise<unknown> {
   try {
-    return await dispatch(request, job);
+    const create = request.name === 'open' && request.args.create;
+    const repository = await Repository.open(request.at, job, { create });
+    return await dispatch(repository, request, job).finally(() => repository.close());
   } catch (error) {
     throw explained(error, request.at.path);
   }
 }
 
-async function dispatch({ name, at, args }: Request, job: Job): Promise<unknown> {
-  if (name === 'open' && args.create) createRepository(at);
-  const repository = new Repository(at);
+async function dispatch(
+  repository: Repository,
+  { name, args }: Request,
+  job: Job,
+): Promise<unknown> {
   switch (name) {
     case 'open':
       return repository.info;
     case 'list':
       return listBackups(repository, job);
     case 'read': {
-      const stored = new StoredBackup(repository, args);
-      return { backup: stored.summary(), definition: stored.manifest.definition };
+      const stored = await StoredBackup.open(repository, args);
+      return { backup: await stored.summary(), definition: stored.manifest.definition };
     }
     case 'write':
       return writeBackup(repository, args, job);
     case 'verify':
       return verify(repository, args, job);
     case 'prune':
-      return prune(repository, args, job);
+      return repository.store.prune(args, packsOf(repository), job);
     case 'restore':
       return restore(repository, args.backup, args.targets, job);
   }
 }
 
 function explained(error: unknown, path: string): HoldfastError {
+  if (error instanceof Unreadable) {
+    const todo =
+      'Check the share, and try again. If only this file stays unreadable, move it away and run `holdfast backup verify`.';
+    return new HoldfastError('repository-unusable', `${path}/${error.message}`, { todo });
+  }
   if (error instanceof Damage) return new HoldfastError('backup-damaged', error.message);
   const errno = errnoOf(error);
   if (errno === null) return asHoldfastError(error);

@@ -18,11 +18,11 @@ import {
 import { unlessDamaged } from './files.ts';
 import type { Job } from './job.ts';
 import type { StoredBackup } from './manifest.ts';
-import { connectDisk } from './nbd-disk.ts';
 import type { Packs } from './packs.ts';
 import { difference, PatchAttempts } from './patches.ts';
 import type { Repository } from './repository.ts';
 import { chunksPerRun, RunWindow, runsOf } from './runs.ts';
+import type { Draft } from './store/store.ts';
 
 const zeros = Buffer.alloc(chunkBytes);
 /** For fewer chunks, reading them is cheaper than asking whether they are allocated. */
@@ -58,10 +58,23 @@ export class RecentChunks {
   }
 }
 
-interface Context {
+type DiskSource = Pick<NbdClient, 'hasContext' | 'blockStatus' | 'readInto' | 'close'>;
+/** `context` is the NBD metadata context that `blockStatus` answers for. */
+export type Connect = (
+  disk: SourceDisk,
+  signal: AbortSignal,
+  context: string,
+) => Promise<DiskSource>;
+
+export interface Destination {
   readonly repository: Repository;
+  readonly draft: Draft;
   readonly packs: Packs;
   readonly job: Job;
+}
+
+interface Context extends Destination {
+  readonly connect: Connect;
   readonly totals: Totals;
   readonly bases: Bases;
   readonly recent: RecentChunks;
@@ -98,56 +111,55 @@ export class DiskBackup {
   }
 
   async write(backup: string, index: number): Promise<{ frames: number; usedBitmap: boolean }> {
-    const { repository, job, totals } = this.#context;
+    const { repository, draft, connect, job, totals } = this.#context;
     const disk = this.#disk;
-    const map = new MapWriter(repository, backup, index);
+    const map = new MapWriter(repository, draft, backup, index);
     // A request for block status covers all contexts of its connection, and allocation is the slow one.
-    let data: NbdClient | null = null;
-    let bitmap: NbdClient | null = null;
+    let data: DiskSource | null = null;
+    let bitmap: DiskSource | null = null;
     try {
-      data = await connectDisk(disk, job.signal, baseAllocation.name);
+      data = await connect(disk, job.signal, baseAllocation.name);
       const changes = `qemu:dirty-bitmap:${disk.changes?.bitmap}`;
-      if (this.#hasParent) bitmap = await connectDisk(disk, job.signal, changes);
+      if (this.#hasParent) bitmap = await connect(disk, job.signal, changes);
       const usedBitmap = bitmap?.hasContext === true;
       for (let segment = 0; segment * segmentBytes < disk.sizeBytes; segment++) {
         await job.step();
         await this.#queueSegment(segment, map, data, usedBitmap ? bitmap : null);
       }
       await this.#window.drain();
-      map.sync();
+      await map.finish();
       totals.mapBytes += map.sizeBytes;
       return { frames: map.frames, usedBitmap };
     } finally {
       data?.close();
       bitmap?.close();
-      map.close();
-      this.#chunks.close();
-      for (const base of this.#maps) base.close();
     }
   }
 
   async #queueSegment(
     index: number,
     map: MapWriter,
-    data: NbdClient,
-    bitmap: NbdClient | null,
+    data: DiskSource,
+    bitmap: DiskSource | null,
   ): Promise<void> {
     const { packs, job, totals } = this.#context;
     const start = index * segmentBytes;
     const end = Math.min(start + segmentBytes, this.#disk.sizeBytes);
     const count = chunksIn(this.#disk.sizeBytes, index);
-    const former = this.#maps.map((base) => unlessDamaged(() => base.entriesOf(index)));
+    const former = await Promise.all(
+      this.#maps.map((base) => unlessDamaged(() => base.entriesOf(index))),
+    );
     const work: Work = { start, former, entries: filled<Entry | null>(count, null) };
     let wanted = filled(count, true);
     const [parent] = former;
     if (bitmap !== null && parent) {
       const dirty = await chunksWith(bitmap, start, end, (flags) => (flags & dirtyFlag) !== 0);
-      wanted = dirty.map((isDirty, chunk) => {
+      for (const [chunk, isDirty] of dirty.entries()) {
         const entry = parent[chunk] ?? null;
-        if (isDirty || (entry !== null && !packs.acquire(entry))) return true;
+        if (isDirty || (entry !== null && !(await packs.acquire(entry)))) continue;
         work.entries[chunk] = entry;
-        return false;
-      });
+        wanted[chunk] = false;
+      }
     }
     if (data.hasContext && wanted.filter(Boolean).length >= Math.min(count, minChunksToAsk)) {
       const hasData = await chunksWith(
@@ -164,21 +176,21 @@ export class DiskBackup {
       const offset = start + first * chunkBytes;
       const buffer = await this.#window.take(Math.min(chunks * chunkBytes, end - offset));
       this.#window.add(data.readInto(offset, buffer), async () => {
-        this.#storeRun(work, first, buffer);
+        await this.#storeRun(work, first, buffer);
         job.progress(doneBefore + offset - start + buffer.length, totals.totalBytes);
         await packs.rotate();
         await job.step();
       });
     }
     await this.#window.take(0);
-    this.#window.add(Promise.resolve(), () => {
+    this.#window.add(Promise.resolve(), async () => {
       for (const entry of work.entries) if (entry !== null) packs.count(entry);
-      map.add({ index, entries: work.entries });
+      await map.add({ index, entries: work.entries });
       job.progress(doneBefore + end - start, totals.totalBytes);
     });
   }
 
-  #storeRun({ entries, former }: Work, first: number, run: Buffer): void {
+  async #storeRun({ entries, former }: Work, first: number, run: Buffer): Promise<void> {
     const { repository, packs, recent, totals } = this.#context;
     totals.readBytes += run.length;
     for (let at = 0, chunk = first; at < run.length; at += chunkBytes, chunk++) {
@@ -189,10 +201,10 @@ export class DiskBackup {
         (entry): entry is Entry => entry?.id === id,
       );
       const storedBefore = packs.storedBytes;
-      const entry =
-        equal.find((one) => packs.acquire(one)) ??
-        this.#patched(id, data, former.find((base) => base?.[chunk])?.[chunk]) ??
-        ({ id, blob: packs.store(data, 'chunk'), patch: null } satisfies Entry);
+      let entry: Entry | null = null;
+      for (const one of equal) if (entry === null && (await packs.acquire(one))) entry = one;
+      entry ??= await this.#patched(id, data, former.find((base) => base?.[chunk])?.[chunk]);
+      entry ??= { id, blob: await packs.store(data, 'chunk'), patch: null };
       if (equal.length === 0) totals.changedBytes += packs.storedBytes - storedBefore;
       entries[chunk] = entry;
       recent.add(entry);
@@ -200,19 +212,25 @@ export class DiskBackup {
   }
 
   /** Stores the chunk as a patch of the blob that was at its place; null if that is not possible or not worthwhile. */
-  #patched(id: string, data: Buffer, former: Entry | null | undefined): Entry | null {
+  async #patched(
+    id: string,
+    data: Buffer,
+    former: Entry | null | undefined,
+  ): Promise<Entry | null> {
     if (!former || data.length !== chunkBytes || !this.#attempts.isDue()) return null;
     const { packs } = this.#context;
-    const found = unlessDamaged(() => {
-      this.#chunks.readBase(former, this.#base);
+    const found = await unlessDamaged(async () => {
+      await this.#chunks.readBase(former, this.#base);
       return difference(this.#base, data);
     });
     const base: Entry = { id, blob: former.blob, patch: null };
-    const isPatched = found !== null && packs.acquire(base);
+    const isPatched = found !== null && (await packs.acquire(base));
     this.#attempts.record(isPatched);
     if (!isPatched) return null;
     const { mask, blocks } = found;
-    return mask === 0 ? base : { ...base, patch: { mask, place: packs.store(blocks, 'patch') } };
+    return mask === 0
+      ? base
+      : { ...base, patch: { mask, place: await packs.store(blocks, 'patch') } };
   }
 }
 
@@ -222,7 +240,7 @@ function filled<Value>(length: number, value: Value): Value[] {
 
 /** For each chunk, whether the flags of any part of it match. */
 async function chunksWith(
-  client: NbdClient,
+  client: DiskSource,
   start: number,
   end: number,
   matches: (flags: number) => boolean,

@@ -1,25 +1,22 @@
 // The map of a disk says where each of its chunks is stored. It is a sequence of sealed frames, one for each segment that
 // has data, and is read and written a frame at a time.
 
-import { closeSync, fsyncSync } from 'node:fs';
 import { chunkBytes } from '../../../model/backup/backup.ts';
 import { maxOverheadBytes } from './codec.ts';
-import { append, attempt, createFile, Damage, InputFile } from './files.ts';
+import { Damage } from './files.ts';
 import type { StoredBackup, StoredDisk } from './manifest.ts';
 import type { Repository } from './repository.ts';
+import type { Place } from './store/read-ahead.ts';
+import type { Draft, Output } from './store/store.ts';
 
-const chunksPerSegment = 1024;
+export const chunksPerSegment = 1024;
 export const segmentBytes = chunksPerSegment * chunkBytes;
 /** The offsets of an entry's fields. */
 const [blobAt, maskAt, patchAt, entryBytes] = [32, 52, 54, 74];
 const maxFrameBytes = 4 + chunksPerSegment * entryBytes;
-export const maxBlobBytes = chunkBytes + maxOverheadBytes;
-
-export interface Place {
-  readonly pack: string;
-  readonly offset: number;
-  readonly length: number;
-}
+const readBytes = 2 ** 20;
+const cachedSegments = 4;
+const maxBlobBytes = chunkBytes + maxOverheadBytes;
 
 export interface Entry {
   /** Of the chunk's content, after the patch. */
@@ -49,17 +46,17 @@ export class MapWriter {
   sizeBytes = 0;
   readonly #repository: Repository;
   readonly #place: string;
-  readonly #descriptor: number;
+  readonly #output: Output;
   readonly #frame = Buffer.alloc(maxFrameBytes);
 
-  constructor(repository: Repository, backup: string, disk: number) {
+  constructor(repository: Repository, draft: Draft, backup: string, disk: number) {
     this.#repository = repository;
     this.#place = `${backup}/map-${disk}`;
-    this.#descriptor = createFile(repository.path('incoming', this.#place));
+    this.#output = draft.createFile(`map-${disk}`);
   }
 
   /** In ascending order. */
-  add({ index, entries }: Segment): void {
+  async add({ index, entries }: Segment): Promise<void> {
     if (entries.every((entry) => entry === null)) return;
     const frame = this.#frame.subarray(0, 4 + entries.length * entryBytes).fill(0);
     frame.writeUInt32BE(index);
@@ -75,29 +72,29 @@ export class MapWriter {
     const sealed = this.#repository.codec.seal(`${this.#place}/${this.frames}`, frame);
     const length = Buffer.alloc(4);
     length.writeUInt32BE(sealed.length);
-    append(this.#descriptor, Buffer.concat([length, sealed]));
+    await this.#output.append(Buffer.concat([length, sealed]));
     this.frames += 1;
     this.sizeBytes += 4 + sealed.length;
   }
 
-  sync(): void {
-    fsyncSync(this.#descriptor);
-  }
-
-  close(): void {
-    attempt(() => closeSync(this.#descriptor));
+  finish(): Promise<void> {
+    return this.#output.finish();
   }
 }
 
-/** Its calls throw `Damage`. */
+/** Its calls throw `Damage`, and must not overlap. */
 export class MapReader {
   readonly disk: StoredDisk;
   readonly #repository: Repository;
   readonly #place: string;
-  #input: InputFile | null = null;
-  #position = 0;
-  #frames = 0;
-  #last: Segment | null = null;
+  /** The frames that were found so far: the segment of each, and where it ends in the file. */
+  readonly #frames: { readonly index: number; readonly end: number }[] = [];
+  #recent: readonly Segment[] = [];
+  #buffered: { readonly start: number; readonly data: Buffer } = {
+    start: 0,
+    data: Buffer.alloc(0),
+  };
+  #next = 0;
 
   /** Null if the backup has no such disk. */
   static of(backup: StoredBackup, name: string): MapReader | null {
@@ -112,34 +109,46 @@ export class MapReader {
   }
 
   /** Returns the next segment that has data; null after the last. */
-  next(): Segment | null {
-    if (this.#frames === this.disk.frames) return null;
-    const { root, codec } = this.#repository;
-    const file = `backups/${this.#place}`;
-    this.#input ??= new InputFile(root, file);
-    const length = this.#input.read(Buffer.alloc(4), this.#position).readUInt32BE();
-    if (length > maxFrameBytes + maxOverheadBytes) throw new Damage(file, 'is corrupt');
-    const sealed = this.#input.read(Buffer.allocUnsafe(length), this.#position + 4);
-    const frame = codec.unseal(`${this.#place}/${this.#frames}`, sealed, maxFrameBytes);
-    const segment = frame === null ? null : parsed(frame, this.disk.sizeBytes);
-    if (segment === null || segment.index <= (this.#last?.index ?? -1)) {
-      throw new Damage(file, 'is corrupt');
-    }
-    this.#position += 4 + length;
-    this.#frames += 1;
-    this.#last = segment;
+  async next(): Promise<Segment | null> {
+    if (this.#next === this.disk.frames) return null;
+    const segment = await this.#readFrame(this.#next);
+    this.#next += 1;
     return segment;
   }
 
-  /** For ascending `index`. */
-  entriesOf(index: number): Entries {
-    while ((this.#last?.index ?? -1) < index) if (this.next() === null) break;
-    return this.#last?.index === index ? this.#last.entries : [];
+  async entriesOf(index: number): Promise<Entries> {
+    const frames = this.#frames;
+    while (frames.length < this.disk.frames && (frames.at(-1)?.index ?? -1) < index) {
+      await this.#readFrame(frames.length);
+    }
+    const recent = this.#recent.find((segment) => segment.index === index);
+    if (recent !== undefined) return recent.entries;
+    const number = frames.findLastIndex((frame) => frame.index <= index);
+    return frames[number]?.index === index ? (await this.#readFrame(number)).entries : [];
   }
 
-  close(): void {
-    this.#input?.close();
-    this.#input = null;
+  async #readFrame(number: number): Promise<Segment> {
+    const file = `backups/${this.#place}`;
+    const previous = this.#frames[number - 1] ?? { index: -1, end: 0 };
+    const length = (await this.#read(file, previous.end, 4)).readUInt32BE();
+    if (length > maxFrameBytes + maxOverheadBytes) throw new Damage(file, 'is corrupt');
+    const sealed = await this.#read(file, previous.end + 4, length);
+    const frame = this.#repository.codec.unseal(`${this.#place}/${number}`, sealed, maxFrameBytes);
+    const segment = frame === null ? null : parsed(frame, this.disk.sizeBytes);
+    if (segment === null || segment.index <= previous.index) throw new Damage(file, 'is corrupt');
+    this.#frames[number] = { index: segment.index, end: previous.end + 4 + length };
+    this.#recent = [segment, ...this.#recent.slice(0, cachedSegments - 1)];
+    return segment;
+  }
+
+  async #read(file: string, position: number, length: number): Promise<Buffer> {
+    let { start, data } = this.#buffered;
+    if (position < start || position + length > start + data.length) {
+      [start, data] = [position, await this.#repository.store.read(file, position, readBytes)];
+      if (data.length < length) throw new Damage(file, 'is truncated');
+      this.#buffered = { start, data };
+    }
+    return data.subarray(position - start, position - start + length);
   }
 }
 

@@ -26,6 +26,9 @@ export class Damage extends Error {
   }
 }
 
+/** An I/O error. It may pass, as when a share reconnects, so it is never recorded. */
+export class Unreadable extends Damage {}
+
 export function errnoOf(error: unknown): string | null {
   return error instanceof Error && 'syscall' in error && 'code' in error
     ? String(error.code)
@@ -108,12 +111,14 @@ export class InputFile {
     throw new Damage(file, 'is not a regular file');
   }
 
-  read(target: Buffer, position: number): Buffer {
+  /** The result is shorter where the file ends. */
+  read(position: number, length: number): Buffer {
+    const target = Buffer.allocUnsafe(length);
     for (let at = 0; at < target.length; ) {
       const count = this.#call(() =>
         readSync(this.#descriptor, target, at, target.length - at, position + at),
       );
-      if (count === 0) throw new Damage(this.#file, 'is truncated');
+      if (count === 0) return target.subarray(0, at);
       at += count;
     }
     return target;
@@ -128,9 +133,11 @@ export class InputFile {
       return call();
     } catch (error) {
       const errno = errnoOf(error) ?? '';
-      if (gone.includes(errno)) throw new Damage(this.#file, 'is missing');
-      if (!['EIO', 'ELOOP', 'ENOTDIR', 'ENXIO', 'EBADMSG', 'EUCLEAN'].includes(errno)) throw error;
-      throw new Damage(this.#file, `cannot be read (${errno})`);
+      if (errno === 'ENOENT') throw new Damage(this.#file, 'is missing');
+      const what = `cannot be read (${errno})`;
+      if (errno === 'EIO' || errno === 'ESTALE') throw new Unreadable(this.#file, what);
+      if (!['ELOOP', 'ENOTDIR', 'ENXIO', 'EBADMSG', 'EUCLEAN'].includes(errno)) throw error;
+      throw new Damage(this.#file, what);
     }
   }
 }
@@ -139,16 +146,16 @@ export function readWhole(root: string, file: string, maxBytes: number): Buffer 
   const input = new InputFile(root, file);
   try {
     if (input.sizeBytes > maxBytes) throw new Damage(file, 'is too large');
-    return input.read(Buffer.allocUnsafe(input.sizeBytes), 0);
+    return input.read(0, input.sizeBytes);
   } finally {
     input.close();
   }
 }
 
 /** Returns null if `read` finds damage. */
-export function unlessDamaged<Result>(read: () => Result): Result | null {
+export async function unlessDamaged<Result>(read: () => Promise<Result>): Promise<Result | null> {
   try {
-    return read();
+    return await read();
   } catch (error) {
     if (error instanceof Damage) return null;
     throw error;

@@ -1,16 +1,15 @@
 // Reads and writes the two small files of a backup: its manifest, and the list of the packs that it uses.
 
-import { type Backup, type BackupList, backupIdPattern } from '../../../model/backup/backup.ts';
+import type { Backup, BackupList } from '../../../model/backup/backup.ts';
 import { consistencies } from '../../../model/capture/capture.ts';
 import { HoldfastError, isError } from '../../../model/errors.ts';
 import type { JsonValue } from '../../../model/json.ts';
 import { limits } from '../../../model/limits.ts';
-import { Damage, exists, readWhole, writeDurably } from './files.ts';
+import { Damage, unlessDamaged } from './files.ts';
 import type { Job } from './job.ts';
 import type { Repository } from './repository.ts';
+import { backupName, forEachAtOnce, type PacksOf, packName } from './store/store.ts';
 
-export const backupName = new RegExp(backupIdPattern);
-export const packName = /^[0-9a-f]{24}$/;
 const maxBytes = { manifest: 4 * 2 ** 20, packs: 2 ** 27 };
 const maxDisks = 256;
 
@@ -67,13 +66,14 @@ const isPackList = (list: readonly (PackUse | null)[]): boolean =>
       [pack.sizeBytes, pack.usedBytes].every(isCount),
   );
 
-function readJson<Value>(
-  { root, codec }: Repository,
+async function readJson<Value>(
+  { store, codec }: Repository,
   [directory, id, name]: readonly ['backups' | 'removed', string, keyof typeof maxBytes],
   isValid: (value: Value) => boolean,
-): Value {
+): Promise<Value> {
   const file = `${directory}/${id}/${name}`;
-  const data = codec.unseal(`${id}/${name}`, readWhole(root, file, maxBytes[name]), maxBytes[name]);
+  const sealed = await store.readWhole(file, maxBytes[name]);
+  const data = codec.unseal(`${id}/${name}`, sealed, maxBytes[name]);
   let value: Value | null = null;
   try {
     if (data !== null) value = JSON.parse(data.toString());
@@ -84,55 +84,62 @@ function readJson<Value>(
   return value;
 }
 
-/** Returns the size of the file. */
-export function writeJson(
+export function sealJson(
   repository: Repository,
   id: string,
   name: keyof typeof maxBytes,
   value: Manifest | readonly PackUse[],
-): number {
-  const sealed = repository.codec.seal(`${id}/${name}`, Buffer.from(JSON.stringify(value)));
-  writeDurably(repository.path('incoming', id, name), sealed);
-  return sealed.length;
+): Buffer {
+  return repository.codec.seal(`${id}/${name}`, Buffer.from(JSON.stringify(value)));
 }
 
 export function readPackList(
   repository: Repository,
   id: string,
   directory: 'backups' | 'removed' = 'backups',
-): PackUse[] {
+): Promise<PackUse[]> {
   return readJson<PackUse[]>(repository, [directory, id, 'packs'], isPackList);
 }
 
-export function assertBackupExists(repository: Repository, id: string): void {
-  if (backupName.test(id) && exists(repository.path('backups', id))) return;
-  repository.assertPresent();
+export function packsOf(repository: Repository): PacksOf {
+  return async (id, directory) => {
+    const list = await unlessDamaged(() => readPackList(repository, id, directory));
+    return list?.map((use) => use.id) ?? null;
+  };
+}
+
+export async function assertBackupExists(repository: Repository, id: string): Promise<void> {
+  if (backupName.test(id) && (await repository.store.hasBackup(id))) return;
   throw new HoldfastError('unknown-backup', `There is no backup ${id} in ${repository.root}`);
 }
 
-/** A finished backup. The constructor throws `unknown-backup` or `Damage`. */
+/** A finished backup. */
 export class StoredBackup {
   readonly repository: Repository;
   readonly id: string;
   readonly manifest: Manifest;
 
-  constructor(repository: Repository, id: string) {
-    this.repository = repository;
-    this.id = id;
-    assertBackupExists(repository, id);
+  /** Throws `unknown-backup` or `Damage`. */
+  static async open(repository: Repository, id: string): Promise<StoredBackup> {
+    if (!backupName.test(id)) await assertBackupExists(repository, id);
     try {
-      this.manifest = readJson(repository, ['backups', id, 'manifest'], isManifest);
+      const manifest = await readJson(repository, ['backups', id, 'manifest'], isManifest);
+      return new StoredBackup(repository, id, manifest);
     } catch (error) {
-      assertBackupExists(repository, id);
+      if (error instanceof Damage) await assertBackupExists(repository, id);
       throw error;
     }
   }
 
-  summary(): Backup {
-    return summaryOf(
-      { ...this.manifest, id: this.id },
-      exists(this.repository.path('backups', this.id, 'damaged')),
-    );
+  private constructor(repository: Repository, id: string, manifest: Manifest) {
+    this.repository = repository;
+    this.id = id;
+    this.manifest = manifest;
+  }
+
+  async summary(): Promise<Backup> {
+    const isDamaged = await this.repository.store.hasNote(`backups/${this.id}/damaged`);
+    return summaryOf({ ...this.manifest, id: this.id }, isDamaged);
   }
 }
 
@@ -159,15 +166,16 @@ export function summaryOf(manifest: Manifest, damaged: boolean): Backup {
 export async function listBackups(repository: Repository, job: Job): Promise<BackupList> {
   const backups: Backup[] = [];
   const unreadable: { id: string; text: string }[] = [];
-  for (const id of repository.names('backups', backupName)) {
-    await job.step();
+  await forEachAtOnce(await repository.store.backups(), job, async (id) => {
     try {
-      backups.push(new StoredBackup(repository, id).summary());
+      const stored = await StoredBackup.open(repository, id);
+      backups.push(await stored.summary());
     } catch (error) {
       if (error instanceof Damage) unreadable.push({ id, text: error.message });
       else if (!isError(error, 'unknown-backup')) throw error;
     }
-  }
-  backups.sort((a, b) => a.createdAt - b.createdAt);
+  });
+  backups.sort((a, b) => a.createdAt - b.createdAt || a.id.localeCompare(b.id));
+  unreadable.sort((a, b) => a.id.localeCompare(b.id));
   return { repository: repository.info, backups, unreadable };
 }

@@ -1,39 +1,24 @@
-// The packs of a backup that is being written: those that it fills, and those of other backups that it reuses. It uses a
-// pack only after it has created its reference `refs/PACK/BACKUP`. Prune deletes a pack only after it has removed the
-// directory `refs/PACK`, and the file system lets only one of the two succeed (docs/internals/protocols/backup-repository.md).
+// The packs of a backup that is being written: those that it fills, and those of other backups that it reuses.
 
-import { randomBytes } from 'node:crypto';
-import { close, closeSync, fsync, lstatSync, unlinkSync } from 'node:fs';
-import { promisify } from 'node:util';
 import { HoldfastError } from '../../../model/errors.ts';
-import { type Entry, type Place, placesOf } from './disk-map.ts';
-import {
-  append,
-  attempt,
-  createFile,
-  exists,
-  gone,
-  makeDirectory,
-  mark,
-  syncDirectory,
-  unless,
-} from './files.ts';
-import type { Job } from './job.ts';
-import { type PackUse, packName } from './manifest.ts';
+import { maxOverheadBytes } from './codec.ts';
+import { type Entry, placesOf } from './disk-map.ts';
+import type { PackUse } from './manifest.ts';
 import type { Repository } from './repository.ts';
+import type { Place } from './store/read-ahead.ts';
+import type { Draft, Output } from './store/store.ts';
 
-const fullPackBytes = 64 * 2 ** 20;
 const writeBytes = 2 ** 20;
 
 interface OpenPack {
   readonly use: { readonly id: string; sizeBytes: number; usedBytes: number };
-  readonly descriptor: number;
+  readonly output: Output;
 }
 
 export class Packs {
   storedBytes = 0;
   readonly #repository: Repository;
-  readonly #backup: string;
+  readonly #draft: Draft;
   /** The sizes of the packs that the bases use. */
   readonly #offered = new Map<string, number>();
   readonly #referenced = new Map<string, PackUse>();
@@ -43,10 +28,10 @@ export class Packs {
   #open: OpenPack | null = null;
   #syncing: Promise<void> = Promise.resolve();
 
-  constructor(repository: Repository, backup: string) {
+  constructor(repository: Repository, draft: Draft, damaged: readonly string[]) {
     this.#repository = repository;
-    this.#backup = backup;
-    this.#refused = new Set(repository.names('damaged', packName));
+    this.#draft = draft;
+    this.#refused = new Set(damaged);
   }
 
   offer(packs: readonly PackUse[]): void {
@@ -67,20 +52,16 @@ export class Packs {
     }
   }
 
-  /** Whether the backup may use the entry. If so, its packs cannot be deleted from now on. */
-  acquire({ blob, patch }: Entry): boolean {
-    return this.#acquire(blob.pack) && (patch === null || this.#acquire(patch.place.pack));
+  /** Whether the backup may use the entry. */
+  async acquire({ blob, patch }: Entry): Promise<boolean> {
+    return (await this.#acquire(blob.pack)) && (patch === null || this.#acquire(patch.place.pack));
   }
 
-  #acquire(pack: string): boolean {
+  async #acquire(pack: string): Promise<boolean> {
     if (this.#referenced.has(pack)) return true;
     const sizeBytes = this.#offered.get(pack);
     if (sizeBytes === undefined || this.#refused.has(pack)) return false;
-    const repository = this.#repository;
-    const status = lstatSync(repository.path('packs', pack), { throwIfNoEntry: false });
-    const refs = lstatSync(repository.path('refs', pack), { throwIfNoEntry: false });
-    const isWhole = status?.isFile() === true && status.size === sizeBytes;
-    if (isWhole && refs?.isDirectory() === true && this.#reference(pack)) {
+    if (await this.#draft.reference(pack, sizeBytes)) {
       this.#referenced.set(pack, { id: pack, sizeBytes, usedBytes: 0 });
       return true;
     }
@@ -95,12 +76,13 @@ export class Packs {
   }
 
   /** A patch is sealed, so that damage to it can be told from damage to its base. */
-  store(data: Buffer, as: 'chunk' | 'patch'): Place {
-    const { use } = (this.#open ??= this.#create());
+  async store(data: Buffer, as: 'chunk' | 'patch'): Promise<Place> {
+    const { use } = (this.#open ??= await this.#create());
+    if (this.#unwrittenBytes + data.length + maxOverheadBytes > writeBytes)
+      await this.#write(this.#open);
     const { codec } = this.#repository;
     const file = `packs/${use.id}`;
     const blob = as === 'chunk' ? codec.encode(file, data) : codec.seal(file, data);
-    if (this.#unwrittenBytes + blob.length > writeBytes) this.#write(this.#open);
     this.#unwrittenBytes += blob.copy(this.#unwritten, this.#unwrittenBytes);
     const place = { pack: use.id, offset: use.sizeBytes, length: blob.length };
     use.sizeBytes += blob.length;
@@ -108,75 +90,43 @@ export class Packs {
     return place;
   }
 
-  /** Closes the open pack if it is full. One pack is synchronised while the next is filled. */
-  async rotate(atBytes = fullPackBytes): Promise<void> {
+  /** Closes the open pack if it is full. One pack is made durable while the next is filled. */
+  async rotate(atBytes = this.#draft.fullPackBytes): Promise<void> {
     const pack = this.#open;
     if (pack === null || pack.use.sizeBytes < atBytes) return;
-    this.#write(pack);
+    await this.#write(pack);
+    await this.#syncing;
     this.#open = null;
-    const previous = this.#syncing;
-    this.#syncing = syncAndClose(pack.descriptor, previous);
+    this.#syncing = pack.output.finish();
     this.#syncing.catch(() => undefined); // the next rotation or `finish` reports it
-    await previous;
   }
 
-  /** Makes the packs and references durable, and returns the list for the backup. */
-  async finish(job: Job): Promise<PackUse[]> {
-    const repository = this.#repository;
+  /** Makes the packs durable, and returns the list for the backup. */
+  async finish(): Promise<PackUse[]> {
     await this.rotate(0);
     await this.#syncing;
-    for (const { id } of this.#referenced.values()) {
-      await job.step();
-      syncDirectory(repository.path('refs', id));
-      if (!exists(repository.path('damaged', id))) continue;
+    for (const id of await this.#repository.store.damagedPacks()) {
+      if (!this.#referenced.has(id)) continue;
       const text = `packs/${id}, which this backup reuses, was found to be damaged`;
       throw new HoldfastError('backup-damaged', text, { todo: 'Run the backup again.' });
     }
-    syncDirectory(repository.path('refs'));
-    syncDirectory(repository.path('packs'));
     return [...this.#referenced.values()];
   }
 
-  /** For a backup that will never be published. Returns the packs that it has created. */
-  async release(): Promise<string[]> {
-    const open = this.#open;
-    this.#open = null;
-    if (open !== null) attempt(() => closeSync(open.descriptor));
+  /** Waits until nothing is being written. */
+  async settle(): Promise<void> {
     await this.#syncing.catch(() => undefined);
-    const packs = [...this.#referenced.keys()];
-    for (const id of packs) {
-      attempt(() => unlinkSync(this.#repository.path('refs', id, this.#backup)));
-    }
-    return packs.filter((id) => !this.#offered.has(id));
   }
 
-  #reference(pack: string): boolean {
-    return unless(gone, () => mark(this.#repository.path('refs', pack, this.#backup)));
+  async #create(): Promise<OpenPack> {
+    const { id, output } = await this.#draft.createPack();
+    const use = { id, sizeBytes: 0, usedBytes: 0 };
+    this.#referenced.set(id, use);
+    return { use, output };
   }
 
-  #create(): OpenPack {
-    for (;;) {
-      const id = randomBytes(12).toString('hex');
-      makeDirectory(this.#repository.path('refs', id));
-      // A prune may remove the directory while it is empty.
-      if (!this.#reference(id)) continue;
-      const use = { id, sizeBytes: 0, usedBytes: 0 };
-      this.#referenced.set(id, use);
-      return { use, descriptor: createFile(this.#repository.path('packs', id)) };
-    }
-  }
-
-  #write({ descriptor }: OpenPack): void {
-    append(descriptor, this.#unwritten.subarray(0, this.#unwrittenBytes));
+  async #write({ output }: OpenPack): Promise<void> {
+    await output.append(this.#unwritten.subarray(0, this.#unwrittenBytes));
     this.#unwrittenBytes = 0;
-  }
-}
-
-async function syncAndClose(descriptor: number, after: Promise<void>): Promise<void> {
-  try {
-    await after;
-    await promisify(fsync)(descriptor);
-  } finally {
-    await promisify(close)(descriptor);
   }
 }

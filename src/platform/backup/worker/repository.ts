@@ -1,37 +1,17 @@
-// Creates and opens a repository: its directories, `repository.json`, and its key.
+// Creates and opens a repository: its store, `repository.json`, and its key.
 
 import { createHash, randomBytes } from 'node:crypto';
-import {
-  linkSync,
-  lstatSync,
-  readdirSync,
-  readFileSync,
-  renameSync,
-  rmSync,
-  statSync,
-} from 'node:fs';
-import { dirname } from 'node:path';
-import type { RepositoryAddress, RepositoryInfo } from '../../../model/backup/backup.ts';
+import { readFileSync, statSync } from 'node:fs';
+import type { RepositoryAccess, RepositoryInfo } from '../../../model/backup/backup.ts';
 import { HoldfastError } from '../../../model/errors.ts';
 import { Codec, deriveKeys, type Keys } from './codec.ts';
-import {
-  errnoOf,
-  exists,
-  gone,
-  makeDirectory,
-  readWhole,
-  syncDirectory,
-  unless,
-  writeDurably,
-} from './files.ts';
+import { errnoOf } from './files.ts';
+import type { Job } from './job.ts';
+import { openStore } from './store/open.ts';
+import { configFile, type Store, unusable } from './store/store.ts';
 
-const configFile = 'repository.json';
 const format = 'holdfast-backup';
 const version = 1;
-const directories = ['backups', 'incoming', 'removed', 'packs', 'refs', 'damaged'] as const;
-type Directory = (typeof directories)[number];
-/** What file systems and file servers put into an empty share, and the drafts of `configFile`. */
-const ignored = /^(lost\+found|\.snapshots?|\.zfs|#recycle|@eaDir|\.repository-[0-9a-f]+)$/;
 const [minKeyBytes, maxKeyBytes] = [16, 4096];
 
 interface Config {
@@ -40,86 +20,42 @@ interface Config {
 }
 
 export class Repository {
+  /** Its path or URL, for messages. */
   readonly root: string;
+  readonly store: Store;
   readonly info: RepositoryInfo;
   readonly codec: Codec;
 
-  constructor(at: RepositoryAddress) {
-    const config = readConfig(at.path);
+  /** Of two hosts that create a repository at once, one wins, and both use the result. */
+  static async open(at: RepositoryAccess, job: Job, { create = false } = {}): Promise<Repository> {
+    const store = await openStore(at, job);
+    if (create && (await store.readConfig()) === null) await store.create(newConfig(at));
+    const content = await store.readConfig();
+    if (content === null) throw unusable(`There is no backup repository at ${at.path}`);
+    return new Repository(at, store, parseConfig(at.path, content.toString()));
+  }
+
+  private constructor(at: RepositoryAccess, store: Store, config: Config) {
     if (at.id !== undefined && at.id !== config.id) {
       throw unusable(`${at.path} is the repository ${config.id}, not ${at.id}`);
     }
-    for (const directory of directories) {
-      const status = lstatSync(`${at.path}/${directory}`, { throwIfNoEntry: false });
-      if (status?.isDirectory() === false)
-        throw unusable(`${at.path}/${directory} is no directory`);
-    }
     this.root = at.path;
+    this.store = store;
     this.info = { id: config.id, encrypted: config.encryption !== null };
     this.codec = new Codec(keysOf(at, config));
   }
 
-  path(directory: Directory, ...names: readonly string[]): string {
-    return [this.root, directory, ...names].join('/');
-  }
-
-  /** Sorted. A copy of the repository may lack its empty directories. */
-  names(directory: Directory, pattern: RegExp): string[] {
-    let names: string[] = [];
-    if (!unless(gone, () => (names = readdirSync(this.path(directory))))) this.assertPresent();
-    return names.filter((name) => pattern.test(name)).sort();
-  }
-
-  /** Tells a file that is missing from a repository that is. */
-  assertPresent(): void {
-    if (readConfig(this.root).id !== this.info.id) throw unusable(`${this.root} was replaced`);
-  }
-
-  prepareForWriting(): void {
-    makeDirectories(this.root);
+  close(): void {
+    this.store.close();
   }
 }
 
-/** Does nothing if the repository exists. Of two hosts that create it at once, one wins, and both use the result. */
-export function createRepository(at: RepositoryAddress): void {
-  const root = at.path;
-  const path = `${root}/${configFile}`;
-  if (exists(path)) return;
+function newConfig(at: RepositoryAccess): Buffer {
   const salt = randomBytes(16).toString('hex');
-  const keys = at.keyFile === undefined ? null : deriveKeys(readKey(at.keyFile), salt);
-  if (!exists(dirname(root))) throw unusable(`The directory ${dirname(root)} does not exist`);
-  if (unless(['EEXIST'], () => makeDirectory(root))) syncDirectory(dirname(root));
-  const isOwn = (name: string): boolean =>
-    directories.some((one) => one === name) && readdirSync(`${root}/${name}`).length === 0;
-  if (!readdirSync(root).every((name) => ignored.test(name) || isOwn(name))) {
-    if (exists(path)) return;
-    throw unusable(`${root} is neither empty nor a repository`, 'Choose a new or empty directory.');
-  }
-  makeDirectories(root);
-  const id = randomBytes(16).toString('hex');
-  const config = { id, encryption: keys && { salt, keyCheck: keys.check } };
+  const encryption = hasKey(at) ? { salt, keyCheck: deriveKeys(readKey(at), salt).check } : null;
+  const config = { id: randomBytes(16).toString('hex'), encryption };
   const text = JSON.stringify({ format, version, ...config, checksum: sumOf(config) }, null, 2);
-  const draft = `${root}/.repository-${id}`;
-  try {
-    writeDurably(draft, Buffer.from(`${text}\n`));
-    const link = (): boolean => unless(['EEXIST'], () => linkSync(draft, path));
-    const hasLinks = unless(['EPERM', 'ENOTSUP', 'ENOSYS'], link);
-    if (!hasLinks && !exists(path)) renameSync(draft, path);
-  } finally {
-    rmSync(draft, { force: true });
-  }
-  syncDirectory(root);
-}
-
-function makeDirectories(root: string): void {
-  const made = directories.filter((name) =>
-    unless(['EEXIST'], () => makeDirectory(`${root}/${name}`)),
-  );
-  if (made.length > 0) syncDirectory(root);
-}
-
-function unusable(text: string, todo?: string): HoldfastError {
-  return new HoldfastError('repository-unusable', text, todo === undefined ? {} : { todo });
+  return Buffer.from(`${text}\n`);
 }
 
 function sumOf({ id, encryption }: Config): string {
@@ -127,11 +63,7 @@ function sumOf({ id, encryption }: Config): string {
   return createHash('sha256').update(fields.join('\n')).digest('hex');
 }
 
-function readConfig(root: string): Config {
-  if (!unless([...gone, 'ENOTDIR'], () => lstatSync(`${root}/${configFile}`))) {
-    throw unusable(`There is no backup repository at ${root}`);
-  }
-  const text = readWhole(root, configFile, 4096).toString();
+function parseConfig(root: string, text: string): Config {
   const todo = 'Restore that file from a copy.';
   const corrupt = new HoldfastError('backup-damaged', `${root}/${configFile} is corrupt`, { todo });
   let found: Config & Record<string, unknown>;
@@ -152,34 +84,41 @@ function readConfig(root: string): Config {
   return { id, encryption };
 }
 
-function keysOf({ path, keyFile }: RepositoryAddress, { encryption }: Config): Keys | null {
-  if (encryption === null && keyFile === undefined) return null;
+const hasKey = ({ key, keyFile }: RepositoryAccess): boolean => (key ?? keyFile) !== undefined;
+
+function keysOf(at: RepositoryAccess, { encryption }: Config): Keys | null {
+  const { path, keyFile = 'The given key' } = at;
+  if (encryption === null && !hasKey(at)) return null;
   if (encryption === null) {
     const todo = 'Leave out --key-file, or use a new directory for encrypted backups.';
     throw new HoldfastError('wrong-key', `The repository ${path} is not encrypted`, { todo });
   }
-  if (keyFile === undefined) {
+  if (!hasKey(at)) {
     const todo = 'Give its key with --key-file.';
     throw new HoldfastError('wrong-key', `The repository ${path} is encrypted`, { todo });
   }
-  const keys = deriveKeys(readKey(keyFile), encryption.salt);
+  const keys = deriveKeys(readKey(at), encryption.salt);
   if (keys.check === encryption.keyCheck) return keys;
   throw new HoldfastError('wrong-key', `${keyFile} is not the key of the repository ${path}`);
 }
 
-/** A final newline is not part of the key, so that a key survives being typed in again. */
-function readKey(keyFile: string): Buffer {
-  let content = Buffer.alloc(0);
+function readKeyFile(keyFile: string): Buffer {
   try {
     const status = statSync(keyFile);
-    if (status.isFile() && status.size <= maxKeyBytes) content = readFileSync(keyFile);
+    return status.isFile() && status.size <= maxKeyBytes ? readFileSync(keyFile) : Buffer.alloc(0);
   } catch (error) {
     const text = `The key file ${keyFile} cannot be read (${errnoOf(error)})`;
     throw new HoldfastError('wrong-key', text, { todo: 'It must exist on the hosts.' });
   }
+}
+
+/** A final newline is not part of the key, so that a key survives being typed in again. */
+function readKey({ key: base64 = '', keyFile }: RepositoryAccess): Buffer {
+  const content = keyFile === undefined ? Buffer.from(base64, 'base64') : readKeyFile(keyFile);
   const key = content.at(-1) === 0x0a ? content.subarray(0, -1) : content;
   if (key.length >= minKeyBytes) return key;
-  const text = `The key file ${keyFile} must be a file of ${minKeyBytes} to ${maxKeyBytes} bytes`;
+  const subject = keyFile === undefined ? 'The key' : `The key file ${keyFile}`;
+  const text = `${subject} must be a file of ${minKeyBytes} to ${maxKeyBytes} bytes`;
   throw new HoldfastError('wrong-key', text, {
     todo: 'Create a key with `head -c 32 /dev/urandom | base64`.',
   });

@@ -6,7 +6,7 @@ import type { NbdDisk } from '../../../ports/backup-repositories.ts';
 import type { NbdClient } from '../../../ports/nbd/client.ts';
 import { ChunkReader, markDamage } from './chunk-reader.ts';
 import { type Entry, MapReader, segmentBytes } from './disk-map.ts';
-import { Damage } from './files.ts';
+import { Damage, Unreadable } from './files.ts';
 import type { Job } from './job.ts';
 import { assertBackupExists, StoredBackup } from './manifest.ts';
 import { connectDisk } from './nbd-disk.ts';
@@ -19,7 +19,7 @@ export async function restore(
   targets: readonly NbdDisk[],
   job: Job,
 ): Promise<null> {
-  const backup = new StoredBackup(repository, id);
+  const backup = await StoredBackup.open(repository, id);
   const chunks = new ChunkReader(repository);
   const totalBytes = targets.reduce((sum, target) => sum + target.sizeBytes, 0);
   let doneBytes = 0;
@@ -35,15 +35,13 @@ export async function restore(
       });
       doneBytes += target.sizeBytes;
     } catch (error) {
-      if (!(error instanceof Damage)) throw error;
-      assertBackupExists(repository, id);
-      markDamage(repository, id, error);
+      if (!(error instanceof Damage) || error instanceof Unreadable) throw error;
+      await assertBackupExists(repository, id);
+      await markDamage(repository, id, error);
       const text = `${target.name} of backup ${id} is damaged. ${error.message}`;
       throw new HoldfastError('backup-damaged', text);
     } finally {
       client?.close();
-      map.close();
-      chunks.close();
     }
   }
   return null;
@@ -56,8 +54,9 @@ async function copy(
   reached: (offset: number) => Promise<void>,
 ): Promise<void> {
   const window = new RunWindow();
-  for (let segment = map.next(); segment !== null; segment = map.next()) {
+  for (let segment = await map.next(); segment !== null; segment = await map.next()) {
     const { index, entries } = segment;
+    chunks.expect(entries);
     for (const run of runsOf(entries.map((entry) => entry !== null))) {
       const offset = index * segmentBytes + run.first * chunkBytes;
       const buffer = await window.take(
@@ -65,7 +64,7 @@ async function copy(
       );
       for (let chunk = 0; chunk < run.chunks; chunk++) {
         const part = buffer.subarray(chunk * chunkBytes, (chunk + 1) * chunkBytes);
-        chunks.read(entries[run.first + chunk] as Entry, part);
+        await chunks.read(entries[run.first + chunk] as Entry, part);
       }
       window.add(client.write(offset, buffer), () => reached(offset));
     }

@@ -1,21 +1,15 @@
 // Reads and checks the data of backups. What a backup shares with the one that was checked before it is not read again,
 // so the backups of a VM cost little more than one. Other backups are then searched for the packs that were found bad.
 
-import { unlinkSync } from 'node:fs';
 import { chunkBytes, type VerifyResult } from '../../../model/backup/backup.ts';
 import { isError } from '../../../model/errors.ts';
 import { ChunkReader, markDamage } from './chunk-reader.ts';
-import { type Entry, MapReader, type Place, placesOf, segmentBytes } from './disk-map.ts';
-import { attempt, Damage, exists, unlessDamaged } from './files.ts';
+import { type Entry, MapReader, placesOf, segmentBytes } from './disk-map.ts';
+import { Damage, Unreadable, unlessDamaged } from './files.ts';
 import type { Job } from './job.ts';
-import {
-  assertBackupExists,
-  backupName,
-  listBackups,
-  readPackList,
-  StoredBackup,
-} from './manifest.ts';
+import { assertBackupExists, listBackups, readPackList, StoredBackup } from './manifest.ts';
 import type { Repository } from './repository.ts';
+import type { Place } from './store/read-ahead.ts';
 
 const maxProblems = 100;
 
@@ -35,7 +29,7 @@ export async function verify(
   let backups = 0;
   for (const id of asked) backups += Number(await verifier.check(id, 'all'));
   if (verifier.badPacks.size > 0) {
-    for (const id of repository.names('backups', backupName)) {
+    for (const id of await repository.store.backups()) {
       if (!asked.includes(id)) await verifier.check(id, 'bad packs');
     }
   }
@@ -74,20 +68,17 @@ class Verifier {
     this.#previous = null;
     try {
       await this.#checkFiles(id, scope, previous, found).catch((error: unknown) => {
-        if (!(error instanceof Damage)) throw error;
+        if (!(error instanceof Damage) || error instanceof Unreadable) throw error;
         if (scope === 'all') found.set(error.file, error);
       });
-      if (found.size > 0) assertBackupExists(repository, id);
+      if (found.size > 0) await assertBackupExists(repository, id);
     } catch (error) {
       if (isError(error, 'unknown-backup')) return false;
       throw error;
-    } finally {
-      this.#chunks.close();
     }
-    for (const damage of found.values()) this.#report(id, damage);
-    const note = repository.path('backups', id, 'damaged');
+    for (const damage of found.values()) await this.#report(id, damage);
     if (found.size > 0) this.damaged.push(id);
-    else if (scope === 'all' && exists(note)) attempt(() => unlinkSync(note));
+    else if (scope === 'all') await repository.store.setNote(`backups/${id}/damaged`, false);
     return true;
   }
 
@@ -98,21 +89,14 @@ class Verifier {
     found: Map<string, Damage>,
   ): Promise<void> {
     await this.#job.step();
-    const backup = new StoredBackup(this.#repository, id);
-    const packs = readPackList(this.#repository, id);
+    const backup = await StoredBackup.open(this.#repository, id);
+    const packs = await readPackList(this.#repository, id);
     if (scope === 'bad packs' && !packs.some((pack) => this.badPacks.has(pack.id))) return;
     for (const [index, disk] of backup.manifest.disks.entries()) {
       const map = new MapReader(backup, index);
       const checked = previous && MapReader.of(previous, disk.name);
-      try {
-        await this.#checkDisk(map, checked?.disk.sizeBytes === disk.sizeBytes ? checked : null, {
-          scope,
-          found,
-        });
-      } finally {
-        map.close();
-        checked?.close();
-      }
+      const isAlike = checked?.disk.sizeBytes === disk.sizeBytes;
+      await this.#checkDisk(map, isAlike ? checked : null, { scope, found });
       if (scope === 'all') this.#doneBytes += disk.sizeBytes;
     }
     if (scope === 'all') this.#previous = backup;
@@ -123,17 +107,21 @@ class Verifier {
     checked: MapReader | null,
     { scope, found }: { readonly scope: Scope; readonly found: Map<string, Damage> },
   ): Promise<void> {
-    for (let segment = map.next(); segment !== null; segment = map.next()) {
+    for (let segment = await map.next(); segment !== null; segment = await map.next()) {
       const { index, entries } = segment;
-      const former = unlessDamaged(() => checked?.entriesOf(index));
-      for (const [chunk, entry] of entries.entries()) {
-        if (entry === null) continue;
+      const former = await unlessDamaged(async () => checked?.entriesOf(index));
+      const isDue = (entry: Entry | null, chunk: number): entry is Entry => {
+        if (entry === null) return false;
         const packs = placesOf(entry).map(({ pack }) => pack);
-        if (packs.some((pack) => found.has(`packs/${pack}`))) continue;
+        if (packs.some((pack) => found.has(`packs/${pack}`))) return false;
         const isKnownGood = scope === 'bad packs' || isSame(entry, former?.[chunk]);
-        if (isKnownGood && !packs.some((pack) => this.badPacks.has(pack))) continue;
+        return !isKnownGood || packs.some((pack) => this.badPacks.has(pack));
+      };
+      this.#chunks.expect(entries.filter(isDue));
+      for (const [chunk, entry] of entries.entries()) {
+        if (!isDue(entry, chunk)) continue;
         const offset = index * segmentBytes + chunk * chunkBytes;
-        this.#checkChunk(entry, map.disk.sizeBytes - offset, found);
+        await this.#checkChunk(entry, map.disk.sizeBytes - offset, found);
         if (scope === 'all') this.#job.progress(this.#doneBytes + offset, this.#totalBytes);
         await this.#job.step();
       }
@@ -141,19 +129,19 @@ class Verifier {
     }
   }
 
-  #checkChunk(entry: Entry, bytesLeft: number, found: Map<string, Damage>): void {
+  async #checkChunk(entry: Entry, bytesLeft: number, found: Map<string, Damage>): Promise<void> {
     try {
-      this.#chunks.read(entry, this.#chunk.subarray(0, Math.min(chunkBytes, bytesLeft)));
+      await this.#chunks.read(entry, this.#chunk.subarray(0, Math.min(chunkBytes, bytesLeft)));
       for (const { length } of placesOf(entry)) this.readBytes += length;
     } catch (error) {
-      if (!(error instanceof Damage)) throw error;
+      if (!(error instanceof Damage) || error instanceof Unreadable) throw error;
       found.set(error.file, error);
       this.badPacks.add(error.file.slice('packs/'.length));
     }
   }
 
-  #report(id: string, damage: Damage): void {
-    markDamage(this.#repository, id, damage);
+  async #report(id: string, damage: Damage): Promise<void> {
+    await markDamage(this.#repository, id, damage);
     const { file, chunk, message: text } = damage;
     const known = this.problems.get(file);
     if (known === undefined && this.problems.size >= maxProblems) return;

@@ -1,0 +1,121 @@
+// The store of a repository in a directory.
+
+import { readFileSync, renameSync, unlinkSync } from 'node:fs';
+import { setTimeout as sleep } from 'node:timers/promises';
+import {
+  attempt,
+  exists,
+  InputFile,
+  makeDirectory,
+  mark,
+  readWhole,
+  Unreadable,
+} from '../files.ts';
+import type { Job } from '../job.ts';
+import { Directory } from './directory.ts';
+import { DirectoryDraft } from './directory-draft.ts';
+import { prune } from './directory-prune.ts';
+import { backupName, configFile, type Draft, type PacksOf, packName, type Store } from './store.ts';
+
+const maxOpenFiles = 64;
+const retryAfterMs = [50, 500];
+
+export class DirectoryStore implements Store {
+  readonly isRemote = false;
+  readonly #directory: Directory;
+  readonly #open = new Map<string, InputFile>();
+
+  constructor(root: string) {
+    this.#directory = new Directory(root);
+  }
+
+  readConfig(): Promise<Buffer | null> {
+    return this.#retrying(() => this.#directory.readConfig());
+  }
+
+  async create(config: Buffer): Promise<void> {
+    this.#directory.create(config);
+  }
+
+  async replaceConfig(config: Buffer): Promise<void> {
+    this.#directory.assertPresent();
+    this.#directory.writeFile(configFile, config, renameSync);
+  }
+
+  read(file: string, position: number, length: number): Promise<Buffer> {
+    return this.#retrying(() => this.#input(file).read(position, length));
+  }
+
+  readWhole(file: string, maxBytes: number): Promise<Buffer> {
+    return this.#retrying(() => readWhole(this.#directory.root, file, maxBytes));
+  }
+
+  async backups(): Promise<string[]> {
+    return this.#directory.names('backups', backupName);
+  }
+
+  async hasBackup(id: string): Promise<boolean> {
+    if (exists(this.#directory.path('backups', id))) return true;
+    this.#directory.assertPresent();
+    return false;
+  }
+
+  async hasNote(file: string): Promise<boolean> {
+    return exists(`${this.#directory.root}/${file}`);
+  }
+
+  async setNote(file: string, isSet: boolean): Promise<void> {
+    const path = `${this.#directory.root}/${file}`;
+    if (file.startsWith('damaged/')) attempt(() => makeDirectory(this.#directory.path('damaged')));
+    attempt(() => (isSet ? mark(path) : unlinkSync(path)));
+  }
+
+  async writeAttachment(id: string, name: string, data: Buffer): Promise<void> {
+    this.#directory.assertPresent();
+    this.#directory.writeFile(`backups/${id}/${name}`, data, renameSync);
+  }
+
+  async probe(): Promise<void> {
+    this.#directory.writeFile('', Buffer.from('probe'), (draft) => readFileSync(draft));
+  }
+
+  async damagedPacks(): Promise<string[]> {
+    return this.#directory.names('damaged', packName);
+  }
+
+  async begin(id: string, kind: 'new' | 'copy'): Promise<Draft> {
+    return new DirectoryDraft(this.#directory, id, kind);
+  }
+
+  prune(backups: readonly string[], packsOf: PacksOf, job: Job): ReturnType<Store['prune']> {
+    return prune(this.#directory, backups, packsOf, job);
+  }
+
+  close(): void {
+    for (const input of this.#open.values()) input.close();
+    this.#open.clear();
+  }
+
+  #input(file: string): InputFile {
+    let input = this.#open.get(file);
+    if (input === undefined) {
+      if (this.#open.size >= maxOpenFiles) this.close();
+      input = new InputFile(this.#directory.root, file);
+      this.#open.set(file, input);
+    }
+    return input;
+  }
+
+  async #retrying<Result>(read: () => Result): Promise<Result> {
+    for (const waitMs of retryAfterMs) {
+      try {
+        return read();
+      } catch (error) {
+        if (!(error instanceof Unreadable)) throw error;
+      }
+      this.close();
+      await sleep(waitMs);
+    }
+    return read();
+  }
+}

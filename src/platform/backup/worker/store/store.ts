@@ -1,0 +1,102 @@
+// Where the files of a repository are: in a directory, or in a bucket. Both hold the same files. Each has a protocol of its
+// own that lets backups and prunes run at once (docs/internals/protocols/backup-repository.md).
+
+import { backupIdPattern } from '../../../../model/backup/backup.ts';
+import { HoldfastError } from '../../../../model/errors.ts';
+import type { Calls } from '../../calls.ts';
+import type { Job } from '../job.ts';
+
+export const configFile = 'repository.json';
+export const maxConfigBytes = 4096;
+export const backupName = new RegExp(backupIdPattern);
+export const packName = /^[0-9a-f]{24}$/;
+/** A backup that is being written shows that it is alive much more often. A wrong guess only makes that backup fail. */
+export const abandonedAfterMs = 3_600_000;
+
+/** The packs that a backup lists; null if the list is damaged. */
+export type PacksOf = (id: string, directory?: 'removed') => Promise<string[] | null>;
+
+/** Files are named relative to the repository. Reads throw `Damage`. */
+export interface Store {
+  /** Each read is a round trip, so readers should join their reads and start them early. */
+  readonly isRemote: boolean;
+  /** Null if there is no repository. */
+  readConfig(): Promise<Buffer | null>;
+  /** Of two hosts that create a repository at once, one wins. */
+  create(config: Buffer): Promise<void>;
+  replaceConfig(config: Buffer): Promise<void>;
+  /** The result is shorter where the file ends. */
+  read(file: string, position: number, length: number): Promise<Buffer>;
+  readWhole(file: string, maxBytes: number): Promise<Buffer>;
+  /** The ids of the finished backups, sorted. */
+  backups(): Promise<string[]>;
+  hasBackup(id: string): Promise<boolean>;
+  /** A note is an empty file. Nothing fails because one cannot be written, as on a read-only share. */
+  hasNote(file: string): Promise<boolean>;
+  setNote(file: string, isSet: boolean): Promise<void>;
+  /** Adds or replaces a small file beside a finished backup, with which it is pruned. `hasNote` finds it. */
+  writeAttachment(id: string, name: string, data: Buffer): Promise<void>;
+  /** Writes, reads and deletes a small file. */
+  probe(): Promise<void>;
+  damagedPacks(): Promise<string[]>;
+  /** The id of a copy may have been tried before. */
+  begin(id: string, kind: 'new' | 'copy'): Promise<Draft>;
+  prune(backups: readonly string[], packsOf: PacksOf, job: Job): Promise<Calls['prune']['result']>;
+  close(): void;
+}
+
+/** A file that is being written. */
+export interface Output {
+  append(data: Buffer): Promise<void>;
+  /** Makes it durable. */
+  finish(): Promise<void>;
+}
+
+/** A backup that is being written. */
+export interface Draft {
+  readonly fullPackBytes: number;
+  /** Whether the backup may use this pack of another backup. */
+  reference(pack: string, sizeBytes: number): Promise<boolean>;
+  createPack(): Promise<{ readonly id: string; readonly output: Output }>;
+  /** A map, or the list of packs. */
+  createFile(name: string): Output;
+  /** Shows a prune that the backup is alive. */
+  touch(): Promise<void>;
+  /** For when all outputs are finished. It asks for the job's confirmation. */
+  publish(manifest: Buffer, job: Job): Promise<void>;
+  /** Removes what it can, and leaves the rest to a prune. Returns the error to report for `cause`. */
+  discard(cause: unknown): Promise<unknown>;
+}
+
+export function unusable(text: string, todo?: string): HoldfastError {
+  return new HoldfastError('repository-unusable', text, todo === undefined ? {} : { todo });
+}
+
+export function givenUp(id: string): HoldfastError {
+  const text = `Backup ${id} was removed while it was written, as a prune does after an hour without progress`;
+  return new HoldfastError('conflict', text, { todo: 'Run the backup again.' });
+}
+
+export function idTaken(id: string): HoldfastError {
+  return new HoldfastError('name-in-use', `The backup id ${id} is invalid or taken`);
+}
+
+/** Overlaps the round trips for several items. After a failure it starts no more, and waits for the others. */
+export async function forEachAtOnce<Item>(
+  items: Iterable<Item>,
+  job: Job,
+  work: (item: Item) => Promise<unknown>,
+): Promise<void> {
+  const waiting = [...items].reverse();
+  const failures: unknown[] = [];
+  async function drain(): Promise<void> {
+    while (waiting.length > 0 && failures.length === 0) {
+      const item = waiting.pop() as Item;
+      await job.step();
+      await work(item);
+    }
+  }
+  const lanes = Array.from({ length: 16 }, () => drain().catch((error) => failures.push(error)));
+  await Promise.all(lanes);
+  if (failures.length > 0) throw failures[0];
+}
