@@ -61,8 +61,11 @@ export const featureLevels = {
   // Release 0.4.0
   'A CPU flag': 3,
   'A CPU model of the hosts': 3,
+  'A backup test': 3,
   'A generation id': 3,
   'A network card with `queues`': 3,
+  'A paused backup schedule': 3,
+  'A schedule that verifies or tests': 3,
   'An optional disk with snapshots': 3,
   'Cancelling a rebalancing': 3,
   'Changing the disks of a VM with snapshots': 3,

@@ -24,6 +24,9 @@ export type ScheduleSettings = {
   readonly keyFile?: string;
   /** Absent: nothing is pruned. */
   readonly keep?: Retention;
+  /** Calendars. The first run after each occurrence also verifies the schedule's backups, or tests its new one. */
+  readonly verify?: string;
+  readonly test?: string;
 };
 
 /** Host and time identify the run. */
@@ -39,6 +42,8 @@ export type RunResult = ScheduledRun & {
 export type Schedule = ScheduleSettings & {
   readonly name: string;
   readonly repositoryId: string;
+  /** Why it does not run, as a clause. */
+  readonly paused?: string;
   /** It stays in the past until that run is claimed. */
   readonly nextAt: number;
   /** When `nextAt` was chosen. */
