@@ -1,22 +1,18 @@
-// Copies a disk of a VM that is off, or of a snapshot, into an image file. The file appears under its name only when it is complete.
+// Copies a disk of a VM that is off, or of a snapshot, into an image file.
 
-import { link, lstat, mkdtemp, open, rename, rm } from 'node:fs/promises';
+import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
-import { basename, dirname, join } from 'node:path';
+import { join } from 'node:path';
 import { type ApiClient, ApiError } from '../../api/client/client.ts';
-import { UsageError } from '../shell/failure.ts';
 import type { Session } from '../shell/session.ts';
+import { type ImageFile, writeImageFile } from './image-file.ts';
 import { progressBar } from './progress.ts';
-import { convert, type ImageFormat, nbdImage, type Outcome } from './qemu-img.ts';
+import { convert, nbdImage, type Outcome } from './qemu-img.ts';
 
-export interface ExportRequest {
+export interface ExportRequest extends ImageFile {
   readonly vm: string;
   readonly disk: string;
   readonly snapshot?: string | undefined;
-  /** Absolute. */
-  readonly file: string;
-  readonly format: ImageFormat;
-  readonly overwrite: boolean;
 }
 
 /** Resolves with the size of the disk. */
@@ -26,48 +22,14 @@ export async function exportDisk(
   request: ExportRequest,
   signal: AbortSignal,
 ): Promise<number> {
-  const { file, overwrite } = request;
-  await assertWritable(request);
-  const partial = await createPartial(file);
   const socketDir = await mkdtemp(join(tmpdir(), 'holdfast-export-'));
+  const socket = join(socketDir, 'disk.sock');
   try {
-    const places = { socket: join(socketDir, 'disk.sock'), target: partial };
-    const sizeBytes = await copyOut(session, client, { ...request, ...places }, signal);
-    // Unlike a rename, a link fails if the name was taken meanwhile. Some file systems have no links.
-    const linked = (): Promise<void> =>
-      link(partial, file).catch(() => assertWritable(request).then(() => rename(partial, file)));
-    await (overwrite ? rename(partial, file) : linked());
-    const folder = await open(dirname(file));
-    try {
-      await folder.sync();
-    } finally {
-      await folder.close();
-    }
-    return sizeBytes;
+    return await writeImageFile(request, (target) =>
+      copyOut(session, client, { ...request, socket, target }, signal),
+    );
   } finally {
-    await rm(dirname(partial), { recursive: true, force: true });
     await rm(socketDir, { recursive: true, force: true });
-  }
-}
-
-async function assertWritable({ file, overwrite }: ExportRequest): Promise<void> {
-  const there = await lstat(file).catch(() => null);
-  if (there === null || (overwrite && there.isFile())) return;
-  if (!there.isFile()) throw new UsageError(`${file} is not a regular file.`, 'Name a new file.');
-  throw new UsageError(`${file} exists.`, 'Name another file, or replace it with --force.');
-}
-
-/** Creates an empty file in a hidden folder beside `file`. It has the final name, because a VMDK records its own. A disk
- * holds secrets, so only its owner may read the copy. */
-async function createPartial(file: string): Promise<string> {
-  try {
-    const partial = join(await mkdtemp(join(dirname(file), '.holdfast-partial-')), basename(file));
-    await (await open(partial, 'wx', 0o600)).close();
-    return partial;
-  } catch (error) {
-    const { code = 'error' } = error as NodeJS.ErrnoException;
-    const why = { ENOENT: 'there is no such folder', EACCES: 'permission denied' }[code] ?? code;
-    throw new UsageError(`${file} cannot be written: ${why}.`, 'Name a file in another folder.');
   }
 }
 

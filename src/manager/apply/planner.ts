@@ -88,10 +88,10 @@ class Planner {
     }
   }
 
-  async #create({ imports = false, ...request }: VmDefinition): Promise<VmPlan> {
+  async #create({ imports: _, ...request }: VmDefinition): Promise<VmPlan> {
     const spec = await this.#context.creation.check(request);
     this.#takeDevices(spec);
-    this.#place(spec, request, imports);
+    this.#place(spec, request);
     return { name: spec.name, id: null, action: 'create', ...nothing };
   }
 

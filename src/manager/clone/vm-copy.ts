@@ -57,6 +57,9 @@ export interface VmCopy {
   readonly notes: readonly string[];
 }
 
+/** A copy can be made with a host down, and needs only the space of its data. */
+export const copyPlacement = { toleratesOutage: true, isCopy: true } as const;
+
 /** Throws `bad-request` if the definition is malformed. Disks and cards keep their names. */
 export function planCopy(source: CopySource, options: CopyOptions): VmCopy {
   try {
@@ -77,7 +80,7 @@ export async function createCopy(
   fill: (work: Omit<VmImport, 'finish'>) => Promise<void>,
 ): Promise<VmId> {
   const work = await imports.begin((filled) =>
-    creation.create({ ...request, layout, toleratesOutage: true, offersDegraded: false }, filled),
+    creation.create({ ...request, layout, ...copyPlacement, offersDegraded: false }, filled),
   );
   const filling = async (): Promise<void> => await fill(work);
   filling().then(work.finish, (error: unknown) => work.abort(asHoldfastError(error)));

@@ -180,6 +180,14 @@ const rules = {
     drains: 'ceph',
     finalStep: 'the disk is being detached',
   },
+  restore: {
+    title: 'restore over its disks',
+    busy: 'its disks are being restored from a backup',
+    power: 'off',
+    duration: 'long',
+    content: 'changes',
+    finalStep: 'the VM is switching to the restored disks',
+  },
   firmware: {
     title: 'change of firmware or TPM',
     busy: 'its firmware is being changed',

@@ -1,6 +1,7 @@
-// Adds disks to VMs and removes them. A running guest follows the VM's record: it gets a disk after the commit, and loses
+// Adds, removes and replaces disks. A running guest follows the VM's record: it gets a disk after the commit, and loses
 // one before it. The safety argument is in docs/internals/protocols/disk-changes.md.
 
+import { type Replacement, withReplacedDisks } from '../../model/backup/replacement.ts';
 import { asHoldfastError, HoldfastError, isError } from '../../model/errors.ts';
 import type { VmId } from '../../model/ids.ts';
 import { limits } from '../../model/limits.ts';
@@ -75,7 +76,7 @@ export class DiskChanges implements DiskChanger {
       await this.#parts.diskSets.change(held, {
         create: disk,
         edit: (spec) => withAddedDisk(spec, disk),
-        placement: { preferred, mayOvercommit: fill === undefined },
+        placement: { preferred, mayOvercommit: true },
         prepare: async (target) => {
           if (fill !== undefined) await fillTarget(this.#context, parts, held, target, fill);
           held.commit();
@@ -103,6 +104,24 @@ export class DiskChanges implements DiskChanger {
     });
   }
 
+  replace(vm: VmId, replacement: Replacement, control: Control, fill: FillDisk): Promise<void> {
+    return this.#run(vm, 'restore', control, 'Cannot replace the disks of VM ', async (held) => {
+      const { backendOf, diskSets } = this.#parts;
+      const namespace = this.#context.storage.objects(vm).find(({ kind }) => kind === 'namespace');
+      withReplacedDisks(this.#view(vm).spec, replacement); // throws before anything is copied
+      await diskSets.change(held, {
+        create: replacement.disks,
+        edit: (spec) => withReplacedDisks(spec, replacement),
+        placement: { preferred: namespace?.voters ?? [], isCopy: true },
+        prepare: async (target) => {
+          await fillTarget(this.#context, { backendOf, disks: null }, held, target, fill);
+          if (target.disk.name === replacement.disks.at(-1)?.name) held.commit();
+        },
+      });
+      await diskSets.collect(held);
+    });
+  }
+
   #view(vm: VmId): VmView {
     const view = this.#context.storage.vm(vm);
     if (view === null) throw new HoldfastError('unknown-vm', `VM ${vm} is not known on this host`);
@@ -111,7 +130,7 @@ export class DiskChanges implements DiskChanger {
 
   async #run<T>(
     vm: VmId,
-    kind: 'diskAdd' | 'diskRemove',
+    kind: 'diskAdd' | 'diskRemove' | 'restore',
     control: Control,
     what: string,
     work: (held: Held) => Promise<T>,

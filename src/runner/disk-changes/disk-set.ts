@@ -28,10 +28,10 @@ export interface HeldVm extends LockedVm {
 export interface DiskSetChange {
   /** Returns the definition with the new list of disks. It may be called several times, and may throw. */
   readonly edit: SpecEditor;
-  /** Storage to create. It becomes the disk of its name, in the place of a former one. A new image gets a suffix. */
-  readonly create?: DiskSpec;
+  /** Storage to create. Each becomes the disk of its name, in the place of a former one. A new image gets a suffix. */
+  readonly create?: DiskSpec | readonly DiskSpec[];
   readonly placement?: SparePlacement;
-  /** Runs between the creation and the commit, which it prevents by rejecting. It must close what it opens. */
+  /** Runs after each creation, and prevents the commit by rejecting. It must close what it opens. */
   readonly prepare?: (target: SpareDisk) => Promise<void>;
 }
 
@@ -57,22 +57,28 @@ export class DiskSets {
     const release = this.#garbage.hold(vm);
     let isSent = false;
     try {
-      if (create !== undefined && !isPathDisk(create)) {
-        const disk = isNewImage(create) ? { ...create, image: `${create.image}-${id}` } : create;
-        const target = { id, role: 'target', disk } as const;
+      for (const wanted of [create ?? []].flat()) {
+        if (isPathDisk(wanted)) continue;
+        const disk = isNewImage(wanted) ? { ...wanted, image: `${wanted.image}-${id}` } : wanted;
+        const target = {
+          id: named.length === 0 ? id : `${id}.${named.length}`,
+          role: 'target',
+          disk,
+        } as const;
         await storage.spareDisks.add(vm, epoch, target, (it) => named.push(it), {
           ...placement,
           toleratesOutage: true,
         });
-        await this.#create(held, target, create.sizeBytes);
-        await prepare?.(named[0] as SpareDisk);
+        await this.#create(held, target, wanted.sizeBytes);
+        await prepare?.(named.at(-1) as SpareDisk);
       }
       if (held.isOver()) throw new HoldfastError('not-running', 'its guest or daemon stopped');
       isSent = true;
-      await storage.spareDisks.changeDisks(vm, epoch, id, withTarget(edit, named[0]));
+      const targets = named.map((target) => target.id);
+      await storage.spareDisks.changeDisks(vm, epoch, id, named.reduce(withTarget, edit), targets);
     } catch (error) {
       if (isSent && (await this.#isCommitted(held, id))) return;
-      await this.#discard(held, named[0], isSent);
+      await this.#discard(held, named, isSent);
       throw error;
     } finally {
       release();
@@ -124,13 +130,13 @@ export class DiskSets {
     }
   }
 
-  async #discard({ vm, name }: LockedVm, target: SpareDisk | undefined, isAbandoned: boolean) {
-    if (target === undefined) return;
+  async #discard({ vm, name }: LockedVm, targets: readonly SpareDisk[], isAbandoned: boolean) {
+    if (targets.length === 0) return;
     try {
       if (!isAbandoned) await this.#context.storage.spareDisks.abandon(vm);
       await this.#garbage.collect(vm);
       // Another host may have collected the target before this one had created it.
-      await this.#garbage.remove(vm, target, false);
+      for (const target of targets) await this.#garbage.remove(vm, target, false);
     } catch (error) {
       this.#deferred(vm, name, error);
     }
@@ -148,11 +154,10 @@ export function isNewImage(disk: DiskSpec): disk is RbdDisk & { readonly adopted
 }
 
 /** The definition names the target as it was created. */
-function withTarget(edit: SpecEditor, target: SpareDisk | undefined): SpecEditor {
+function withTarget(edit: SpecEditor, { disk }: SpareDisk): SpecEditor {
   return (before) => {
     const spec = edit(before);
-    const disk = target?.disk;
-    if (disk === undefined || !isRbdDisk(disk)) return spec;
+    if (!isRbdDisk(disk)) return spec;
     return { ...spec, disks: spec.disks.map((one) => (one.name === disk.name ? disk : one)) };
   };
 }

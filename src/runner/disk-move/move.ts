@@ -61,7 +61,7 @@ export class Move {
     const onNamed = (named: SpareDisk): void => {
       this.target = named;
     };
-    await spareDisks.add(vm, epoch, spare, onNamed, { toleratesOutage: true });
+    await spareDisks.add(vm, epoch, spare, onNamed, { toleratesOutage: true, mayOvercommit: true });
     await backendOf(spare.disk).create?.(this.operation, spare, sizeBytes);
     if (spare.draft !== undefined) await this.#assertShared(spare.draft);
     return this.target as SpareDisk;

@@ -28,7 +28,7 @@ export const PlanRequestSchema = closed({
   ),
   imports: optional(
     Type.Array(Type.String(), { description: 'a list of VM names' }),
-    'The VMs that will be created by an import, whose disks cannot be overcommitted.',
+    'The VMs that will be created by an import. They are placed like the others.',
   ),
 });
 

@@ -49,6 +49,8 @@ export interface VmPlacement {
   readonly toleratesOutage?: boolean;
   /** The request could have had `allowDegraded`, so a refusal may suggest it. Absent: true. */
   readonly offersDegraded?: boolean;
+  /** The disks are copies, whose sizes the user cannot choose. Only a configured overcommit ratio limits them. */
+  readonly isCopy?: boolean;
 }
 
 export interface Creation {
@@ -57,8 +59,7 @@ export interface Creation {
   /** Writes the content of the new disks, under the lock of this epoch. The VM becomes `ready` only when this resolves,
    * and is removed if it rejects or this host fails. */
   readonly fill?: (vm: VmId, epoch: Epoch) => Promise<void>;
-  /** With `fill`: for each disk, whether it may exceed the free space. By default none may, because its content could
-   * fill the device under running guests. */
+  /** For each disk, whether it may exceed the free space. By default each thin one may, so `fill` must watch the space. */
   readonly mayOvercommit?: readonly boolean[];
 }
 
@@ -72,9 +73,8 @@ export interface VmImages {
   canRemove(record: NamespaceRecord): boolean;
 }
 
-/** Places a VM in the space that the earlier ones of the trial have left, and throws what `createVm` would. `isFilled`:
- * it will be created with `Creation.fill`. */
-export type TrialPlacement = (spec: VmSpec, placement: VmPlacement, isFilled: boolean) => void;
+/** Places a VM in the space that the earlier ones of the trial have left, and throws what `createVm` would. */
+export type TrialPlacement = (spec: VmSpec, placement: VmPlacement, isFilled?: boolean) => void;
 
 /** Returns the changed specification, or throws to refuse. It may be called several times, must be pure and must keep
  * the list of disks. Needs feature level 1. */

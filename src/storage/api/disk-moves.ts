@@ -8,9 +8,10 @@ import type { SpecEditor } from './catalog.ts';
 export interface SparePlacement {
   /** Hosts that get it if they can. */
   readonly preferred?: readonly HostId[];
-  /** It stays empty for now, so it may be larger than the free space. */
+  /** It may be larger than the free space. Whoever fills it must watch the space. */
   readonly mayOvercommit?: boolean;
-  /** As in `VmPlacement`. */
+  /** Both as in `VmPlacement`. */
+  readonly isCopy?: boolean;
   readonly toleratesOutage?: boolean;
 }
 
@@ -26,9 +27,15 @@ export interface SpareDisks {
   ): Promise<void>;
   /** Makes the target the VM's disk, and the former disk garbage, under the lock of this epoch. */
   commit(vm: VmId, epoch: Epoch, id: string): Promise<void>;
-  /** Edits the VM's list of disks, under the lock of this epoch. The target of this id, if there is one, becomes the disk
+  /** Edits the VM's list of disks, under the lock of this epoch. Each of `targets`, by their ids, becomes the disk
    * of its name. Each disk that is thereby replaced or dropped becomes garbage. The record notes the id as `changed`. */
-  changeDisks(vm: VmId, epoch: Epoch, id: string, edit: SpecEditor): Promise<void>;
+  changeDisks(
+    vm: VmId,
+    epoch: Epoch,
+    id: string,
+    edit: SpecEditor,
+    targets: readonly string[],
+  ): Promise<void>;
   /** Like `changeSpec`, under the lock of this epoch. */
   editSpec(vm: VmId, epoch: Epoch, edit: SpecEditor): Promise<void>;
   /** Makes every target garbage, so that no commit can take effect later. Afterwards this host's directory has every

@@ -104,14 +104,19 @@ export class VmCreator {
   async createDisk(
     vm: VmId,
     spec: VmSpec,
-    { preferred = [], mayOvercommit = false, toleratesOutage = false }: SparePlacement,
+    {
+      preferred = [],
+      mayOvercommit = false,
+      isCopy = false,
+      toleratesOutage = false,
+    }: SparePlacement,
     name: (disk: DiskRecord) => Promise<void>,
   ): Promise<void> {
-    const creation = { fill: () => Promise.resolve(), mayOvercommit: [mayOvercommit] };
+    const creation = { mayOvercommit: [mayOvercommit || isCopy] };
     const { disks } = this.#plan(
       vm,
       spec,
-      { toleratesOutage, offersDegraded: false },
+      { toleratesOutage, isCopy, offersDegraded: false },
       creation,
       [],
       preferred,
@@ -130,11 +135,10 @@ export class VmCreator {
 
   trial(): TrialPlacement {
     const planned: DiskRecord[] = [];
-    return (spec, placement, isFilled) => {
+    return (spec, placement) => {
       this.#assertNameFree(spec.name);
-      const creation = isFilled ? { fill: () => Promise.resolve() } : {};
       const vm = vmId(this.#options.random.id());
-      planned.push(...this.#plan(vm, spec, placement, creation, planned).disks);
+      planned.push(...this.#plan(vm, spec, placement, {}, planned).disks);
     };
   }
 

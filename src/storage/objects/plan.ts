@@ -66,14 +66,12 @@ export function planVm(
   vm: VmId,
   spec: VmSpec,
   placement: VmPlacement,
-  { fill, mayOvercommit = [] }: Creation,
+  { mayOvercommit = [] }: Creation,
 ): VmPlan {
   // A disk at a path is no object. Its VM still has the namespace object, and with it lock and protection.
   const wanted = objectDisks(spec.disks);
   const planner = new Planner(context, vm, wanted, placement);
-  const disks = wanted.map((disk, index) =>
-    planner.disk(disk, fill === undefined || mayOvercommit[index] === true),
-  );
+  const disks = wanted.map((disk, index) => planner.disk(disk, mayOvercommit[index] ?? true));
   return { namespace: planner.namespace(spec, disks), disks };
 }
 
@@ -186,7 +184,8 @@ class Planner {
       return { placed: this.#place(name, shape, sizeBytes), isOvercommitted: false };
     } catch (error) {
       if (!mayOvercommit || policy.thick === true || !isError(error, 'no-capacity')) throw error;
-      const placed = this.#place(name, { ...shape, mayOvercommit: true }, sizeBytes);
+      const { isCopy = false } = this.#placement;
+      const placed = this.#place(name, { ...shape, mayOvercommit: true, isCopy }, sizeBytes);
       return { placed, isOvercommitted: true };
     }
   }

@@ -71,8 +71,8 @@ export function createSpareDisks(parts: {
       );
     },
     commit: (vm, epoch, id) => locks.changeLocked(vm, epoch, (current) => committed(current, id)),
-    changeDisks: (vm, epoch, id, edit) =>
-      locks.changeLocked(vm, epoch, (current) => withChangedDisks(current, id, edit)),
+    changeDisks: (vm, epoch, id, edit, targets) =>
+      locks.changeLocked(vm, epoch, (current) => withChangedDisks(current, id, edit, targets)),
     editSpec: (vm, epoch, edit) =>
       locks.changeLocked(vm, epoch, (current) => changedSpec(current, edit)),
     abandon: async (vm) => stateOf(await records.changeNamespace(vm, abandoned)),
@@ -190,34 +190,39 @@ function withDisk(record: NamespaceRecord, { disk, object }: SpareDisk): Namespa
   return withOptional({ ...next, files, disks });
 }
 
-function withChangedDisks(record: NamespaceRecord, id: string, edit: SpecEditor): NamespaceRecord {
+function withChangedDisks(
+  record: NamespaceRecord,
+  id: string,
+  edit: SpecEditor,
+  targetIds: readonly string[],
+): NamespaceRecord {
   const { epoch } = record.lock;
   const state = stateOf(record);
   if (state.changed?.epoch === epoch && state.changed.id === id) return record;
-  const target = state.spares.find((one) => one.id === id && one.role === 'target');
+  const targets = state.spares.filter((one) => targetIds.includes(one.id) && one.role === 'target');
+  const created = targets.map(({ disk }) => disk.name);
   const before = specOf(record).disks ?? [];
   const edited = changedDisks(record, edit);
   const after = specOf(edited).disks ?? [];
   const isKept = ({ name }: DiskSpec) =>
-    name !== target?.disk.name &&
-    [before, after].every((all) => all.some((it) => it.name === name));
+    !created.includes(name) && [before, after].every((all) => all.some((it) => it.name === name));
   const entering = after.filter((disk) => !isKept(disk));
   const leaving = before.filter((disk) => !isKept(disk));
-  const isCreated = (disk: DiskSpec) => isPathDisk(disk) || disk.name === target?.disk.name;
+  const isCreated = (disk: DiskSpec) => isPathDisk(disk) || created.includes(disk.name);
   const retiredIn = (disks: readonly DiskSpec[]) =>
     disks.filter(isRemovedDisk).map(({ name }) => name);
   const isSame =
     entering.length + leaving.length === 0 && retiredIn(before).join() === retiredIn(after).join();
-  // A replacement whose target was abandoned is a change of nothing.
-  if (!entering.every(isCreated) || isSame) {
+  // Without one of its targets, the VM would get a mix of new and former disks.
+  if (targets.length < targetIds.length || !entering.every(isCreated) || isSame) {
     throw new HoldfastError('conflict', 'the change was abandoned');
   }
   const gone = [...leaving.map(({ name }) => name), ...retiredIn(after)];
   const snapshots = specOf(record).snapshots?.map((one) => one.id);
   const objects = new Map(record.disks.map((one) => [diskName(record, one), one]));
   const moved = Object.entries(movedAt(state, epoch)).filter(([name]) => !gone.includes(name));
-  const next = withState(withObjects(withoutTraces(edited, gone, leaving), objects, target), {
-    spares: state.spares.filter((one) => one !== target),
+  const next = withState(withObjects(withoutTraces(edited, gone, leaving), objects, targets), {
+    spares: state.spares.filter((one) => !targets.includes(one)),
     changed: { epoch, id },
     ...(state.moved?.epoch === epoch ? { moved: { epoch, ids: Object.fromEntries(moved) } } : {}),
   });
@@ -250,16 +255,16 @@ function withoutTraces(
   return withMetadata({ ...record, files }, runnerService, detachedKey, { ...detached, disks });
 }
 
-/** Lists the objects in the order of the record's specification: the target's, and the others by their names. */
+/** Lists the objects in the order of the record's specification: the targets', and the others by their names. */
 function withObjects(
   record: NamespaceRecord,
   others: ReadonlyMap<string, ObjectId>,
-  target: SpareDisk | undefined,
+  targets: readonly SpareDisk[],
 ): NamespaceRecord {
   const objects = new Map(others);
   const files = { ...record.files };
-  if (target?.object !== undefined) {
-    const { disk, object } = target;
+  for (const { disk, object } of targets) {
+    if (object === undefined) continue;
     objects.set(disk.name, object.id);
     files[`${disk.name}.json`] = JSON.stringify({
       object: object.id,

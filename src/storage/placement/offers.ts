@@ -53,6 +53,8 @@ export interface ReplicaShape extends Pick<StoragePolicy, 'stripes' | 'deviceCla
   readonly mayOvercommit?: boolean;
   /** The replica belongs to a new disk. A strict ratio refuses those, but never a repair. */
   readonly isNew?: boolean;
+  /** With `mayOvercommit`: only a strict ratio limits it. */
+  readonly isCopy?: boolean;
 }
 
 /** The policy of an existing disk, for placing more replicas. Only a disk that was overcommitted from the start may be
@@ -179,10 +181,15 @@ function spread(
 }
 
 /** How much more may be provisioned on the device for such a replica. A full device is never overcommitted. */
-export function roomOn(device: PlacementDevice, { mayOvercommit, isNew }: ReplicaShape): number {
+export function roomOn(
+  device: PlacementDevice,
+  { mayOvercommit, isNew, isCopy }: ReplicaShape,
+): number {
   const { overcommit, totalBytes = 0, placedBytes = 0 } = device;
   const freeBytes = availableBytesOn(device);
   if (overcommit === undefined || freeBytes <= 0) return freeBytes;
+  // Any disk fits, and the emptiest device still has the most room.
+  if (mayOvercommit && isCopy && !overcommit.isStrict) return limits.maxDiskBytes + freeBytes;
   const byRatio = overcommit.ratio * totalBytes - placedBytes;
   const room = mayOvercommit === true ? Math.max(freeBytes, byRatio) : freeBytes;
   return overcommit.isStrict && isNew === true ? Math.min(room, byRatio) : room;

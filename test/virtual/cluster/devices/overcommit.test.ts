@@ -40,12 +40,16 @@ it('a configured ratio also limits disks that fit into the free space', async ()
   await create('two', [46]);
 });
 
-it('an import is not overcommitted', async () => {
-  const { cluster, manager } = await withRatio(3, false);
-  const request = { name: 'web', memoryBytes: GiB / 8, disks: [{ sizeBytes: 70 * GiB }] };
-  await expect(cluster.wait(manager.importVm(request))).rejects.toMatchObject({
-    code: 'no-capacity',
-  });
+it('an import is overcommitted up to the ratio', async () => {
+  const { cluster, manager } = await withRatio(2, false);
+  const begin = (name: string) =>
+    cluster.wait(
+      manager.importVm({ name, memoryBytes: GiB / 8, disks: [{ sizeBytes: 100 * GiB }] }),
+    );
+  const work = await begin('web');
+  work.finish();
+  await cluster.wait(work.done);
+  await expect(begin('db')).rejects.toMatchObject({ code: 'no-capacity' });
 });
 
 it('a recovery is overcommitted only if the original was', async () => {

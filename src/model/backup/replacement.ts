@@ -1,0 +1,64 @@
+// The edit of a VM's definition that gives it the disks of a backup. It deletes no disk that the backup lacks.
+
+import { HoldfastError } from '../errors.ts';
+import { coveredDisks, withoutSnapshots } from '../snapshots/chain.ts';
+import { withNextGeneration } from '../snapshots/consistency.ts';
+import { assertNotSuspended } from '../snapshots/saved-memory.ts';
+import { withAddedDisk } from '../vm/disk-list.ts';
+import { type FirmwareSettings, firmwareSettingsOf, isFirmwareState } from '../vm/firmware.ts';
+import { type DiskSpec, hardDisks, type VmSpec } from '../vm/vm.ts';
+
+/** The disks, and the settings without which they would not boot. */
+export interface Replacement extends FirmwareSettings, Pick<VmSpec, 'boot' | 'disks'> {
+  readonly removesSnapshots: boolean;
+}
+
+/** The hard disks of the VM that keep their content. */
+export function keptDisks(spec: VmSpec, { disks }: Replacement): string[] {
+  return coveredDisks(spec)
+    .map(({ name }) => name)
+    .filter((name) => !disks.some((disk) => disk.name === name));
+}
+
+/** Throws if the VM is suspended, or its snapshots are in the way. */
+export function withReplacedDisks(before: VmSpec, replacement: Replacement): VmSpec {
+  assertNotSuspended(before);
+  assertSnapshotsMayGo(before, replacement);
+  const replaced = replacement.disks.reduce(withDisk, withoutSnapshots(before));
+  const { firmware: _firmware, secureBoot: _secure, tpm: _tpm, bootOrder, ...rest } = replaced;
+  // The built-in guest would overwrite a first disk that is not its own.
+  const isFirstKept = hardDisks(replaced.disks)[0] !== replacement.disks[0];
+  const boot = isFirstKept ? before.boot : replacement.boot;
+  const spec = {
+    ...rest,
+    ...firmwareSettingsOf(replacement),
+    boot,
+    ...(boot === 'disk' && bootOrder && { bootOrder }),
+  };
+  return spec.generation === undefined ? spec : withNextGeneration(spec);
+}
+
+function withDisk(spec: VmSpec, disk: DiskSpec): VmSpec {
+  const index = spec.disks.findIndex(({ name }) => name === disk.name);
+  if (index >= 0) return { ...spec, disks: spec.disks.with(index, disk) };
+  return isFirmwareState(disk)
+    ? { ...spec, disks: [...spec.disks, disk] }
+    : withAddedDisk(spec, disk);
+}
+
+function assertSnapshotsMayGo(spec: VmSpec, replacement: Replacement): void {
+  const { name, snapshots = [] } = spec;
+  if (snapshots.length === 0) return;
+  const names = snapshots.map((one) => one.name).join(', ');
+  // The layers of a disk that stays have to be merged, which one commit cannot do.
+  const [kept] = keptDisks(spec, replacement);
+  if (kept !== undefined) {
+    const text = `VM ${name} has snapshots (${names}), and a ${kept} that is not in the backup`;
+    const todo = `Remove the snapshots first, with \`holdfast snapshot remove ${name} SNAPSHOT\`, or restore into a new VM.`;
+    throw new HoldfastError('conflict', text, { todo });
+  }
+  if (replacement.removesSnapshots) return;
+  const text = `Replacing the disks of VM ${name} would remove its snapshots (${names})`;
+  const todo = 'To accept that, add `--remove-snapshots`. Or restore into a new VM.';
+  throw new HoldfastError('conflict', text, { todo });
+}
