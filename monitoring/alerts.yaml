@@ -249,6 +249,46 @@ groups:
           runbook: >-
             It runs as soon as it can. `holdfast events --vm {{ $labels.vm }}` shows what it waits for.
 
+      - alert: HoldfastBackupPaused
+        expr: max by (job, vm, schedule) (holdfast_backup_schedule_paused) == 1
+        for: 1d
+        labels:
+          severity: warning
+        annotations:
+          summary: Backup schedule {{ $labels.schedule }} of VM {{ $labels.vm }} has been paused for a day
+          runbook: >-
+            Run `holdfast backup schedule resume {{ $labels.vm }} {{ $labels.schedule }}`, or remove the schedule.
+
+      - alert: HoldfastVmWithoutBackup
+        expr: max by (job, vm) (holdfast_backup_missing) == 1
+        for: 2d
+        labels:
+          severity: warning
+        annotations:
+          summary: VM {{ $labels.vm }} has run for two days without a good backup
+          runbook: >-
+            Add a schedule with `holdfast backup schedule set {{ $labels.vm }}`, or silence this if the VM needs none.
+
+      - alert: HoldfastBackupOld
+        expr: time() - max by (job, vm) (holdfast_backup_last_good_timestamp_seconds) > 8 * 86400
+        for: 1h
+        labels:
+          severity: warning
+        annotations:
+          summary: The last good backup of VM {{ $labels.vm }} is more than eight days old
+          runbook: >-
+            `holdfast backup schedule list {{ $labels.vm }}` shows whether it has a schedule that works.
+
+      - alert: HoldfastBackupTestFailed
+        expr: max by (job, vm) (holdfast_backup_test_failed) == 1
+        for: 2m
+        labels:
+          severity: warning
+        annotations:
+          summary: A backup of VM {{ $labels.vm }} has failed its test
+          runbook: >-
+            `holdfast vm show {{ $labels.vm }}` gives the error. Remove the cause, and test a new backup.
+
       - alert: HoldfastWebhookLosingEvents
         expr: sum by (job, webhook) (increase(holdfast_webhook_events_total{outcome!="delivered"}[30m])) > 0
         labels:

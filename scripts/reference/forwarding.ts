@@ -36,6 +36,7 @@ const commands = {
   beginRestore: '`backup restore`',
   setSchedule: '`backup schedule set`',
   runSchedule: '`backup schedule run`',
+  pauseSchedule: '`backup schedule pause` and `resume`',
   removeSchedule: '`backup schedule remove`',
 };
 

@@ -27,6 +27,7 @@ import { createProcessDriver } from '../process-guest/driver.ts';
 import { createGuestConsoles } from '../qemu/console/consoles.ts';
 import { createQemuDriver } from '../qemu/driver.ts';
 import type { MigrationStreams } from '../qemu/migration/streams.ts';
+import { vmRequestProblem } from '../schema/vm/vm-request-check.ts';
 import { defaultOvercommitRatio } from '../storage/devices/fullness.ts';
 import { openHostArtifacts } from './artifacts/host-artifacts.ts';
 import {
@@ -191,6 +192,7 @@ function hostOptions(config: HostConfig) {
     capacityBytes: config.capacity.diskBytes,
     diskClass: config.capacity.diskClass,
     spareAfterMs,
+    checkVmRequest: vmRequestProblem,
     thresholds: {
       nearFullAtPercent: config.capacity.nearFullAtPercent,
       fullAtPercent: config.capacity.fullAtPercent,

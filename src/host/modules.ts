@@ -169,7 +169,8 @@ export function createModules(
   });
   const downtime = new PlannedDowntime(loggingAs(context, 'maintenance'));
   const { scheduleBackend } = parts;
-  const manager = createManager(context, { history, downtime, scheduleBackend });
+  const { checkVmRequest = () => null } = options;
+  const manager = createManager(context, { history, downtime, scheduleBackend, checkVmRequest });
   return { history, runner, ha, downtime, diskServices: context.diskServices, manager };
 }
 

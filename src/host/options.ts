@@ -6,6 +6,7 @@ import type { HostKind } from '../model/host.ts';
 import type { HostId, VmId } from '../model/ids.ts';
 import type { Timings } from '../model/limits.ts';
 import type { SmallFile } from '../ports/small-file.ts';
+import type { RequestCheck } from '../schema/vm/vm-request-check.ts';
 import type { FullnessThresholds } from '../storage/devices/fullness.ts';
 import type { MemberList } from './members.ts';
 
@@ -25,6 +26,8 @@ export interface HostOptions {
   readonly settingsFile: SmallFile;
   /** The release that this host runs; absent: this one. */
   readonly build?: Build;
+  /** Validates a definition from a backup that is tested. Absent: the repositories are simulated, and trusted. */
+  readonly checkVmRequest?: RequestCheck;
   readonly timings: Timings;
   readonly socketPath: (vm: VmId, disk: string) => string;
   /** Class of the main device; absent: the default class. */

@@ -1,10 +1,13 @@
 // The manager's facade: all that users can ask of the cluster, on one host. A request is validated here, and then
 // carried out here or on the host that it concerns. Any host can be asked; each answers for what it can reach.
 
+import type { RequestCheck } from '../schema/vm/vm-request-check.ts';
 import { planVms } from './apply/planner.ts';
+import { BackupTests } from './backup/boot-test/backup-tests.ts';
 import { createBackups } from './backup/create/backups.ts';
 import { RepositoryTasks } from './backup/repository/admin.ts';
 import type { ScheduleBackend } from './backup/schedules/context.ts';
+import { agesOnDuty } from './backup/schedules/duty.ts';
 import { createSchedules } from './backup/schedules/schedules.ts';
 import { createCapacity } from './capacity/capacity.ts';
 import { CopyWriter } from './ceph/copy-writer.ts';
@@ -32,6 +35,7 @@ import { VmSampler } from './monitoring/vm-stats.ts';
 import { Webhooks } from './monitoring/webhooks.ts';
 import { createHaControl } from './settings/ha-control.ts';
 import { createSnapshots } from './snapshots/snapshots.ts';
+import { TemporaryVms } from './temporary/temporary-vms.ts';
 import { createVmRequests } from './vm/life-cycle.ts';
 import { createVmRecoverer } from './vm/recover.ts';
 import { createExplainer } from './why/explainer.ts';
@@ -43,6 +47,7 @@ interface HostedParts {
   readonly history: ClusterHistory;
   readonly downtime: PlannedDowntime;
   readonly scheduleBackend: ScheduleBackend | undefined;
+  readonly checkVmRequest: RequestCheck;
 }
 
 /** A new feature adds its line to the result. */
@@ -54,7 +59,18 @@ export function createManager(context: ManagerContext, parts: HostedParts) {
   const backups = createBackups(context);
   const removal = new HostRemoval(context);
   const background = loggingAs(context, 'manager');
-  const scheduling = { ...background, runBackup: backups.run, ...parts.scheduleBackend };
+  const consoles = createConsoles(context);
+  const guestAgents = new GuestAgents(context);
+  const repository = new RepositoryTasks(context);
+  const temporaryVms = new TemporaryVms(background, { consoles, guestAgents });
+  const backupTests = new BackupTests(context, temporaryVms, parts.checkVmRequest);
+  const scheduling = {
+    ...background,
+    runBackup: backups.run,
+    verifyBackups: repository.verify.bind(repository),
+    testBackup: backupTests.start.bind(backupTests),
+    ...parts.scheduleBackend,
+  };
   new CopyWriter(background).start();
 
   return {
@@ -66,8 +82,8 @@ export function createManager(context: ManagerContext, parts: HostedParts) {
     cloneVm: routed('cloneVm', createCloning(context)),
     snapshots: createSnapshots(context),
     migrations: createMigrations(context),
-    consoles: createConsoles(context),
-    guestAgents: new GuestAgents(context),
+    consoles,
+    guestAgents,
 
     // Disks and storage
     ...createDiskChanges(context),
@@ -86,7 +102,9 @@ export function createManager(context: ManagerContext, parts: HostedParts) {
     // Backups
     createBackup: routed('createBackup', backups.create),
     backupSchedules: createSchedules(scheduling, forwarding),
-    repository: new RepositoryTasks(context),
+    repository,
+    backupTests,
+    backupAges: () => agesOnDuty(scheduling),
 
     // Hosts and the cluster
     status: context.status,

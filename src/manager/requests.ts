@@ -12,6 +12,7 @@ import type { VmPlacement } from '../storage/api/storage.ts';
 import type { VmPlanOf } from './apply/vm-plan.ts';
 import type { DeviceLayout } from './clone/layout.ts';
 import type { FirmwareChange, FirmwareRequest } from './firmware/request.ts';
+import type { TemporaryMark } from './temporary/mark.ts';
 import type { DiskSettingsChanges } from './vm/devices/machine.ts';
 import type { HardwareRequest } from './vm/hardware.ts';
 import type { NicChanges, NicRequest } from './vm/nics.ts';
@@ -60,6 +61,8 @@ export interface VmRequest
   readonly idempotency?: Idempotency;
   /** For a copy of another VM. */
   readonly layout?: DeviceLayout;
+  /** For a copy that goes with its task. */
+  readonly temporary?: TemporaryMark;
 }
 
 type Settable = Pick<VmSpec, 'name' | 'cpus' | 'memoryBytes' | 'boot' | 'protected' | 'priority'>;

@@ -132,6 +132,8 @@ export const eventTypes = {
   'snapshot.reverted': "A VM's disks and hardware were reverted to a snapshot.",
   'snapshot.removalStopped': 'The removal of a snapshot was cancelled, or ran short of space.',
   'snapshot.removed': 'A snapshot is gone, and its layers are merged.',
+  'backup.tested': 'A backup has booted in a temporary VM.',
+  'backup.testFailed': 'The test of a backup has failed.',
   'backup.missed': 'A scheduled backup has not begun an hour after its time.',
   'backup.pruneFailed': 'A schedule has made a backup, but could not remove its old ones.',
   'backup.scheduleSet': 'A backup schedule was created or changed.',

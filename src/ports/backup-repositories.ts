@@ -62,6 +62,9 @@ export interface BackupRepositories {
   ): RepositoryJob<Backup>;
   list(at: RepositoryAddress): Promise<BackupList>;
   read(at: RepositoryAddress, backup: string): Promise<BackupDetail>;
+  /** The PNG file of the backup's last test; null if there is none. */
+  readScreenshot(at: RepositoryAddress, backup: string): Promise<Uint8Array | null>;
+  writeScreenshot(at: RepositoryAddress, backup: string, png: Uint8Array): Promise<null>;
   /** Reads and checks all their data, and marks what is damaged, so that no later backup reuses it. */
   verify(
     at: RepositoryAddress,

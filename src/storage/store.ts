@@ -77,6 +77,7 @@ function catalogApi(parts: StoreParts): StorageCatalog {
       const record = directory.namespace(vm);
       return record === null ? null : vmViews.vm(record);
     },
+    wasRemoved: (vm) => directory.isRemoved(vm),
     vmsNamed: (name) => directory.named(name).map((record) => vmViews.vm(record)),
     caughtUp: () => sync.caughtUp(),
     exportEntries(vm) {

@@ -5,6 +5,7 @@ import type { Session } from '../shell/session.ts';
 import { addCreateCommand } from './create-command.ts';
 import { addRepositoryCommands } from './repository-commands.ts';
 import { addScheduleCommands } from './schedule-commands.ts';
+import { addTestCommands } from './test-commands.ts';
 
 export function backupCommands(session: Session): Command {
   const group = new Command('backup')
@@ -12,6 +13,7 @@ export function backupCommands(session: Session): Command {
     .examples('holdfast backup create web --to /mnt/backup');
   addCreateCommand(group, session);
   addRepositoryCommands(group, session);
+  addTestCommands(group, session);
   addScheduleCommands(group, session);
   return group;
 }

@@ -15,6 +15,7 @@ export function addCreateCommand(group: Command, session: Session): void {
     .argument('<vm>', 'name or id of the VM')
     .requiredOption('--to <dir>', 'the repository: a directory that all hosts have mounted')
     .addOption(keyFileOption())
+    .option('--new-repository', 'create the repository even where the cluster misses one')
     .note(
       'A directory that is new or empty becomes a repository, encrypted if --key-file is given. Each backup is complete by itself, and stores only data that the repository does not have.',
     )
@@ -22,10 +23,13 @@ export function addCreateCommand(group: Command, session: Session): void {
       'holdfast backup create web --to /mnt/backup',
       'holdfast backup create db --to /mnt/vault --key-file /etc/holdfast/backup.key',
     )
-    .action(async (vm, { to, keyFile }) => {
+    .action(async (vm, { to, keyFile, newRepository }) => {
       const at = repositoryOf(to, keyFile, await session.isRemote());
       const client = await session.client();
-      const begun = await client.call('POST /v1/vms/:vm/backups', { vm, body: at });
+      const begun = await client.call('POST /v1/vms/:vm/backups', {
+        vm,
+        body: { ...at, newRepository },
+      });
       const result = await resultOf(session, client, begun);
       session.print(result, createdText);
     });

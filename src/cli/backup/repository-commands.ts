@@ -4,7 +4,7 @@ import { type Command, InvalidArgumentError, Option } from '@commander-js/extra-
 import { ApiError } from '../../api/client/client.ts';
 import { backupIdPattern } from '../../model/backup/backup.ts';
 import type { PruneTaskResult } from '../../schema/backup/results.ts';
-import { wholeNumber } from '../shell/arguments.ts';
+import { plainName, wholeNumber } from '../shell/arguments.ts';
 import { confirm, isInteractive } from '../shell/confirm.ts';
 import { Interrupted, UsageError } from '../shell/failure.ts';
 import { vmName } from '../shell/names.ts';
@@ -39,14 +39,15 @@ function addList(group: Command, session: Session): void {
   group
     .command('list')
     .description('List the backups in a repository, oldest first')
-    .argument('[vm]', 'only those of this VM, by the name or id that it had')
+    .argument('[vm]', 'only those of this VM, by name or id, also from before a rename')
     .addOption(fromOption())
     .addOption(keyFileOption())
+    .option('--cluster <name>', 'only the backups that this cluster has made', plainName)
     .examples('holdfast backup list --from /mnt/backup')
-    .action(async (vm, { from, keyFile }) => {
+    .action(async (vm, { from, keyFile, cluster }) => {
       const query = {
         ...repositoryOf(from, keyFile, await session.isRemote()),
-        ...defined({ vm }),
+        ...defined({ vm, cluster }),
       };
       const list = await session.call('GET /v1/backups', { query });
       session.print(list.backups, () => backupTable(session.io, list));
@@ -103,12 +104,13 @@ function addVerify(group: Command, session: Session): void {
     .addOption(fromOption())
     .addOption(keyFileOption())
     .option('--vm <vm>', 'only the backups of this VM')
+    .option('--cluster <name>', 'only the backups that this cluster has made', plainName)
     .note('It fails if it finds damage. Later backups store the damaged data again.')
     .examples('holdfast backup verify --from /mnt/backup')
-    .action(async (ids = [], { from, keyFile, vm }) => {
+    .action(async (ids = [], { from, keyFile, vm, cluster }) => {
       const at = repositoryOf(from, keyFile, await session.isRemote());
       const client = await session.client();
-      const which = defined({ vm, backups: ids.length === 0 ? undefined : ids });
+      const which = defined({ vm, cluster, backups: ids.length === 0 ? undefined : ids });
       const begun = await client.call('POST /v1/backups/verify', { body: { ...at, ...which } });
       const result = await resultOf(session, client, begun);
       session.print(result, verifyText);
@@ -130,6 +132,11 @@ function addPrune(group: Command, session: Session): void {
     .addOption(fromOption())
     .addOption(keyFileOption())
     .option('--vm <vm>', 'apply the --keep options only to this VM')
+    .option('--cluster <name>', 'apply them to the VMs of another cluster', plainName)
+    .option(
+      '--time-zone <zone>',
+      "the zone of their days (default: that of the VM's schedules, or UTC)",
+    )
     .option('--keep-last <count>', 'keep this many of the newest backups of each VM', count)
     .option('--keep-daily <count>', 'keep the newest backup of this many days', count)
     .option('--keep-weekly <count>', 'keep the newest backup of this many weeks', count)
@@ -137,13 +144,14 @@ function addPrune(group: Command, session: Session): void {
     .option('--dry-run', 'only show what would be removed')
     .option('-y, --yes', 'do not ask for confirmation at a terminal')
     .note(
-      'A backup stays if any --keep option keeps it. Days, weeks and months are those of UTC that have a backup. Without ids and --keep options, only what interrupted backups have left is removed.',
+      'A backup stays if any --keep option keeps it. Days, weeks and months count only if they have a backup. The VMs of other clusters are left alone, unless --cluster or the id in --vm names them. Without ids and --keep options, only what interrupted backups have left is removed.',
     )
     .examples(
       'holdfast backup prune --from /mnt/backup --keep-daily 7 --keep-monthly 6',
       'holdfast backup prune 20270131-020000-5f3a9c1e --from /mnt/backup',
     )
     .action(async (ids = [], { from, keyFile, vm, dryRun = false, yes, ...rules }) => {
+      const { cluster, timeZone } = rules;
       const { keepLast: last, keepDaily: daily, keepWeekly: weekly, keepMonthly: monthly } = rules;
       const keep = defined({ last, daily, weekly, monthly });
       const hasRules = Object.keys(keep).length > 0;
@@ -151,8 +159,13 @@ function addPrune(group: Command, session: Session): void {
         throw new UsageError('The ids of backups exclude --vm and the --keep options.');
       }
       if (vm !== undefined && !hasRules) throw new UsageError('--vm needs a --keep option.');
+      if ((cluster ?? timeZone) !== undefined && !hasRules) {
+        throw new UsageError('--cluster and --time-zone need a --keep option.');
+      }
       const at = repositoryOf(from, keyFile, await session.isRemote());
-      const which = hasRules ? defined({ vm, keep }) : ids.length > 0 && { backups: ids };
+      const which = hasRules
+        ? defined({ vm, cluster, timeZone, keep })
+        : ids.length > 0 && { backups: ids };
       const client = await session.client();
       const prune = async (isDry: boolean): Promise<PruneTaskResult> => {
         const begun = await client.call('POST /v1/backups/prune', {

@@ -15,20 +15,26 @@ export function backupTable(io: Io, { backups, unreadable }: BackupListReply): s
   if (backups.length + unreadable.length === 0) return 'There are no backups.\n';
   const row = (backup: BackupReply): string[] => [
     backup.id,
-    backup.vmName,
+    backup.currentName ? `${backup.currentName} (was ${backup.vmName})` : backup.vmName,
     timeText(backup.createdAt),
     roundSize(backup.disks.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0)),
     roundSize(backup.storedBytes),
     backup.consistency,
     backup.schedule ?? '-',
     backup.damaged ? io.style('red', 'damaged') : 'ok',
+    backup.cluster,
+    backup.vm,
   ];
   const head = ['ID', 'VM', 'CREATED', 'SIZE', 'ADDED', 'CONSISTENCY', 'SCHEDULE', 'STATE'];
   const unknown = head.slice(2).map(() => '-');
-  return columns(io, head, [
-    ...backups.map(row),
-    ...unreadable.map(({ id }) => [id, ...unknown, io.style('red', 'unreadable')]),
-  ]);
+  return columns(
+    io,
+    [...head, 'CLUSTER', 'VM ID'],
+    [
+      ...backups.map(row),
+      ...unreadable.map(({ id }) => [id, ...unknown, io.style('red', 'unreadable'), '-', '-']),
+    ],
+  );
 }
 
 export function verifyText(result: VerifyTaskResult): string {
@@ -42,10 +48,18 @@ export function verifyText(result: VerifyTaskResult): string {
   ]);
 }
 
-export function pruneText({ dryRun, removed, kept, freedBytes, backups }: PruneTaskResult): string {
+export function pruneText({
+  dryRun,
+  removed,
+  kept,
+  freedBytes,
+  foreign,
+  backups,
+}: PruneTaskResult): string {
   const summary = dryRun
     ? `Would remove ${counted(removed, 'backup')}, and keep ${kept}.`
     : `Removed ${counted(removed, 'backup')}, kept ${kept}, and freed ${roundSize(freedBytes)}.`;
   const more = removed > backups.length ? [`and ${removed - backups.length} more`] : [];
-  return lines([...backups, ...more, summary]);
+  const others = foreign ? [`Left ${counted(foreign, 'backup')} of other clusters alone.`] : [];
+  return lines([...backups, ...more, ...others, summary]);
 }

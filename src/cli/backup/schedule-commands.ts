@@ -1,4 +1,4 @@
-// `holdfast backup schedule set|list|run|remove`.
+// `holdfast backup schedule set|list|run|pause|resume|remove`.
 
 import type { Command } from '@commander-js/extra-typings';
 import { type ApiClient, ApiError } from '../../api/client/client.ts';
@@ -18,6 +18,7 @@ export function addScheduleCommands(backup: Command, session: Session): void {
     .examples('holdfast backup schedule list');
   addSet(group, session);
   addOthers(group, session);
+  addPauseAndResume(group, session);
 }
 
 function addSet(group: Command, session: Session): void {
@@ -38,6 +39,11 @@ function addSet(group: Command, session: Session): void {
     .option('--keep-daily <count>', 'keep its newest backup of this many days', count)
     .option('--keep-weekly <count>', 'keep its newest backup of this many weeks', count)
     .option('--keep-monthly <count>', 'keep its newest backup of this many months', count)
+    .option('--verify <event>', "also verify the VM's backups this often, such as weekly")
+    .option('--no-verify', 'stop verifying')
+    .option('--test <event>', 'also test the new backup this often, such as monthly')
+    .option('--no-test', 'stop testing')
+    .option('--new-repository', 'create the repository even where the cluster misses one')
     .note(
       'The calendar is a subset of OnCalendar in systemd, in UTC unless it names a zone. Without a --keep option, all backups stay. An existing schedule keeps what you leave out; a count of 0 removes that rule.',
     )
@@ -55,19 +61,24 @@ function addSet(group: Command, session: Session): void {
         throw new UsageError(`VM ${vm} has no schedule ${name} yet, so give --calendar and --to.`);
       }
       const { keepLast, keepDaily, keepWeekly, keepMonthly } = options;
+      const { verify = old?.verify, test = old?.test, newRepository } = options;
       const given = { last: keepLast, daily: keepDaily, weekly: keepWeekly, monthly: keepMonthly };
       const schedule = await client.call('PUT /v1/vms/:vm/backup-schedules/:schedule', {
         vm,
         schedule: name,
         body: {
           calendar,
-          ...repositoryOf(to, keyFile === false ? undefined : keyFile, await session.isRemote()),
+          ...defined({ verify: unlessOff(verify), test: unlessOff(test), newRepository }),
+          ...repositoryOf(to, unlessOff(keyFile), await session.isRemote()),
           ...withoutZeros({ ...old?.keep, ...defined(given) }),
         },
       });
       session.print(schedule, scheduleSetText);
     });
 }
+
+const unlessOff = (value: string | false | undefined): string | undefined =>
+  value === false ? undefined : value;
 
 function withoutZeros(rules: Retention): { keep?: Retention } {
   const left = Object.entries(rules).filter(([, count]) => count > 0);
@@ -120,6 +131,27 @@ function addOthers(group: Command, session: Session): void {
         () => `Removed schedule ${name} of VM ${vm}. Its backups stay.\n`,
       );
     });
+}
+
+function addPauseAndResume(group: Command, session: Session): void {
+  const descriptions = {
+    pause: 'Pause a backup schedule: it neither backs up nor prunes',
+    resume: 'Resume a paused backup schedule',
+  };
+  for (const verb of ['pause', 'resume'] as const) {
+    group
+      .command(verb)
+      .description(descriptions[verb])
+      .argument('<vm>', 'name or id of the VM')
+      .argument('[schedule]', 'name of the schedule (default: the only one)', plainName)
+      .examples(`holdfast backup schedule ${verb} web`)
+      .action(async (vm, wanted) => {
+        const client = await session.client();
+        const schedule = wanted ?? (await onlyOf(client, vm));
+        const route = `POST /v1/vms/:vm/backup-schedules/:schedule/${verb}` as const;
+        session.print(await client.call(route, { vm, schedule }), scheduleSetText);
+      });
+  }
 }
 
 async function onlyOf(client: ApiClient, vm: string): Promise<string> {

@@ -12,10 +12,20 @@ function keepText({ keep }: BackupScheduleReply): string {
   return rules.map((rule) => `${rule}=${keep[rule]}`).join(',');
 }
 
+function checksText({ verify, test }: BackupScheduleReply): string {
+  return inline([verify && `verify ${verify}`, test && `test ${test}`].filter(Boolean).join(', '));
+}
+
+function pausedText({ vmName, name, paused }: BackupScheduleReply): string {
+  if (paused === undefined) return '';
+  return `Schedule ${name} of VM ${vmName} is paused: ${inline(paused)}. To resume it: \`holdfast backup schedule resume ${vmName} ${name}\`.\n`;
+}
+
 export function scheduleSetText(schedule: BackupScheduleReply): string {
   const { name, vmName, repository, nextAt } = schedule;
   const what = `Schedule ${name} backs up VM ${vmName} to ${inline(repository)}, and keeps ${keepText(schedule)}`;
-  return `${what}. Next run: ${utcText(nextAt)}.\n`;
+  const checks = checksText(schedule) && ` Checks: ${checksText(schedule)}.`;
+  return pausedText(schedule) || `${what}.${checks} Next run: ${utcText(nextAt)}.\n`;
 }
 
 export function scheduleTable(io: Io, schedules: readonly BackupScheduleReply[]): string {
@@ -24,7 +34,7 @@ export function scheduleTable(io: Io, schedules: readonly BackupScheduleReply[])
   }
   const table = columns(
     io,
-    ['VM', 'NAME', 'CALENDAR', 'KEEP', 'STATE', 'LAST BACKUP', 'NEXT RUN', 'REPOSITORY'],
+    ['VM', 'NAME', 'CALENDAR', 'KEEP', 'STATE', 'LAST BACKUP', 'NEXT RUN', 'REPOSITORY', 'CHECKS'],
     schedules.map((one) => [
       one.vmName,
       one.name,
@@ -32,8 +42,9 @@ export function scheduleTable(io: Io, schedules: readonly BackupScheduleReply[])
       keepText(one),
       one.state === 'failed' || one.state === 'missed' ? io.style('red', one.state) : one.state,
       one.lastSuccessAt === null ? '-' : utcText(one.lastSuccessAt),
-      utcText(one.nextAt),
+      one.paused === undefined ? utcText(one.nextAt) : '-',
       inline(one.repository),
+      checksText(one) || '-',
     ]),
   );
   const errors = schedules.flatMap(({ vmName, name, last }) =>
@@ -41,5 +52,6 @@ export function scheduleTable(io: Io, schedules: readonly BackupScheduleReply[])
       ? []
       : `${vmName} ${name} failed at ${utcText(last.startedAt)}: ${inline(last.error)}\n`,
   );
-  return errors.length === 0 ? table : `${table}\n${errors.join('')}`;
+  const notes = [...errors, ...schedules.map(pausedText)].join('');
+  return notes === '' ? table : `${table}\n${notes}`;
 }

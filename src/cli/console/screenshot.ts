@@ -22,7 +22,7 @@ export async function saveScreenshot(session: Session, vm: string, file: string)
   session.print(saved, () => `Saved the display of ${vm} to ${file} (${width}x${height}).\n`);
 }
 
-async function replaceFile(file: string, bytes: Buffer): Promise<void> {
+export async function replaceFile(file: string, bytes: Buffer): Promise<void> {
   if ((await stat(file).catch(() => null))?.isFile() === false) {
     throw new UsageError(
       `${file} is not a regular file.`,

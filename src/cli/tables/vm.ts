@@ -10,11 +10,13 @@ import { snapshotRows } from '../snapshots/snapshot-text.ts';
 import { labelRows } from './machine.ts';
 import { phaseText } from './migration.ts';
 import { failures } from './policy.ts';
+import { backupCell, backupRows } from './vm-backups.ts';
 import { deviceRows, pendingLines } from './vm-devices.ts';
 
 export function vmTable(io: Io, vms: readonly VmReply[]): string {
   if (vms.length === 0) return 'There are no VMs. Create one with `holdfast vm create`.\n';
   const hasTags = vms.some(({ spec }) => spec.tags !== undefined);
+  const hasBackups = vms.some(({ backups }) => backups?.lastGoodAt);
   const table = columns(
     io,
     [
@@ -26,6 +28,7 @@ export function vmTable(io: Io, vms: readonly VmReply[]): string {
       'MEMORY',
       'DISKS',
       'ADDRESSES',
+      ...(hasBackups ? ['BACKUP'] : []),
       ...(hasTags ? ['TAGS'] : []),
       'NOTE',
     ],
@@ -41,6 +44,7 @@ export function vmTable(io: Io, vms: readonly VmReply[]): string {
         .map((disk) => ('path' in disk ? disk.path : roundSize(disk.sizeBytes)))
         .join(' + '),
       vm.addresses?.slice(0, 2).join(',') || '-',
+      ...(hasBackups ? [backupCell(io, vm)] : []),
       ...(hasTags ? [vm.spec.tags?.join(',') ?? '-'] : []),
       noteText(vm),
     ]),
@@ -84,6 +88,7 @@ export function vmText(io: Io, vm: VmDetailReply, memoryUse: string | null = nul
     ['Boot', spec.boot],
     ...deviceRows(vm),
     ...snapshotRows(spec),
+    ...backupRows(io, vm),
     ...pendingLines(vm).map(
       (line, i) => [i === 0 ? 'Pending' : '', io.style('yellow', line)] as const,
     ),

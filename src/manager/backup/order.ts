@@ -8,6 +8,7 @@ export interface BackupRequest {
   /** A directory that is new or empty becomes a repository. */
   readonly repository: string;
   readonly keyFile?: string;
+  readonly newRepository?: boolean;
 }
 
 export type BackupOrder = {

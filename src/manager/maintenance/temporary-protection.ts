@@ -15,6 +15,7 @@ import { within } from '../../ports/clock.ts';
 import type { RunningVm } from '../../runner/api.ts';
 import type { VmView } from '../../storage/api/storage.ts';
 import type { HostContext } from '../context/host.ts';
+import { temporaryMarks } from '../temporary/mark.ts';
 
 export class TemporaryProtection {
   readonly #context: HostContext;
@@ -29,7 +30,7 @@ export class TemporaryProtection {
   async begin(row: RunningVm, shutdownOf: 'cluster' | 'host'): Promise<void> {
     const { storage, clock, timings } = this.#context;
     const view = storage.vm(row.vm);
-    if (view === null) return;
+    if (view === null || temporaryMarks(storage).has(row.vm)) return;
     const isNeeded = this.#isProtected(row.vm)
       ? view.spec.maxRestarts === 0
       : shutdownOf === 'cluster';

@@ -10,6 +10,7 @@ import { withDiskLayout, withDiskPlaces } from '../clone/layout.ts';
 import type { VmContext } from '../context/vm.ts';
 import { externalDisksOf, identityOf, ownersAmong } from '../identity/identity.ts';
 import type { VmRequest } from '../requests.ts';
+import { marking } from '../temporary/mark.ts';
 import { assertCloudInit } from './cloud-init.ts';
 import { hypervisorsOf } from './devices/cpu.ts';
 import { assertMachineLevel } from './devices/machine.ts';
@@ -67,7 +68,9 @@ export function createVmCreation(context: VmContext): VmCreation {
     const vm = await context.identities.holding(claim, () =>
       storage.createVm({ ...spec, ...keyOf(request) }, request, {
         ...(id === undefined ? {} : { vm: id }),
-        ...(fill === undefined ? {} : { fill, mayOvercommit }),
+        ...(fill === undefined
+          ? {}
+          : { fill: marking(storage, request.temporary, fill), mayOvercommit }),
       }),
     );
     emit('vm.created', `Created VM ${spec.name}`, { vm, name: spec.name });

@@ -106,7 +106,7 @@ async function setRequired(
   return views.again(view.vm);
 }
 
-async function removeVm(
+export async function removeVm(
   context: ManagerContext,
   nameOrId: string,
   condition?: VmCondition,

@@ -17,8 +17,15 @@ import type {
 } from '../../storage/api/storage.ts';
 import { serveService } from '../disk/export.ts';
 import type { MetadataRequest } from '../requests.ts';
+import { temporaryService } from '../temporary/mark.ts';
 
-const ownServices: readonly string[] = [haService, runnerService, serveService, scheduleService];
+const ownServices: readonly string[] = [
+  haService,
+  runnerService,
+  serveService,
+  scheduleService,
+  temporaryService,
+];
 
 export function createVmMetadata(
   storage: StorageCatalog & StorageMetadata,

@@ -30,7 +30,11 @@ it('asks HA once for the list of all VMs, and not for each of them', () => {
     migrations: { active: () => [] },
     protectionStatus: () => ({ status: 'protected' }),
   };
-  const storage = { vms: () => vms, redundancy: () => ({ state: 'redundant' }) };
+  const storage = {
+    vms: () => vms,
+    getMetadata: () => ({ values: [], lastKnown: [] }),
+    redundancy: () => ({ state: 'redundant' }),
+  };
   const context = { storage, ha, timings } as unknown as HostContext;
   const views = createVmViews(context, { servedBy: () => null } as unknown as DiskServices);
   const notes = views.infos().flatMap(({ name, note }) => (note === null ? [] : [[name, note]]));

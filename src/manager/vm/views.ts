@@ -12,6 +12,7 @@ import { savedMemoryOf } from '../../model/snapshots/saved-memory.ts';
 import { type PowerState, startFields } from '../../model/vm/vm.ts';
 import type { PendingChange } from '../../schema/vm/vm.ts';
 import type { Accessibility, VmView } from '../../storage/api/storage.ts';
+import { backupAges } from '../backup/status.ts';
 import type { HostContext } from '../context/host.ts';
 import type { DiskServices } from '../disk/export.ts';
 import type { VmInfo } from './info.ts';
@@ -77,7 +78,8 @@ export function createVmViews(context: HostContext, diskServices: DiskServices):
         else known.push({ host, guest });
       }
     }
-    return (view) => info(view, placeOf(view, reports.get(view.vm) ?? []), now);
+    const agesOf = backupAges(context);
+    return (view) => info(view, placeOf(view, reports.get(view.vm) ?? []), now, agesOf);
   }
 
   function* eachInfo(): Iterable<VmInfo> {
@@ -96,7 +98,12 @@ export function createVmViews(context: HostContext, diskServices: DiskServices):
     return isKnown ? 'off' : 'unknown';
   }
 
-  function info(view: VmView, at: Place | null = running(view), now = haSnapshot()): VmInfo {
+  function info(
+    view: VmView,
+    at: Place | null = running(view),
+    now = haSnapshot(),
+    agesOf = backupAges(context, [view.vm]),
+  ): VmInfo {
     const served = servedBy(view, now);
     const migration = now.migrations.get(view.vm);
     const suspended = suspensionOf(view);
@@ -115,6 +122,7 @@ export function createVmViews(context: HostContext, diskServices: DiskServices):
       detached: at === null ? [] : view.detached,
       addresses: at?.guest.addresses ?? [],
       pending: at === null && suspended === null ? [] : pendingOf(view),
+      backups: agesOf(view.vm),
       ...(suspended === null ? {} : { suspended }),
       ...(migration === undefined ? {} : { migration }),
     };

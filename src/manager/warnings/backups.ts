@@ -11,8 +11,8 @@ export function backupWarnings(schedules: readonly ScheduleInfo[]): Warning[] {
   return [...firstFew('backup-failed', all, list), ...firstFew('backup-missed', all, list)];
 }
 
-function ofFailure({ vmName, name, last }: ScheduleInfo): Warning[] {
-  if (last === null || last.error === null) return [];
+function ofFailure({ vmName, name, last, paused }: ScheduleInfo): Warning[] {
+  if (paused !== undefined || last === null || last.error === null) return [];
   const text = `Backup schedule ${name} of VM ${vmName} failed at ${utcText(last.startedAt)}: ${last.error}`;
   const fix = `Remove the cause, then \`holdfast backup schedule run ${vmName} ${name}\`.`;
   return [{ code: 'backup-failed', text, fix }];

@@ -1,14 +1,15 @@
 import { expect, test } from 'vitest';
+import { utc, zoneNamed } from '../calendar/local-time.ts';
 import type { Retention } from './backup.ts';
 import { expiredBackups } from './retention.ts';
 
 /** A time that ends in `!` is that of a damaged backup. */
-function kept(times: readonly string[], keep: Retention): string[] {
+function kept(times: readonly string[], keep: Retention, zone = utc): string[] {
   const backups = times.map((time) => {
     const createdAt = Date.parse(`2027-${time.replace('!', '')}:00Z`);
     return { time, createdAt, damaged: time.endsWith('!') };
   });
-  const expired = expiredBackups(backups, keep);
+  const expired = expiredBackups(backups, keep, zone);
   return backups.filter((one) => !expired.includes(one)).map(({ time }) => time);
 }
 
@@ -28,4 +29,13 @@ test.each<[Retention, string[]]>([
 test('a damaged backup does not displace an intact one', () => {
   const all = ['01-01T02', '01-02T02', '01-03T02!', '01-04T02!'];
   expect(kept(all, { last: 1 })).toEqual(['01-02T02', '01-04T02!']);
+});
+
+test('days and months are those of the zone', () => {
+  // 01:00 in Berlin on three days, across the start of summer time.
+  const nightly = ['03-27T00', '03-28T00', '03-28T23'];
+  expect(kept(nightly, { daily: 3 }, zoneNamed('Europe/Berlin')!)).toEqual(nightly);
+  // 21:00 in New York, where the second is the last of January.
+  const evenings = ['01-31T02', '02-01T02', '02-02T02'];
+  expect(kept(evenings, { monthly: 2 }, zoneNamed('America/New_York')!)).toEqual(evenings.slice(1));
 });

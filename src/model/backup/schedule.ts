@@ -35,7 +35,7 @@ export type ScheduledRun = { readonly host: HostId; readonly startedAt: number }
 export type RunResult = ScheduledRun & {
   /** Null: it has failed. */
   readonly backup: string | null;
-  /** Why the backup has failed, or else the pruning. */
+  /** Why the backup has failed, or else a step after it. */
   readonly error: string | null;
 };
 
@@ -53,19 +53,35 @@ export type Schedule = ScheduleSettings & {
   readonly running: ScheduledRun | null;
   readonly last: RunResult | null;
   readonly lastSuccessAt: number | null;
+  /** When the last run that has passed each check began. */
+  readonly checkedAt?: Readonly<Partial<Record<ScheduledCheck, number>>>;
 };
 
-export const scheduleStates = ['new', 'ok', 'running', 'failed', 'missed'] as const;
+export type ScheduledCheck = 'verify' | 'test';
+
+/** A check that has failed stays due. */
+export function isCheckDue(schedule: Schedule, check: ScheduledCheck, now: number): boolean {
+  const calendar = schedule[check];
+  const last = schedule.checkedAt?.[check];
+  if (calendar === undefined) return false;
+  return last === undefined || last > now || nextOccurrence(parseCalendar(calendar), last) <= now;
+}
+
+export const isDue = ({ nextAt, paused }: Schedule, now: number): boolean =>
+  paused === undefined && nextAt <= now;
+
+export const scheduleStates = ['new', 'ok', 'running', 'failed', 'missed', 'paused'] as const;
 export type ScheduleState = (typeof scheduleStates)[number];
 
-const isOverdue = ({ nextAt }: Schedule, now: number): boolean =>
-  now - nextAt > scheduleLimits.missedAfterMs;
+const isOverdue = ({ nextAt, paused }: Schedule, now: number): boolean =>
+  paused === undefined && now - nextAt > scheduleLimits.missedAfterMs;
 
 const hasFailed = ({ last }: Schedule): boolean => last !== null && last.error !== null;
 
 export function stateOf(schedule: Schedule, now: number): ScheduleState {
   if (isOverdue(schedule, now)) return 'missed';
   if (schedule.running !== null) return 'running';
+  if (schedule.paused !== undefined) return 'paused';
   if (schedule.last === null) return 'new';
   return hasFailed(schedule) ? 'failed' : 'ok';
 }

@@ -58,6 +58,16 @@ export class Control {
     else listener(this.#cancellation);
   }
 
+  /** The control of one step of the work. Its point of no return is not that of the whole. */
+  step(): Control {
+    const { rank, task, reportWait: onWait, reportBytes: onBytes } = this;
+    const step = new Control({ rank, task, onWait, onBytes });
+    this.onCancel(({ message }) => {
+      if (step.#finalStep === null) step.cancel(message);
+    });
+    return step;
+  }
+
   assertWanted(): void {
     if (this.#cancellation !== null) throw this.#cancellation;
   }

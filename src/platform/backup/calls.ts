@@ -16,6 +16,8 @@ export interface Calls {
   write: { args: BackupSource; result: Backup };
   list: { args: null; result: BackupList };
   read: { args: string; result: BackupDetail };
+  readScreenshot: { args: string; result: string | null };
+  writeScreenshot: { args: { readonly backup: string; readonly png: string }; result: null };
   verify: { args: readonly string[]; result: VerifyResult };
   prune: { args: readonly string[]; result: { readonly freedBytes: number } };
   restore: {

@@ -159,6 +159,12 @@ export function createBackupRepositories(
     write: (at, ...rest) => workers.run('write', at, ...rest),
     list: (at) => workers.run('list', at, null).done,
     read: (at, backup) => workers.run('read', at, backup).done,
+    async readScreenshot(at, backup) {
+      const png = await workers.run('readScreenshot', at, backup).done;
+      return png === null ? null : Buffer.from(png, 'base64');
+    },
+    writeScreenshot: (at, backup, png) =>
+      workers.run('writeScreenshot', at, { backup, png: Buffer.from(png).toString('base64') }).done,
     verify: (at, backups, onProgress) => workers.run('verify', at, backups, onProgress),
     prune: (at, backups) => workers.run('prune', at, backups, () => undefined),
     restore: (at, backup, targets, onProgress) =>

@@ -12,6 +12,7 @@ import {
   field,
   type Infer,
   integer,
+  Name,
   number,
   optional,
   text,
@@ -26,7 +27,7 @@ const HostPath = Type.String({
   description: 'an absolute path',
 });
 
-const BackupId = Type.String({
+export const BackupId = Type.String({
   pattern: backupIdPattern,
   description: 'the id of a backup, such as 20270131-020000-5f3a9c1e',
 });
@@ -43,11 +44,17 @@ export const repositoryKeys = {
   keyFile: optional(HostPath, 'The file with its key, on the hosts.', 'not encrypted'),
 };
 
+export const newRepository = optional(
+  Flag,
+  'Create the repository even where the cluster misses one, and so takes the share for unmounted.',
+  '`false`',
+);
+
 const Count = between(1, 10_000);
 
 export const RetentionSchema = closed({
   last: optional(Count, 'Keep this many of the newest backups.'),
-  daily: optional(Count, 'Keep the newest backup of this many days (UTC).'),
+  daily: optional(Count, 'Keep the newest backup of this many days.'),
   weekly: optional(Count, 'Keep the newest backup of this many weeks, which begin on Monday.'),
   monthly: optional(Count, 'Keep the newest backup of this many months.'),
 });
@@ -56,6 +63,7 @@ export const BackupSchema = closed({
   id: text('Id of the backup.'),
   vm: text('Id that the VM had.'),
   vmName: text('Name that the VM had.'),
+  currentName: optional(Type.String(), 'Present if the VM has been renamed since.'),
   cluster: text('Name of its cluster.'),
   createdAt: number('The instant that it shows, in milliseconds since 1970.'),
   consistency: field(
@@ -73,9 +81,14 @@ export const BackupSchema = closed({
   damaged: boolean('The last verification or restore found damage.'),
 });
 
-const vmFilter = optional(VmNameOrId, 'Only backups of this VM, by the name or id that it had.');
+const vmFilter = optional(VmNameOrId, 'Only backups of this VM, also from before a rename.');
+const clusterFilter = optional(Name, 'Only backups that the cluster of this name has made.');
 
-export const BackupQuerySchema = closed({ ...repositoryKeys, vm: vmFilter });
+export const BackupQuerySchema = closed({
+  ...repositoryKeys,
+  vm: vmFilter,
+  cluster: clusterFilter,
+});
 
 export const BackupListSchema = closed({
   repository: field(
@@ -94,13 +107,23 @@ export const BackupParamsSchema = closed({ backup: field(BackupId, 'Id of the ba
 export const VerifyRequestSchema = closed({
   ...repositoryKeys,
   vm: vmFilter,
+  cluster: clusterFilter,
   backups: optional(BackupIds, 'Only these backups.', 'all'),
 });
 
 export const PruneRequestSchema = closed({
   ...repositoryKeys,
   vm: vmFilter,
-  keep: optional(RetentionSchema, 'Remove all backups of each VM but these.'),
+  cluster: clusterFilter,
+  keep: optional(
+    RetentionSchema,
+    'Remove all backups of each VM but these. It reaches VMs of other clusters only through `cluster`, or their id in `vm`.',
+  ),
+  timeZone: optional(
+    Type.String({ minLength: 1, maxLength: 64, description: 'a time zone such as Europe/Berlin' }),
+    'The zone of the days that `keep` counts.',
+    "that of the VM's schedules, or UTC",
+  ),
   backups: optional(BackupIds, 'Remove these backups. It excludes `keep` and `vm`.'),
   dryRun: optional(Flag, 'Only say what would be removed.', '`false`'),
 });

@@ -2,9 +2,9 @@
 
 import { Type } from 'typebox';
 import { closed, type Infer, integer, text, textOrNull } from '../common.ts';
-import { BackupSchema, repositoryKeys } from './backups.ts';
+import { BackupSchema, newRepository, repositoryKeys } from './backups.ts';
 
-export const BackupRequestSchema = closed(repositoryKeys);
+export const BackupRequestSchema = closed({ ...repositoryKeys, newRepository });
 
 const { id, vm, vmName, consistency, incremental, readBytes, storedBytes } =
   BackupSchema.properties;

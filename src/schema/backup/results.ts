@@ -1,7 +1,17 @@
 // The results of the tasks that work on a backup repository.
 
 import { Type } from 'typebox';
-import { boolean, closed, field, type Infer, integer, nullable, text, texts } from '../common.ts';
+import {
+  boolean,
+  closed,
+  field,
+  type Infer,
+  integer,
+  nullable,
+  optional,
+  text,
+  texts,
+} from '../common.ts';
 
 export const VerifyResultSchema = closed({
   backups: integer('How many were checked.'),
@@ -21,6 +31,10 @@ export const PruneResultSchema = closed({
   dryRun: boolean('Nothing has been changed.'),
   removed: integer('How many backups were removed.'),
   kept: integer('How many are left.'),
+  foreign: optional(
+    Type.Integer(),
+    'How many of those were left alone, because other clusters made them.',
+  ),
   freedBytes: integer('The space that was freed.'),
   backups: texts('The ids of the first 1000 that were removed.'),
 });

@@ -15,7 +15,7 @@ import {
   textOrNull,
   VmNameOrId,
 } from '../common.ts';
-import { RetentionSchema, repositoryKeys } from './backups.ts';
+import { newRepository, RetentionSchema, repositoryKeys } from './backups.ts';
 
 const Calendar = Type.String({
   pattern: '^[ -~]+$',
@@ -26,7 +26,21 @@ const Calendar = Type.String({
 const settings = {
   calendar: field(Calendar, "When to back up, in systemd's notation. The default zone is UTC."),
   ...repositoryKeys,
-  keep: optional(RetentionSchema, 'Which of its backups the schedule keeps.', 'all'),
+  keep: optional(
+    RetentionSchema,
+    'Which of its backups the schedule keeps, by the days of its calendar.',
+    'all',
+  ),
+  verify: optional(
+    Calendar,
+    "The first run after each of these times also verifies the VM's backups.",
+    'never',
+  ),
+  test: optional(
+    Calendar,
+    'The first run after each of these times also tests its backup.',
+    'never',
+  ),
 };
 
 const run = {
@@ -34,7 +48,7 @@ const run = {
   startedAt: number('Milliseconds since 1970.'),
 };
 
-export const BackupScheduleRequestSchema = closed(settings);
+export const BackupScheduleRequestSchema = closed({ ...settings, newRepository });
 
 export const BackupScheduleSchema = closed({
   vm: text('Id of the VM.'),
@@ -46,6 +60,14 @@ export const BackupScheduleSchema = closed({
     Type.Enum(scheduleStates),
     '`new`: it has not run yet. `missed`: a run has been due for more than an hour.',
   ),
+  paused: optional(Type.String(), 'Why it does not run.'),
+  checkedAt: optional(
+    closed({
+      verify: optional(Type.Number(), 'Of a verification.'),
+      test: optional(Type.Number(), 'Of a test.'),
+    }),
+    'When the last run that has passed each check began.',
+  ),
   nextAt: number('When the next run is due, in milliseconds since 1970.'),
   running: field(nullable(closed(run)), 'The run that is under way.'),
   last: field(
@@ -53,7 +75,7 @@ export const BackupScheduleSchema = closed({
       closed({
         ...run,
         backup: textOrNull('Id of the backup; null if it has failed.'),
-        error: textOrNull('Why the backup has failed, or else the pruning.'),
+        error: textOrNull('Why the backup has failed, or else a step after it.'),
       }),
     ),
     'The last run that has ended.',

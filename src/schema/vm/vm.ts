@@ -3,6 +3,7 @@
 
 import { Type } from 'typebox';
 import { redundancyStates } from '../../model/redundancy.ts';
+import { BackupAgesSchema } from '../backup/ages.ts';
 import {
   boolean,
   closed,
@@ -166,6 +167,7 @@ export const VmInfoSchema = closed({
     }),
     'Present if its next start continues from saved memory. `power` is `off` meanwhile.',
   ),
+  backups: optional(BackupAgesSchema, 'Its last good and last tested backup.'),
   migration: optional(MigrationSchema, 'Its queued or running migration.'),
 });
 

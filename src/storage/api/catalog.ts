@@ -98,6 +98,8 @@ export interface StorageCatalog {
   vm(vm: VmId): VmView | null;
   /** Ignores case. Returns more than one VM if hosts that could not reach each other each created one with this name. */
   vmsNamed(name: string): VmView[];
+  /** Whether this cluster had the VM, and has removed it. */
+  wasRemoved(vm: VmId): boolean;
   /** Resolves once this host knows every VM and object that any host it can reach knows. */
   caughtUp(): Promise<void>;
   /** This host's directory entries for a VM's objects. Meant for another host that must act on the VM at once and may

@@ -9,6 +9,12 @@ import {
   RestoreRequestSchema,
   VerifyRequestSchema,
 } from '../../../schema/backup/backups.ts';
+import {
+  ScreenshotQuerySchema,
+  ScreenshotSchema,
+  TestRequestSchema,
+  TestResultSchema,
+} from '../../../schema/backup/boot-test.ts';
 import { BackupRequestSchema, CreatedBackupSchema } from '../../../schema/backup/create.ts';
 import {
   PruneResultSchema,
@@ -65,6 +71,21 @@ export const backupRoutes = {
     body: RestoreRequestSchema,
     taskResult: RestoreResultSchema,
   },
+  'POST /v1/backups/test': {
+    role: 'admin',
+    summary: 'Boot a backup in a temporary VM without network.',
+    details:
+      'The reply is the task that does it. It fails unless the guest answers in time. The VM is removed in any case.',
+    body: TestRequestSchema,
+    taskResult: TestResultSchema,
+  },
+  'GET /v1/backups/:backup/screenshot': {
+    role: 'admin',
+    summary: "Get the display at the end of a backup's last test.",
+    params: BackupParamsSchema,
+    query: ScreenshotQuerySchema,
+    reply: ScreenshotSchema,
+  },
   'GET /v1/backup-schedules': {
     role: 'viewer',
     summary: 'List the backup schedules, with their last and next runs.',
@@ -75,7 +96,7 @@ export const backupRoutes = {
     role: 'admin',
     summary: 'Create or replace a backup schedule of a VM.',
     details:
-      'An empty or missing directory becomes a repository, unless a schedule of the VM already names it.',
+      'An empty or missing directory becomes a repository, unless the cluster had one there.',
     params: BackupScheduleParamsSchema,
     body: BackupScheduleRequestSchema,
     reply: BackupScheduleSchema,
@@ -83,6 +104,18 @@ export const backupRoutes = {
   'POST /v1/vms/:vm/backup-schedules/:schedule/run': {
     role: 'admin',
     summary: 'Make a run of a backup schedule due now. The reply does not wait for it.',
+    params: BackupScheduleParamsSchema,
+    reply: BackupScheduleSchema,
+  },
+  'POST /v1/vms/:vm/backup-schedules/:schedule/pause': {
+    role: 'admin',
+    summary: 'Pause a backup schedule. A backup that has begun goes on.',
+    params: BackupScheduleParamsSchema,
+    reply: BackupScheduleSchema,
+  },
+  'POST /v1/vms/:vm/backup-schedules/:schedule/resume': {
+    role: 'admin',
+    summary: 'Resume a backup schedule at its next time.',
     params: BackupScheduleParamsSchema,
     reply: BackupScheduleSchema,
   },

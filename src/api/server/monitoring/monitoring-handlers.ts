@@ -27,6 +27,7 @@ export function monitoringHandlers(manager: Manager, app: App): Handlers<typeof 
         storages,
         webhooks: manager.webhooks.list(),
         schedules: manager.backupSchedules.own(),
+        backupAges: manager.backupAges(),
       });
       return reply.type(prometheusContentType).send(text);
     },

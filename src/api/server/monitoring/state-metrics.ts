@@ -2,7 +2,7 @@
 // so that queries and alerts never meet a missing series. docs/reference/metrics.md lists them.
 
 import type { HostInfo, Snapshot } from '../../../manager/api.ts';
-import type { ScheduleInfo } from '../../../manager/backup/schedules/api.ts';
+import type { ScheduleInfo, VmAges } from '../../../manager/backup/schedules/api.ts';
 import type { Counts, GuestMeasurement } from '../../../manager/monitoring/api.ts';
 import { eventTypes } from '../../../model/events.ts';
 import type { DiskIo } from '../../../model/monitoring/disk-io.ts';
@@ -16,6 +16,7 @@ export interface State extends Snapshot {
   readonly webhooks: readonly WebhookReply[];
   /** Only those for which this host is on duty. */
   readonly schedules: readonly ScheduleInfo[];
+  readonly backupAges: readonly VmAges[];
   /** Only those on Ceph. */
   readonly storages: readonly StorageReply[];
 }
@@ -87,6 +88,9 @@ const perStorage = per<StorageReply>(['storage'], ({ storages }) =>
 );
 const perSchedule = per<ScheduleInfo>(['vm', 'vm_id', 'schedule'], ({ schedules }) =>
   schedules.map((it) => [[it.vmName, it.vm, it.name], it]),
+);
+const perVmAges = per<VmAges>(['vm', 'vm_id'], ({ backupAges }) =>
+  backupAges.map((it) => [[it.name, it.vm], it]),
 );
 const perWebhook = per<WebhookReply>(['webhook'], ({ webhooks }) =>
   webhooks.map((it) => [[it.name], it]),
@@ -277,11 +281,38 @@ const storageMetrics: readonly StateMetric[] = [
   ),
 ];
 
+const seconds = (atMs: number | null): Value => (atMs === null ? null : atMs / 1000);
+
 const backupMetrics: readonly StateMetric[] = [
+  perVmAges(
+    'backup_missing',
+    'Whether the VM runs and has no good backup.',
+    (it) => it.isRunning && it.lastGoodAt === null,
+  ),
+  perVmAges(
+    'backup_last_good_timestamp_seconds',
+    "The instant of the VM's newest good backup, in Unix seconds.",
+    (it) => seconds(it.lastGoodAt),
+  ),
+  perVmAges(
+    'backup_last_tested_timestamp_seconds',
+    "The instant of the VM's newest backup that has passed a test, in Unix seconds.",
+    (it) => seconds(it.lastTestedAt),
+  ),
+  perVmAges(
+    'backup_test_failed',
+    "Whether the last test of one of the VM's backups has failed.",
+    (it) => Boolean(it.lastTest?.error),
+  ),
+  perSchedule(
+    'backup_schedule_paused',
+    'Whether the schedule is paused.',
+    (it) => it.paused !== undefined,
+  ),
   perSchedule(
     'backup_schedule_failed',
     "Whether the schedule's last run has failed.",
-    ({ last }) => last !== null && last.error !== null,
+    ({ last, paused }) => paused === undefined && last !== null && last.error !== null,
   ),
   perSchedule(
     'backup_schedule_missed',
@@ -291,7 +322,7 @@ const backupMetrics: readonly StateMetric[] = [
   perSchedule(
     'backup_schedule_last_success_timestamp_seconds',
     "When the schedule's last good backup began, in Unix seconds.",
-    ({ lastSuccessAt }) => (lastSuccessAt === null ? null : lastSuccessAt / 1000),
+    ({ lastSuccessAt }) => seconds(lastSuccessAt),
   ),
 ];
 

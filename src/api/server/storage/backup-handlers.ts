@@ -14,11 +14,21 @@ export function backupHandlers(manager: Manager): Handlers<typeof backupRoutes> 
     'POST /v1/backups/prune': ({ body, user }) => manager.repository.prune(body, user),
     'POST /v1/backups/:backup/restore': ({ params, body, user }) =>
       manager.repository.restore(params.backup, body, vmRequestProblem, user),
+    'POST /v1/backups/test': ({ body, user }) => manager.backupTests.start(body, user),
+    'GET /v1/backups/:backup/screenshot': async ({ params, query }) => ({
+      png: Buffer.from(await manager.backupTests.screenshot(params.backup, query)).toString(
+        'base64',
+      ),
+    }),
     'GET /v1/backup-schedules': ({ query }) => manager.backupSchedules.list(query.vm),
     'PUT /v1/vms/:vm/backup-schedules/:schedule': ({ params, body }) =>
       manager.backupSchedules.set(params.vm, params.schedule, body),
     'POST /v1/vms/:vm/backup-schedules/:schedule/run': ({ params }) =>
       manager.backupSchedules.run(params.vm, params.schedule),
+    'POST /v1/vms/:vm/backup-schedules/:schedule/pause': ({ params }) =>
+      manager.backupSchedules.setPaused(params.vm, params.schedule, true),
+    'POST /v1/vms/:vm/backup-schedules/:schedule/resume': ({ params }) =>
+      manager.backupSchedules.setPaused(params.vm, params.schedule, false),
     'DELETE /v1/vms/:vm/backup-schedules/:schedule': ({ params }) =>
       manager.backupSchedules.remove(params.vm, params.schedule),
   };

@@ -1,6 +1,7 @@
 // One backup, on the host that can read its VM: open a capture, and have the repository's worker read it.
 
 import { type Backup, newBackupId } from '../../../model/backup/backup.ts';
+import { withRepository } from '../../../model/backup/status.ts';
 import type { CapturedDisk, VmCapture } from '../../../model/capture/capture.ts';
 import { asHoldfastError, HoldfastError, reworded } from '../../../model/errors.ts';
 import type { HostId } from '../../../model/ids.ts';
@@ -10,6 +11,7 @@ import type { CreatedBackupReply } from '../../../schema/backup/create.ts';
 import type { ManagerContext } from '../../context/manager.ts';
 import type { TaskControl } from '../../tasks/registry.ts';
 import type { BackupOrder } from '../order.ts';
+import { changeStatus } from '../status.ts';
 
 export function requireRepositories<Port>({
   self,
@@ -54,6 +56,7 @@ export class BackupJob {
       throw this.#reason ?? error;
     });
     await capture.close(backup.id);
+    await this.#record(backup);
     const { id, vmName, incremental, readBytes, storedBytes, consistency } = backup;
     const sizeBytes = backup.disks.reduce((sum, disk) => sum + disk.sizeBytes, 0);
     return {
@@ -69,6 +72,17 @@ export class BackupJob {
       storedBytes,
       missingDisks: missingDisksOf(capture),
     };
+  }
+
+  #record({ id, createdAt }: Backup): Promise<void> {
+    const { vm, directory: repository, repositoryId } = this.#order;
+    const entry = {
+      repository,
+      repositoryId,
+      newest: { id, createdAt },
+      asOf: this.#context.clock.wallTime(),
+    };
+    return changeStatus(this.#context, vm, (status) => withRepository(status, entry));
   }
 
   get #address() {

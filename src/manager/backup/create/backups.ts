@@ -7,6 +7,7 @@ import type { ManagerContext } from '../../context/manager.ts';
 import type { TaskDefinition } from '../../tasks/definition.ts';
 import { assertAccessible } from '../../vm/in-use.ts';
 import type { BackupOrder, BackupRequest, RunBackup } from '../order.ts';
+import { openTarget } from '../target.ts';
 import { BackupJob, requireRepositories } from './backup-job.ts';
 
 interface Backups {
@@ -23,12 +24,12 @@ export function createBackups(context: ManagerContext): Backups {
   const { dispatcher, self, views } = context;
   const backup = dispatcher.define(backupTask(context));
   return {
-    create: (nameOrId, { repository: path, keyFile = null }, user) =>
+    create: (nameOrId, { repository: path, keyFile = null, newRepository }, user) =>
       backup.request(nameOrId, user, async (view) => {
         const { vm } = view;
         if ((views.running(view)?.host ?? self) === self) assertAccessible(view);
         const at = keyFile === null ? { path } : { path, keyFile };
-        const { id } = await requireRepositories(context).open(at, { create: true });
+        const { id } = await openTarget(context, requireRepositories(context), at, newRepository);
         return { order: { vm, directory: path, repositoryId: id, keyFile, schedule: null, user } };
       }),
     run: (order) => backup.startHere(order.vm, { order }),

@@ -20,7 +20,8 @@ import type { ManagerContext } from '../../context/manager.ts';
 import type { Remote } from '../../forward/forwarding.ts';
 import { warnIfDegraded } from '../../tasks/degraded-warning.ts';
 import type { TaskControl, TaskSpec } from '../../tasks/registry.ts';
-import type { RepositoryRequest } from './requests.ts';
+import { refreshStatus } from '../status.ts';
+import { addressOf } from './requests.ts';
 import { type RestoreOrder, restoreVm, withFreeIdentity } from './restore-job.ts';
 import { planRestore } from './restore-plan.ts';
 import { assertPruneRequest, backupsOf, selected, toPrune } from './selection.ts';
@@ -46,16 +47,17 @@ export class RepositoryTasks {
 
   async list(request: VerifyRequestBody): Promise<BackupList> {
     const list = await this.#repositories.list(addressOf(request));
-    return { ...list, backups: backupsOf(list, request.vm) };
+    return { ...list, backups: backupsOf(this.#context, list, request) };
   }
 
   async verify(request: VerifyRequestBody, user: string | null): Promise<Task<VerifyTaskResult>> {
     const list = await this.#repositories.list(addressOf(request));
     const at = { ...addressOf(request), id: list.repository.id };
-    const ids = selected(list, request);
+    const ids = selected(this.#context, list, request);
     const title = `Verify ${counted(ids.length)} in ${at.path}`;
     return this.#start(
       { kind: 'backup.verify', title, user, bytesVerb: 'verified' },
+      at,
       ({ control }) =>
         this.#repositories.verify(at, ids, (done) =>
           control.reportBytes(done.doneBytes, done.totalBytes),
@@ -69,11 +71,13 @@ export class RepositoryTasks {
     const { dryRun = false } = request;
     const list = await this.#repositories.list(addressOf(request));
     const at = { ...addressOf(request), id: list.repository.id };
-    const ids = toPrune(list, request);
+    await this.#context.storage.caughtUp();
+    const { ids, foreign } = toPrune(this.#context, list, request);
     const title = `${dryRun ? 'Plan to remove' : 'Remove'} ${counted(ids.length)} from ${at.path}`;
     const nothing = { done: Promise.resolve({ freedBytes: 0 }), cancel() {} };
     return this.#start(
       { kind: 'backup.prune', title, user },
+      dryRun ? null : at,
       () => (dryRun ? nothing : this.#repositories.prune(at, ids)),
       ({ freedBytes }) => {
         const removed = ids.length;
@@ -82,7 +86,14 @@ export class RepositoryTasks {
           this.#context.emit('backup.pruned', text, undefined, { removed, freedBytes });
         }
         const kept = list.backups.length + list.unreadable.length - removed;
-        return { dryRun, removed, kept, freedBytes, backups: ids.slice(0, maxListedIds) };
+        return {
+          dryRun,
+          removed,
+          kept,
+          ...(foreign > 0 && { foreign }),
+          freedBytes,
+          backups: ids.slice(0, maxListedIds),
+        };
       },
     );
   }
@@ -184,8 +195,10 @@ export class RepositoryTasks {
     };
   }
 
+  /** `changed`: the repository in which the job may remove backups, or mark them as damaged. */
   #start<Result, Conclusion>(
     spec: TaskSpec,
+    changed: RepositoryAddress | null,
     begin: (task: TaskControl) => RepositoryJob<Result>,
     conclude: (result: Result) => Conclusion,
   ): Promise<Task<Conclusion>> {
@@ -194,12 +207,10 @@ export class RepositoryTasks {
       const job = begin(task);
       task.control.onCancel(() => job.cancel());
       this.#jobs.add(job);
-      return conclude(await job.done.finally(() => this.#jobs.delete(job)));
+      const result = await job.done.finally(() => this.#jobs.delete(job));
+      if (changed !== null) await refreshStatus(this.#context, changed);
+      return conclude(result);
     });
     return tasks.stateOf(started);
   }
-}
-
-function addressOf({ repository: path, keyFile }: RepositoryRequest): RepositoryAddress {
-  return keyFile === undefined ? { path } : { path, keyFile };
 }

@@ -1,49 +1,176 @@
-// Which backups of a repository a request means.
+// Which backups of a repository a request means. A VM is its cluster and its id. Names prove nothing: VMs are renamed and
+// replaced, and clusters that share a repository may even have the same name.
 
 import type { Backup, BackupList } from '../../../model/backup/backup.ts';
 import { expiredBackups } from '../../../model/backup/retention.ts';
+import { scheduleLimits } from '../../../model/backup/schedule.ts';
+import { parseCalendar } from '../../../model/calendar/calendar.ts';
+import { utc, type Zone, zoneNamed } from '../../../model/calendar/local-time.ts';
 import { HoldfastError } from '../../../model/errors.ts';
-import { append } from '../../../model/primitives/multimap.ts';
-import type { PruneRequestBody, VerifyRequestBody } from '../../../schema/backup/backups.ts';
+import type { VmId } from '../../../model/ids.ts';
+import type {
+  BackupReply,
+  PruneRequestBody,
+  VerifyRequestBody,
+} from '../../../schema/backup/backups.ts';
 import { refused } from '../../vm/refused.ts';
+import type { RecordsContext } from '../metadata.ts';
+import { readSchedules } from '../schedules/records.ts';
 
-export function backupsOf({ backups }: BackupList, vm: string | undefined): readonly Backup[] {
-  return backups.filter((one) => vm === undefined || one.vm === vm || one.vmName === vm);
+type Filter = Pick<VerifyRequestBody, 'repository' | 'vm' | 'cluster'>;
+
+/** The backups of one VM, oldest first. */
+interface Series {
+  readonly vm: VmId;
+  readonly cluster: string;
+  /** Its name in this cluster, or else in its newest backup. */
+  readonly name: string;
+  /** This cluster has or had the VM. */
+  readonly isOwn: boolean;
+  readonly backups: Backup[];
 }
 
-/** Without `vm`, it includes the backups that cannot be read. */
-export function selected(
-  list: BackupList,
-  { repository, vm, backups }: VerifyRequestBody,
-): string[] {
-  const all = [...backupsOf(list, vm), ...(vm === undefined ? list.unreadable : [])];
-  const ids = new Set(all.map(({ id }) => id));
-  const owner = vm === undefined ? '' : ` of VM ${vm}`;
-  const unknown = backups?.find((id) => !ids.has(id));
-  if (unknown !== undefined || (vm !== undefined && ids.size === 0)) {
-    const what = unknown === undefined ? 'backup' : `backup ${unknown}`;
-    throw new HoldfastError('unknown-backup', `There is no ${what}${owner} in ${repository}`);
+/** A name means the VMs that have it, or else those that once had it. */
+function seriesOf({ storage }: RecordsContext, list: BackupList, filter: Filter): Series[] {
+  const byVm = new Map<string, Series>();
+  for (const backup of list.backups) {
+    const { cluster } = backup;
+    if (cluster !== (filter.cluster ?? cluster)) continue;
+    const vm = backup.vm as VmId;
+    const view = storage.vm(vm);
+    const backups = byVm.get(`${cluster} ${vm}`)?.backups ?? [];
+    backups.push(backup);
+    const isOwn = view !== null || storage.wasRemoved(vm);
+    byVm.set(`${cluster} ${vm}`, {
+      vm,
+      cluster,
+      name: view?.name ?? backup.vmName,
+      isOwn,
+      backups,
+    });
   }
+  const all = [...byVm.values()];
+  if (filter.vm === undefined) return all;
+  const named = all.filter(({ vm, name }) => vm === filter.vm || name === filter.vm);
+  if (named.length > 0) return named;
+  return all.filter(({ backups }) => backups.some(({ vmName }) => vmName === filter.vm));
+}
+
+export function backupsOf(
+  context: RecordsContext,
+  list: BackupList,
+  filter: Filter,
+): BackupReply[] {
+  const names = new Map(
+    seriesOf(context, list, filter).flatMap(({ name, backups }) =>
+      backups.map((one) => [one, name] as const),
+    ),
+  );
+  return list.backups.flatMap((one): BackupReply[] => {
+    const currentName = names.get(one);
+    if (currentName === undefined) return [];
+    return [currentName === one.vmName ? one : { ...one, currentName }];
+  });
+}
+
+function noBackup({ repository, vm, cluster }: Filter, what = 'backup'): HoldfastError {
+  const owner = `${vm ? ` of VM ${vm}` : ''}${cluster ? ` of cluster ${cluster}` : ''}`;
+  return new HoldfastError('unknown-backup', `There is no ${what}${owner} in ${repository}`);
+}
+
+function unclear(text: string, candidates: readonly Series[]): HoldfastError {
+  const ids = candidates.slice(0, 5).map(({ vm, cluster }) => `${vm} of cluster ${cluster}`);
+  return new HoldfastError('conflict', `${text}: ${ids.join(', ')}`, {
+    todo: 'Use the id of the VM instead of its name.',
+  });
+}
+
+/** The one VM that `filter.vm` means. Without a cluster, a name that a VM of this cluster has means that VM. */
+export function onlySeries(context: RecordsContext, list: BackupList, filter: Filter): Series {
+  const { vm: wanted = '', repository, cluster } = filter;
+  const found = seriesOf(context, list, filter);
+  if (found.length === 0) throw noBackup(filter);
+  const here = cluster
+    ? []
+    : context.storage.vmsNamed(wanted).filter(({ name }) => name === wanted);
+  const [only, other] = found.filter(
+    ({ vm }) => here.length === 0 || here.some((it) => it.vm === vm),
+  );
+  if (only === undefined)
+    throw unclear(`The backups of ${wanted} in ${repository} are those of another VM`, found);
+  if (other !== undefined)
+    throw unclear(`${repository} has backups of several VMs named ${wanted}`, found);
+  return only;
+}
+
+/** Without `vm` and `cluster`, it includes the backups that cannot be read. */
+export function selected(
+  context: RecordsContext,
+  list: BackupList,
+  request: VerifyRequestBody,
+): string[] {
+  const { vm, cluster, backups } = request;
+  const isFiltered = (vm ?? cluster) !== undefined;
+  const all = [...backupsOf(context, list, request), ...(isFiltered ? [] : list.unreadable)];
+  const ids = new Set(all.map(({ id }) => id));
+  const unknown = backups?.find((id) => !ids.has(id));
+  if (unknown !== undefined) throw noBackup(request, `backup ${unknown}`);
+  if (isFiltered && ids.size === 0) throw noBackup(request);
   return [...new Set(backups ?? ids)];
 }
 
-export function assertPruneRequest({ vm, keep, backups }: PruneRequestBody): void {
-  if (backups !== undefined && (keep ?? vm) !== undefined) {
-    throw refused('backups', 'it excludes keep and vm');
+export function assertPruneRequest({
+  vm,
+  cluster,
+  keep,
+  backups,
+  timeZone,
+}: PruneRequestBody): void {
+  if (backups !== undefined && (keep ?? vm ?? cluster) !== undefined) {
+    throw refused('backups', 'it excludes keep, vm and cluster');
   }
-  if (keep === undefined ? vm !== undefined : Object.keys(keep).length === 0) {
+  if (keep === undefined ? (vm ?? cluster) !== undefined : Object.keys(keep).length === 0) {
     throw refused('keep', 'expected at least one of last, daily, weekly and monthly');
+  }
+  if (timeZone !== undefined && zoneNamed(timeZone) === null) {
+    throw refused('timeZone', `there is no time zone ${timeZone}`);
   }
 }
 
-/** The retention applies to each VM by its id, so a new VM with an old name displaces nothing. */
-export function toPrune(list: BackupList, request: PruneRequestBody): string[] {
-  const { vm, keep, backups } = request;
-  const ids = selected(list, request);
-  if (keep === undefined) return backups === undefined ? [] : ids;
-  const byVm = new Map<string, Backup[]>();
-  for (const backup of backupsOf(list, vm)) {
-    append(byVm, backup.vm, backup);
+/** A retention reaches the VMs of another cluster only by their id or that cluster's name. `foreign` counts the backups
+ * that it has left alone for this reason. */
+export function toPrune(
+  context: RecordsContext,
+  list: BackupList,
+  request: PruneRequestBody,
+): { ids: string[]; foreign: number } {
+  const { repository, vm, cluster, keep, backups, timeZone } = request;
+  const named = selected(context, list, request);
+  if (keep === undefined) return { ids: backups === undefined ? [] : named, foreign: 0 };
+  const all =
+    vm === undefined ? seriesOf(context, list, request) : [onlySeries(context, list, request)];
+  // A cluster's name that this cluster has too means this one.
+  const isOtherCluster = cluster !== undefined && !all.some(({ isOwn }) => isOwn);
+  const meant = all.filter((one) => one.isOwn || one.vm === vm || isOtherCluster);
+  if (vm !== undefined && meant.length === 0) {
+    throw unclear(`The backups of ${vm} in ${repository} are those of another cluster`, all);
   }
-  return [...byVm.values()].flatMap((own) => expiredBackups(own, keep)).map(({ id }) => id);
+  const latest = context.clock.wallTime() + scheduleLimits.clockCorrectionMs;
+  const ids = meant.flatMap((series) => {
+    // Backups that a fast clock has dated must not displace others.
+    const dated = series.backups.filter(({ createdAt }) => createdAt <= latest);
+    const zones =
+      timeZone === undefined ? zonesOf(context, series.vm) : [zoneNamed(timeZone) ?? utc];
+    const expired = zones.map((zone) => new Set(expiredBackups(dated, keep, zone)));
+    return dated.filter((one) => expired.every((set) => set.has(one))).map(({ id }) => id);
+  });
+  const count = (some: Series[]): number => some.reduce((sum, one) => sum + one.backups.length, 0);
+  return { ids, foreign: count(all) - count(meant) };
+}
+
+function zonesOf(context: RecordsContext, vm: VmId): Zone[] {
+  const zones = readSchedules(context, [vm]).map(
+    ({ schedule }) => parseCalendar(schedule.calendar).zone,
+  );
+  return zones.length === 0 ? [utc] : zones;
 }

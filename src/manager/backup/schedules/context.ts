@@ -1,7 +1,11 @@
 // What backup schedules get from their host.
 
 import type { BackupRepositories } from '../../../ports/backup-repositories.ts';
+import type { VerifyRequestBody } from '../../../schema/backup/backups.ts';
+import type { TestRequestBody } from '../../../schema/backup/boot-test.ts';
 import type { CreatedBackupReply } from '../../../schema/backup/create.ts';
+import type { VerifyTaskResult } from '../../../schema/backup/results.ts';
+import type { Task } from '../../../schema/tasks.ts';
 import type { VmContext } from '../../context/vm.ts';
 import type { BackupOrder } from '../order.ts';
 
@@ -14,4 +18,13 @@ export interface ScheduleBackend {
   readonly runBackup: (order: BackupOrder) => { readonly done: Promise<MadeBackup> };
 }
 
-export type ScheduleContext = Omit<VmContext, 'repositories'> & ScheduleBackend;
+/** Each begins its task on this host. */
+interface CheckTasks {
+  readonly verifyBackups: (
+    request: VerifyRequestBody,
+    user: null,
+  ) => Promise<Task<VerifyTaskResult>>;
+  readonly testBackup: (request: TestRequestBody, user: null) => Promise<Task<unknown>>;
+}
+
+export type ScheduleContext = Omit<VmContext, 'repositories'> & ScheduleBackend & CheckTasks;

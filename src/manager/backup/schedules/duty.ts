@@ -3,6 +3,9 @@
 
 import type { HostId } from '../../../model/ids.ts';
 import type { VmView } from '../../../storage/api/storage.ts';
+import { temporaryMarks } from '../../temporary/mark.ts';
+import { backupAges, readStatuses } from '../status.ts';
+import type { VmAges } from './api.ts';
 import type { ScheduleContext } from './context.ts';
 
 /** Returns a test for many VMs. The host on duty is the holder of the lock if that is in reach. Otherwise it is the first
@@ -44,4 +47,23 @@ export function obstacleOf(context: ScheduleContext, view: VmView): string | nul
   // The lock of a backup would delay the failover.
   if (ha.protectionStatus(vm).status === 'protected') return 'HA has not restarted the VM';
   return views.servedBy(view) ?? (view.lock.holder === self ? 'its lock is in use' : null);
+}
+
+/** For the metrics: the VMs that run here, and the others with backups for which this host is on duty. */
+export function agesOnDuty(context: ScheduleContext): VmAges[] {
+  const { self, storage, ha } = context;
+  const running = new Set(
+    ha
+      .hosts()
+      .find(({ host }) => host === self)
+      ?.running.map(({ vm }) => vm),
+  );
+  const temporary = temporaryMarks(storage);
+  const isOnDuty = onDutyHere(context);
+  const agesOf = backupAges(context);
+  return [...new Set([...running, ...readStatuses(context).keys()])].flatMap((vm) => {
+    const view = storage.vm(vm);
+    if (view === null || temporary.has(vm) || !isOnDuty(view)) return [];
+    return { vm, name: view.name, isRunning: running.has(vm), ...agesOf(vm) };
+  });
 }

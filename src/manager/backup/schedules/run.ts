@@ -1,5 +1,6 @@
-// One claimed run of a schedule: the backup, its result in the record, and then the pruning.
+// One claimed run of a schedule: the backup, its result in the record, and then the checks and the pruning.
 
+import type { RepositoryAddress, Retention } from '../../../model/backup/backup.ts';
 import { expiredBackups } from '../../../model/backup/retention.ts';
 import {
   finished,
@@ -7,10 +8,13 @@ import {
   type Schedule,
   type ScheduledRun,
 } from '../../../model/backup/schedule.ts';
+import { parseCalendar } from '../../../model/calendar/calendar.ts';
 import { asHoldfastError, HoldfastError, isError } from '../../../model/errors.ts';
 import { pause } from '../../../ports/clock.ts';
 import type { VmView } from '../../../storage/api/storage.ts';
 import { requireRepositories } from '../create/backup-job.ts';
+import { readStatuses } from '../status.ts';
+import type { ScheduledChecks } from './checks.ts';
 import type { MadeBackup, ScheduleContext } from './context.ts';
 import { changeSchedule, readSchedules } from './records.ts';
 
@@ -20,6 +24,7 @@ export interface Run {
   readonly view: VmView;
   readonly schedule: Schedule;
   readonly claim: ScheduledRun;
+  readonly checks: ScheduledChecks;
   readonly isStopped: () => boolean;
   readonly onBackupEnded: () => void;
 }
@@ -28,6 +33,9 @@ export interface Run {
 export async function carryOut(context: ScheduleContext, run: Run): Promise<void> {
   const { view, schedule, claim } = run;
   const { name, repository: directory, repositoryId, keyFile = null } = schedule;
+  // What a failed run has left may be what fills the repository.
+  if (schedule.last?.backup === null) await cleanUp(context, addressOf(schedule));
+  if (run.isStopped()) return;
   let made: MadeBackup;
   try {
     const order = { vm: view.vm, directory, repositoryId, keyFile, schedule: name, user: null };
@@ -37,15 +45,39 @@ export async function carryOut(context: ScheduleContext, run: Run): Promise<void
   }
   const backup = made.id;
   await record(context, run, { ...claim, backup, error: null });
-  try {
-    await prune(context, run, made);
-  } catch (cause) {
-    if (run.isStopped()) return;
-    const { code, message } = asHoldfastError(cause);
-    const text = `Schedule ${name} of VM ${view.name} could not prune ${directory}: ${message}`;
-    context.emit('backup.pruneFailed', text, view, { schedule: name, code });
-    await record(context, run, { ...claim, backup, error: `Pruning failed: ${message}` });
+  const errors: string[] = [];
+  for (const [what, step] of Object.entries(followUps(context, run, made))) {
+    const current = readSchedules(context, [view.vm]).find(
+      (it) => it.schedule.name === name,
+    )?.schedule;
+    if (current?.repositoryId !== repositoryId || current.paused !== undefined || run.isStopped())
+      return;
+    try {
+      await step(current);
+    } catch (error) {
+      errors.push(`${what} failed: ${asHoldfastError(error).message}`);
+      await record(context, run, { ...claim, backup, error: errors.join('. ') });
+    }
   }
+}
+
+/** The steps after a good backup, in order. Each gets the schedule as it is by then. The checks come before the pruning,
+ * which spares what their failure makes precious. */
+function followUps(
+  context: ScheduleContext,
+  run: Run,
+  made: MadeBackup,
+): Record<string, (current: Schedule) => Promise<void>> {
+  const subject = { vm: run.view.vm, backup: made.id, startedAt: run.claim.startedAt };
+  return {
+    Verifying: (current) => run.checks.runIfDue('verify', current, subject),
+    Testing: (current) => run.checks.runIfDue('test', current, subject),
+    Pruning: (current) => prune(context, run, made, addressOf(current), current.keep),
+  };
+}
+
+function addressOf({ repository: path, repositoryId: id, keyFile }: Schedule): RepositoryAddress {
+  return { path, id, ...(keyFile === undefined ? {} : { keyFile }) };
 }
 
 async function record(context: ScheduleContext, run: Run, result: RunResult): Promise<void> {
@@ -61,32 +93,61 @@ async function record(context: ScheduleContext, run: Run, result: RunResult): Pr
   }
 }
 
-/** Applies the retention that the schedule has now: it may have been changed or removed during the backup. */
-async function prune(context: ScheduleContext, run: Run, made: MadeBackup): Promise<void> {
+/** Removes what interrupted backups and prunes have left. No run fails for it: the hosts may not be allowed to delete. */
+async function cleanUp(context: ScheduleContext, at: RepositoryAddress): Promise<void> {
+  try {
+    await requireRepositories(context).prune(at, []).done;
+  } catch (error) {
+    context.log.info(`${at.path} was not cleaned up: ${asHoldfastError(error).message}`);
+  }
+}
+
+async function prune(
+  context: ScheduleContext,
+  run: Run,
+  made: MadeBackup,
+  at: RepositoryAddress,
+  keep: Retention | undefined,
+): Promise<void> {
   const { view } = run;
-  const { name, repository: path, repositoryId: id, keyFile } = run.schedule;
-  const current = readSchedules(context, [view.vm]).find((it) => it.schedule.name === name);
-  const keep = current?.schedule.repositoryId === id ? current.schedule.keep : undefined;
-  if (keep === undefined || run.isStopped()) return;
-  const at = { path, id, ...(keyFile === undefined ? {} : { keyFile }) };
-  const repositories = requireRepositories(context);
-  const { backups } = await repositories.list(at);
-  const own = backups.filter(({ vm, schedule }) => vm === view.vm && schedule === name);
+  const { name } = run.schedule;
+  try {
+    const expired = keep === undefined ? [] : await expiredIn(context, run, made, at, keep);
+    if (expired.length === 0) return await cleanUp(context, at);
+    const { freedBytes } = await requireRepositories(context).prune(at, expired).done;
+    const removed = expired.length;
+    const count = removed === 1 ? '1 backup' : `${removed} backups`;
+    const text = `Schedule ${name} removed ${count} of VM ${view.name} from ${at.path}`;
+    context.emit('backup.pruned', text, view, { schedule: name, removed, freedBytes });
+  } catch (cause) {
+    const { code, message } = asHoldfastError(cause);
+    const text = `Schedule ${name} of VM ${view.name} could not prune ${at.path}: ${message}`;
+    if (!run.isStopped()) context.emit('backup.pruneFailed', text, view, { schedule: name, code });
+    throw cause;
+  }
+}
+
+async function expiredIn(
+  context: ScheduleContext,
+  { view, schedule }: Run,
+  made: MadeBackup,
+  at: RepositoryAddress,
+  keep: Retention,
+): Promise<string[]> {
+  const { backups } = await requireRepositories(context).list(at);
+  const cluster = backups.find(({ id }) => id === made.id)?.cluster;
+  const own = backups.filter(
+    (it) => it.cluster === cluster && it.vm === view.vm && it.schedule === schedule.name,
+  );
   // Backups that a fast clock has dated later must not displace the new one, or any other.
-  const upToNew = own.slice(0, own.findIndex((it) => it.id === made.id) + 1);
-  const expired = expiredBackups(upToNew, keep).map((it) => it.id);
-  if (expired.length === 0) return;
-  if (made.missingDisks.length > 0) {
+  const upToNew = own.slice(0, own.findIndex(({ id }) => id === made.id) + 1);
+  const expired = expiredBackups(upToNew, keep, parseCalendar(schedule.calendar).zone);
+  if (expired.length > 0 && made.missingDisks.length > 0) {
     // The older backups may be all that is left of that disk.
     const text = `the new backup has no ${made.missingDisks.join(', ')}, so the older ones are kept`;
     throw new HoldfastError('inaccessible', text);
   }
-  const { freedBytes } = await repositories.prune(at, expired).done;
-  const count = expired.length === 1 ? '1 backup' : `${expired.length} backups`;
-  const text = `Schedule ${name} removed ${count} of VM ${view.name} from ${path}`;
-  context.emit('backup.pruned', text, view, {
-    schedule: name,
-    removed: expired.length,
-    freedBytes,
-  });
+  // A schedule that tests keeps the last backup that is known to boot.
+  const tested = schedule.test && readStatuses(context, [view.vm]).get(view.vm)?.tested?.id;
+  return expired.map(({ id }) => id).filter((id) => id !== tested);
 }

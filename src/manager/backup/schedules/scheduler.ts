@@ -4,6 +4,7 @@
 import {
   claimed,
   finished,
+  isDue,
   isSameRun,
   planFrom,
   type Schedule,
@@ -18,6 +19,7 @@ import type { VmId } from '../../../model/ids.ts';
 import { sameJson } from '../../../model/json.ts';
 import type { Timer } from '../../../ports/clock.ts';
 import type { VmView } from '../../../storage/api/storage.ts';
+import { ScheduledChecks } from './checks.ts';
 import type { ScheduleContext } from './context.ts';
 import { obstacleOf, onDutyHere } from './duty.ts';
 import { changeSchedule, readSchedules, type VmSchedule } from './records.ts';
@@ -35,6 +37,7 @@ const backupsAtOnce = 2;
 
 export class Scheduler {
   readonly #context: ScheduleContext;
+  readonly #checks: ScheduledChecks;
   /** VMs of which this host is changing the schedules or making a backup. */
   readonly #busy = new Set<VmId>();
   /** Those that count against `backupsAtOnce`. One that only waits to record its result must not hold up others. */
@@ -49,6 +52,7 @@ export class Scheduler {
 
   constructor(context: ScheduleContext) {
     this.#context = context;
+    this.#checks = new ScheduledChecks(context);
   }
 
   start(): void {
@@ -81,9 +85,7 @@ export class Scheduler {
     const { storage, clock, log } = this.#context;
     const now = clock.wallTime();
     const pending = all
-      .filter(
-        ({ schedule: it }) => it.nextAt <= now || it.running || wasPlannedByFastClock(it, now),
-      )
+      .filter(({ schedule: it }) => isDue(it, now) || it.running || wasPlannedByFastClock(it, now))
       .sort((a, b) => a.schedule.nextAt - b.schedule.nextAt);
     const foreignBefore = this.#foreignSinceMs;
     this.#foreignSinceMs = new Map();
@@ -126,7 +128,7 @@ export class Scheduler {
 
   #obstacle(view: VmView, { running }: Schedule): string | null {
     if (running !== null) return `its previous run on ${running.host} has not ended`;
-    if (this.#busy.has(view.vm)) return 'another schedule of the VM is running';
+    if (this.#busy.has(view.vm)) return 'another run of a schedule of the VM has not ended';
     if (this.#backingUp.size >= backupsAtOnce)
       return `${this.#context.self} is busy with other backups`;
     return obstacleOf(this.#context, view);
@@ -169,6 +171,7 @@ export class Scheduler {
       view,
       schedule,
       claim,
+      checks: this.#checks,
       isStopped: () => this.#isStopped,
       onBackupEnded: () => this.#backingUp.delete(view.vm),
     });

@@ -9,11 +9,13 @@ import {
 import { parseCalendar } from '../../../model/calendar/calendar.ts';
 import { HoldfastError } from '../../../model/errors.ts';
 import { labelRule } from '../../../model/names.ts';
+import type { BackupScheduleBody } from '../../../schema/backup/schedules.ts';
 import type { VmView } from '../../../storage/api/storage.ts';
 import type { Forwarding } from '../../forward/forwarding.ts';
 import { assertAccessible } from '../../vm/in-use.ts';
 import { refused } from '../../vm/refused.ts';
 import { requireRepositories } from '../create/backup-job.ts';
+import { openTarget } from '../target.ts';
 import type { BackupSchedules, ScheduleInfo } from './api.ts';
 import type { ScheduleContext } from './context.ts';
 import { onDutyHere } from './duty.ts';
@@ -31,6 +33,7 @@ export function createSchedules(context: ScheduleContext, { routed }: Forwarding
     own: () => scheduleInfos(context, onDutyHere(context)),
     set: routed('setSchedule', schedules.set.bind(schedules)),
     run: routed('runSchedule', schedules.run.bind(schedules)),
+    setPaused: routed('pauseSchedule', schedules.setPaused.bind(schedules)),
     remove: routed('removeSchedule', schedules.remove.bind(schedules)),
   };
 }
@@ -52,24 +55,38 @@ class Schedules {
     return all.sort((a, b) => Number(a.vmName > b.vmName) - Number(a.vmName < b.vmName));
   }
 
-  async set(nameOrId: string, name: string, settings: ScheduleSettings): Promise<ScheduleInfo> {
-    const { clock, emit } = this.#context;
+  async set(nameOrId: string, name: string, request: BackupScheduleBody): Promise<ScheduleInfo> {
+    const { clock, emit, upgrade } = this.#context;
+    const { newRepository, ...settings } = request;
     assertValid(name, settings);
+    for (const check of [settings.verify, settings.test]) {
+      if (check === undefined) continue;
+      parseCalendar(check);
+      upgrade.require('A schedule that verifies or tests');
+    }
     const view = await this.#find(nameOrId);
     assertAccessible(view);
     assertRoom(view, name, this.#of(view));
     const { repository: path, keyFile, calendar } = settings;
-    // If the share of an existing schedule is not mounted, its mount point must not become a repository.
-    const create = !this.#of(view).some(({ repository }) => repository === path);
     const at = { path, ...(keyFile === undefined ? {} : { keyFile }) };
-    const { id: repositoryId } = await requireRepositories(this.#context).open(at, { create });
+    const repositories = requireRepositories(this.#context);
+    const { id: repositoryId } = await openTarget(this.#context, repositories, at, newRepository);
     const info = await this.#change(view, name, (current, all) => {
       assertRoom(view, name, all);
-      const { running = null, last = null, lastSuccessAt = null } = current ?? {};
+      const { running = null, last = null, paused } = current ?? {};
+      const same = current?.repositoryId === repositoryId ? current : null;
+      const { lastSuccessAt = null, checkedAt } = same ?? {};
       const { nextAt, plannedAt, missedAt } =
         current?.calendar === calendar ? current : planFrom(settings, clock.wallTime());
       const progress = { nextAt, plannedAt, missedAt, running, last, lastSuccessAt };
-      return { name, ...settings, repositoryId, ...progress };
+      return {
+        name,
+        ...settings,
+        repositoryId,
+        ...progress,
+        ...(paused === undefined ? {} : { paused }),
+        ...(checkedAt && { checkedAt }),
+      };
     });
     const text = `Schedule ${name} backs up VM ${view.name} to ${path}: ${calendar}`;
     emit('backup.scheduleSet', text, view, { schedule: name });
@@ -81,8 +98,32 @@ class Schedules {
     const now = this.#context.clock.wallTime();
     return this.#change(view, name, (current) => {
       if (current === null) throw unknownSchedule(view, name);
+      if (current.paused !== undefined) {
+        throw new HoldfastError(
+          'conflict',
+          `Schedule ${name} of VM ${view.name} is paused: ${current.paused}`,
+          {
+            todo: `Resume it first: \`holdfast backup schedule resume ${view.name} ${name}\`.`,
+          },
+        );
+      }
       return current.nextAt <= now ? current : { ...current, nextAt: now, plannedAt: now };
     });
+  }
+
+  async setPaused(nameOrId: string, name: string, isPaused: boolean): Promise<ScheduleInfo> {
+    const { clock, emit, upgrade } = this.#context;
+    upgrade.require('A paused backup schedule');
+    const view = await this.#find(nameOrId);
+    const info = await this.#change(view, name, (current) => {
+      if (current === null) throw unknownSchedule(view, name);
+      const { paused, ...active } = current;
+      if (isPaused) return { ...active, paused: paused ?? 'a user has paused it' };
+      return paused === undefined ? current : { ...active, ...planFrom(active, clock.wallTime()) };
+    });
+    const text = `Schedule ${name} of VM ${view.name} was ${isPaused ? 'paused' : 'resumed'}`;
+    emit('backup.scheduleSet', text, view, { schedule: name });
+    return info;
   }
 
   async remove(nameOrId: string, name: string): Promise<ScheduleInfo> {

@@ -2,6 +2,7 @@
 
 import { asHoldfastError, HoldfastError } from '../../../model/errors.ts';
 import type { Request } from '../calls.ts';
+import { readScreenshot, writeScreenshot } from './boot-test/screenshot.ts';
 import { Damage, errnoOf, Unreadable } from './files.ts';
 import type { Job } from './job.ts';
 import { listBackups, packsOf, StoredBackup } from './manifest.ts';
@@ -36,6 +37,10 @@ async function dispatch(
     }
     case 'write':
       return writeBackup(repository, args, job);
+    case 'readScreenshot':
+      return readScreenshot(repository, args);
+    case 'writeScreenshot':
+      return writeScreenshot(repository, args.backup, args.png);
     case 'verify':
       return verify(repository, args, job);
     case 'prune':

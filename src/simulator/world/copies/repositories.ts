@@ -48,6 +48,8 @@ export function virtualRepositories(
     },
     list: async () => notModelled(),
     read: async () => notModelled(),
+    readScreenshot: notModelled,
+    writeScreenshot: notModelled,
     verify: notModelled,
     prune: notModelled,
     restore: notModelled,

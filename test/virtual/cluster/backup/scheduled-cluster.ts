@@ -25,6 +25,7 @@ export class ScheduledCluster {
   /** What is added to the wall clocks. */
   offsetMs = 0;
   backups: Backup[] = [];
+  prunes = 0;
   backupMs = 500;
   missingDisks: string[] = [];
   failing: 'backup' | 'prune' | null = null;
@@ -97,6 +98,7 @@ export class ScheduledCluster {
       return { id, missingDisks: this.missingDisks };
     };
     const prune = async (ids: readonly string[]) => {
+      this.prunes += 1;
       if (this.failing === 'prune') throw failure;
       this.backups = this.backups.filter(({ id }) => !ids.includes(id));
       return { freedBytes: 0 };

@@ -21,6 +21,8 @@ it('follows its VM through a failover, and reports the interrupted run without r
   expect(web.begun).toEqual(['host-1', ...web.cluster.running('web')]);
   expect(await web.schedule()).toMatchObject({ state: 'ok', last: { backup: 'b2' } });
   expect(web.warnings()).toEqual([]);
+  // Even without a retention, it has cleaned up before and after.
+  expect(web.prunes).toBe(2);
 });
 
 it('runs once if its host is cut off when the run is due', async () => {
@@ -189,4 +191,25 @@ it('keeps the older backups while new ones lack a disk', async () => {
   web.missingDisks = [];
   await web.stepTo(3, 2 * hour);
   expect(ids()).toEqual(['b3']);
+});
+
+it('neither runs nor misses runs while it is paused, also after a change', async () => {
+  const web = await new ScheduledCluster().start('off');
+  const schedules = web.manager.backupSchedules;
+  await web.cluster.wait(schedules.setPaused('web', 'nightly', true));
+  await web.set({ keep: { last: 1 } });
+  await web.stepTo(1, 5 * hour);
+  expect(await web.schedule()).toMatchObject({ state: 'paused' });
+  await expect(web.cluster.wait(schedules.run('web', 'nightly'))).rejects.toThrow('is paused');
+  await web.cluster.wait(schedules.setPaused('web', 'nightly', false));
+  await web.stepTo(2, 2 * hour);
+  expect([web.begun.length, web.texts('backup.missed')]).toEqual([1, []]);
+});
+
+it('counts days in the zone of its calendar', async () => {
+  const settings = { calendar: '8,20:00 Asia/Tokyo', keep: { daily: 2 } };
+  const web = await new ScheduledCluster().start('off', settings);
+  await web.stepTo(1, 11 * hour);
+  await web.stepTo(1, 23 * hour);
+  expect(web.backups).toHaveLength(2);
 });

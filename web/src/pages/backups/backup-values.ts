@@ -21,6 +21,9 @@ export type ScheduleForm = RepositoryForm & {
   readonly name: string;
   readonly calendar: string;
   readonly keep: KeepForm;
+  /** Calendars; empty: never. */
+  readonly verify: string;
+  readonly test: string;
 };
 
 export const repositoryFormOf = (at?: {
@@ -54,10 +57,17 @@ export function keepText(keep: Keep): string {
 export function scheduleFormOf(
   schedule: BackupScheduleBody & Pick<BackupScheduleReply, 'name'>,
 ): ScheduleForm {
-  const { name, calendar, keep } = schedule;
-  return { name, calendar, ...repositoryFormOf(schedule), keep: keepFormOf(keep) };
+  const { name, calendar, keep, verify = '', test = '' } = schedule;
+  return { name, calendar, verify, test, ...repositoryFormOf(schedule), keep: keepFormOf(keep) };
 }
 
 export function scheduleRequest(form: ScheduleForm): BackupScheduleBody {
-  return { calendar: form.calendar.trim(), ...repositoryKeys(form), ...keepKeys(form.keep) };
+  const [verify, test] = [form.verify.trim(), form.test.trim()];
+  return {
+    calendar: form.calendar.trim(),
+    ...repositoryKeys(form),
+    ...keepKeys(form.keep),
+    ...(verify && { verify }),
+    ...(test && { test }),
+  };
 }

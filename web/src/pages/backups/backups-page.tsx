@@ -1,5 +1,6 @@
 // Schedules, running tasks and a repository: for the whole cluster as a page, and for one VM as its tab.
 
+import { Coverage, VmCoverage } from './coverage.tsx';
 import './backups.css';
 import { Archive } from 'lucide-preact';
 import { useState } from 'preact/hooks';
@@ -43,6 +44,7 @@ export function BackupsPage() {
           </>
         )}
       </Loaded>
+      <Coverage />
     </Page>
   );
 }
@@ -57,6 +59,7 @@ export function BackupsTab({ vm }: { vm: VmReply }) {
   return (
     <>
       <BackupTasks vm={vm} />
+      <VmCoverage vm={vm} />
       <Loaded resource={useSchedules(vm.id)}>
         {(schedules) => {
           const at = shownRepository(schedules);

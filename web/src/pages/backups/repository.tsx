@@ -27,6 +27,7 @@ import { toast, toastError } from '../../components/toast.tsx';
 import { formatTime, plural } from '../../format.ts';
 import { askToRemoveBackup, OpenDialog, PruneDialog, RestoreDialog } from './backup-dialogs.tsx';
 import { type RepositoryForm, repositoryKeys } from './backup-values.ts';
+import { TestButton } from './test-dialog.tsx';
 
 const firstRows = 100;
 
@@ -43,8 +44,15 @@ async function verify(at: RepositoryForm, which: { vm?: string; backups?: string
 
 const vmColumn: Column<BackupReply> = {
   header: 'VM',
-  sortBy: ({ vmName }) => vmName,
-  cell: ({ vmName }) => vmName,
+  sortBy: ({ vmName, currentName }) => currentName ?? vmName,
+  cell: ({ vm, vmName, currentName, cluster }) => (
+    <>
+      {currentName ? `${currentName} (was ${vmName})` : vmName}
+      <p class="muted">
+        {cluster}, <span class="mono">{vm}</span>
+      </p>
+    </>
+  ),
 };
 
 const factColumns: readonly Column<BackupReply>[] = [
@@ -81,6 +89,7 @@ function Backups(props: { at: RepositoryForm; list: BackupListReply; showsVm: bo
           Restore
         </Button>
         <Button {...common('Verify')} icon={ShieldCheck} onClick={check} />
+        <TestButton at={at} backup={backup} />
         <Button {...common('Remove')} icon={Trash2} onClick={() => askToRemoveBackup(at, backup)} />
       </div>
     );

@@ -1,6 +1,6 @@
 // Backup schedules with their last results, and the dialog that adds or changes one.
 
-import { CalendarClock, Pencil, Play, Plus, Trash2 } from 'lucide-preact';
+import { CalendarClock, Pause, Pencil, Play, Plus, Trash2 } from 'lucide-preact';
 import { useState } from 'preact/hooks';
 import type { BackupScheduleReply as Schedule } from '../../../../src/schema/backup/schedules.ts';
 import type { VmReply } from '../../../../src/schema/vm/vm.ts';
@@ -29,6 +29,7 @@ const states: Readonly<Record<Schedule['state'], readonly [string, Tone]>> = {
   ok: ['OK', 'good'],
   running: ['Running', 'info'],
   failed: ['Failed', 'danger'],
+  paused: ['Paused', 'warning'],
   missed: ['Missed', 'danger'],
 };
 
@@ -45,13 +46,15 @@ function ScheduleDialog({ edit, onClose }: { edit: Edit; onClose: () => void }) 
   const [form, setForm] = useState(edit.form);
   const bind = binder(form, setForm);
   async function save(): Promise<void> {
-    const { nextAt } = await call('PUT /v1/vms/:vm/backup-schedules/:schedule', {
+    const { nextAt, paused } = await call('PUT /v1/vms/:vm/backup-schedules/:schedule', {
       vm,
       schedule: form.name,
       body: scheduleRequest(form),
     });
     chooseRepository(form);
-    toast(`Saved schedule ${form.name}. Next run: ${formatTime(nextAt)}`);
+    toast(
+      `Saved schedule ${form.name}. ${paused ? 'It is paused' : `Next run: ${formatTime(nextAt)}`}`,
+    );
   }
   return (
     <Dialog
@@ -75,6 +78,20 @@ function ScheduleDialog({ edit, onClose }: { edit: Edit; onClose: () => void }) 
         After each good backup, the schedule removes those of its own that no count keeps. Without a
         count, all stay.
       </p>
+      <div class="grid backup-placement">
+        <TextField
+          label="Verify"
+          placeholder="Never"
+          hint="How often to read and check the data, such as weekly."
+          {...bind('verify')}
+        />
+        <TextField
+          label="Test"
+          placeholder="Never"
+          hint="How often to boot the new backup, such as monthly. It needs the guest agent."
+          {...bind('test')}
+        />
+      </div>
     </Dialog>
   );
 }
@@ -87,6 +104,8 @@ function Actions({ schedule, onEdit }: { schedule: Schedule; onEdit: (edit: Edit
     await call('POST /v1/vms/:vm/backup-schedules/:schedule/run', { vm, schedule: name });
     toast(`Schedule ${name} of ${vmName} is due now`);
   }
+  const set = (verb: 'pause' | 'resume') => () =>
+    call(`POST /v1/vms/:vm/backup-schedules/:schedule/${verb}`, { vm, schedule: name });
   const edit = () => onEdit({ vm, vmName, form: scheduleFormOf(schedule), taken: null });
   const remove = () =>
     confirm({
@@ -97,7 +116,16 @@ function Actions({ schedule, onEdit }: { schedule: Schedule; onEdit: (edit: Edit
     });
   return (
     <div class="row backup-actions">
-      <Button {...common('Run')} icon={Play} onClick={run} />
+      {schedule.paused === undefined ? (
+        <>
+          <Button {...common('Run')} icon={Play} onClick={run} />
+          <Button {...common('Pause')} icon={Pause} onClick={set('pause')} />
+        </>
+      ) : (
+        <Button {...common('Resume')} icon={Play} onClick={set('resume')}>
+          Resume
+        </Button>
+      )}
       <Button {...common('Edit')} icon={Pencil} onClick={edit} />
       <Button {...common('Remove')} icon={Trash2} onClick={remove} />
     </div>
@@ -115,17 +143,24 @@ const vmColumn: Column<Schedule> = {
 const factColumns: readonly Column<Schedule>[] = [
   {
     header: 'Schedule',
-    cell: ({ name, calendar }) => (
+    cell: ({ name, calendar, verify, test }) => (
       <>
         {name}
         <p class="muted">{calendar}</p>
+        {verify && <p class="muted">Verify: {verify}</p>}
+        {test && <p class="muted">Test: {test}</p>}
       </>
     ),
   },
   {
     header: 'State',
     sortBy: ({ state }) => state,
-    cell: ({ state }) => <Badge tone={states[state][1]}>{states[state][0]}</Badge>,
+    cell: ({ state, paused }) => (
+      <>
+        <Badge tone={states[state][1]}>{states[state][0]}</Badge>
+        {paused && <p class="muted">{paused}</p>}
+      </>
+    ),
   },
   {
     header: 'Last backup',
@@ -137,7 +172,7 @@ const factColumns: readonly Column<Schedule>[] = [
     header: 'Next run',
     secondary: true,
     sortBy: ({ nextAt }) => nextAt,
-    cell: ({ nextAt }) => time(nextAt),
+    cell: ({ nextAt, paused }) => time(paused ? null : nextAt),
   },
   { header: 'Keeps', secondary: true, cell: ({ keep }) => keepText(keep) },
   {

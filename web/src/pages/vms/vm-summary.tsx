@@ -12,6 +12,7 @@ import { Card, Facts } from '../../components/card.tsx';
 import { Progress } from '../../components/progress.tsx';
 import { Loaded, Notice, Sentence } from '../../components/states.tsx';
 import { formatTime, plural } from '../../format.ts';
+import { LastBackup, LastTested } from '../backups/backup-ages.tsx';
 import { pendingText } from './change-report.ts';
 import { rulesOf } from './form-values.ts';
 import { isDrive } from './hardware/disk-values.ts';
@@ -154,6 +155,8 @@ export function VmSummary({ vm }: { vm: VmReply }) {
                   {badge(storageOf(vm))} {vm.redundancy.text}
                 </>,
               ],
+              ['Backup', <LastBackup vm={vm} />],
+              ['Tested backup', <LastTested vm={vm} />],
               ['Guest heartbeat', vm.ready ? 'Received' : 'None'],
               vm.addresses.length > 0 && ['Addresses', vm.addresses.join(', ')],
               vm.pending.length > 0 && ['At the next start', `Changes to ${pendingText(vm)}`],

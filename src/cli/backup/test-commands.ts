@@ -1,0 +1,72 @@
+// `holdfast backup test` and `screenshot`.
+
+import type { Command } from '@commander-js/extra-typings';
+import { backupIdPattern } from '../../model/backup/backup.ts';
+import type { TestTaskResult } from '../../schema/backup/boot-test.ts';
+import { replaceFile } from '../console/screenshot.ts';
+import type { Session } from '../shell/session.ts';
+import { inline } from '../shell/terminal.ts';
+import { resultOf } from '../tasks/wait-for-task.ts';
+import { durationUpTo } from '../values/quantity-arguments.ts';
+import { keyFileOption, repositoryOf } from './repository-options.ts';
+
+export function addTestCommands(group: Command, session: Session): void {
+  group
+    .command('test')
+    .description('Boot a backup in a temporary VM without network')
+    .argument('<backup>', 'id of the backup, or a VM for its newest backup')
+    .requiredOption('--from <dir>', 'the repository')
+    .addOption(keyFileOption())
+    .option(
+      '--timeout <duration>',
+      'how long the guest may take to answer (default: 10min)',
+      durationUpTo(86_400_000),
+    )
+    .option('--storage <storage>', 'builtin or a storage, for its disks (default: where they were)')
+    .option('--policy <name>', 'storage policy of its disks (default: what they had)')
+    .option('--no-wait', 'return when the task has begun')
+    .note(
+      'The test passes when the guest agent answers. In any case, it keeps a screenshot in the repository and removes the VM. Ctrl-C ends only the wait; `holdfast task cancel` ends the task.',
+    )
+    .examples('holdfast backup test web --from /mnt/backup')
+    .action(async (given, { from, keyFile, timeout: timeoutMs, wait, ...placement }) => {
+      const at = repositoryOf(from, keyFile, await session.isRemote());
+      const which = new RegExp(backupIdPattern).test(given) ? { backup: given } : { vm: given };
+      const client = await session.client();
+      const begun = await client.call('POST /v1/backups/test', {
+        body: { ...at, ...which, ...placement, timeoutMs },
+      });
+      if (!wait) return session.print(begun, () => `Testing ${given}: task ${begun.id}.\n`);
+      const options = `--from ${at.repository}${at.keyFile ? ` --key-file ${at.keyFile}` : ''}`;
+      session.print(await resultOf(session, client, begun), (result) =>
+        passedText(result, options),
+      );
+    });
+  group
+    .command('screenshot')
+    .description("Save the display at the end of a backup's last test as a PNG file")
+    .argument('<backup>', 'id of the backup')
+    .argument('[file]', 'the file (default: BACKUP.png)')
+    .requiredOption('--from <dir>', 'the repository')
+    .addOption(keyFileOption())
+    .examples('holdfast backup screenshot 20270131-020000-5f3a9c1e --from /mnt/backup')
+    .action(async (backup, given, { from, keyFile }) => {
+      const query = repositoryOf(from, keyFile, await session.isRemote());
+      const { png } = await session.call('GET /v1/backups/:backup/screenshot', { backup, query });
+      const file = given ?? `${backup}.png`;
+      await replaceFile(file, Buffer.from(png, 'base64'));
+      session.print({ file }, () => `Saved the screenshot to ${inline(file)}.\n`);
+    });
+}
+
+function passedText(result: TestTaskResult, repositoryOptions: string): string {
+  const { backup, vmName, restoreMs, bootMs, hasScreenshot } = result;
+  const seconds = (ms: number): string => `${Math.ceil(ms / 1000)} s`;
+  const lines = [
+    `Backup ${backup} of VM ${vmName} has passed: the restore took ${seconds(restoreMs)}, and the guest answered ${seconds(bootMs)} later.`,
+    ...(hasScreenshot
+      ? [`To see its display: \`holdfast backup screenshot ${backup} ${repositoryOptions}\`.`]
+      : []),
+  ];
+  return lines.map((line) => `${inline(line)}\n`).join('');
+}

@@ -1,0 +1,145 @@
+// `backup test`: restores a backup as a temporary VM, and sees whether its guest comes up. The original is not involved,
+// and need not exist.
+
+import type { Backup, RepositoryAddress } from '../../../model/backup/backup.ts';
+import { withTest } from '../../../model/backup/status.ts';
+import { asHoldfastError, HoldfastError } from '../../../model/errors.ts';
+import type { VmId } from '../../../model/ids.ts';
+import type { TestRequestBody, TestTaskResult } from '../../../schema/backup/boot-test.ts';
+import type { Task } from '../../../schema/tasks.ts';
+import type { RequestCheck } from '../../../schema/vm/vm-request-check.ts';
+import type { ManagerContext } from '../../context/manager.ts';
+import type { TaskControl } from '../../tasks/registry.ts';
+import type { TemporaryVms } from '../../temporary/temporary-vms.ts';
+import { refused } from '../../vm/refused.ts';
+import { requireRepositories } from '../create/backup-job.ts';
+import { addressOf, type RepositoryRequest } from '../repository/requests.ts';
+import { type RestoreOrder, restoreVm } from '../repository/restore-job.ts';
+import { planRestore } from '../repository/restore-plan.ts';
+import { onlySeries } from '../repository/selection.ts';
+import { changeStatus, refreshStatus } from '../status.ts';
+
+const defaultTimeoutMs = 600_000;
+
+export class BackupTests {
+  readonly #context: ManagerContext;
+  readonly #temporaryVms: TemporaryVms;
+  readonly #check: RequestCheck;
+
+  constructor(context: ManagerContext, temporaryVms: TemporaryVms, check: RequestCheck) {
+    this.#context = context;
+    this.#temporaryVms = temporaryVms;
+    this.#check = check;
+  }
+
+  async start(request: TestRequestBody, user: string | null): Promise<Task<TestTaskResult>> {
+    const { tasks, upgrade, storage } = this.#context;
+    upgrade.require('A backup test');
+    await storage.caughtUp();
+    const order = await this.#order(request);
+    const { at, backup } = order;
+    const title = `Test backup ${backup.id} of VM ${backup.vmName}`;
+    const spec = { kind: 'backup.test', title, user, bytesVerb: 'restored' };
+    const started = tasks.start(spec, async (task) => {
+      try {
+        const result = await this.#test(order, task, request.timeoutMs ?? defaultTimeoutMs);
+        await this.#report(at, backup, null);
+        return result;
+      } catch (cause) {
+        const { code, message } = asHoldfastError(cause);
+        if (code === 'backup-damaged') await refreshStatus(this.#context, at);
+        if (code !== 'stopped') await this.#report(at, backup, message.slice(0, 300));
+        throw cause;
+      }
+    });
+    return tasks.stateOf(started);
+  }
+
+  async screenshot(backup: string, request: RepositoryRequest): Promise<Uint8Array> {
+    const png = await requireRepositories(this.#context).readScreenshot(addressOf(request), backup);
+    if (png !== null) return png;
+    throw new HoldfastError('unknown-object', `Backup ${backup} has no screenshot`, {
+      todo: 'A test keeps one if its guest runs and has a display.',
+    });
+  }
+
+  async #order(request: TestRequestBody): Promise<RestoreOrder> {
+    const { ha, runner, random } = this.#context;
+    const at = addressOf(request);
+    const detail = await requireRepositories(this.#context).read(at, await this.#idOf(request));
+    const { backup } = detail;
+    const name = `test-${backup.vmName.slice(0, 40)}-${random.id().slice(0, 6)}`;
+    const hasStorage = (storage: string): boolean => !runner.cephPools.isUndefined(storage);
+    const wanted = { ...request, name, identity: 'new', allowDegraded: true } as const;
+    const copy = planRestore(detail, wanted, { hosts: ha.hosts(), hasStorage }, this.#check);
+    return { at, backup, copy, renewed: null };
+  }
+
+  async #idOf(request: TestRequestBody): Promise<string> {
+    const { backup, vm } = request;
+    if ((backup === undefined) === (vm === undefined))
+      throw refused('backup', 'expected either backup or vm');
+    if (backup !== undefined) return backup;
+    const list = await requireRepositories(this.#context).list(addressOf(request));
+    return (onlySeries(this.#context, list, request).backups.at(-1) as Backup).id;
+  }
+
+  #test(order: RestoreOrder, task: TaskControl, timeoutMs: number): Promise<TestTaskResult> {
+    const context = this.#context;
+    const { id: backup, vmName } = order.backup;
+    return this.#temporaryVms.during(task, async (temporary) => {
+      const begunAtMs = context.clock.now();
+      const copy = temporary(order.copy);
+      const vm = await restoreVm(
+        context,
+        requireRepositories(context),
+        { ...order, copy },
+        task.control.step(),
+      );
+      const restoreMs = Math.round(context.clock.now() - begunAtMs);
+      const bootMs = await this.#temporaryVms
+        .boot(vm, task, timeoutMs)
+        .catch(async (cause: unknown) => {
+          if (task.control.cancellation !== null || !(await this.#keepScreenshot(order, vm, task)))
+            throw cause;
+          const { code, message, todo } = asHoldfastError(cause);
+          const { path, keyFile } = order.at;
+          const command = `holdfast backup screenshot ${backup} --from ${path}${keyFile ? ` --key-file ${keyFile}` : ''}`;
+          throw new HoldfastError(code, message, {
+            todo: `\`${command}\` shows its display. ${todo}`,
+          });
+        });
+      const hasScreenshot = await this.#keepScreenshot(order, vm, task);
+      return { backup, vmName, restoreMs, bootMs, hasScreenshot };
+    });
+  }
+
+  /** A backup on a read-only share can pass its test too. */
+  async #keepScreenshot(
+    { at, backup }: RestoreOrder,
+    vm: VmId,
+    task: TaskControl,
+  ): Promise<boolean> {
+    const png = await this.#temporaryVms.screenshot(vm);
+    if (png === null) return false;
+    try {
+      await requireRepositories(this.#context).writeScreenshot(at, backup.id, png);
+      return true;
+    } catch (error) {
+      task.warn(`The screenshot was not kept: ${asHoldfastError(error).message}`);
+      return false;
+    }
+  }
+
+  async #report({ path }: RepositoryAddress, backup: Backup, error: string | null): Promise<void> {
+    const { clock, storage, emit } = this.#context;
+    const vm = backup.vm as VmId;
+    const outcome = { backup: backup.id, repository: path, at: clock.wallTime(), error };
+    await changeStatus(this.#context, vm, (status) => withTest(status, outcome, backup.createdAt));
+    const view = storage.vm(vm) ?? undefined;
+    const subject = `Backup ${backup.id} of VM ${view?.name ?? backup.vmName}`;
+    const details = { backup: backup.id };
+    if (error === null) emit('backup.tested', `${subject} has passed its test`, view, details);
+    else emit('backup.testFailed', `${subject} has failed its test: ${error}`, view, details);
+  }
+}

@@ -1,0 +1,40 @@
+// The mark of a temporary VM. It is metadata, which neither users nor clones can give to another VM, and it is written
+// before the VM becomes ready.
+
+import { HoldfastError } from '../../model/errors.ts';
+import type { HostId, VmId } from '../../model/ids.ts';
+import type { Creation, StorageMetadata } from '../../storage/api/storage.ts';
+
+export const temporaryService = 'holdfast-temporary';
+const ownerKey = 'owner';
+
+/** The task that uses the VM. */
+export type TemporaryMark = { readonly host: HostId; readonly task: string };
+
+type Fill = NonNullable<Creation['fill']>;
+
+/** Makes the mark, if any, the first step of filling a new VM. */
+export function marking(
+  storage: StorageMetadata,
+  mark: TemporaryMark | undefined,
+  fill: Fill,
+): Fill {
+  if (mark === undefined) return fill;
+  return async (vm, epoch) => {
+    await storage.setMetadata(vm, temporaryService, ownerKey, mark);
+    await fill(vm, epoch);
+  };
+}
+
+export function temporaryMarks(storage: StorageMetadata): Map<VmId, TemporaryMark> {
+  const { values, lastKnown } = storage.getMetadata(temporaryService, ownerKey);
+  return new Map([...values, ...lastKnown].map(({ vm, value }) => [vm, value as TemporaryMark]));
+}
+
+/** It must get neither a network card nor protection, and nobody must take it for a VM that stays. */
+export function assertNotTemporary(storage: StorageMetadata, vm: VmId): void {
+  const mark = temporaryMarks(storage).get(vm);
+  if (mark === undefined) return;
+  const text = `This VM cannot be changed: it is temporary, and is removed when task ${mark.task} ends`;
+  throw new HoldfastError('conflict', text, { todo: '' });
+}

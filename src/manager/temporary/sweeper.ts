@@ -1,0 +1,81 @@
+// Removes the temporary VMs whose task has ended or has died with its host. It has no timer while there are none.
+
+import { asHoldfastError } from '../../model/errors.ts';
+import type { VmId } from '../../model/ids.ts';
+import type { Timer } from '../../ports/clock.ts';
+import type { ManagerContext } from '../context/manager.ts';
+import { removeVm } from '../vm/life-cycle.ts';
+import { isOnline } from '../vm/views.ts';
+import { temporaryMarks, temporaryService } from './mark.ts';
+
+const intervalMs = 5000;
+/** A wrong guess that a host is gone only makes its task fail. */
+const abandonedAfterMs = 60_000;
+
+export class Sweeper {
+  readonly #context: ManagerContext;
+  readonly #activeTasks: ReadonlySet<string>;
+  readonly #removing = new Set<VmId>();
+  /** Since when the host of each VM's task has been down. */
+  #downSinceMs = new Map<VmId, number>();
+  #timer: Timer | null = null;
+  #isStopped = false;
+
+  constructor(context: ManagerContext, activeTasks: ReadonlySet<string>) {
+    this.#context = context;
+    this.#activeTasks = activeTasks;
+    context.storage.watchMetadata(temporaryService, () => this.#wake());
+    if (temporaryMarks(context.storage).size > 0) this.#wake();
+    context.onStop(() => {
+      this.#isStopped = true;
+      this.#timer?.cancel();
+    });
+  }
+
+  /** One attempt. Resolves with whether the VM is gone. */
+  async remove(vm: VmId): Promise<boolean> {
+    const { storage, power, log } = this.#context;
+    if (this.#removing.has(vm)) return false;
+    this.#removing.add(vm);
+    try {
+      // It may be off, or on a dead host. The removal takes the lock, and so fails if the guest still runs.
+      await power.stop(vm, true).catch(() => {});
+      await removeVm(this.#context, vm);
+    } catch (error) {
+      log.debug(`temporary VM ${vm} is not removed yet: ${asHoldfastError(error).message}`);
+    }
+    this.#removing.delete(vm);
+    return storage.vm(vm) === null;
+  }
+
+  #wake(): void {
+    if (!this.#isStopped)
+      this.#timer ??= this.#context.clock.after(intervalMs, () => this.#sweep());
+  }
+
+  #sweep(): void {
+    const { self, storage, ha, clock } = this.#context;
+    const online = ha
+      .hosts()
+      .filter(isOnline)
+      .map(({ host }) => host)
+      .sort();
+    // The hosts join in one after the other, because the first may not reach the VM.
+    const patienceMs = abandonedAfterMs + 2 * intervalMs * online.indexOf(self);
+    const before = this.#downSinceMs;
+    this.#downSinceMs = new Map();
+    this.#timer = null;
+    for (const [vm, { host, task }] of temporaryMarks(storage)) {
+      this.#wake();
+      // The store removes VMs that are half created or half removed.
+      if (storage.vm(vm)?.lifecycle !== 'ready') continue;
+      if (host === self) {
+        if (!this.#activeTasks.has(task)) void this.remove(vm);
+      } else if (!online.includes(host)) {
+        const sinceMs = before.get(vm) ?? clock.now();
+        this.#downSinceMs.set(vm, sinceMs);
+        if (clock.now() - sinceMs >= patienceMs) void this.remove(vm);
+      }
+    }
+  }
+}

@@ -1,0 +1,127 @@
+// Temporary VMs: isolated copies that a task boots to see whether they work, and that go when the task does.
+//
+//     temporaryVms.during(task, async (temporary) => {
+//       const vm = await createCopy(context, temporary(copy), fill);
+//       return temporaryVms.boot(vm, task, timeoutMs);
+//     });
+
+import { HoldfastError } from '../../model/errors.ts';
+import type { VmId } from '../../model/ids.ts';
+import { formatDuration } from '../../model/quantities.ts';
+import type { VmCopy } from '../clone/vm-copy.ts';
+import type { Consoles } from '../console/consoles.ts';
+import { chunkBytes } from '../console/rpc.ts';
+import type { ManagerContext } from '../context/manager.ts';
+import type { GuestAgents } from '../guest-agent/guest-agents.ts';
+import type { TaskControl } from '../tasks/registry.ts';
+import { isolated } from './isolation.ts';
+import { temporaryMarks } from './mark.ts';
+import { Sweeper } from './sweeper.ts';
+
+const pingMs = 1000;
+/** For this long, a task tries to remove its VMs itself. */
+const removalMs = 20_000;
+const maxScreenshotBytes = 16 * 2 ** 20;
+
+interface GuestAccess {
+  readonly consoles: Consoles;
+  readonly guestAgents: GuestAgents;
+}
+
+export class TemporaryVms {
+  readonly #context: ManagerContext;
+  readonly #guests: GuestAccess;
+  readonly #activeTasks = new Set<string>();
+  readonly #sweeper: Sweeper;
+
+  constructor(context: ManagerContext, guests: GuestAccess) {
+    this.#context = context;
+    this.#guests = guests;
+    this.#sweeper = new Sweeper(context, this.#activeTasks);
+  }
+
+  /** All VMs that `work` creates from the results of `temporary` are removed when it settles, or when this host dies. */
+  async during<Result>(
+    task: TaskControl,
+    work: (temporary: (copy: VmCopy) => VmCopy) => Promise<Result>,
+  ): Promise<Result> {
+    const mark = { host: this.#context.self, task: task.id };
+    this.#activeTasks.add(task.id);
+    try {
+      return await work((copy) => isolated(copy, mark));
+    } finally {
+      await this.#removeAll(task).finally(() => this.#activeTasks.delete(task.id));
+    }
+  }
+
+  /** Starts the VM, and resolves with the time until its guest answered. After a timeout the guest still runs. */
+  async boot(vm: VmId, task: TaskControl, timeoutMs: number): Promise<number> {
+    const { power, views, clock, tasks } = this.#context;
+    task.control.assertWanted();
+    task.progress(`Booting ${views.find(vm).name}, and waiting for its guest agent`);
+    const { epoch } = await power.start(vm);
+    const startedAtMs = clock.now();
+    while (!(await this.#answers(vm))) {
+      task.control.assertWanted();
+      const { lock } = views.find(vm);
+      if (lock.holder === null && lock.epoch >= epoch) {
+        throw new HoldfastError('not-running', 'The guest has stopped before its agent answered', {
+          todo: '',
+        });
+      }
+      if (clock.now() - startedAtMs >= timeoutMs) {
+        throw new HoldfastError(
+          'timeout',
+          `The guest agent has not answered within ${formatDuration(timeoutMs)}`,
+          {
+            todo: 'The guest must start qemu-guest-agent without a network. A slow one needs a longer --timeout.',
+          },
+        );
+      }
+      await tasks.pause();
+    }
+    return Math.round(clock.now() - startedAtMs);
+  }
+
+  /** A PNG file; null if the guest has no display, or no longer runs. */
+  async screenshot(vm: VmId): Promise<Uint8Array | null> {
+    const channel = await this.#guests.consoles.open(vm, 'screenshot').catch(() => null);
+    if (channel === null) return null;
+    const png = new Uint8Array(maxScreenshotBytes);
+    try {
+      for (let length = 0; ; ) {
+        const bytes = await channel.read(chunkBytes);
+        if (bytes === null) return png.slice(0, length);
+        png.set(bytes, length); // throws if it is too large
+        length += bytes.length;
+      }
+    } catch {
+      return null;
+    } finally {
+      channel.close();
+    }
+  }
+
+  /** The guest of a boot image has heartbeats in place of an agent. */
+  async #answers(vm: VmId): Promise<boolean> {
+    const { spec, ready } = this.#context.views.again(vm);
+    if (spec.boot !== 'disk' && ready) return true;
+    return this.#guests.guestAgents.ping(vm, pingMs).then(
+      () => true,
+      () => false,
+    );
+  }
+
+  async #removeAll(task: TaskControl): Promise<void> {
+    const { storage, clock, tasks } = this.#context;
+    for (const [vm, mark] of temporaryMarks(storage)) {
+      if (mark.task !== task.id) continue;
+      task.progress('Removing the temporary VM');
+      const deadlineMs = clock.now() + removalMs;
+      while (!(await this.#sweeper.remove(vm)) && clock.now() < deadlineMs) await tasks.pause();
+      const left = storage.vm(vm);
+      if (left !== null)
+        task.warn(`The temporary VM ${left.name} will be removed as soon as it can be`);
+    }
+  }
+}

@@ -1,0 +1,81 @@
+// The test of a backup: its temporary VM is isolated, and goes whatever happens.
+
+import { expect, it } from 'vitest';
+import { ListedCluster, repository } from './listed-cluster.ts';
+
+const names = (site: ListedCluster) => site.manager.vms().map(({ name }) => name);
+
+/** A test on host-1 whose guest runs there and never answers. The original had a shared disk. */
+async function hangingTest(timeoutMs: number) {
+  const site = await new ListedCluster().start();
+  const disks = [{ name: 'disk0', path: '/shared/web.raw', format: 'raw' }];
+  const affinity = { hosts: ['host-1'] };
+  site.definition = {
+    ...site.definition,
+    boot: 'disk',
+    bootOrder: ['nic0', 'disk'],
+    disks,
+    affinity,
+  };
+  site.manager.guestAgents.ping = () => Promise.reject(new Error('No agent'));
+  const begun = site.manager.backupTests.start({ repository, vm: 'web', timeoutMs }, null);
+  const running = () => site.manager.vms().find(({ power }) => power === 'running');
+  await site.cluster.until(() => running() !== undefined, 20_000);
+  return { site, begun, temporary: running()! };
+}
+
+it('has no network, shared disk or protection, and records that its guest did not answer', async () => {
+  const { site, begun, temporary } = await hangingTest(5000);
+  expect(temporary.spec.nics).toBeUndefined();
+  expect(temporary.spec.disks[0]).not.toHaveProperty('path');
+  expect(temporary.protection.status).toBe('unprotected');
+  const change = site.manager.changeVm(temporary.id, { addNics: [{ user: true }] });
+  await expect(site.cluster.wait(change)).rejects.toThrow('it is temporary');
+  await expect(site.result(begun)).rejects.toThrow('has not answered');
+  expect(names(site)).toEqual(['web']);
+  expect(site.manager.vm('web').backups).toMatchObject({
+    lastTestedAt: null,
+    lastTest: { error: expect.stringContaining('has not answered') },
+  });
+});
+
+it.each(['cancellation', 'restart of its daemon', 'crash of its host'])(
+  'leaves nothing after a %s',
+  async (end) => {
+    const { site, begun, temporary } = await hangingTest(600_000);
+    const machine = site.cluster.machine('host-1');
+    expect(temporary.host).toBe('host-1');
+    if (end === 'cancellation')
+      await site.cluster.wait(site.manager.tasks.cancel((await begun).id));
+    else if (end === 'crash of its host') machine.crash();
+    else {
+      machine.killDaemon();
+      await machine.boot();
+    }
+    await site.cluster.until(() => names(site).join() === 'web', 120_000, 1000);
+    expect(site.manager.vm('web').backups?.lastTest).toBeNull();
+  },
+);
+
+it('is run by a schedule when it is due, which keeps the last backup that has passed', async () => {
+  const site = await new ListedCluster().start();
+  const { cluster, manager } = site;
+  const settings = {
+    calendar: 'daily',
+    repository,
+    keep: { last: 1 },
+    verify: 'weekly',
+    test: 'weekly',
+  };
+  await cluster.wait(manager.backupSchedules.set('web', 'nightly', settings));
+  for (const forMs of [30_000, 3000, 3000]) {
+    await cluster.wait(manager.backupSchedules.run('web', 'nightly'));
+    await cluster.run(forMs);
+  }
+  const [, tested, newest, ...others] = site.backups;
+  expect(manager.vm('web').backups).toMatchObject({
+    lastTestedAt: tested!.createdAt,
+    lastGoodAt: newest!.createdAt,
+  });
+  expect([others, site.verifications, names(site)]).toEqual([[], 1, ['web']]);
+});

@@ -1,0 +1,54 @@
+// The ages of backups: of one VM, and of all, with the worst first.
+
+import { Archive } from 'lucide-preact';
+import type { VmReply } from '../../../../src/schema/vm/vm.ts';
+import { path } from '../../api/client.ts';
+import { useResource } from '../../api/resource.ts';
+import { Card, Facts } from '../../components/card.tsx';
+import { EmptyState, Loaded } from '../../components/states.tsx';
+import { type Column, Table } from '../../components/table.tsx';
+import { LastBackup, LastTested } from './backup-ages.tsx';
+
+const maxRows = 50;
+
+const rank = ({ backups, power }: VmReply): number =>
+  backups?.lastGoodAt ?? (power === 'running' ? -1 : 0);
+
+const columns: readonly Column<VmReply>[] = [
+  { header: 'VM', cell: ({ name }) => <a href={path`/vms/${name}/backups`}>{name}</a> },
+  { header: 'Last good backup', cell: (vm) => <LastBackup vm={vm} /> },
+  { header: 'Last tested backup', cell: (vm) => <LastTested vm={vm} /> },
+];
+
+export function Coverage() {
+  return (
+    <Card flush title="Longest without a backup">
+      <Loaded resource={useResource('GET /v1/vms', { everyMs: 10_000 })}>
+        {(vms) => (
+          <Table
+            label="Ages"
+            columns={columns}
+            rows={[...vms].sort((a, b) => rank(a) - rank(b)).slice(0, maxRows)}
+            rowKey={({ id }) => id}
+            empty={<EmptyState icon={Archive} title="No VMs" />}
+          />
+        )}
+      </Loaded>
+    </Card>
+  );
+}
+
+export function VmCoverage({ vm }: { vm: VmReply }) {
+  const test = vm.backups?.lastTest;
+  return (
+    <Card title="Status">
+      <Facts
+        items={[
+          ['Last good backup', <LastBackup vm={vm} />],
+          ['Last tested backup', <LastTested vm={vm} />],
+          typeof test?.error === 'string' && ['Failed test', `${test.backup}: ${test.error}`],
+        ]}
+      />
+    </Card>
+  );
+}

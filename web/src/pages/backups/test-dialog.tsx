@@ -1,0 +1,81 @@
+// The button and dialog that test a backup, with the screenshot of its last test.
+
+import { MonitorCheck } from 'lucide-preact';
+import { useState } from 'preact/hooks';
+import type { BackupReply } from '../../../../src/schema/backup/backups.ts';
+import { call } from '../../api/client.ts';
+import { useResource } from '../../api/resource.ts';
+import { Button } from '../../components/button.tsx';
+import { Dialog } from '../../components/dialog.tsx';
+import { TextField } from '../../components/fields.tsx';
+import { formatDuration, formatTime } from '../../format.ts';
+import { reportTask } from '../vms/change-report.ts';
+import { type RepositoryForm, repositoryKeys } from './backup-values.ts';
+
+interface Props {
+  readonly at: RepositoryForm;
+  readonly backup: BackupReply;
+}
+
+function TestDialog({ at, backup, onClose }: Props & { onClose: () => void }) {
+  const [minutes, setMinutes] = useState('10');
+  const keys = repositoryKeys(at);
+  const screenshot = useResource('GET /v1/backups/:backup/screenshot', {
+    backup: backup.id,
+    query: keys,
+    everyMs: Infinity,
+  });
+  async function test(): Promise<void> {
+    const body = { ...keys, backup: backup.id, timeoutMs: Number(minutes) * 60_000 };
+    reportTask(
+      await call('POST /v1/backups/test', { body }),
+      ({ vmName, bootMs }) => `The backup of ${vmName} has booted in ${formatDuration(bootMs)}`,
+    );
+  }
+  return (
+    <Dialog
+      title={`Test the backup of ${backup.vmName} from ${formatTime(backup.createdAt)}`}
+      submitLabel="Test"
+      onSubmit={test}
+      onClose={onClose}
+    >
+      <p>
+        It is booted in a temporary VM without network, and passes when the guest agent answers.
+      </p>
+      <TextField
+        label="Minutes to wait for the agent"
+        type="number"
+        min={1}
+        max={1440}
+        required
+        value={minutes}
+        onChange={setMinutes}
+      />
+      {screenshot.data && (
+        <>
+          <p class="muted">The display at the end of its last test:</p>
+          <img
+            class="backup-screenshot"
+            alt="The guest's display"
+            src={`data:image/png;base64,${screenshot.data.png}`}
+          />
+        </>
+      )}
+    </Dialog>
+  );
+}
+
+export function TestButton(props: Props) {
+  const [isOpen, setOpen] = useState(false);
+  return (
+    <>
+      <Button
+        variant="quiet"
+        label={`Test ${props.backup.id}`}
+        icon={MonitorCheck}
+        onClick={() => setOpen(true)}
+      />
+      {isOpen && <TestDialog {...props} onClose={() => setOpen(false)} />}
+    </>
+  );
+}
