@@ -132,6 +132,8 @@ test('a database keeps its rows through a snapshot, backups, a failover, a resto
   // The new cluster has nothing but the repository.
   await cluster.end();
   await fresh.start(1, guest.withKernel);
+  const tested = await fresh.json('host-1', 'backup', 'test', 'db', '--from', repository);
+  expect(tested).toMatchObject({ backup: later.id, hasScreenshot: true });
   await fresh.ask(
     'host-1',
     'backup',

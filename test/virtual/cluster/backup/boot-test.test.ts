@@ -5,9 +5,16 @@ import { ListedCluster, repository } from './listed-cluster.ts';
 
 const names = (site: ListedCluster) => site.manager.vms().map(({ name }) => name);
 
+/** No user removes a temporary VM, so each test checks by itself that `web` stays. */
+function started(): Promise<ListedCluster> {
+  const site = new ListedCluster();
+  site.cluster.allowViolation('removed-by-user');
+  return site.start();
+}
+
 /** A test on host-1 whose guest runs there and never answers. The original had a shared disk. */
 async function hangingTest(timeoutMs: number) {
-  const site = await new ListedCluster().start();
+  const site = await started();
   const disks = [{ name: 'disk0', path: '/shared/web.raw', format: 'raw' }];
   const affinity = { hosts: ['host-1'] };
   site.definition = {
@@ -58,7 +65,7 @@ it.each(['cancellation', 'restart of its daemon', 'crash of its host'])(
 );
 
 it('is run by a schedule when it is due, which keeps the last backup that has passed', async () => {
-  const site = await new ListedCluster().start();
+  const site = await started();
   const { cluster, manager } = site;
   const settings = {
     calendar: 'daily',
