@@ -16,7 +16,7 @@ SUITES := $(sort unit e2e debian long $(notdir $(wildcard test/suites/*)))
 BENCHMARKS := $(basename $(notdir $(wildcard bench/*.ts)))
 
 .PHONY: build help setup demo package check test bench lint format golden reference screenshots clean
-.PHONY: explore soak planted-bugs crash-test packages node24 guest debian-image package-root
+.PHONY: explore soak planted-bugs crash-test packages node24 minio guest debian-image package-root
 .DELETE_ON_ERROR:
 
 build: dist/.built dist/web/index.html dist/qemu/guard dist/process-guest/process-guest ## compile the program into dist/
@@ -89,6 +89,8 @@ test-debian: debian-image
 test-debian: TESTS = --project e2e --maxWorkers=1 $(if $(ARGS),,test/e2e/debian test/e2e/backup.test.ts)
 test-package: $(if $(filter npm% checkout%,$(ARGS)),,package-root)
 test-package: TESTS = --project 'package*' --maxWorkers=1
+test-s3: node24 minio debian-image
+test-s3: TEST_NODE := scripts/own-network.sh $(TS_NODE)
 crash-test: test-crash
 
 test-kvm: packages-debian package
@@ -110,6 +112,10 @@ $(BENCHMARKS:%=bench-%): bench-%: build
 bench-api bench-failover bench-neighbour bench-snapshots bench-web: packages-test
 bench-failover bench-neighbour bench-resize bench-snapshots: guest
 bench-storage: packages-bench $(if $(filter guest,$(ARGS)),guest)
+ifneq ($(filter --s3,$(ARGS)),)
+bench-backup: packages-bench minio
+bench-backup: RUN := scripts/own-network.sh $(RUN)
+endif
 bench-sim: NODE_FLAGS := --max-semi-space-size=64
 
 bench-%:
@@ -137,6 +143,9 @@ node_modules/.stamp: package-lock.json
 # Not an npm package: one that installs a program called `node` would replace the machine's in every npm script.
 node24:
 	@scripts/node24.sh
+
+minio:
+	@scripts/minio.sh
 
 dist/.built: $(SOURCES) src/platform/disk/block-crc.c tsconfig.json tsconfig.build.json scripts/bundle.mjs bin/cache.mjs node_modules/.stamp | packages
 	@npm run --silent compile

@@ -10,6 +10,7 @@
 // crash    The long kill -9 loop of `make crash-test`.
 // migration  The faults of `make test-migration`.
 // backup   The faults of `make test-backup`.
+// s3       Backups to a real S3 server, for `make test-s3`.
 // mixed    The random sequences of `make test-mixed`.
 // ceph     Faults of a real Ceph, for `make test-ceph`.
 // monitoring  Prometheus and real daemons, for `make test-monitoring`.
@@ -133,6 +134,15 @@ export default defineConfig({
           name: 'backup',
           include: ['test/suites/backup/*.run.ts'],
           testTimeout: 10 * MINUTE_MS,
+        },
+      },
+      {
+        test: {
+          name: 's3',
+          include: ['test/suites/s3/*.run.ts'],
+          setupFiles,
+          testTimeout: 15 * MINUTE_MS,
+          hookTimeout: 2 * MINUTE_MS,
         },
       },
       { test: { name: 'mixed', include: ['test/suites/mixed/*.run.ts'] } },

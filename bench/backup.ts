@@ -1,7 +1,8 @@
 // How long backups take beside `qemu-img convert -c` with zstd, how much they store, and whether the worker's memory grows
 // with the disk. Both read the same qemu-nbd export. The disk is full of unique data that compresses to about half.
+// With --s3, encrypted backups go to MinIO, beside restic, which reads and restores the image file itself.
 //
-//   make bench-backup ARGS="[--sizes 1024,4096] [--repetitions 3] [--rounds 10] [--encrypt]"        (sizes in MiB)
+//   make bench-backup ARGS="[--sizes 1024,4096] [--repetitions 3] [--rounds 10] [--encrypt] [--s3 [--alone]]"        (sizes in MiB)
 
 import { createCipheriv, randomBytes, randomInt } from 'node:crypto';
 import { existsSync, rmSync, writeFileSync } from 'node:fs';
@@ -9,7 +10,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import { readArguments } from '../src/lab/infra/processes.ts';
 import { run } from '../src/lab/program.ts';
-import { newBackupId } from '../src/model/backup/backup.ts';
+import { newBackupId, type RepositoryAccess } from '../src/model/backup/backup.ts';
 import type { VmSpec } from '../src/model/vm/vm.ts';
 import { connectDisk } from '../src/platform/backup/worker/nbd-disk.ts';
 import {
@@ -17,8 +18,11 @@ import {
   type RepositoryJob,
   type SourceDisk,
 } from '../src/ports/backup-repositories.ts';
+import { Minio } from '../test/suites/s3/minio.ts';
+import { initRestic } from './backup/restic.ts';
 import {
   childrenOf,
+  cpuUs,
   end,
   makeFolder,
   memoryMiB,
@@ -35,12 +39,18 @@ const { values } = parseArgs({
     repetitions: { type: 'string', default: '3' },
     rounds: { type: 'string', default: '10' },
     encrypt: { type: 'boolean', default: false },
+    s3: { type: 'boolean', default: false },
+    alone: { type: 'boolean', default: false },
   },
 });
 const [MiB, blockBytes, idleMs] = [2 ** 20, 4096, 200];
 const at = makeFolder();
 const qemuImg = (...args: string[]) => run(['qemu-img', ...args]);
-const repository = { path: at('repository'), ...(values.encrypt && { keyFile: at('key') }) };
+const minio = values.s3 ? await Minio.start(at()) : null;
+let repository: RepositoryAccess = {
+  path: at('repository'),
+  ...(values.encrypt && { keyFile: at('key') }),
+};
 // The compiled module, because a worker from src/ would add the loader's time and memory to the figures.
 const { createBackupRepositories }: typeof import('../src/platform/backup/repositories.ts') =
   await import(`${root}/dist/platform/backup/repositories.js`);
@@ -48,7 +58,13 @@ const repositories = createBackupRepositories({ idleMs });
 const noise = createCipheriv('aes-256-ctr', randomBytes(32), randomBytes(16));
 
 type Range = [offset: number, bytes: number];
-type Row = { seconds: number; readBytes?: number; storedBytes?: number; peak?: number };
+type Row = {
+  seconds: number;
+  readBytes?: number;
+  storedBytes?: number;
+  peak?: number;
+  cpu?: number;
+};
 
 function newData(bytes: number) {
   const data = noise.update(Buffer.alloc(bytes));
@@ -94,11 +110,11 @@ function scattered(sizeBytes: number, bytes: number): Range[] {
   return [...blocks].map((block) => [block * blockBytes, blockBytes]);
 }
 
-function workerPeakMiB() {
+function workerUse() {
   const pid = childrenOf(process).find((one) =>
     readArguments(one).join().includes('backup-worker'),
   );
-  return memoryMiB({ pid }, 'VmHWM');
+  return { peak: memoryMiB({ pid }, 'VmHWM'), cpu: cpuUs({ pid }) / 1e6 };
 }
 
 async function timed<T>(work: () => Promise<T>) {
@@ -109,7 +125,7 @@ async function timed<T>(work: () => Promise<T>) {
 }
 
 const inWorker = <T>(begin: () => RepositoryJob<T>) =>
-  timed(async () => ({ ...(await begin().done), peak: workerPeakMiB() }));
+  timed(async () => ({ ...(await begin().done), ...workerUse() }));
 
 function backUp(disk: SourceDisk) {
   const id = newBackupId(Date.now(), randomBytes(4).toString('hex'));
@@ -175,16 +191,36 @@ async function measure(sizeBytes: number) {
   return rows;
 }
 
+async function measureS3(server: Minio, sizeBytes: number) {
+  const made = await server.newBucket();
+  repository = { ...made.at, keyFile: at('key') };
+  await repositories.open(repository, { create: true });
+  const restic = values.alone ? null : await initRestic(made.at, at());
+  const rows: Record<string, Row> = {};
+  async function compare(title: string, own: Row, ...args: string[]) {
+    rows[title] = own;
+    if (restic !== null) rows[`restic: ${title}`] = await timed(() => restic(...args));
+  }
+  const first = await serving('disk.qcow2', sizeBytes, ['-r'], backUp);
+  await compare('first backup', first, 'backup', at('disk.qcow2'));
+  const last = await changeAndBackUp(sizeBytes, first, scattered(sizeBytes, sizeBytes / 100));
+  await compare('1% scattered 4 KiB', last, 'backup', at('disk.qcow2'));
+  await compare('restore', await restore(sizeBytes, last), 'restore', 'latest', '-t', at('out'));
+  rmSync(at('out'), { recursive: true, force: true });
+  return rows;
+}
+
 function report(mebibytes: number, runs: Record<string, Row>[]) {
   console.log(`\n${mebibytes} MiB, medians of ${runs.length}`);
   heading(
     '',
     'time',
-    'of qemu-img',
+    values.s3 ? 'of restic' : 'of qemu-img',
     'of first',
     'read, of disk',
     'stored, of first',
     'peak memory',
+    'CPU',
   );
   for (const title of Object.keys(runs[0] ?? {})) {
     /** With `base`, as a multiple of that row's figure in the same run. */
@@ -197,22 +233,35 @@ function report(mebibytes: number, runs: Record<string, Row>[]) {
     row(
       title,
       cell(figure('seconds'), 2, ' s'),
-      cell(figure('seconds', 'qemu-img convert -c'), 3),
+      cell(figure('seconds', values.s3 ? `restic: ${title}` : 'qemu-img convert -c'), 3),
       cell(figure('seconds', 'first backup'), 3),
       cell((100 * figure('readBytes')) / (mebibytes * MiB), 1, '%'),
       cell(100 * figure('storedBytes', 'first backup'), 2, '%'),
       cell(figure('peak'), 0, ' MiB'),
+      cell(figure('cpu'), 2, ' s'),
     );
   }
 }
 
 writeFileSync(at('key'), randomBytes(32).toString('hex'));
-console.log('Goals: the first backup takes at most 1.5 times as long as qemu-img. After a change');
-console.log('of 1%, the next takes under a tenth of that, and stores under 2%.');
+if (values.s3) {
+  console.log(
+    "Goals: a first backup and a restore take at most restic's time, and the next backup",
+  );
+  console.log('a fifth of it. The worker needs less than 200 MiB.');
+} else {
+  console.log(
+    'Goals: the first backup takes at most 1.5 times as long as qemu-img. After a change',
+  );
+  console.log('of 1%, the next takes under a tenth of that, and stores under 2%.');
+}
 for (const mebibytes of values.sizes.split(',').map(Number)) {
   await qemuImg('create', '-fqcow2', at('disk.qcow2'), `${mebibytes}M`);
   await write(mebibytes * MiB, contiguous(0, mebibytes * MiB));
   const runs = [];
-  while (runs.length < Number(values.repetitions)) runs.push(await measure(mebibytes * MiB));
+  while (runs.length < Number(values.repetitions)) {
+    runs.push(await (minio ? measureS3(minio, mebibytes * MiB) : measure(mebibytes * MiB)));
+  }
   report(mebibytes, runs);
 }
+await minio?.stop();

@@ -21,7 +21,7 @@ package="$demo build-essential debhelper"
 # To test the package: its checker, and containers that boot systemd.
 test_package="$test $package lintian systemd-container"
 # To benchmark: the systems that Holdfast is compared with.
-bench="$ceph nbdkit fio etcd-server"
+bench="$ceph nbdkit fio etcd-server restic"
 
 case ${1:-} in
 demo) packages=$demo ;;

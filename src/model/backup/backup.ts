@@ -87,6 +87,15 @@ export type BackupList = {
   readonly unreadable: readonly { readonly id: string; readonly text: string }[];
 };
 
+/** Object Lock keeps it until then, in milliseconds since 1970. */
+export type LockedBackup = { readonly id: string; readonly until: number };
+
+export type PruneResult = {
+  readonly freedBytes: number;
+  /** The backups that could not be removed; absent: none. */
+  readonly locked?: readonly LockedBackup[];
+};
+
 export type BackupProblem = {
   /** The file, relative to the repository. */
   readonly file: string;

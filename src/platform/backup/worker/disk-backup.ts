@@ -217,6 +217,8 @@ export class DiskBackup {
     data: Buffer,
     former: Entry | null | undefined,
   ): Promise<Entry | null> {
+    // A patch would cost a round trip and a download of the chunk, which take longer than its upload.
+    if (this.#context.repository.store.isRemote) return null;
     if (!former || data.length !== chunkBytes || !this.#attempts.isDue()) return null;
     const { packs } = this.#context;
     const found = await unlessDamaged(async () => {

@@ -3,6 +3,7 @@
 import { HoldfastError } from '../../../model/errors.ts';
 import { maxOverheadBytes } from './codec.ts';
 import { type Entry, placesOf } from './disk-map.ts';
+import type { Job } from './job.ts';
 import type { PackUse } from './manifest.ts';
 import type { Repository } from './repository.ts';
 import type { Place } from './store/read-ahead.ts';
@@ -26,7 +27,7 @@ export class Packs {
   readonly #unwritten = Buffer.allocUnsafe(writeBytes);
   #unwrittenBytes = 0;
   #open: OpenPack | null = null;
-  #syncing: Promise<void> = Promise.resolve();
+  readonly #syncing: Promise<void>[] = [];
 
   constructor(repository: Repository, draft: Draft, damaged: readonly string[]) {
     this.#repository = repository;
@@ -50,6 +51,11 @@ export class Packs {
       leftBytes -= pack.usedBytes;
       this.#refused.add(pack.id);
     }
+  }
+
+  /** After the last offer. */
+  reserve(job: Job): Promise<void> {
+    return this.#draft.reserve([...this.#offered.keys()], job);
   }
 
   /** Whether the backup may use the entry. */
@@ -90,21 +96,22 @@ export class Packs {
     return place;
   }
 
-  /** Closes the open pack if it is full. One pack is made durable while the next is filled. */
+  /** Closes the open pack if it is full. It is made durable while the next is filled. */
   async rotate(atBytes = this.#draft.fullPackBytes): Promise<void> {
     const pack = this.#open;
     if (pack === null || pack.use.sizeBytes < atBytes) return;
     await this.#write(pack);
-    await this.#syncing;
+    if (this.#syncing.length >= this.#draft.packsAtOnce) await this.#syncing.shift();
     this.#open = null;
-    this.#syncing = pack.output.finish();
-    this.#syncing.catch(() => undefined); // the next rotation or `finish` reports it
+    const syncing = pack.output.finish();
+    syncing.catch(() => undefined); // a later rotation or `finish` reports it
+    this.#syncing.push(syncing);
   }
 
   /** Makes the packs durable, and returns the list for the backup. */
   async finish(): Promise<PackUse[]> {
     await this.rotate(0);
-    await this.#syncing;
+    await Promise.all(this.#syncing);
     for (const id of await this.#repository.store.damagedPacks()) {
       if (!this.#referenced.has(id)) continue;
       const text = `packs/${id}, which this backup reuses, was found to be damaged`;
@@ -115,7 +122,7 @@ export class Packs {
 
   /** Waits until nothing is being written. */
   async settle(): Promise<void> {
-    await this.#syncing.catch(() => undefined);
+    await Promise.allSettled(this.#syncing);
   }
 
   async #create(): Promise<OpenPack> {

@@ -37,17 +37,17 @@ export async function writeBackup(
   repository: Repository,
   source: BackupSource,
   job: Job,
-  connect?: Connect,
+  connect: Connect = connectDisk,
 ): Promise<Backup> {
   const { store } = repository;
   const { id } = source.header;
   if (!backupName.test(id) || (await store.hasBackup(id))) throw idTaken(id);
   const damaged = await store.damagedPacks();
-  const draft = await store.begin(id, connect === undefined ? 'new' : 'copy');
+  const draft = await store.begin(id);
   const packs = new Packs(repository, draft, damaged);
   const destination = { repository, draft, packs, job: touching(draft, job) };
   try {
-    const manifest = await writeFiles(destination, source, connect ?? connectDisk);
+    const manifest = await writeFiles(destination, source, connect);
     await draft.publish(sealJson(repository, id, 'manifest', manifest), destination.job);
     return summaryOf(manifest, false);
   } catch (error) {
@@ -79,6 +79,7 @@ async function writeFiles(
   const totalBytes = disks.reduce((sum, disk) => sum + disk.sizeBytes, 0);
   const totals: Totals = { totalBytes, doneBytes: 0, readBytes: 0, changedBytes: 0, mapBytes: 0 };
   const bases = await findBases(repository, { header, definition, disks }, packs, job);
+  await packs.reserve(job);
   const context = { ...destination, connect, totals, bases, recent: new RecentChunks() };
   const stored: StoredDisk[] = [];
   let incremental = false;

@@ -5,7 +5,7 @@ import { createCipheriv, createHash, randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { existsSync, readdirSync, readFileSync, truncateSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { newBackupId, type RepositoryAddress } from '../../../../src/model/backup/backup.ts';
+import { newBackupId, type RepositoryAccess } from '../../../../src/model/backup/backup.ts';
 import type { VmSpec } from '../../../../src/model/vm/vm.ts';
 import type { Calls, Request } from '../../../../src/platform/backup/calls.ts';
 import { carryOut } from '../../../../src/platform/backup/worker/carry-out.ts';
@@ -39,7 +39,7 @@ export function sourceOf(disks: readonly SourceDisk[], vm = 'web'): BackupSource
 
 /** Carries out a call in this process. `step` runs wherever the worker would show a sign of life. */
 export function call<Name extends keyof Calls>(
-  at: RepositoryAddress,
+  at: RepositoryAccess,
   name: Name,
   args: Calls[Name]['args'],
   step: () => unknown = () => {},
@@ -55,7 +55,7 @@ export function call<Name extends keyof Calls>(
 
 export class Site {
   readonly folder: string;
-  readonly at: RepositoryAddress;
+  readonly at: RepositoryAccess;
   #files = 0;
 
   static async create({ encrypted = false } = {}): Promise<Site> {

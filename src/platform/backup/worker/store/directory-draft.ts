@@ -5,7 +5,6 @@
 import { randomBytes } from 'node:crypto';
 import { closeSync, fsync, lstatSync, renameSync, unlinkSync, utimesSync } from 'node:fs';
 import { promisify } from 'node:util';
-import { newBackupId } from '../../../../model/backup/backup.ts';
 import {
   append,
   attempt,
@@ -28,14 +27,15 @@ import {
   syncWithdrawals,
   withdraw,
 } from './directory-prune.ts';
-import { type Draft, givenUp, idTaken, type Output } from './store.ts';
+import { type Draft, givenUp, type Output } from './store.ts';
+import type { Throttle } from './throttle.ts';
 
 export class DirectoryDraft implements Draft {
   readonly fullPackBytes = 64 * 2 ** 20;
+  readonly packsAtOnce = 1;
   readonly #directory: Directory;
   readonly #id: string;
-  /** Its name in `incoming` and in references. A copy takes a new one, since a prune may be removing an earlier try. */
-  readonly #name: string;
+  readonly #throttle: Throttle;
   /** The directory that becomes the backup. */
   readonly #files: string;
   readonly #referenced: string[] = [];
@@ -43,16 +43,17 @@ export class DirectoryDraft implements Draft {
   readonly #descriptors = new Set<number>();
   #mayBePublished = false;
 
-  constructor(directory: Directory, id: string, kind: 'new' | 'copy') {
+  constructor(directory: Directory, id: string, throttle: Throttle) {
     this.#directory = directory;
     this.#id = id;
-    this.#name = kind === 'new' ? id : newBackupId(Date.now(), randomBytes(4).toString('hex'));
-    const incoming = directory.path('incoming', this.#name);
-    this.#files = kind === 'new' ? incoming : `${incoming}/${id}`;
+    this.#throttle = throttle;
+    this.#files = directory.path('incoming', id);
     directory.prepareForWriting();
-    makeDirectory(incoming);
-    if (kind === 'copy') makeDirectory(this.#files);
+    makeDirectory(this.#files);
   }
+
+  /** The references do that, pack by pack. */
+  async reserve(): Promise<void> {}
 
   async reference(pack: string, sizeBytes: number): Promise<boolean> {
     const status = lstatSync(this.#directory.path('packs', pack), { throwIfNoEntry: false });
@@ -77,17 +78,14 @@ export class DirectoryDraft implements Draft {
   }
 
   async touch(): Promise<void> {
-    const path = this.#directory.path('incoming', this.#name);
     // Some shares do not allow it, and a backup there must finish within the hour or lose to a prune.
-    unless(['EPERM', 'ENOTSUP'], () => utimesSync(path, new Date(), new Date()));
+    unless(['EPERM', 'ENOTSUP'], () => utimesSync(this.#files, new Date(), new Date()));
   }
 
   async publish(manifest: Buffer, job: Job): Promise<void> {
     const directory = this.#directory;
-    const isCopy = this.#name !== this.#id;
     for (const pack of this.#referenced) {
       await job.step();
-      if (isCopy) mark(directory.path('refs', pack, this.#id));
       syncDirectory(directory.path('refs', pack));
     }
     syncDirectory(directory.path('refs'));
@@ -97,7 +95,6 @@ export class DirectoryDraft implements Draft {
     await job.confirm();
     await job.step();
     const published = directory.path('backups', this.#id);
-    if (exists(published)) throw idTaken(this.#id);
     this.#mayBePublished = true;
     // NFS reports a rename as failed if it had to repeat the request.
     if (!unless(gone, () => renameSync(this.#files, published)) && !exists(published)) {
@@ -105,14 +102,13 @@ export class DirectoryDraft implements Draft {
       throw givenUp(this.#id);
     }
     syncDirectory(directory.path('backups'));
-    if (isCopy) attempt(() => this.#release([]));
   }
 
   async discard(cause: unknown): Promise<unknown> {
     const isGone = gone.includes(errnoOf(cause) ?? '') && !exists(this.#files);
     for (const descriptor of this.#descriptors) attempt(() => closeSync(descriptor));
     try {
-      if (!this.#mayBePublished || this.#withdraw()) this.#release(this.#created);
+      if (!this.#mayBePublished || this.#withdraw()) this.#release();
     } catch {
       // The next prune removes what is left.
     }
@@ -123,27 +119,26 @@ export class DirectoryDraft implements Draft {
 
   /** Whether this call has made sure that the backup will never be published. */
   #withdraw(): boolean {
-    const isWithdrawn = withdraw(this.#directory, 'incoming', this.#name);
+    const isWithdrawn = withdraw(this.#directory, 'incoming', this.#id);
     if (exists(this.#directory.path('backups', this.#id))) return false;
     syncWithdrawals(this.#directory);
     return isWithdrawn;
   }
 
-  #release(unusedPacks: readonly string[]): void {
+  #release(): void {
     const directory = this.#directory;
     for (const pack of this.#referenced) {
-      attempt(() => unlinkSync(directory.path('refs', pack, this.#name)));
-    }
-    for (const pack of unusedPacks) {
       attempt(() => unlinkSync(directory.path('refs', pack, this.#id)));
+    }
+    for (const pack of this.#created) {
       if (closePack(directory, pack)) deletePack(directory, pack);
     }
-    attempt(() => withdraw(directory, 'incoming', this.#name));
-    deleteWithdrawn(directory, this.#name);
+    attempt(() => withdraw(directory, 'incoming', this.#id));
+    deleteWithdrawn(directory, this.#id);
   }
 
   #reference(pack: string): boolean {
-    const isMade = unless(gone, () => mark(this.#directory.path('refs', pack, this.#name)));
+    const isMade = unless(gone, () => mark(this.#directory.path('refs', pack, this.#id)));
     if (isMade) this.#referenced.push(pack);
     return isMade;
   }
@@ -152,7 +147,10 @@ export class DirectoryDraft implements Draft {
     const descriptor = createFile(path);
     this.#descriptors.add(descriptor);
     return {
-      append: async (data) => append(descriptor, data),
+      append: async (data) => {
+        await this.#throttle(data.length);
+        append(descriptor, data);
+      },
       finish: async () => {
         this.#descriptors.delete(descriptor);
         await promisify(fsync)(descriptor).finally(() => closeSync(descriptor));

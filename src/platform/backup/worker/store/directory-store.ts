@@ -16,6 +16,7 @@ import { Directory } from './directory.ts';
 import { DirectoryDraft } from './directory-draft.ts';
 import { prune } from './directory-prune.ts';
 import { backupName, configFile, type Draft, type PacksOf, packName, type Store } from './store.ts';
+import type { Throttle } from './throttle.ts';
 
 const maxOpenFiles = 64;
 const retryAfterMs = [50, 500];
@@ -23,9 +24,11 @@ const retryAfterMs = [50, 500];
 export class DirectoryStore implements Store {
   readonly isRemote = false;
   readonly #directory: Directory;
+  readonly #throttle: Throttle;
   readonly #open = new Map<string, InputFile>();
 
-  constructor(root: string) {
+  constructor(root: string, throttle: Throttle) {
+    this.#throttle = throttle;
     this.#directory = new Directory(root);
   }
 
@@ -42,8 +45,10 @@ export class DirectoryStore implements Store {
     this.#directory.writeFile(configFile, config, renameSync);
   }
 
-  read(file: string, position: number, length: number): Promise<Buffer> {
-    return this.#retrying(() => this.#input(file).read(position, length));
+  async read(file: string, position: number, length: number): Promise<Buffer> {
+    const data = await this.#retrying(() => this.#input(file).read(position, length));
+    await this.#throttle(data.length);
+    return data;
   }
 
   readWhole(file: string, maxBytes: number): Promise<Buffer> {
@@ -83,8 +88,8 @@ export class DirectoryStore implements Store {
     return this.#directory.names('damaged', packName);
   }
 
-  async begin(id: string, kind: 'new' | 'copy'): Promise<Draft> {
-    return new DirectoryDraft(this.#directory, id, kind);
+  async begin(id: string): Promise<Draft> {
+    return new DirectoryDraft(this.#directory, id, this.#throttle);
   }
 
   prune(backups: readonly string[], packsOf: PacksOf, job: Job): ReturnType<Store['prune']> {

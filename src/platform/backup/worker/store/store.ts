@@ -1,9 +1,8 @@
 // Where the files of a repository are: in a directory, or in a bucket. Both hold the same files. Each has a protocol of its
-// own that lets backups and prunes run at once (docs/internals/protocols/backup-repository.md).
+// own that lets backups and prunes run at once (docs/internals/protocols/backup-repository.md and backup-bucket.md).
 
-import { backupIdPattern } from '../../../../model/backup/backup.ts';
+import { backupIdPattern, type PruneResult } from '../../../../model/backup/backup.ts';
 import { HoldfastError } from '../../../../model/errors.ts';
-import type { Calls } from '../../calls.ts';
 import type { Job } from '../job.ts';
 
 export const configFile = 'repository.json';
@@ -20,8 +19,9 @@ export type PacksOf = (id: string, directory?: 'removed') => Promise<string[] | 
 export interface Store {
   /** Each read is a round trip, so readers should join their reads and start them early. */
   readonly isRemote: boolean;
-  /** Null if there is no repository. */
-  readConfig(): Promise<Buffer | null>;
+  /** Null if there is no repository. Where the file has several versions, `identify` says which repository each is of, or
+   * null if it cannot be opened. The result is the newest version of the oldest of those. */
+  readConfig(identify?: (config: Buffer) => string | null): Promise<Buffer | null>;
   /** Of two hosts that create a repository at once, one wins. */
   create(config: Buffer): Promise<void>;
   replaceConfig(config: Buffer): Promise<void>;
@@ -39,9 +39,9 @@ export interface Store {
   /** Writes, reads and deletes a small file. */
   probe(): Promise<void>;
   damagedPacks(): Promise<string[]>;
-  /** The id of a copy may have been tried before. */
-  begin(id: string, kind: 'new' | 'copy'): Promise<Draft>;
-  prune(backups: readonly string[], packsOf: PacksOf, job: Job): Promise<Calls['prune']['result']>;
+  /** An id is never used twice, even after a failure. */
+  begin(id: string): Promise<Draft>;
+  prune(backups: readonly string[], packsOf: PacksOf, job: Job): Promise<PruneResult>;
   close(): void;
 }
 
@@ -55,6 +55,10 @@ export interface Output {
 /** A backup that is being written. */
 export interface Draft {
   readonly fullPackBytes: number;
+  /** How many full packs are being made durable while the next is filled. */
+  readonly packsAtOnce: number;
+  /** The first call: it names all packs that `reference` may be asked for. */
+  reserve(packs: readonly string[], job: Job): Promise<void>;
   /** Whether the backup may use this pack of another backup. */
   reference(pack: string, sizeBytes: number): Promise<boolean>;
   createPack(): Promise<{ readonly id: string; readonly output: Output }>;

@@ -1,0 +1,139 @@
+// Writes a backup into a bucket. Its claim keeps prunes away from its files until its manifest exists, which is what
+// publishes it (docs/internals/protocols/backup-bucket.md).
+
+import { randomBytes } from 'node:crypto';
+import type { Job } from '../job.ts';
+import { type Draft, forEachAtOnce, givenUp, type Output, unusable } from '../store/store.ts';
+import { announce, announced, familyDigits, familyOf } from './announcements.ts';
+import type { Bucket, Version, VersionName } from './bucket.ts';
+import { fullPackBytes, removeIncoming, Upload } from './upload.ts';
+
+const touchEveryMs = 300_000;
+const dayMs = 86_400_000;
+
+export interface Locking {
+  readonly days: number;
+  /** The version of `repository.json` without which the backup could not be read. */
+  readonly config: VersionName;
+}
+
+export class BucketDraft implements Draft {
+  readonly fullPackBytes = fullPackBytes;
+  readonly packsAtOnce = 2;
+  readonly #bucket: Bucket;
+  readonly #id: string;
+  readonly #claim: string;
+  readonly #locking: Locking | null;
+  readonly #reserved = new Map<string, Version>();
+  readonly #reused: Version[] = [];
+  readonly #written: string[] = [];
+  readonly #buffers: Buffer[] = [];
+  #touchedAtMs = performance.now();
+  #mayBePublished = false;
+
+  constructor(bucket: Bucket, id: string, locking: Locking | null) {
+    this.#bucket = bucket;
+    this.#id = id;
+    this.#claim = `incoming/${id}/claim`;
+    this.#locking = locking;
+  }
+
+  async reserve(packs: readonly string[], job: Job): Promise<void> {
+    const bucket = this.#bucket;
+    const wanted = new Set(packs);
+    await announce(bucket, this.#claim, wanted);
+    for (const mark of (await bucket.list('pruning/')).values()) {
+      for (const pack of await announced(bucket, mark)) wanted.delete(pack);
+    }
+    // After the marks, because a prune removes its mark when it has deleted the packs.
+    const families = new Set([...wanted].map((pack) => pack.slice(0, familyDigits)));
+    await forEachAtOnce(families, job, async (family) => {
+      for (const [file, { versions }] of await bucket.list(`packs/${family}`)) {
+        const pack = file.slice('packs/'.length);
+        if (wanted.has(pack) && versions[0]) this.#reserved.set(pack, versions[0]);
+      }
+    });
+  }
+
+  async reference(pack: string, sizeBytes: number): Promise<boolean> {
+    const version = this.#reserved.get(pack);
+    if (version?.sizeBytes !== sizeBytes) return false;
+    this.#reused.push(version);
+    return true;
+  }
+
+  async createPack(): ReturnType<Draft['createPack']> {
+    const id = familyOf(this.#id) + randomBytes(6).toString('hex');
+    return { id, output: this.#output(`packs/${id}`) };
+  }
+
+  createFile(name: string): Output {
+    return this.#output(`backups/${this.#id}/${name}`);
+  }
+
+  async touch(): Promise<void> {
+    if (performance.now() - this.#touchedAtMs < touchEveryMs) return;
+    this.#touchedAtMs = performance.now();
+    await this.#bucket.put(`incoming/${this.#id}/alive`, Buffer.alloc(0));
+  }
+
+  async publish(manifest: Buffer, job: Job): Promise<void> {
+    const bucket = this.#bucket;
+    await job.confirm();
+    await job.step();
+    if (!(await bucket.find(this.#claim))?.current) throw givenUp(this.#id);
+    const lockUntilMs = this.#locking && (await this.#lock(this.#locking, job));
+    const file = `backups/${this.#id}/manifest`;
+    this.#mayBePublished = true;
+    await bucket.put(file, manifest, lockUntilMs);
+    const incoming = await bucket.list(`incoming/${this.#id}/`);
+    // What is locked is whole, whatever has become of the claim.
+    if (lockUntilMs === null && !incoming.get(this.#claim)?.current) {
+      await bucket.remove(await bucket.find(file));
+      throw givenUp(this.#id);
+    }
+    await bucket.client.cleanUp(async () => {
+      for (const object of incoming.values()) await bucket.remove(object);
+    });
+  }
+
+  async discard(cause: unknown): Promise<unknown> {
+    // A manifest whose PUT has failed may still arrive, so the claim must stay.
+    if (this.#mayBePublished) return cause;
+    const bucket = this.#bucket;
+    await bucket.client.cleanUp(async () => {
+      // The claim goes first, so that the next prune can remove at once whatever is left.
+      for (const object of (await bucket.list(`incoming/${this.#id}/`)).values())
+        await removeIncoming(bucket, object);
+      for (const object of (await this.#ownObjects()).values()) await bucket.destroy(object);
+    });
+    return cause;
+  }
+
+  /** Locks all that a restore needs, and returns until when. It comes last, so that a failed backup locks nothing. */
+  async #lock({ days, config }: Locking, job: Job): Promise<number> {
+    const untilMs = Math.ceil((this.#bucket.client.nowMs() + days * dayMs) / 1000) * 1000;
+    const objects = await this.#ownObjects();
+    const own = this.#written.map((file) => {
+      const version = objects.get(file)?.versions[0];
+      if (version !== undefined) return version;
+      throw unusable(`${file} was deleted before it could be locked`, 'Run the backup again.');
+    });
+    await forEachAtOnce([config, ...this.#reused, ...own], job, (version) =>
+      this.#bucket.lock(version, untilMs),
+    );
+    return untilMs;
+  }
+
+  async #ownObjects(): ReturnType<Bucket['list']> {
+    const files = await this.#bucket.list(`backups/${this.#id}/`);
+    const packs = await this.#bucket.list(`packs/${familyOf(this.#id)}`);
+    const written = new Set(this.#written);
+    return new Map([...files, ...packs].filter(([file]) => written.has(file)));
+  }
+
+  #output(file: string): Output {
+    this.#written.push(file);
+    return new Upload(this.#bucket, this.#id, file, this.#buffers);
+  }
+}

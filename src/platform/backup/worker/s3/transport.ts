@@ -1,0 +1,93 @@
+// One HTTP exchange, within the bandwidth limit. It fails if the server falls silent, and follows no redirect.
+
+import * as http from 'node:http';
+import * as https from 'node:https';
+import type { S3Settings } from '../../../../model/backup/backup.ts';
+import type { Throttle } from '../store/throttle.ts';
+
+/** Each slice that the server takes is a sign of life. */
+const sliceBytes = 128 * 1024;
+
+export interface Response {
+  readonly status: number;
+  readonly headers: http.IncomingHttpHeaders;
+  readonly body: Buffer;
+}
+
+interface Limits {
+  readonly silenceMs: number;
+  readonly maxBytes: number;
+  readonly throttle: Throttle;
+}
+
+export class Transport {
+  readonly #endpoint: URL;
+  readonly #protocol: Pick<typeof https, 'request'>;
+  readonly #agent: http.Agent;
+
+  constructor({ endpoint, caCertificate }: S3Settings) {
+    this.#endpoint = new URL(endpoint);
+    const protocol = this.#endpoint.protocol === 'https:' ? https : http;
+    this.#protocol = protocol;
+    this.#agent = new protocol.Agent({ keepAlive: true, ca: caCertificate } as https.AgentOptions);
+  }
+
+  exchange(options: http.RequestOptions, body: Buffer, limits: Limits): Promise<Response> {
+    const request = this.#protocol.request(this.#endpoint, { ...options, agent: this.#agent });
+    let pauses = 0;
+    const timer = setInterval(() => {
+      const error = new Error(`no answer for ${limits.silenceMs / 1000} s`);
+      if (pauses === 0) request.destroy(Object.assign(error, { code: 'ETIMEDOUT' }));
+    }, limits.silenceMs);
+    async function pace(bytes: number): Promise<void> {
+      pauses += 1;
+      await limits.throttle(bytes);
+      pauses -= 1;
+      timer.refresh();
+    }
+    return new Promise<Response>((resolve, reject) => {
+      request.on('error', reject).on('response', (response) => {
+        receive(response, limits.maxBytes, pace).then(resolve, reject);
+      });
+      transmit(request, body, pace).catch(reject);
+    }).finally(() => {
+      clearInterval(timer);
+      // A server may refuse before it has the whole body.
+      if (!request.writableEnded) request.destroy();
+    });
+  }
+
+  /** Fails the exchanges in progress. */
+  disconnect(): void {
+    this.#agent.destroy();
+  }
+}
+
+async function transmit(request: http.ClientRequest, body: Buffer, pace: Throttle): Promise<void> {
+  for (let at = 0; at < body.length && !request.destroyed; at += sliceBytes) {
+    const slice = body.subarray(at, at + sliceBytes);
+    await pace(slice.length);
+    await new Promise((resolve) => request.write(slice, resolve));
+  }
+  request.end();
+}
+
+async function receive(
+  response: http.IncomingMessage,
+  maxBytes: number,
+  pace: Throttle,
+): Promise<Response> {
+  const pieces: Buffer[] = [];
+  let bytes = 0;
+  for await (const piece of response as AsyncIterable<Buffer>) {
+    pieces.push(piece);
+    bytes += piece.length;
+    if (bytes > maxBytes) throw new RangeError('the reply is too long');
+    await pace(piece.length);
+  }
+  return {
+    status: response.statusCode ?? 0,
+    headers: response.headers,
+    body: Buffer.concat(pieces),
+  };
+}

@@ -1,0 +1,39 @@
+// Stands between the worker and the server, so that a test can delay or fail each request.
+
+import { once } from 'node:events';
+import { createServer, type IncomingMessage, request } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { pipeline } from 'node:stream';
+import { cleanUp } from '../../support/clean-up.ts';
+import type { TestBucket } from './minio.ts';
+
+/** A number is the status of a refusal. With `lose reply`, the server has carried out the request. */
+export type Fault = number | 'lose reply' | 'cut reply' | undefined;
+
+/** Returns the same repository behind the proxy. `aheadMs` is added to the server's time. */
+export async function proxied(
+  at: TestBucket['at'],
+  before: (incoming: IncomingMessage) => Fault | Promise<Fault>,
+  aheadMs = 0,
+): Promise<TestBucket['at']> {
+  const server = createServer((incoming, outgoing) => {
+    function forward(fault: Fault): void {
+      if (typeof fault === 'number') return void outgoing.writeHead(fault).end();
+      const { method, headers, url: path } = incoming;
+      const upstream = request(at.s3.endpoint, { method, headers, path }, (reply) => {
+        const date = new Date(Date.now() + aheadMs).toUTCString();
+        outgoing.writeHead(reply.statusCode ?? 500, { ...reply.headers, date });
+        if (fault === undefined) return void pipeline(reply, outgoing, () => {});
+        if (fault === 'cut reply') outgoing.flushHeaders();
+        reply.resume().on('end', () => outgoing.destroy());
+      });
+      incoming.pipe(upstream).on('error', () => outgoing.destroy());
+      incoming.on('error', () => upstream.destroy());
+    }
+    void Promise.resolve(before(incoming)).then(forward);
+  });
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  cleanUp(() => server.close().closeAllConnections());
+  const endpoint = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+  return { ...at, s3: { ...at.s3, endpoint } };
+}
