@@ -20,6 +20,10 @@ export interface SettingValues {
   /** How many host failures the cluster keeps capacity for, and what becomes of a start that would use it. */
   readonly admission: { readonly hostFailures: number; readonly action: 'warn' | 'refuse' };
   readonly balancing: { readonly vms: boolean; readonly disks: boolean };
+  /** For the migrations that have no limits of their own. */
+  readonly migrationLimits: { readonly maxDowntimeMs?: number; readonly bandwidthBytesPerSecond?: number };
+  /** By host: the rate at which it last sent guests' memory. */
+  readonly migrationRate: { readonly bytesPerSecond: number };
   /** By name. The URL is a secret. */
   readonly webhook: {
     readonly url: string;
@@ -64,6 +68,7 @@ interface SettingRule {
 /** The kinds that differ from a plain last-writer-wins entry. */
 export const settingRules: Readonly<Partial<Record<SettingKind, SettingRule>>> = {
   maintenance: { isByHost: true },
+  migrationRate: { isByHost: true },
   hostUrl: { isByHost: true },
   user: { isRemovalFinal: true },
   userPassword: { isRemovalFinal: true },
