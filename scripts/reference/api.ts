@@ -68,6 +68,10 @@ const newVm = { name: 'web', memoryBytes: 2 ** 30, disks: [{ sizeBytes: 20 * 2 *
 const exampleInputs: Partial<Record<RouteKey, object>> = {
   'POST /v1/vms': newVm,
   'POST /v1/imports': newVm,
+  'POST /v1/backup-repositories': { name: 'nas', location: '/mnt/backup' },
+  'PATCH /v1/backup-repositories/:repository': { maxBytesPerSecond: 20_971_520 },
+  'PUT /v1/backup-repositories/:repository/key': { key: 'YW4gZXhhbXBsZSwgbm90IGEga2V5' },
+  'POST /v1/backups/copy': { repository: 'nas', to: 'offsite' },
   'GET /v1/backups': { repository: '/mnt/backup' },
   'POST /v1/backups/verify': { repository: '/mnt/backup', vm: 'web' },
   'POST /v1/backups/test': { repository: '/mnt/backup', vm: 'web' },
@@ -140,6 +144,7 @@ const exampleInputs: Partial<Record<RouteKey, object>> = {
 
 const exampleParams: Readonly<Record<string, string>> = {
   ':backup': '20270131-020000-5f3a9c1e',
+  ':repository': 'nas',
   ':storage': 'fast',
   ':vm': 'web',
   ':disk': 'disk0',

@@ -4,7 +4,9 @@
 import type { RequestCheck } from '../schema/vm/vm-request-check.ts';
 import { planVms } from './apply/planner.ts';
 import { BackupTests } from './backup/boot-test/backup-tests.ts';
+import { BackupCopies } from './backup/copy/copies.ts';
 import { createBackups } from './backup/create/backups.ts';
+import { NamedRepositories } from './backup/named/named-repositories.ts';
 import { RepositoryTasks } from './backup/repository/admin.ts';
 import type { ScheduleBackend } from './backup/schedules/context.ts';
 import { agesOnDuty } from './backup/schedules/duty.ts';
@@ -64,8 +66,10 @@ export function createManager(context: ManagerContext, parts: HostedParts) {
   const repository = new RepositoryTasks(context);
   const temporaryVms = new TemporaryVms(background, { consoles, guestAgents });
   const backupTests = new BackupTests(context, temporaryVms, parts.checkVmRequest);
+  const backupCopies = new BackupCopies(context);
   const scheduling = {
     ...background,
+    backupCopies,
     runBackup: backups.run,
     verifyBackups: repository.verify.bind(repository),
     testBackup: backupTests.start.bind(backupTests),
@@ -101,6 +105,8 @@ export function createManager(context: ManagerContext, parts: HostedParts) {
 
     // Backups
     createBackup: routed('createBackup', backups.create),
+    backupCopies,
+    namedRepositories: new NamedRepositories(context),
     backupSchedules: createSchedules(scheduling, forwarding),
     repository,
     backupTests,

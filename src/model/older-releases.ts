@@ -65,6 +65,7 @@ export const featureLevels = {
   'A default limit for migrations': 3,
   'A downtime limit': 3,
   'A generation id': 3,
+  'A named repository': 3,
   'A network card with `queues`': 3,
   'A policy with extra replicas': 3,
   'A paused backup schedule': 3,

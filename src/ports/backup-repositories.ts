@@ -12,6 +12,7 @@ import type {
   RepositoryInfo,
   VerifyResult,
 } from '../model/backup/backup.ts';
+import type { RepositoryProbe } from '../model/backup/named-repository.ts';
 import type { VmSpec } from '../model/vm/vm.ts';
 
 /** A disk behind an NBD export on a Unix socket of this host. */
@@ -48,6 +49,15 @@ export interface RepositoryJob<Result> {
   cancel(): void;
 }
 
+export interface CopyStep {
+  readonly backup: string;
+  /** From `newBackupId`, with the time of the backup. */
+  readonly copy: string;
+  /** A backup of the same VM that both repositories have, with its id in each. Only what differs from it is read. */
+  readonly parent: { readonly backup: string; readonly copy: string } | null;
+}
+
+/** The first argument of each call is an address. */
 export interface BackupRepositories {
   /** With `create`, a directory that is empty or missing (but not its parent) becomes a repository, encrypted if the
    * address has a key file. No other call creates anything. */
@@ -60,6 +70,17 @@ export interface BackupRepositories {
     onProgress: OnProgress,
     confirm?: () => Promise<void>,
   ): RepositoryJob<Backup>;
+  /** Rejects with `name-in-use` if `to` has the backup already. */
+  copy(
+    from: RepositoryAddress,
+    to: RepositoryAddress,
+    step: CopyStep,
+    onProgress: OnProgress,
+  ): RepositoryJob<Backup>;
+  /** Tries to read and to write, and leaves nothing. */
+  probe(at: RepositoryAddress): Promise<RepositoryProbe>;
+  /** Afterwards exactly these keys, in base64, open the encrypted repository. */
+  setKeys(at: RepositoryAddress, keys: readonly string[]): Promise<null>;
   list(at: RepositoryAddress): Promise<BackupList>;
   read(at: RepositoryAddress, backup: string): Promise<BackupDetail>;
   /** The PNG file of the backup's last test; null if there is none. */

@@ -16,6 +16,7 @@ import { whyRoutes } from './monitoring/why.ts';
 import { backupRoutes } from './storage/backups.ts';
 import { cephRoutes } from './storage/ceph.ts';
 import { diskRoutes } from './storage/disks.ts';
+import { repositoryRoutes } from './storage/repositories.ts';
 import { storageRoutes } from './storage/storage.ts';
 import { consoleRoutes } from './vm/console.ts';
 import { definitionRoutes } from './vm/definitions.ts';
@@ -47,6 +48,7 @@ export const generalRoutes = {
   ...storageRoutes,
   ...cephRoutes,
   ...backupRoutes,
+  ...repositoryRoutes,
   ...taskRoutes,
   ...historyRoutes,
   ...webhookRoutes,

@@ -26,6 +26,7 @@ import { whyHandlers } from './monitoring/why-handlers.ts';
 import { backupHandlers } from './storage/backup-handlers.ts';
 import { cephHandlers } from './storage/ceph-handlers.ts';
 import { diskHandlers } from './storage/disk-handlers.ts';
+import { repositoryHandlers } from './storage/repository-handlers.ts';
 import { ServedDisks } from './storage/served-disks.ts';
 import { storageHandlers } from './storage/storage-handlers.ts';
 import { consoleHandlers } from './vm/console-handlers.ts';
@@ -124,6 +125,7 @@ export function addRoutes(
     ...diskHandlers(manager, disks),
     ...storageHandlers(manager),
     ...cephHandlers(manager),
+    ...repositoryHandlers(manager),
     ...backupHandlers(manager),
     ...taskHandlers(manager),
     ...historyHandlers(manager, streams),

@@ -2,7 +2,9 @@
 
 import { Command } from '@commander-js/extra-typings';
 import type { Session } from '../shell/session.ts';
+import { addCopyCommand } from './copy-command.ts';
 import { addCreateCommand } from './create-command.ts';
+import { addNamedRepositoryCommands } from './named/named-commands.ts';
 import { addRepositoryCommands } from './repository-commands.ts';
 import { addScheduleCommands } from './schedule-commands.ts';
 import { addTestCommands } from './test-commands.ts';
@@ -14,6 +16,8 @@ export function backupCommands(session: Session): Command {
   addCreateCommand(group, session);
   addRepositoryCommands(group, session);
   addTestCommands(group, session);
+  addCopyCommand(group, session);
+  addNamedRepositoryCommands(group, session);
   addScheduleCommands(group, session);
   return group;
 }

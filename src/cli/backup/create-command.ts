@@ -6,25 +6,25 @@ import type { CreatedBackupReply } from '../../schema/backup/create.ts';
 import type { Session } from '../shell/session.ts';
 import { inline } from '../shell/terminal.ts';
 import { resultOf } from '../tasks/wait-for-task.ts';
-import { keyFileOption, repositoryOf } from './repository-options.ts';
+import { keyFileOption, repositoryHelp, repositoryKeys } from './repository-options.ts';
 
 export function addCreateCommand(group: Command, session: Session): void {
   group
     .command('create')
     .description('Back up a VM, also while it runs')
     .argument('<vm>', 'name or id of the VM')
-    .requiredOption('--to <dir>', 'the repository: a directory that all hosts have mounted')
+    .requiredOption('--to <repository>', repositoryHelp)
     .addOption(keyFileOption())
     .option('--new-repository', 'create the repository even where the cluster misses one')
     .note(
       'A directory that is new or empty becomes a repository, encrypted if --key-file is given. Each backup is complete by itself, and stores only data that the repository does not have.',
     )
     .examples(
-      'holdfast backup create web --to /mnt/backup',
+      'holdfast backup create web --to nas',
       'holdfast backup create db --to /mnt/vault --key-file /etc/holdfast/backup.key',
     )
     .action(async (vm, { to, keyFile, newRepository }) => {
-      const at = repositoryOf(to, keyFile, await session.isRemote());
+      const at = await repositoryKeys(session, to, keyFile);
       const client = await session.client();
       const begun = await client.call('POST /v1/vms/:vm/backups', {
         vm,

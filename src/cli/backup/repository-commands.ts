@@ -13,11 +13,8 @@ import { defined } from '../shell/settings.ts';
 import { inline } from '../shell/terminal.ts';
 import { counted } from '../shell/texts.ts';
 import { resultOf } from '../tasks/wait-for-task.ts';
-import { keyFileOption, repositoryOf } from './repository-options.ts';
+import { fromOption, keyFileOption, repositoryKeys } from './repository-options.ts';
 import { backupTable, pruneText, verifyText } from './repository-text.ts';
-
-const fromOption = () =>
-  new Option('--from <dir>', 'the repository: a directory on the host').makeOptionMandatory();
 
 function backupId(text: string): string {
   if (new RegExp(backupIdPattern).test(text)) return text;
@@ -26,7 +23,10 @@ function backupId(text: string): string {
   );
 }
 
-const backupIds = (text: string, before: string[] = []): string[] => [...before, backupId(text)];
+export const backupIds = (text: string, before: string[] = []): string[] => [
+  ...before,
+  backupId(text),
+];
 
 export function addRepositoryCommands(group: Command, session: Session): void {
   addList(group, session);
@@ -46,7 +46,7 @@ function addList(group: Command, session: Session): void {
     .examples('holdfast backup list --from /mnt/backup')
     .action(async (vm, { from, keyFile, cluster }) => {
       const query = {
-        ...repositoryOf(from, keyFile, await session.isRemote()),
+        ...(await repositoryKeys(session, from, keyFile)),
         ...defined({ vm, cluster }),
       };
       const list = await session.call('GET /v1/backups', { query });
@@ -82,7 +82,7 @@ function addRestore(group: Command, session: Session): void {
       'holdfast backup restore 20270131-020000-5f3a9c1e --from /mnt/backup --as web2 --storage ceph',
     )
     .action(async (backup, { from, keyFile, as: name, wait, ...plain }) => {
-      const at = repositoryOf(from, keyFile, await session.isRemote());
+      const at = await repositoryKeys(session, from, keyFile);
       const client = await session.client();
       const begun = await client.call('POST /v1/backups/:backup/restore', {
         backup,
@@ -108,7 +108,7 @@ function addVerify(group: Command, session: Session): void {
     .note('It fails if it finds damage. Later backups store the damaged data again.')
     .examples('holdfast backup verify --from /mnt/backup')
     .action(async (ids = [], { from, keyFile, vm, cluster }) => {
-      const at = repositoryOf(from, keyFile, await session.isRemote());
+      const at = await repositoryKeys(session, from, keyFile);
       const client = await session.client();
       const which = defined({ vm, cluster, backups: ids.length === 0 ? undefined : ids });
       const begun = await client.call('POST /v1/backups/verify', { body: { ...at, ...which } });
@@ -162,7 +162,7 @@ function addPrune(group: Command, session: Session): void {
       if ((cluster ?? timeZone) !== undefined && !hasRules) {
         throw new UsageError('--cluster and --time-zone need a --keep option.');
       }
-      const at = repositoryOf(from, keyFile, await session.isRemote());
+      const at = await repositoryKeys(session, from, keyFile);
       const which = hasRules
         ? defined({ vm, cluster, timeZone, keep })
         : ids.length > 0 && { backups: ids };

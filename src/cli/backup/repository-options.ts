@@ -1,22 +1,52 @@
-// The options that name a repository and its key. Both are paths on the hosts.
+// The options that choose a repository: its name, or the paths of its directory and its key on the hosts.
 
+import { existsSync } from 'node:fs';
 import { isAbsolute, resolve } from 'node:path';
 import { Option } from '@commander-js/extra-typings';
-import { UsageError } from '../shell/failure.ts';
+import { labelRule } from '../../model/names.ts';
+import { describeError, UsageError } from '../shell/failure.ts';
+import type { Session } from '../shell/session.ts';
+
+export const repositoryHelp = 'name of the repository, or its directory on the hosts';
+
+export const fromOption = () =>
+  new Option('--from <repository>', repositoryHelp).makeOptionMandatory();
 
 export const keyFileOption = () =>
-  new Option('--key-file <file>', 'the key of an encrypted repository: a file on the hosts');
+  new Option('--key-file <file>', 'the key of an encrypted directory: a file on the hosts');
 
-/** The keys of a request. A relative path means something only if the daemon runs on this machine. */
-export function repositoryOf(
-  directory: string,
+/** A relative path means something only if the daemon runs on this machine. */
+export function hostPath(path: string, isRemote: boolean): string {
+  if (path !== '' && (isAbsolute(path) || !isRemote)) return resolve(path);
+  throw new UsageError(`Expected an absolute path on the hosts, not "${path}".`);
+}
+
+/** The keys of a request. */
+export async function repositoryKeys(
+  session: Session,
+  text: string,
   keyFile: string | undefined,
-  isRemote: boolean,
-): { readonly repository: string; readonly keyFile?: string } {
-  function absolute(path: string): string {
-    if (path !== '' && (isAbsolute(path) || !isRemote)) return resolve(path);
-    throw new UsageError(`Expected an absolute path on the hosts, not "${path}".`);
+): Promise<{ readonly repository: string; readonly keyFile?: string }> {
+  if (text.includes('://')) {
+    throw new UsageError(
+      'Expected the name of a repository or a directory, not a URL.',
+      'Give the bucket a name with `holdfast backup repository add`.',
+    );
   }
-  const repository = absolute(directory);
-  return keyFile === undefined ? { repository } : { repository, keyFile: absolute(keyFile) };
+  const isRemote = await session.isRemote();
+  const isName = labelRule.allows(text) && (isRemote || (await meansName(session, text)));
+  const repository = isName ? text : hostPath(text, isRemote);
+  return keyFile === undefined
+    ? { repository }
+    : { repository, keyFile: hostPath(keyFile, isRemote) };
+}
+
+/** A word may also be a relative path. Where names are in use, a mistyped one must not become a new directory. */
+async function meansName(session: Session, word: string): Promise<boolean> {
+  const named = await session.call('GET /v1/backup-repositories').catch((error: unknown) => {
+    // An older release does not have the route.
+    if (describeError(error).code === 'bad-request') return [];
+    throw error;
+  });
+  return named.some(({ name }) => name === word) || (named.length > 0 && !existsSync(word));
 }

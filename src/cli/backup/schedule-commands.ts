@@ -2,13 +2,14 @@
 
 import type { Command } from '@commander-js/extra-typings';
 import { type ApiClient, ApiError } from '../../api/client/client.ts';
-import type { Retention } from '../../model/backup/backup.ts';
-import { plainName, wholeNumber } from '../shell/arguments.ts';
+import { isRepositoryName } from '../../model/backup/named-repository.ts';
+import { plainName } from '../shell/arguments.ts';
 import { UsageError } from '../shell/failure.ts';
 import type { Session } from '../shell/session.ts';
 import { defined } from '../shell/settings.ts';
 import { showView, watchOption } from '../shell/watch.ts';
-import { keyFileOption, repositoryOf } from './repository-options.ts';
+import { hostPath, keyFileOption, repositoryHelp, repositoryKeys } from './repository-options.ts';
+import { retentionKeys, withRetentionOptions } from './schedule-options.ts';
 import { scheduleSetText, scheduleTable } from './schedule-text.ts';
 
 export function addScheduleCommands(backup: Command, session: Session): void {
@@ -22,9 +23,7 @@ export function addScheduleCommands(backup: Command, session: Session): void {
 }
 
 function addSet(group: Command, session: Session): void {
-  const count = wholeNumber(0, 10_000);
-  group
-    .command('set')
+  withRetentionOptions(group.command('set'))
     .description('Create a backup schedule of a VM, or change it')
     .argument('<vm>', 'name or id of the VM')
     .argument('[schedule]', 'name of the schedule', plainName, 'default')
@@ -32,20 +31,16 @@ function addSet(group: Command, session: Session): void {
       '--calendar <event>',
       "when: daily, 02:30, 'Sat 22:00', '*:0/15', '21:00 Europe/Berlin'",
     )
-    .option('--to <dir>', 'the repository: a directory that all hosts mount')
+    .option('--to <repository>', repositoryHelp)
     .addOption(keyFileOption())
     .option('--no-key-file', 'the new repository of the schedule is not encrypted')
-    .option('--keep-last <count>', 'keep this many of its newest backups', count)
-    .option('--keep-daily <count>', 'keep its newest backup of this many days', count)
-    .option('--keep-weekly <count>', 'keep its newest backup of this many weeks', count)
-    .option('--keep-monthly <count>', 'keep its newest backup of this many months', count)
     .option('--verify <event>', "also verify the VM's backups this often, such as weekly")
     .option('--no-verify', 'stop verifying')
     .option('--test <event>', 'also test the new backup this often, such as monthly')
     .option('--no-test', 'stop testing')
     .option('--new-repository', 'create the repository even where the cluster misses one')
     .note(
-      'The calendar is a subset of OnCalendar in systemd, in UTC unless it names a zone. Without a --keep option, all backups stay. An existing schedule keeps what you leave out; a count of 0 removes that rule.',
+      'The calendar is a subset of OnCalendar in systemd, in UTC unless it names a zone. Without a --keep option, all backups stay. Without a --copy-keep option, copies are kept like the originals. An existing schedule keeps what you leave out; a count of 0 removes that rule.',
     )
     .examples(
       'holdfast backup schedule set web --calendar 02:30 --to /mnt/backup --keep-daily 7 --keep-monthly 6',
@@ -56,21 +51,27 @@ function addSet(group: Command, session: Session): void {
       const old = (await client.call('GET /v1/backup-schedules', { query: { vm } })).find(
         (one) => one.name === name,
       );
-      const { calendar = old?.calendar, to = old?.repository, keyFile = old?.keyFile } = options;
+      const { calendar = old?.calendar, to = old?.repository } = options;
       if (calendar === undefined || to === undefined) {
         throw new UsageError(`VM ${vm} has no schedule ${name} yet, so give --calendar and --to.`);
       }
-      const { keepLast, keepDaily, keepWeekly, keepMonthly } = options;
+      const at =
+        options.to === undefined
+          ? { repository: to }
+          : await repositoryKeys(session, to, undefined);
+      const keyFile = unlessOff(
+        options.keyFile ?? (!isRepositoryName(at.repository) && old?.keyFile),
+      );
       const { verify = old?.verify, test = old?.test, newRepository } = options;
-      const given = { last: keepLast, daily: keepDaily, weekly: keepWeekly, monthly: keepMonthly };
       const schedule = await client.call('PUT /v1/vms/:vm/backup-schedules/:schedule', {
         vm,
         schedule: name,
         body: {
           calendar,
           ...defined({ verify: unlessOff(verify), test: unlessOff(test), newRepository }),
-          ...repositoryOf(to, unlessOff(keyFile), await session.isRemote()),
-          ...withoutZeros({ ...old?.keep, ...defined(given) }),
+          ...at,
+          keyFile: keyFile && hostPath(keyFile, await session.isRemote()),
+          ...retentionKeys(options, old),
         },
       });
       session.print(schedule, scheduleSetText);
@@ -79,11 +80,6 @@ function addSet(group: Command, session: Session): void {
 
 const unlessOff = (value: string | false | undefined): string | undefined =>
   value === false ? undefined : value;
-
-function withoutZeros(rules: Retention): { keep?: Retention } {
-  const left = Object.entries(rules).filter(([, count]) => count > 0);
-  return left.length === 0 ? {} : { keep: Object.fromEntries(left) };
-}
 
 function addOthers(group: Command, session: Session): void {
   group

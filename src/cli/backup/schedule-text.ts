@@ -6,7 +6,7 @@ import type { Io } from '../shell/io.ts';
 import { columns } from '../shell/tables.ts';
 import { inline } from '../shell/terminal.ts';
 
-function keepText({ keep }: BackupScheduleReply): string {
+function keepText(keep: BackupScheduleReply['keep']): string {
   if (keep === undefined) return 'all';
   const rules = (['last', 'daily', 'weekly', 'monthly'] as const).filter((rule) => rule in keep);
   return rules.map((rule) => `${rule}=${keep[rule]}`).join(',');
@@ -22,10 +22,11 @@ function pausedText({ vmName, name, paused }: BackupScheduleReply): string {
 }
 
 export function scheduleSetText(schedule: BackupScheduleReply): string {
-  const { name, vmName, repository, nextAt } = schedule;
-  const what = `Schedule ${name} backs up VM ${vmName} to ${inline(repository)}, and keeps ${keepText(schedule)}`;
+  const { name, vmName, repository, nextAt, keep, copyTo, copyKeep = keep } = schedule;
+  const what = `Schedule ${name} backs up VM ${vmName} to ${inline(repository)}, and keeps ${keepText(keep)}`;
+  const copies = copyTo ? ` It copies to ${copyTo}, and keeps ${keepText(copyKeep)} there.` : '';
   const checks = checksText(schedule) && ` Checks: ${checksText(schedule)}.`;
-  return pausedText(schedule) || `${what}.${checks} Next run: ${utcText(nextAt)}.\n`;
+  return pausedText(schedule) || `${what}.${copies}${checks} Next run: ${utcText(nextAt)}.\n`;
 }
 
 export function scheduleTable(io: Io, schedules: readonly BackupScheduleReply[]): string {
@@ -34,17 +35,29 @@ export function scheduleTable(io: Io, schedules: readonly BackupScheduleReply[])
   }
   const table = columns(
     io,
-    ['VM', 'NAME', 'CALENDAR', 'KEEP', 'STATE', 'LAST BACKUP', 'NEXT RUN', 'REPOSITORY', 'CHECKS'],
+    [
+      'VM',
+      'NAME',
+      'CALENDAR',
+      'KEEP',
+      'STATE',
+      'LAST BACKUP',
+      'NEXT RUN',
+      'REPOSITORY',
+      'CHECKS',
+      'COPIES',
+    ],
     schedules.map((one) => [
       one.vmName,
       one.name,
       inline(one.calendar),
-      keepText(one),
+      keepText(one.keep),
       one.state === 'failed' || one.state === 'missed' ? io.style('red', one.state) : one.state,
       one.lastSuccessAt === null ? '-' : utcText(one.lastSuccessAt),
       one.paused === undefined ? utcText(one.nextAt) : '-',
       inline(one.repository),
       checksText(one) || '-',
+      one.copyTo ? `${one.copyTo} (${keepText(one.copyKeep ?? one.keep)})` : '-',
     ]),
   );
   const errors = schedules.flatMap(({ vmName, name, last }) =>

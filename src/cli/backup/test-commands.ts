@@ -8,14 +8,14 @@ import type { Session } from '../shell/session.ts';
 import { inline } from '../shell/terminal.ts';
 import { resultOf } from '../tasks/wait-for-task.ts';
 import { durationUpTo } from '../values/quantity-arguments.ts';
-import { keyFileOption, repositoryOf } from './repository-options.ts';
+import { fromOption, keyFileOption, repositoryKeys } from './repository-options.ts';
 
 export function addTestCommands(group: Command, session: Session): void {
   group
     .command('test')
     .description('Boot a backup in a temporary VM without network')
     .argument('<backup>', 'id of the backup, or a VM for its newest backup')
-    .requiredOption('--from <dir>', 'the repository')
+    .addOption(fromOption())
     .addOption(keyFileOption())
     .option(
       '--timeout <duration>',
@@ -30,7 +30,7 @@ export function addTestCommands(group: Command, session: Session): void {
     )
     .examples('holdfast backup test web --from /mnt/backup')
     .action(async (given, { from, keyFile, timeout: timeoutMs, wait, ...placement }) => {
-      const at = repositoryOf(from, keyFile, await session.isRemote());
+      const at = await repositoryKeys(session, from, keyFile);
       const which = new RegExp(backupIdPattern).test(given) ? { backup: given } : { vm: given };
       const client = await session.client();
       const begun = await client.call('POST /v1/backups/test', {
@@ -47,11 +47,11 @@ export function addTestCommands(group: Command, session: Session): void {
     .description("Save the display at the end of a backup's last test as a PNG file")
     .argument('<backup>', 'id of the backup')
     .argument('[file]', 'the file (default: BACKUP.png)')
-    .requiredOption('--from <dir>', 'the repository')
+    .addOption(fromOption())
     .addOption(keyFileOption())
     .examples('holdfast backup screenshot 20270131-020000-5f3a9c1e --from /mnt/backup')
     .action(async (backup, given, { from, keyFile }) => {
-      const query = repositoryOf(from, keyFile, await session.isRemote());
+      const query = await repositoryKeys(session, from, keyFile);
       const { png } = await session.call('GET /v1/backups/:backup/screenshot', { backup, query });
       const file = given ?? `${backup}.png`;
       await replaceFile(file, Buffer.from(png, 'base64'));

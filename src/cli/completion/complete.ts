@@ -36,6 +36,7 @@ async function candidates(line: ScannedLine, current: string, env: Io['env']): P
     if (kind === 'file' || /(^|[,=])(from|path)=[^,]*$/.test(current)) return 'files';
     if (kind === null) return [];
     if ('choices' in kind) return plain(kind.choices.map((choice) => prefix + choice));
+    if (kind.names === 'repository' && /[./~]/.test(current)) return 'files';
     const head = kind.isList ? current.slice(prefix.length).replace(/[^,]*$/, '') : '';
     const vm = tokens.find((token) => token.kind === 'operand')?.words[0]?.split('/')[0];
     const names = await clusterNames(kind.names, contextOf(line), env, vm);

@@ -43,6 +43,8 @@ async function namesOf(kind: NameKind, client: ApiClient, vm?: string): Promise<
     return (await client.call('GET /v1/tasks', { query: { limit: '50' } })).tasks.map(
       ({ id }) => id,
     );
+  if (kind === 'repository')
+    return (await client.call('GET /v1/backup-repositories')).map(({ name }) => name);
   if (kind === 'webhook') return (await client.call('GET /v1/webhooks')).map(({ name }) => name);
   if (kind === 'snapshot') {
     const snapshots = vm === undefined ? [] : ((await client.vm(vm)).spec.snapshots ?? []);

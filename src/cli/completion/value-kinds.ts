@@ -13,6 +13,7 @@ export type NameKind =
   | 'storage'
   | 'snapshot'
   | 'task'
+  | 'repository'
   | 'webhook'
   | 'user';
 
@@ -23,7 +24,7 @@ export type ValueKind =
   | 'file'
   | null;
 
-const pathPlaceholder = /^(files?|path|dir)$/;
+const pathPlaceholder = /^(files?|path|dir|location)$/;
 
 const argumentKinds: Readonly<Record<string, NameKind>> = {
   vm: 'vm',
@@ -34,6 +35,7 @@ const argumentKinds: Readonly<Record<string, NameKind>> = {
   object: 'object',
   snapshot: 'snapshot',
   task: 'task',
+  repository: 'repository',
   user: 'user',
   policy: 'policy',
 };
@@ -67,6 +69,7 @@ export function optionKind({ argChoices, flags, long }: Option): ValueKind {
   if (placeholder === 'hosts') return { names: 'host', isList: true };
   if (placeholder === 'vms') return { names: 'vm', isList: true };
   if (placeholder === 'user') return { names: 'user' };
+  if (placeholder === 'repository') return { names: 'repository' };
   if (placeholder === 'storage') return { names: 'storage' };
   if (long === '--snapshot') return { names: 'snapshot' };
   if (long === '--vm') return { names: 'vm' };

@@ -84,9 +84,12 @@ export const limitName = (key: LimitKey): string =>
 
 export const isBandwidth = (key: LimitKey): boolean => bandwidthKeys.some((one) => one === key);
 
-/** A bandwidth is a size, which may end in `/s`. */
 export function limitArgument(key: LimitKey, text: string): number {
-  if (!isBandwidth(key)) return wholeNumber(1, maxIops)(text);
+  return isBandwidth(key) ? bandwidthArgument(text) : wholeNumber(1, maxIops)(text);
+}
+
+/** A bandwidth is a size, which may end in `/s`. */
+export function bandwidthArgument(text: string): number {
   const { value, problem } = readSize(text.replace(/\/s$/, ''), bandwidthRange);
   if (problem === null) return value;
   throw new InvalidArgumentError(`${problem.replace(/^e/, 'E')}.`);

@@ -4,10 +4,12 @@
 import type { RepositoryAddress, RepositoryInfo } from '../../model/backup/backup.ts';
 import { HoldfastError, isError } from '../../model/errors.ts';
 import type { BackupRepositories } from '../../ports/backup-repositories.ts';
+import type { HostContext } from '../context/host.ts';
 import type { RecordsContext } from './metadata.ts';
 import { readSchedules } from './schedules/records.ts';
 import { readStatuses } from './status.ts';
 
+type TargetContext = RecordsContext & Pick<HostContext, 'settings'>;
 type Opener = Pick<BackupRepositories, 'open'>;
 
 const normal = (path: string): string => `${path}/`.replaceAll(/\/(\.?\/)+/g, '/');
@@ -22,7 +24,7 @@ const isMissing = (error: unknown): boolean =>
 
 /** `isNew`: the user has said that the repository is to be created. */
 export async function openTarget(
-  context: RecordsContext,
+  context: TargetContext,
   repositories: Opener,
   at: RepositoryAddress,
   isNew = false,
@@ -48,15 +50,18 @@ export async function openTarget(
 }
 
 /** The known repository at this path, or else those that seem to be on the same share. */
-function expectedNear(context: RecordsContext, path: string): string[] {
-  const scheduled = readSchedules(context).map(({ schedule }) => schedule.repository);
+function expectedNear(context: TargetContext, path: string): string[] {
+  const configured = [
+    ...readSchedules(context).map(({ schedule }) => schedule.repository),
+    ...[...context.settings.all('backupRepository').values()].map((named) => named.path),
+  ];
   const used = [...readStatuses(context).values()].flatMap(({ repositories }) =>
     repositories.map(({ repository }) => repository),
   );
-  const known = [...new Set([...scheduled, ...used])];
+  const known = [...new Set([...configured, ...used])];
   if (known.some((one) => normal(one) === normal(path))) return [path];
   return known.filter(
     (one) =>
-      isNested(normal(one), normal(path)) || (isBeside(one, path) && scheduled.includes(one)),
+      isNested(normal(one), normal(path)) || (isBeside(one, path) && configured.includes(one)),
   );
 }

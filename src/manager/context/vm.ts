@@ -1,5 +1,6 @@
 // The context of the parts that look at VMs.
 
+import { resolvingNames } from '../backup/named/resolving.ts';
 import { DiskServices } from '../disk/export.ts';
 import { IdentityClaims } from '../identity/claims.ts';
 import { Tasks } from '../tasks/tasks.ts';
@@ -15,6 +16,7 @@ export function createVmContext(host: HostContext) {
   const views = createVmViews(host, diskServices);
   return {
     ...host,
+    ...(host.repositories && { repositories: resolvingNames(host.repositories, host.settings) }),
     diskServices,
     views,
     inUse: createInUseChecks(host, views),

@@ -24,6 +24,10 @@ export type ScheduleSettings = {
   readonly keyFile?: string;
   /** Absent: nothing is pruned. */
   readonly keep?: Retention;
+  /** The named repository that gets copies after each run. */
+  readonly copyTo?: string;
+  /** Absent: like `keep`. */
+  readonly copyKeep?: Retention;
   /** Calendars. The first run after each occurrence also verifies the schedule's backups, or tests its new one. */
   readonly verify?: string;
   readonly test?: string;

@@ -1,6 +1,7 @@
 // Cluster settings. Every host keeps a copy, and copies are merged without a quorum, so a setting informs decisions but
 // never grants the right to run a VM. See docs/internals/protocols/settings.md.
 
+import type { NamedRepository } from '../backup/named-repository.ts';
 import type { HostId } from '../ids.ts';
 import type { StorageDefinition } from '../storage/storage.ts';
 import type { Role, StoredToken } from './access.ts';
@@ -32,6 +33,8 @@ export interface SettingValues {
   };
   /** By name. It holds a secret. */
   readonly storage: StorageDefinition;
+  /** By name. It holds secrets. */
+  readonly backupRepository: NamedRepository;
   /** The storage of new disks that name none; not set: the built-in store. */
   readonly defaultStorage: { readonly name: string };
   /** A `cluster shutdown` is under way. */

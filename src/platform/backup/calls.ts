@@ -8,12 +8,21 @@ import type {
   RepositoryInfo,
   VerifyResult,
 } from '../../model/backup/backup.ts';
+import type { RepositoryProbe } from '../../model/backup/named-repository.ts';
 import type { ErrorCode } from '../../model/errors.ts';
-import type { BackupSource, NbdDisk, OnProgress } from '../../ports/backup-repositories.ts';
+import type {
+  BackupSource,
+  CopyStep,
+  NbdDisk,
+  OnProgress,
+} from '../../ports/backup-repositories.ts';
 
 export interface Calls {
   open: { args: { readonly create: boolean }; result: RepositoryInfo };
   write: { args: BackupSource; result: Backup };
+  probe: { args: null; result: RepositoryProbe };
+  setKeys: { args: readonly string[]; result: null };
+  copy: { args: CopyStep & { readonly from: RepositoryAccess }; result: Backup };
   list: { args: null; result: BackupList };
   read: { args: string; result: BackupDetail };
   readScreenshot: { args: string; result: string | null };

@@ -157,6 +157,9 @@ export function createBackupRepositories(
   return {
     open: (at, options) => workers.run('open', at, options).done,
     write: (at, ...rest) => workers.run('write', at, ...rest),
+    probe: (at) => workers.run('probe', at, null).done,
+    setKeys: (at, keys) => workers.run('setKeys', at, keys).done,
+    copy: (from, to, step, onProgress) => workers.run('copy', to, { ...step, from }, onProgress),
     list: (at) => workers.run('list', at, null).done,
     read: (at, backup) => workers.run('read', at, backup).done,
     async readScreenshot(at, backup) {

@@ -4,6 +4,7 @@ import { Type } from 'typebox';
 import { backupIdPattern } from '../../model/backup/backup.ts';
 import { consistencies } from '../../model/capture/capture.ts';
 import { limits } from '../../model/limits.ts';
+import { labelRule } from '../../model/names.ts';
 import {
   between,
   boolean,
@@ -21,8 +22,16 @@ import {
   VmNameOrId,
 } from '../common.ts';
 
+const pathPattern = '^/[^\\x00-\\x1f]*$';
+
+const NameOrPath = Type.String({
+  pattern: `${pathPattern}|${labelRule.pattern}`,
+  maxLength: limits.maxPathLength,
+  description: 'the name of a repository, or an absolute path',
+});
+
 const HostPath = Type.String({
-  pattern: '^/[^\\x00-\\x1f]*$',
+  pattern: pathPattern,
   maxLength: limits.maxPathLength,
   description: 'an absolute path',
 });
@@ -40,8 +49,12 @@ const BackupIds = Type.Array(BackupId, {
 
 /** The keys of every request that names a repository. */
 export const repositoryKeys = {
-  repository: field(HostPath, 'The directory of the repository, on the hosts.'),
-  keyFile: optional(HostPath, 'The file with its key, on the hosts.', 'not encrypted'),
+  repository: field(NameOrPath, 'The name of the repository, or its directory on the hosts.'),
+  keyFile: optional(
+    HostPath,
+    'The file with the key of a directory, on the hosts.',
+    'not encrypted',
+  ),
 };
 
 export const newRepository = optional(

@@ -31,6 +31,8 @@ const settings = {
     'Which of its backups the schedule keeps, by the days of its calendar.',
     'all',
   ),
+  copyTo: optional(Name, 'After each run, copy its backups to this named repository.', 'no copies'),
+  copyKeep: optional(RetentionSchema, 'Which of the copies it keeps.', 'like `keep`'),
   verify: optional(
     Calendar,
     "The first run after each of these times also verifies the VM's backups.",

@@ -7,6 +7,7 @@ import type { CreatedBackupReply } from '../../../schema/backup/create.ts';
 import type { VerifyTaskResult } from '../../../schema/backup/results.ts';
 import type { Task } from '../../../schema/tasks.ts';
 import type { VmContext } from '../../context/vm.ts';
+import type { BackupCopies } from '../copy/copies.ts';
 import type { BackupOrder } from '../order.ts';
 
 export type MadeBackup = Pick<CreatedBackupReply, 'id' | 'missingDisks'>;
@@ -19,7 +20,8 @@ export interface ScheduleBackend {
 }
 
 /** Each begins its task on this host. */
-interface CheckTasks {
+interface FollowUpTasks {
+  readonly backupCopies: BackupCopies;
   readonly verifyBackups: (
     request: VerifyRequestBody,
     user: null,
@@ -27,4 +29,4 @@ interface CheckTasks {
   readonly testBackup: (request: TestRequestBody, user: null) => Promise<Task<unknown>>;
 }
 
-export type ScheduleContext = Omit<VmContext, 'repositories'> & ScheduleBackend & CheckTasks;
+export type ScheduleContext = Omit<VmContext, 'repositories'> & ScheduleBackend & FollowUpTasks;

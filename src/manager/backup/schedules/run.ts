@@ -1,4 +1,4 @@
-// One claimed run of a schedule: the backup, its result in the record, and then the checks and the pruning.
+// One claimed run of a schedule: the backup, its result in the record, and then the checks, copies and pruning.
 
 import type { RepositoryAddress, Retention } from '../../../model/backup/backup.ts';
 import { expiredBackups } from '../../../model/backup/retention.ts';
@@ -16,6 +16,7 @@ import { requireRepositories } from '../create/backup-job.ts';
 import { readStatuses } from '../status.ts';
 import type { ScheduledChecks } from './checks.ts';
 import type { MadeBackup, ScheduleContext } from './context.ts';
+import type { ScheduledCopies } from './copies.ts';
 import { changeSchedule, readSchedules } from './records.ts';
 
 const recordAgainAfterMs = 5000;
@@ -24,6 +25,7 @@ export interface Run {
   readonly view: VmView;
   readonly schedule: Schedule;
   readonly claim: ScheduledRun;
+  readonly copies: ScheduledCopies;
   readonly checks: ScheduledChecks;
   readonly isStopped: () => boolean;
   readonly onBackupEnded: () => void;
@@ -69,9 +71,18 @@ function followUps(
   made: MadeBackup,
 ): Record<string, (current: Schedule) => Promise<void>> {
   const subject = { vm: run.view.vm, backup: made.id, startedAt: run.claim.startedAt };
+  let copy: string | undefined;
   return {
     Verifying: (current) => run.checks.runIfDue('verify', current, subject),
     Testing: (current) => run.checks.runIfDue('test', current, subject),
+    async Copying(schedule) {
+      if (schedule.copyTo === undefined) return;
+      const [from, to] = [addressOf(schedule), { path: schedule.copyTo }];
+      copy = await run.copies.run({ ...run, schedule, from, to, backup: made.id });
+    },
+    async 'Pruning the copies'({ copyTo: path, keep, copyKeep = keep }) {
+      if (path && copy) await prune(context, run, { ...made, id: copy }, { path }, copyKeep);
+    },
     Pruning: (current) => prune(context, run, made, addressOf(current), current.keep),
   };
 }

@@ -21,6 +21,7 @@ import type { Timer } from '../../../ports/clock.ts';
 import type { VmView } from '../../../storage/api/storage.ts';
 import { ScheduledChecks } from './checks.ts';
 import type { ScheduleContext } from './context.ts';
+import { ScheduledCopies } from './copies.ts';
 import { obstacleOf, onDutyHere } from './duty.ts';
 import { changeSchedule, readSchedules, type VmSchedule } from './records.ts';
 import { carryOut } from './run.ts';
@@ -37,6 +38,7 @@ const backupsAtOnce = 2;
 
 export class Scheduler {
   readonly #context: ScheduleContext;
+  readonly #copies: ScheduledCopies;
   readonly #checks: ScheduledChecks;
   /** VMs of which this host is changing the schedules or making a backup. */
   readonly #busy = new Set<VmId>();
@@ -52,6 +54,7 @@ export class Scheduler {
 
   constructor(context: ScheduleContext) {
     this.#context = context;
+    this.#copies = new ScheduledCopies(context);
     this.#checks = new ScheduledChecks(context);
   }
 
@@ -171,6 +174,7 @@ export class Scheduler {
       view,
       schedule,
       claim,
+      copies: this.#copies,
       checks: this.#checks,
       isStopped: () => this.#isStopped,
       onBackupEnded: () => this.#backingUp.delete(view.vm),

@@ -18,6 +18,7 @@ import { requireRepositories } from '../create/backup-job.ts';
 import { openTarget } from '../target.ts';
 import type { BackupSchedules, ScheduleInfo } from './api.ts';
 import type { ScheduleContext } from './context.ts';
+import { checkCopySettings } from './copies.ts';
 import { onDutyHere } from './duty.ts';
 import { changeSchedule, infoOf, readSchedules, scheduleInfos } from './records.ts';
 import { Scheduler } from './scheduler.ts';
@@ -59,6 +60,7 @@ class Schedules {
     const { clock, emit, upgrade } = this.#context;
     const { newRepository, ...settings } = request;
     assertValid(name, settings);
+    const copyId = checkCopySettings(this.#context, settings);
     for (const check of [settings.verify, settings.test]) {
       if (check === undefined) continue;
       parseCalendar(check);
@@ -71,6 +73,8 @@ class Schedules {
     const at = { path, ...(keyFile === undefined ? {} : { keyFile }) };
     const repositories = requireRepositories(this.#context);
     const { id: repositoryId } = await openTarget(this.#context, repositories, at, newRepository);
+    if (copyId === repositoryId)
+      throw refused('copyTo', `it is the same repository as ${path}`, '');
     const info = await this.#change(view, name, (current, all) => {
       assertRoom(view, name, all);
       const { running = null, last = null, paused } = current ?? {};

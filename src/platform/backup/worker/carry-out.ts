@@ -1,9 +1,10 @@
 // Carries out one call on a repository, and turns whatever goes wrong into an error of the catalogue.
 
-import { asHoldfastError, HoldfastError } from '../../../model/errors.ts';
 import type { Request } from '../calls.ts';
 import { readScreenshot, writeScreenshot } from './boot-test/screenshot.ts';
-import { Damage, errnoOf, Unreadable } from './files.ts';
+import { copyBackup } from './copy/copy.ts';
+import { explained } from './diagnosis/errors.ts';
+import { probe } from './diagnosis/probe.ts';
 import type { Job } from './job.ts';
 import { listBackups, packsOf, StoredBackup } from './manifest.ts';
 import { Repository } from './repository.ts';
@@ -29,6 +30,12 @@ async function dispatch(
   switch (name) {
     case 'open':
       return repository.info;
+    case 'probe':
+      return probe(repository);
+    case 'setKeys':
+      return repository.setKeys(args);
+    case 'copy':
+      return copyBackup(repository, args, job);
     case 'list':
       return listBackups(repository, job);
     case 'read': {
@@ -48,21 +55,4 @@ async function dispatch(
     case 'restore':
       return restore(repository, args.backup, args.targets, job);
   }
-}
-
-function explained(error: unknown, path: string): HoldfastError {
-  if (error instanceof Unreadable) {
-    const todo =
-      'Check the share, and try again. If only this file stays unreadable, move it away and run `holdfast backup verify`.';
-    return new HoldfastError('repository-unusable', `${path}/${error.message}`, { todo });
-  }
-  if (error instanceof Damage) return new HoldfastError('backup-damaged', error.message);
-  const errno = errnoOf(error);
-  if (errno === null) return asHoldfastError(error);
-  if (errno === 'ENOSPC' || errno === 'EDQUOT') {
-    const todo = 'Free space there, for example with `holdfast backup prune`.';
-    return new HoldfastError('disk-full', `The repository ${path} is full`, { todo });
-  }
-  const text = `The repository ${path} cannot be used: ${(error as Error).message}`;
-  return new HoldfastError('repository-unusable', text);
 }

@@ -1,14 +1,7 @@
 // Turns data into blobs and back: compression, and in an encrypted repository AES-256-GCM and keyed ids. Each file has a
 // key of its own, derived from its name, so no key sees enough random nonces for two to collide.
 
-import {
-  createCipheriv,
-  createDecipheriv,
-  createHash,
-  createHmac,
-  randomBytes,
-  scryptSync,
-} from 'node:crypto';
+import { createCipheriv, createDecipheriv, createHash, createHmac, randomBytes } from 'node:crypto';
 import { compress, decompress } from './zstd.ts';
 
 const [raw, zstd] = [0, 1];
@@ -27,9 +20,7 @@ export interface Keys {
   readonly files: Buffer;
 }
 
-export function deriveKeys(secret: Buffer, salt: string): Keys {
-  const cost = { N: 2 ** 15, r: 8, p: 1, maxmem: 2 ** 26 };
-  const master = scryptSync(secret, Buffer.from(salt, 'hex'), 32, cost);
+export function deriveKeys(master: Buffer): Keys {
   return {
     check: hmac(master, 'check').toString('hex'),
     chunkIds: hmac(master, 'chunk ids'),
@@ -58,10 +49,7 @@ export class Codec {
     const length = compress(data, body);
     this.#scratch[0] = length === null ? raw : zstd;
     const plain = this.#scratch.subarray(0, 1 + (length ?? data.copy(body)));
-    if (this.#keys === null) return plain;
-    const nonce = randomBytes(nonceBytes);
-    const cipher = createCipheriv('aes-256-gcm', this.#keyOf(this.#keys, file), nonce);
-    return Buffer.concat([nonce, cipher.update(plain), cipher.final(), cipher.getAuthTag()]);
+    return this.#keys === null ? plain : encrypted(this.#keyOf(this.#keys, file), plain);
   }
 
   /** Whether the blob is well-formed, and fills `target` exactly. */
@@ -106,7 +94,13 @@ function digester(key: Buffer | undefined) {
   return key === undefined ? createHash('sha256') : createHmac('sha256', key);
 }
 
-function decrypted(key: Buffer, blob: Buffer): Buffer | null {
+export function encrypted(key: Buffer, plain: Buffer): Buffer {
+  const nonce = randomBytes(nonceBytes);
+  const cipher = createCipheriv('aes-256-gcm', key, nonce);
+  return Buffer.concat([nonce, cipher.update(plain), cipher.final(), cipher.getAuthTag()]);
+}
+
+export function decrypted(key: Buffer, blob: Buffer): Buffer | null {
   if (blob.length <= nonceBytes + tagBytes) return null;
   const decipher = createDecipheriv('aes-256-gcm', key, blob.subarray(0, nonceBytes));
   decipher.setAuthTag(blob.subarray(-tagBytes));

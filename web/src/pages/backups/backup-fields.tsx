@@ -1,44 +1,69 @@
 // The fields that name a repository, and those of a retention.
 
-import { binder, TextField } from '../../components/fields.tsx';
+import { binder, SelectField, TextField } from '../../components/fields.tsx';
 import { type KeepForm, keepLabels, keepRules, type RepositoryForm } from './backup-values.ts';
+import { useNamedRepositories } from './chosen-repository.ts';
 
+/** A choice among the named repositories, if there are any, or else a directory and its key file. */
 export function RepositoryFields<Form extends RepositoryForm>(props: {
   value: Form;
   onChange: (value: Form) => void;
   /** The directory may become a repository. */
   isTarget?: boolean;
 }) {
-  const bind = binder<RepositoryForm>(props.value, (changed) =>
-    props.onChange({ ...props.value, ...changed }),
-  );
+  const change = (changed: RepositoryForm) => props.onChange({ ...props.value, ...changed });
+  const bind = binder<RepositoryForm>(props.value, change);
+  const named = useNamedRepositories().data ?? [];
+  const chosen = named.find(({ name }) => name === props.value.repository);
   const more = props.isTarget ? ' An empty or new one becomes a repository.' : '';
   return (
     <>
-      <TextField
-        label="Repository"
-        placeholder="/mnt/backup"
-        hint={`A directory that all hosts mount.${more}`}
-        required
-        {...bind('repository')}
-      />
-      <TextField
-        label="Key file"
-        hint="A file on the hosts. Leave it empty if the repository is not encrypted."
-        {...bind('keyFile')}
-      />
+      {named.length > 0 && (
+        <SelectField
+          label="Repository"
+          hint={chosen?.location}
+          options={[
+            ...named.map(({ name }) => ({ value: name, label: name })),
+            { value: '', label: 'A directory…' },
+          ]}
+          value={chosen?.name ?? ''}
+          onChange={(repository) => change({ repository, keyFile: '' })}
+        />
+      )}
+      {!chosen && (
+        <>
+          <TextField
+            label={named.length > 0 ? 'Directory' : 'Repository'}
+            placeholder="/mnt/backup"
+            hint={`A directory that all hosts mount.${more}`}
+            required
+            {...bind('repository')}
+          />
+          <TextField
+            label="Key file"
+            hint="A file on the hosts. Leave it empty if the repository is not encrypted."
+            {...bind('keyFile')}
+          />
+        </>
+      )}
     </>
   );
 }
 
-export function KeepFields(props: { value: KeepForm; onChange: (value: KeepForm) => void }) {
+export function KeepFields(props: {
+  value: KeepForm;
+  onChange: (value: KeepForm) => void;
+  ofCopies?: boolean;
+}) {
   const bind = binder(props.value, props.onChange);
   return (
     <div class="grid backup-keep">
       {keepRules.map((rule) => (
         <TextField
           key={rule}
-          label={`Keep ${keepLabels[rule].toLowerCase()}`}
+          label={
+            props.ofCopies ? `${keepLabels[rule]} copies` : `Keep ${keepLabels[rule].toLowerCase()}`
+          }
           type="number"
           min={1}
           max={10_000}

@@ -21,6 +21,9 @@ export type ScheduleForm = RepositoryForm & {
   readonly name: string;
   readonly calendar: string;
   readonly keep: KeepForm;
+  /** Empty: no copies. */
+  readonly copyTo: string;
+  readonly copyKeep: KeepForm;
   /** Calendars; empty: never. */
   readonly verify: string;
   readonly test: string;
@@ -58,15 +61,26 @@ export function scheduleFormOf(
   schedule: BackupScheduleBody & Pick<BackupScheduleReply, 'name'>,
 ): ScheduleForm {
   const { name, calendar, keep, verify = '', test = '' } = schedule;
-  return { name, calendar, verify, test, ...repositoryFormOf(schedule), keep: keepFormOf(keep) };
+  return {
+    name,
+    calendar,
+    verify,
+    test,
+    ...repositoryFormOf(schedule),
+    keep: keepFormOf(keep),
+    copyTo: schedule.copyTo ?? '',
+    copyKeep: keepFormOf(schedule.copyKeep),
+  };
 }
 
 export function scheduleRequest(form: ScheduleForm): BackupScheduleBody {
+  const { keep: copyKeep } = keepKeys(form.copyKeep);
   const [verify, test] = [form.verify.trim(), form.test.trim()];
   return {
     calendar: form.calendar.trim(),
     ...repositoryKeys(form),
     ...keepKeys(form.keep),
+    ...(form.copyTo && { copyTo: form.copyTo, ...(copyKeep && { copyKeep }) }),
     ...(verify && { verify }),
     ...(test && { test }),
   };

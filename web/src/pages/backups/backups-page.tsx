@@ -1,6 +1,5 @@
 // Schedules, running tasks and a repository: for the whole cluster as a page, and for one VM as its tab.
 
-import { Coverage, VmCoverage } from './coverage.tsx';
 import './backups.css';
 import { Archive } from 'lucide-preact';
 import { useState } from 'preact/hooks';
@@ -12,7 +11,9 @@ import { Page } from '../../components/page.tsx';
 import { Loaded } from '../../components/states.tsx';
 import { CancelTask, TaskState } from '../../components/task-state.tsx';
 import { BackUpDialog } from './backup-dialogs.tsx';
-import { shownRepository } from './chosen-repository.ts';
+import { shownRepository, useNamedRepositories } from './chosen-repository.ts';
+import { Coverage, VmCoverage } from './coverage.tsx';
+import { NamedRepositories } from './named/named-repositories.tsx';
 import { Repository } from './repository.tsx';
 import { Schedules } from './schedules.tsx';
 
@@ -36,6 +37,9 @@ export function BackupsPage() {
   return (
     <Page title="Backups">
       <BackupTasks />
+      <Loaded resource={useNamedRepositories()}>
+        {(named) => <NamedRepositories named={named} />}
+      </Loaded>
       <Loaded resource={useSchedules()}>
         {(schedules) => (
           <>
@@ -51,6 +55,7 @@ export function BackupsPage() {
 
 export function BackupsTab({ vm }: { vm: VmReply }) {
   const [isBackingUp, setBackingUp] = useState(false);
+  useNamedRepositories(); // for `shownRepository`
   const backUp = (
     <Button variant="primary" icon={Archive} needs="admin" onClick={() => setBackingUp(true)}>
       Back up now

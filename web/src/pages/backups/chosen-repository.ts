@@ -1,7 +1,10 @@
-// The repository that the backup pages show. A cluster has no list of repositories, so the browser remembers the last.
+// The repository that the backup pages show. The browser remembers the last choice.
 
 import { signal } from '@preact/signals';
+import { useEffect } from 'preact/hooks';
+import type { RepositoryReply } from '../../../../src/schema/backup/repositories.ts';
 import type { BackupScheduleReply } from '../../../../src/schema/backup/schedules.ts';
+import { type Resource, useResource } from '../../api/resource.ts';
 import { type RepositoryForm, repositoryFormOf } from './backup-values.ts';
 
 const storageKey = 'holdfast-repository';
@@ -26,7 +29,31 @@ export function chooseRepository(at: RepositoryForm): void {
   }
 }
 
-/** What the user has chosen since the page was loaded, else that of a schedule, else an earlier choice. */
+const lastNamed = signal<readonly RepositoryReply[] | undefined>(undefined);
+
+/** It begins with the last reply, so that a dialog opens with its choices. */
+export function useNamedRepositories(): Resource<readonly RepositoryReply[]> {
+  const resource = useResource('GET /v1/backup-repositories', {
+    when: ({ type }) => type.startsWith('backup.'),
+  });
+  useEffect(() => {
+    if (resource.data) lastNamed.value = resource.data;
+  }, [resource.data]);
+  return { ...resource, data: resource.data ?? lastNamed.value };
+}
+
+export function forgetRepository(name: string): void {
+  if (chosen.value?.repository === name) chosen.value = null;
+}
+
+/** What the user has chosen since the page was loaded, else that of a schedule, an earlier choice or the first name. */
 export function shownRepository(schedules: readonly BackupScheduleReply[]): RepositoryForm {
-  return chosen.value ?? repositoryFormOf(schedules[0] ?? remembered() ?? undefined);
+  const named = (lastNamed.value ?? []).map(({ name }) => ({ repository: name }));
+  const earlier = remembered();
+  const isValid =
+    earlier?.repository.startsWith('/') ||
+    named.some(({ repository }) => repository === earlier?.repository);
+  return (
+    chosen.value ?? repositoryFormOf(schedules[0] ?? (earlier && isValid ? earlier : named[0]))
+  );
 }

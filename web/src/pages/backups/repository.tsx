@@ -27,6 +27,7 @@ import { toast, toastError } from '../../components/toast.tsx';
 import { formatTime, plural } from '../../format.ts';
 import { askToRemoveBackup, OpenDialog, PruneDialog, RestoreDialog } from './backup-dialogs.tsx';
 import { type RepositoryForm, repositoryKeys } from './backup-values.ts';
+import { CopyButton } from './copy/copy-button.tsx';
 import { TestButton } from './test-dialog.tsx';
 
 const firstRows = 100;
@@ -156,6 +157,7 @@ export function Repository(props: { at: RepositoryForm; vm?: VmReply; more?: Com
           <Button icon={ShieldCheck} onClick={() => verify(at, which)}>
             Verify all
           </Button>
+          <CopyButton at={at} vm={vm} />
           <Button icon={Scissors} onClick={() => setDialog('prune')}>
             Prune
           </Button>
@@ -176,7 +178,7 @@ export function Repository(props: { at: RepositoryForm; vm?: VmReply; more?: Com
             icon={refused ? Lock : Archive}
             title={refused ? 'You cannot list backups' : 'No repository is open'}
           >
-            {refused ?? 'A repository is a directory on the hosts, such as an NFS share.'}
+            {refused ?? 'A repository is a share that the hosts mount, or an S3 bucket.'}
           </EmptyState>
         )}
         {dialog === 'open' && <OpenDialog at={at} onClose={close} />}

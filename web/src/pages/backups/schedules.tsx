@@ -23,6 +23,7 @@ import {
   scheduleRequest,
 } from './backup-values.ts';
 import { chooseRepository, shownRepository } from './chosen-repository.ts';
+import { CopyFields } from './copy/copy-fields.tsx';
 
 const states: Readonly<Record<Schedule['state'], readonly [string, Tone]>> = {
   new: ['Not run yet', 'neutral'],
@@ -92,6 +93,7 @@ function ScheduleDialog({ edit, onClose }: { edit: Edit; onClose: () => void }) 
           {...bind('test')}
         />
       </div>
+      <CopyFields value={form} onChange={setForm} />
     </Dialog>
   );
 }
@@ -143,10 +145,11 @@ const vmColumn: Column<Schedule> = {
 const factColumns: readonly Column<Schedule>[] = [
   {
     header: 'Schedule',
-    cell: ({ name, calendar, verify, test }) => (
+    cell: ({ name, calendar, verify, test, copyTo }) => (
       <>
         {name}
         <p class="muted">{calendar}</p>
+        {copyTo && <p class="muted">Copy to {copyTo}</p>}
         {verify && <p class="muted">Verify: {verify}</p>}
         {test && <p class="muted">Test: {test}</p>}
       </>

@@ -1,0 +1,93 @@
+// The task that copies backups to another repository, for `backup copy` and for schedules.
+
+import type { RepositoryAddress } from '../../../model/backup/backup.ts';
+import { asHoldfastError } from '../../../model/errors.ts';
+import type { Control } from '../../../model/operations/control.ts';
+import { roundSize } from '../../../model/quantities.ts';
+import type { CopyRequestBody, CopyTaskResult } from '../../../schema/backup/copy.ts';
+import type { Task } from '../../../schema/tasks.ts';
+import type { VmContext } from '../../context/vm.ts';
+import type { StartedTask } from '../../tasks/registry.ts';
+import { refused } from '../../vm/refused.ts';
+import { requireRepositories } from '../create/backup-job.ts';
+import { selected } from '../repository/selection.ts';
+import { refreshStatus } from '../status.ts';
+import { openTarget } from '../target.ts';
+import { CopyJob, type CopyOrder, type ListedRepository } from './copy-job.ts';
+
+const addressOf = (path: string, keyFile: string | undefined): RepositoryAddress =>
+  keyFile === undefined ? { path } : { path, keyFile };
+
+export class BackupCopies {
+  readonly #context: VmContext;
+  readonly #running = new Set<Control>();
+
+  constructor(context: VmContext) {
+    this.#context = context;
+    context.onStop(() => {
+      for (const control of this.#running) control.cancel('the daemon is stopping');
+    });
+  }
+
+  async copy(request: CopyRequestBody, user: string | null): Promise<Task<CopyTaskResult>> {
+    const context = this.#context;
+    context.upgrade.require('A backup repository');
+    const from = await this.listed(addressOf(request.repository, request.keyFile));
+    const ids = selected(context, from.list, request);
+    const target = addressOf(request.to, request.toKeyFile);
+    const { id } = await openTarget(
+      context,
+      requireRepositories(context),
+      target,
+      request.newRepository,
+    );
+    if (id === from.at.id) throw refused('to', `it is the same repository as ${from.at.path}`, '');
+    const to = await this.listed({ ...target, id });
+    return context.tasks.stateOf(this.start({ from, to, ids }, user));
+  }
+
+  async listed(at: RepositoryAddress): Promise<ListedRepository> {
+    const list = await requireRepositories(this.#context).list(at);
+    return { at: { ...at, id: list.repository.id }, list };
+  }
+
+  start(order: CopyOrder, user: string | null, what = 'backups'): StartedTask<CopyTaskResult> {
+    const context = this.#context;
+    const { from, to } = order;
+    const subject = `${what} from ${from.at.path} to ${to.at.path}`;
+    const job = new CopyJob(requireRepositories(context), context.random, order);
+    return context.tasks.start(
+      { kind: 'backup.copy', title: `Copy ${subject}`, user },
+      async (task) => {
+        if (from.list.repository.encrypted && !to.list.repository.encrypted) {
+          task.warn(`The copies in ${to.at.path} are not encrypted`);
+        }
+        this.#running.add(task.control);
+        try {
+          const result = await job.run(task.control);
+          const { copied, failed, storedBytes } = result;
+          if (copied > 0) await refreshStatus(context, to.at);
+          if (failed > 0) await refreshStatus(context, from.at);
+          const text = `Copied ${subject}: ${copied} new (${roundSize(storedBytes)} stored)${failed > 0 ? `, ${failed} damaged` : ''}`;
+          context.emit(failed > 0 ? 'backup.copyFailed' : 'backup.copied', text, undefined, {
+            copied,
+            failed,
+            storedBytes,
+          });
+          return result;
+        } catch (error) {
+          const { code, message } = asHoldfastError(error);
+          context.emit(
+            'backup.copyFailed',
+            `The copy of ${subject} failed: ${message}`,
+            undefined,
+            { code },
+          );
+          throw error;
+        } finally {
+          this.#running.delete(task.control);
+        }
+      },
+    );
+  }
+}

@@ -1,0 +1,128 @@
+// Copies backups one at a time, oldest first. Each finished copy stays, so the next job goes on where one was interrupted.
+
+import {
+  type Backup,
+  type BackupList,
+  newBackupId,
+  type RepositoryAddress,
+} from '../../../model/backup/backup.ts';
+import { originOf } from '../../../model/backup/copy.ts';
+import { asHoldfastError } from '../../../model/errors.ts';
+import type { Control } from '../../../model/operations/control.ts';
+import type {
+  BackupRepositories,
+  CopyStep,
+  RepositoryJob,
+} from '../../../ports/backup-repositories.ts';
+import type { CopyTaskResult } from '../../../schema/backup/copy.ts';
+import type { HostContext } from '../../context/host.ts';
+
+export interface ListedRepository {
+  readonly at: RepositoryAddress;
+  readonly list: BackupList;
+}
+
+export interface CopyOrder {
+  readonly from: ListedRepository;
+  readonly to: ListedRepository;
+  readonly ids: readonly string[];
+}
+
+/** The result of a task must be small. */
+const maxListed = 100;
+
+const sum = (values: readonly number[]): number => values.reduce((a, b) => a + b, 0);
+const sizeOf = ({ disks }: Backup): number => sum(disks.map(({ sizeBytes }) => sizeBytes));
+const intactIn = ({ list }: ListedRepository): Backup[] =>
+  list.backups.filter(({ damaged }) => !damaged);
+
+export class CopyJob {
+  readonly #repositories: Pick<BackupRepositories, 'copy'>;
+  readonly #random: HostContext['random'];
+  readonly #order: CopyOrder;
+  readonly #originals: readonly Backup[];
+  /** The ids of the target's intact backups, by their origin. So a damaged copy is made again. */
+  readonly #there: Map<string, string>;
+  readonly #made: { readonly backup: string; readonly copy: Backup }[] = [];
+  readonly #problems: CopyTaskResult['problems'][number][] = [];
+  #present = 0;
+  #running: RepositoryJob<Backup> | null = null;
+
+  constructor(
+    repositories: Pick<BackupRepositories, 'copy'>,
+    random: HostContext['random'],
+    order: CopyOrder,
+  ) {
+    this.#repositories = repositories;
+    this.#random = random;
+    this.#order = order;
+    this.#originals = intactIn(order.from);
+    this.#there = new Map(intactIn(order.to).map((one) => [originOf(one), one.id]));
+  }
+
+  async run(control: Control): Promise<CopyTaskResult> {
+    const missing = this.#findMissing();
+    const totalBytes = sum(missing.map(sizeOf));
+    let doneBytes = 0;
+    control.onCancel(() => this.#running?.cancel());
+    for (const backup of missing) {
+      if (control.cancellation !== null) throw control.cancellation;
+      await this.#copy(backup, (bytes) => control.reportBytes(doneBytes + bytes, totalBytes));
+      doneBytes += sizeOf(backup);
+    }
+    const made = this.#made;
+    return {
+      copied: made.length,
+      present: this.#present,
+      failed: this.#problems.length,
+      readBytes: sum(made.map(({ copy }) => copy.readBytes)),
+      storedBytes: sum(made.map(({ copy }) => copy.storedBytes)),
+      copies: made.slice(-maxListed).map(({ backup, copy }) => ({ backup, copy: copy.id })),
+      problems: this.#problems.slice(0, maxListed),
+    };
+  }
+
+  #findMissing(): Backup[] {
+    const { from, ids } = this.#order;
+    const readable = new Map(from.list.backups.map((one) => [one.id, one]));
+    const missing: Backup[] = [];
+    for (const id of ids) {
+      const backup = readable.get(id);
+      if (backup !== undefined && this.#there.has(originOf(backup))) this.#present += 1;
+      else if (backup?.damaged === false) missing.push(backup);
+      else this.#problems.push({ backup: id, text: `It is damaged in ${from.at.path}` });
+    }
+    return missing.sort((a, b) => a.createdAt - b.createdAt);
+  }
+
+  #parentOf({ vm, createdAt }: Backup): CopyStep['parent'] {
+    const shared = this.#originals.filter((one) => one.vm === vm && this.#there.has(originOf(one)));
+    const nearest = shared.findLast((one) => one.createdAt <= createdAt) ?? shared[0];
+    const copy = nearest && this.#there.get(originOf(nearest));
+    return nearest && copy ? { backup: nearest.id, copy } : null;
+  }
+
+  /** One backup's damage does not stop the others. */
+  async #copy(original: Backup, reached: (bytes: number) => void): Promise<void> {
+    const { from, to } = this.#order;
+    const { id: backup, createdAt } = original;
+    const step = {
+      backup,
+      copy: newBackupId(createdAt, this.#random.id()),
+      parent: this.#parentOf(original),
+    };
+    try {
+      this.#running = this.#repositories.copy(from.at, to.at, step, (done) =>
+        reached(done.doneBytes),
+      );
+      this.#made.push({ backup, copy: await this.#running.done });
+      this.#there.set(originOf(original), step.copy);
+    } catch (error) {
+      // Meanwhile, another job may have copied the backup, or a prune removed it.
+      const { code, message } = asHoldfastError(error);
+      if (code === 'name-in-use') this.#present += 1;
+      else if (code === 'backup-damaged') this.#problems.push({ backup, text: message });
+      else if (code !== 'unknown-backup') throw error;
+    }
+  }
+}

@@ -1,0 +1,178 @@
+// Adds, changes, lists and removes named repositories. Settings are saved only once they have opened the repository.
+
+import { isRepositoryName, type NamedRepository } from '../../../model/backup/named-repository.ts';
+import { HoldfastError, reworded } from '../../../model/errors.ts';
+import { sameJson } from '../../../model/json.ts';
+import type {
+  RepositoryChangeBody,
+  RepositoryCheckReply,
+  RepositoryReply,
+  RepositoryRequestBody,
+  RepositorySavedReply,
+} from '../../../schema/backup/repositories.ts';
+import type { HostContext } from '../../context/host.ts';
+import { refused } from '../../vm/refused.ts';
+import { requireRepositories } from '../create/backup-job.ts';
+import type { ScheduleInfo } from '../schedules/api.ts';
+import { scheduleInfos } from '../schedules/records.ts';
+import { openTarget } from '../target.ts';
+import { accessOf } from './definition.ts';
+import { createHostCheck } from './host-check.ts';
+import { repositoryNamed } from './resolving.ts';
+
+export class NamedRepositories {
+  readonly #context: HostContext;
+  readonly #check: ReturnType<typeof createHostCheck>;
+
+  constructor(context: HostContext) {
+    this.#context = context;
+    this.#check = createHostCheck(context);
+  }
+
+  list(): RepositoryReply[] {
+    return [...this.#context.settings.all('backupRepository')].map((entry) => this.#info(...entry));
+  }
+
+  async check(name: string): Promise<RepositoryCheckReply> {
+    repositoryNamed(this.#context.settings, name);
+    return this.#check(name);
+  }
+
+  async add({
+    name,
+    newRepository,
+    ...request
+  }: RepositoryRequestBody): Promise<RepositorySavedReply> {
+    const { settings, upgrade, emit } = this.#context;
+    upgrade.require('A named repository');
+    if (settings.get('backupRepository', name) !== null) {
+      const todo = `Change it with \`holdfast backup repository set ${name}\`.`;
+      throw new HoldfastError('name-in-use', `There is a repository named ${name} already`, {
+        todo,
+      });
+    }
+    const access = accessOf(request);
+    const { id } = await openTarget(
+      this.#context,
+      requireRepositories(this.#context),
+      access,
+      newRepository,
+    );
+    const saved = await this.#save(name, null, { ...access, id });
+    emit('backup.repositorySet', `Added repository ${name} at ${access.path}`, undefined, {
+      repository: name,
+    });
+    return saved;
+  }
+
+  /** A new location or endpoint must have the same repository. */
+  async change(name: string, change: RepositoryChangeBody): Promise<RepositorySavedReply> {
+    const { settings, emit } = this.#context;
+    const current = repositoryNamed(settings, name);
+    const fields = Object.keys(change).join(', ');
+    if (fields === '') throw refused('The request', 'expected at least one setting');
+    const wanted = { ...accessOf(change, current), id: current.id };
+    await requireRepositories(this.#context).open(wanted, { create: false });
+    const saved = await this.#save(name, current, wanted);
+    emit('backup.repositorySet', `Repository ${name} was changed: ${fields}`, undefined, {
+      repository: name,
+    });
+    return saved;
+  }
+
+  /** The repository accepts both keys while the setting changes, so an interruption locks nobody out, and the request can
+   * be repeated. */
+  async changeKey(name: string, key: string): Promise<RepositorySavedReply> {
+    const { settings, storage, emit } = this.#context;
+    const repositories = requireRepositories(this.#context);
+    await storage.caughtUp();
+    const current = repositoryNamed(settings, name);
+    if (current.key === undefined) {
+      const todo = 'Add an encrypted repository, and fill it with `holdfast backup copy`.';
+      throw new HoldfastError('wrong-key', `Repository ${name} is not encrypted`, { todo });
+    }
+    const byPath = this.#schedules(
+      (one) => one.repositoryId === current.id && !isRepositoryName(one.repository),
+    );
+    if (byPath.length > 0) {
+      const text = `Repository ${name} is used with a key file by ${schedulesText(byPath)}`;
+      const todo = `Use the name there first: \`holdfast backup schedule set VM SCHEDULE --to ${name}\`.`;
+      throw new HoldfastError('conflict', text, { todo });
+    }
+    const wanted = { ...current, key };
+    await repositories.setKeys(current, [key, current.key]);
+    const saved = await this.#save(name, current, wanted);
+    for (const [alias, other] of settings.all('backupRepository')) {
+      const isAlias = alias !== name && other.id === current.id && other.path === current.path;
+      if (isAlias && other.s3?.endpoint === current.s3?.endpoint)
+        await this.#save(alias, other, { ...other, key });
+    }
+    await repositories.setKeys(wanted, [key]).catch((cause: unknown) => {
+      throw reworded(
+        cause,
+        (why) => `The old key may still work too: ${why}`,
+        'Repeat the change with the same key.',
+      );
+    });
+    emit('backup.repositorySet', `The key of repository ${name} was changed`, undefined, {
+      repository: name,
+    });
+    return saved;
+  }
+
+  async remove(name: string): Promise<RepositorySavedReply> {
+    const { settings, storage, emit } = this.#context;
+    await storage.caughtUp();
+    const info = this.#info(name, repositoryNamed(settings, name));
+    if (info.schedules.length > 0) {
+      const text = `Repository ${name} is used by ${schedulesText(info.schedules)}`;
+      const todo = 'Change or remove the schedules first: `holdfast backup schedule list`.';
+      throw new HoldfastError('conflict', text, { todo });
+    }
+    const write = await settings.set('backupRepository', null, name);
+    emit('backup.repositoryRemoved', `Removed repository ${name}`, undefined, { repository: name });
+    return { ...info, ...write };
+  }
+
+  async #save(
+    name: string,
+    expected: NamedRepository | null,
+    wanted: NamedRepository,
+  ): Promise<RepositorySavedReply> {
+    const { settings } = this.#context;
+    if (!sameJson(settings.get('backupRepository', name), expected)) {
+      throw new HoldfastError('conflict', `Repository ${name} was changed meanwhile`, {
+        todo: 'Try again.',
+      });
+    }
+    return {
+      ...this.#info(name, wanted),
+      ...(await settings.set('backupRepository', wanted, name)),
+    };
+  }
+
+  #schedules(isWanted: (schedule: ScheduleInfo) => boolean): string[] {
+    return scheduleInfos(this.#context)
+      .filter(isWanted)
+      .map(({ vmName, name }) => `${vmName}/${name}`)
+      .sort();
+  }
+
+  #info(name: string, { id, path, key, s3, maxBytesPerSecond }: NamedRepository): RepositoryReply {
+    return {
+      name,
+      id,
+      location: path,
+      encrypted: key !== undefined,
+      endpoint: s3?.endpoint ?? null,
+      region: s3?.region ?? null,
+      lockDays: s3?.lockDays ?? null,
+      maxBytesPerSecond: maxBytesPerSecond ?? null,
+      schedules: this.#schedules((one) => one.repository === name || one.copyTo === name),
+    };
+  }
+}
+
+function schedulesText([first, ...others]: readonly string[]): string {
+  return `schedule ${first}${others.length === 0 ? '' : ` and ${others.length} more`}`;
+}

@@ -1,0 +1,38 @@
+// Schemas of the request to copy backups to another repository, and of its task's result.
+
+import { Type } from 'typebox';
+import { closed, field, type Infer, integer, optional, text } from '../common.ts';
+import { newRepository, repositoryKeys, VerifyRequestSchema } from './backups.ts';
+
+export const CopyRequestSchema = closed({
+  ...VerifyRequestSchema.properties,
+  to: field(
+    repositoryKeys.repository,
+    'The name or the directory of the repository that gets the copies.',
+  ),
+  toKeyFile: optional(
+    repositoryKeys.keyFile,
+    'The file with the key of that directory.',
+    'not encrypted',
+  ),
+  newRepository,
+});
+
+export const CopyResultSchema = closed({
+  copied: integer('How many backups were copied.'),
+  present: integer('How many were there already.'),
+  failed: integer('How many have no intact copy, because of damage.'),
+  readBytes: integer('What was read from the disks of the originals.'),
+  storedBytes: integer('What was added to the repository.'),
+  copies: field(
+    Type.Array(closed({ backup: text('Id of the backup.'), copy: text('Id of its copy.') })),
+    'The newest 100 that were made.',
+  ),
+  problems: field(
+    Type.Array(closed({ backup: text('Id of the backup.'), text: text('Why.') })),
+    'The first 100 that have failed.',
+  ),
+});
+
+export type CopyRequestBody = Infer<typeof CopyRequestSchema>;
+export type CopyTaskResult = Infer<typeof CopyResultSchema>;

@@ -1,0 +1,107 @@
+// Schemas of named repositories. No reply has a key or credentials.
+
+import { Type } from 'typebox';
+import { defaultRegion, keyBytes, maxLockDays } from '../../model/backup/named-repository.ts';
+import { limits } from '../../model/limits.ts';
+import { bandwidthRange } from '../../model/vm/disk-settings.ts';
+import {
+  between,
+  boolean,
+  closed,
+  field,
+  type Infer,
+  Name,
+  nullable,
+  optional,
+  text,
+  textOrNull,
+  texts,
+} from '../common.ts';
+import { newRepository } from './backups.ts';
+
+const Key = Type.String({
+  pattern: '^[A-Za-z0-9+/]+={0,2}$',
+  maxLength: 4 * Math.ceil(keyBytes.max / 3),
+  description: 'base64',
+});
+const Text = Type.String({ maxLength: limits.maxPathLength });
+const location = field(Text, 'A directory that all hosts mount, or `s3://BUCKET/PREFIX`.');
+const countOrNull = (meaning: string) => field(nullable(Type.Integer()), meaning);
+
+const settings = {
+  key: optional(Key, 'The content of the key file, in base64.', 'not encrypted'),
+  endpoint: optional(Text, 'URL of the S3 server. A bucket needs it, and the credentials.'),
+  region: optional(Text, 'Region of the bucket.', `\`${defaultRegion}\``),
+  accessKeyId: optional(Text, 'The S3 access key id.'),
+  secretAccessKey: optional(Text, 'The S3 secret key.'),
+  caCertificate: optional(
+    nullable(Type.String({ maxLength: 16_384 })),
+    "The CA of the server's certificate, in PEM.",
+    'those of the system',
+  ),
+  lockDays: optional(
+    nullable(between(1, maxLockDays)),
+    'Protect each new backup with Object Lock for this many days.',
+    'no lock',
+  ),
+  maxBytesPerSecond: optional(
+    nullable(between(bandwidthRange.minBytes, bandwidthRange.maxBytes)),
+    'The bandwidth limit of each task.',
+    'no limit',
+  ),
+};
+
+export const RepositoryRequestSchema = closed({
+  name: field(Name, 'Name of the repository.'),
+  location,
+  ...settings,
+  newRepository,
+});
+export const RepositoryChangeSchema = closed({ location: Type.Optional(location), ...settings });
+export const KeyChangeSchema = closed({
+  key: field(Key, 'The content of the new key file, in base64.'),
+});
+export const RepositoryParamsSchema = closed({
+  repository: field(Name, 'Name of the repository.'),
+});
+
+export const RepositorySchema = closed({
+  name: text('Name of the repository.'),
+  id: text('Id of the repository.'),
+  location,
+  encrypted: boolean('It has a key.'),
+  endpoint: textOrNull('URL of the S3 server.'),
+  region: textOrNull('Region of the bucket.'),
+  lockDays: countOrNull('For how long Object Lock protects a new backup.'),
+  maxBytesPerSecond: countOrNull('The bandwidth limit of each task.'),
+  schedules: texts('The schedules that use it, as `VM/SCHEDULE`.'),
+});
+
+export const RepositorySavedSchema = closed({
+  ...RepositorySchema.properties,
+  durableOn: texts('Hosts that have saved the change.'),
+  pendingOn: texts('Hosts that have not. They get it when they are reached again.'),
+});
+
+export const RepositoryCheckSchema = closed({
+  ok: boolean('Every host can read and write the repository.'),
+  hosts: field(
+    Type.Array(
+      closed({
+        host: text('Name of the host.'),
+        problem: textOrNull('Why it cannot use the repository.'),
+        hint: text('What to do about that; may be empty.'),
+        backups: countOrNull('How many backups it sees.'),
+        freeBytes: countOrNull('The free space of a directory.'),
+        notes: texts('What else it has noticed.'),
+      }),
+    ),
+    'All hosts but witnesses.',
+  ),
+});
+
+export type RepositoryRequestBody = Infer<typeof RepositoryRequestSchema>;
+export type RepositoryChangeBody = Infer<typeof RepositoryChangeSchema>;
+export type RepositoryReply = Infer<typeof RepositorySchema>;
+export type RepositorySavedReply = Infer<typeof RepositorySavedSchema>;
+export type RepositoryCheckReply = Infer<typeof RepositoryCheckSchema>;

@@ -1,0 +1,90 @@
+// Copies by schedule and by hand. Each repository is a list of backups.
+
+import { expect, it } from 'vitest';
+import type { Backup } from '../../../../src/model/backup/backup.ts';
+import { HoldfastError } from '../../../../src/model/errors.ts';
+import type { BackupRepositories, CopyStep } from '../../../../src/ports/backup-repositories.ts';
+import { Cluster } from '../../../support/cluster.ts';
+
+const jobOf = <Result>(work: () => Result) => ({ done: Promise.resolve().then(work), cancel() {} });
+
+async function withTwoRepositories() {
+  const cluster = new Cluster({ hosts: 3 });
+  const lists: Record<string, Backup[]> = { '/nas': [], '/far': [] };
+  const state = { isDown: false, steps: [] as CopyStep[] };
+  function add(path: string, backup: Backup): Backup {
+    lists[path] = [...lists[path]!, backup].sort((a, b) => a.createdAt - b.createdAt);
+    return backup;
+  }
+  const facts = { disks: [], readBytes: 0, storedBytes: 0, incremental: false, damaged: false };
+  const port: Partial<BackupRepositories> = {
+    open: async ({ path }) => ({ id: path, encrypted: false }),
+    list: async ({ path }) => ({
+      repository: { id: path, encrypted: false },
+      backups: lists[path]!,
+      unreadable: [],
+    }),
+    write: ({ path }, { header }) => jobOf(() => add(path, { ...header, ...facts })),
+    prune: ({ path }, ids) =>
+      jobOf(() => {
+        lists[path] = lists[path]!.filter(({ id }) => !ids.includes(id));
+        return { freedBytes: 0 };
+      }),
+    copy: (from, to, step) =>
+      jobOf(() => {
+        if (state.isDown) throw new HoldfastError('repository-unusable', 'No route');
+        state.steps.push(step);
+        return add(to.path, {
+          ...lists[from.path]!.find(({ id }) => id === step.backup)!,
+          id: step.copy,
+        });
+      }),
+  };
+  for (const { virtual } of cluster.machines) virtual.repositories = port as BackupRepositories;
+  await cluster.start();
+  await cluster.makeWeb({ disks: [{ sizeBytes: 2 ** 20 }] });
+  const { manager } = cluster.machine('host-1');
+  await cluster.wait(manager.namedRepositories.add({ name: 'far', location: '/far' }));
+  const settings = { calendar: '02:00', repository: '/nas', copyTo: 'far', copyKeep: { last: 2 } };
+  await cluster.wait(manager.backupSchedules.set('web', 'nightly', settings));
+  async function runOnce() {
+    const before = lists['/nas']!.length;
+    await cluster.wait(manager.backupSchedules.run('web', 'nightly'));
+    await cluster.until(() => lists['/nas']!.length > before, 60_000);
+    await cluster.run(3000);
+    return (await cluster.wait(manager.backupSchedules.list('web')))[0]!.last!.error;
+  }
+  const times = (path: string) => lists[path]!.map(({ createdAt }) => createdAt);
+  return { cluster, manager, lists, state, runOnce, times };
+}
+
+it('a schedule catches up on its copies, prunes them, and never sends an expired one again', async () => {
+  const { cluster, manager, state, runOnce, times } = await withTwoRepositories();
+  expect(await runOnce()).toBeNull();
+  state.isDown = true;
+  expect(await runOnce()).toBe('Copying failed: No route');
+  state.isDown = false;
+  expect([await runOnce(), await runOnce()]).toEqual([null, null]);
+  expect(times('/far')).toEqual(times('/nas').slice(2));
+  expect(state.steps).toHaveLength(4);
+  expect(state.steps[2]).toMatchObject(state.steps[3]!.parent!);
+  await expect(cluster.wait(manager.namedRepositories.remove('far'))).rejects.toThrow(
+    'web/nightly',
+  );
+});
+
+it('a copy by hand reports a damaged original, and makes a damaged copy again', async () => {
+  const { cluster, manager, lists, runOnce } = await withTwoRepositories();
+  for (let run = 0; run < 3; run++) await runOnce();
+  for (const [oldest] of Object.values(lists)) Object.assign(oldest!, { damaged: true });
+  const copy = (repository: string) =>
+    cluster.wait(manager.backupCopies.copy({ repository, to: 'far' }, null));
+  const { id } = await copy('/nas');
+  await cluster.run(3000);
+  expect((await cluster.wait(manager.tasks.get(id))).result).toMatchObject({
+    copied: 1,
+    present: 1,
+    failed: 1,
+  });
+  await expect(copy('/far')).rejects.toThrow('the same repository');
+});

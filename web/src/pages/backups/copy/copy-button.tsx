@@ -1,0 +1,60 @@
+// Copies the backups that a page shows to another repository.
+
+import { Copy } from 'lucide-preact';
+import { useState } from 'preact/hooks';
+import { roundSize } from '../../../../../src/model/quantities.ts';
+import type { VmReply } from '../../../../../src/schema/vm/vm.ts';
+import { call } from '../../../api/client.ts';
+import { resultOf } from '../../../api/task.ts';
+import { Button } from '../../../components/button.tsx';
+import { Dialog } from '../../../components/dialog.tsx';
+import { toast, toastError } from '../../../components/toast.tsx';
+import { plural } from '../../../format.ts';
+import { RepositoryFields } from '../backup-fields.tsx';
+import { type RepositoryForm, repositoryKeys } from '../backup-values.ts';
+import { useNamedRepositories } from '../chosen-repository.ts';
+
+interface Props {
+  readonly at: RepositoryForm;
+  readonly vm: VmReply | undefined;
+}
+
+function CopyDialog({ at, vm, onClose }: Props & { onClose: () => void }) {
+  const other = useNamedRepositories().data?.find(({ name }) => name !== at.repository);
+  const [form, setForm] = useState({ repository: other?.name ?? '', keyFile: '' });
+  async function copy(): Promise<void> {
+    const { repository: to, keyFile: toKeyFile } = repositoryKeys(form);
+    const task = await call('POST /v1/backups/copy', {
+      body: { ...repositoryKeys(at), to, toKeyFile, vm: vm?.id },
+    });
+    resultOf(task).then(({ copied, failed, storedBytes, problems }) => {
+      const done = `Copied ${plural(copied, 'backup')} to ${to}`;
+      if (failed === 0) return toast(`${done}, with ${roundSize(storedBytes)} of new data`);
+      const first = problems.slice(0, 3).map(({ backup, text }) => `${backup}: ${text}.`);
+      toast(`${done}, but ${failed} failed`, 'danger', first.join(' '));
+    }, toastError);
+  }
+  return (
+    <Dialog
+      title={`Copy ${vm ? `the backups of ${vm.name}` : 'all backups'} to another repository`}
+      submitLabel="Copy"
+      onSubmit={copy}
+      onClose={onClose}
+    >
+      <RepositoryFields isTarget value={form} onChange={setForm} />
+      <p class="muted">Only what is missing there is transferred.</p>
+    </Dialog>
+  );
+}
+
+export function CopyButton(props: Props) {
+  const [isOpen, setOpen] = useState(false);
+  return (
+    <>
+      <Button icon={Copy} onClick={() => setOpen(true)}>
+        Copy
+      </Button>
+      {isOpen && <CopyDialog {...props} onClose={() => setOpen(false)} />}
+    </>
+  );
+}

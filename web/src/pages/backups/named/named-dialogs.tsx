@@ -1,0 +1,195 @@
+// The dialogs that add or change a named repository, give it a new key, and show its check.
+
+import { useState } from 'preact/hooks';
+import {
+  defaultRegion,
+  isBucket,
+  keyBytes,
+  maxLockDays,
+} from '../../../../../src/model/backup/named-repository.ts';
+import { roundSize } from '../../../../../src/model/quantities.ts';
+import type {
+  RepositoryCheckReply,
+  RepositoryReply,
+} from '../../../../../src/schema/backup/repositories.ts';
+import { call } from '../../../api/client.ts';
+import { Badge } from '../../../components/badge.tsx';
+import { Dialog } from '../../../components/dialog.tsx';
+import { binder, Field, TextAreaField, TextField } from '../../../components/fields.tsx';
+import { Sentence } from '../../../components/states.tsx';
+import { toast } from '../../../components/toast.tsx';
+import { plural } from '../../../format.ts';
+import { type NamedForm, namedFormOf, settingsOf } from './repository-form.ts';
+
+const keepTheKey = 'Keep a copy outside the cluster: without the key, the backups are lost.';
+
+/** It reports the file's content in base64, and blocks the form until then: a repository must not lose its key silently. */
+function KeyField(props: { label: string; hint: string; onChange: (key: string) => void }) {
+  async function read(input: HTMLInputElement): Promise<void> {
+    const { min, max } = keyBytes;
+    const file = input.files?.[0];
+    input.setCustomValidity(`Choose a readable file of ${min} to ${max} bytes.`);
+    if (file && (file.size < min || file.size > max)) return;
+    props.onChange(
+      file ? btoa(String.fromCodePoint(...new Uint8Array(await file.arrayBuffer()))) : '',
+    );
+    input.setCustomValidity('');
+  }
+  return (
+    <Field label={props.label} hint={props.hint}>
+      {(control) => (
+        <input {...control} type="file" onChange={(event) => void read(event.currentTarget)} />
+      )}
+    </Field>
+  );
+}
+
+function BucketFields(props: {
+  value: NamedForm;
+  onChange: (value: NamedForm) => void;
+  isNew: boolean;
+}) {
+  const bind = binder(props.value, props.onChange);
+  const secret = { required: props.isNew, placeholder: props.isNew ? '' : 'Unchanged' };
+  return (
+    <>
+      <TextField
+        label="Endpoint"
+        placeholder="https://s3.example.com"
+        required
+        {...bind('endpoint')}
+      />
+      <div class="grid backup-placement">
+        <TextField label="Access key id" {...secret} {...bind('accessKeyId')} />
+        <TextField
+          label="Secret key"
+          type="password"
+          autocomplete="new-password"
+          {...secret}
+          {...bind('secretAccessKey')}
+        />
+      </div>
+      <div class="grid backup-placement">
+        <TextField label="Region" placeholder={defaultRegion} {...bind('region')} />
+        <TextField
+          label="Object Lock (days)"
+          type="number"
+          placeholder="No lock"
+          min={1}
+          max={maxLockDays}
+          {...bind('lockDays')}
+        />
+      </div>
+      <TextAreaField
+        label="CA certificate"
+        hint={props.isNew ? 'In PEM, if the server has a private CA.' : 'Empty: unchanged.'}
+        {...bind('caCertificate')}
+      />
+    </>
+  );
+}
+
+export function SettingsDialog(props: {
+  current: RepositoryReply | undefined;
+  onSaved: (name: string) => void;
+  onClose: () => void;
+}) {
+  const { current } = props;
+  const [form, setForm] = useState(namedFormOf(current));
+  const bind = binder(form, setForm);
+  async function save(): Promise<void> {
+    const body = settingsOf(form);
+    const { name } = current
+      ? await call('PATCH /v1/backup-repositories/:repository', { repository: current.name, body })
+      : await call('POST /v1/backup-repositories', { body: { name: form.name.trim(), ...body } });
+    props.onSaved(name);
+  }
+  return (
+    <Dialog
+      title={current ? `Edit repository ${current.name}` : 'Add a repository'}
+      onSubmit={save}
+      onClose={props.onClose}
+    >
+      {!current && (
+        <TextField
+          label="Name"
+          hint="Lower-case letters, digits and hyphens."
+          required
+          {...bind('name')}
+        />
+      )}
+      <TextField
+        label="Location"
+        hint="A directory that all hosts mount, or s3://bucket/prefix."
+        required
+        {...bind('location')}
+      />
+      {isBucket(form.location.trim()) && (
+        <BucketFields value={form} onChange={setForm} isNew={!current?.endpoint} />
+      )}
+      <TextField
+        label="Bandwidth of each task (MiB/s)"
+        type="number"
+        placeholder="No limit"
+        min={0.25}
+        step="any"
+        {...bind('bandwidth')}
+      />
+      {current?.encrypted !== false && (
+        <KeyField
+          label="Key file"
+          hint={
+            current
+              ? 'Only if another cluster has changed the key.'
+              : `It encrypts the repository. ${keepTheKey}`
+          }
+          onChange={(key) => setForm((latest) => ({ ...latest, key }))}
+        />
+      )}
+    </Dialog>
+  );
+}
+
+export function KeyDialog({ name, onClose }: { name: string; onClose: () => void }) {
+  const [key, setKey] = useState('');
+  async function change(): Promise<void> {
+    await call('PUT /v1/backup-repositories/:repository/key', { repository: name, body: { key } });
+    toast(`Changed the key of repository ${name}`);
+  }
+  return (
+    <Dialog
+      title={`Change the key of ${name}`}
+      submitLabel="Change key"
+      disabledReason={key === '' ? 'Choose a key file.' : null}
+      onSubmit={change}
+      onClose={onClose}
+    >
+      <KeyField label="New key file" hint={keepTheKey} onChange={setKey} />
+      <p class="muted">
+        All its backups then need the new key, also in other clusters. No data is rewritten.
+      </p>
+    </Dialog>
+  );
+}
+
+export function CheckDialog(props: {
+  name: string;
+  result: RepositoryCheckReply;
+  onClose: () => void;
+}) {
+  return (
+    <Dialog title={`Check of repository ${props.name}`} onClose={props.onClose}>
+      {props.result.hosts.map(({ host, problem, hint, backups, freeBytes, notes }) => (
+        <div key={host}>
+          <strong>{host}</strong>{' '}
+          <Badge tone={problem ? 'danger' : 'good'}>{problem ? 'Failed' : 'OK'}</Badge>{' '}
+          {backups !== null && plural(backups, 'backup')}
+          {freeBytes !== null && `, ${roundSize(freeBytes)} free`}
+          <p class="muted">
+            <Sentence text={problem ? `${problem}. ${hint}` : notes.join(' ')} />
+          </p>
+        </div>
+      ))}
+    </Dialog>
+  );
+}

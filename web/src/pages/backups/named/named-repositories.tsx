@@ -1,0 +1,119 @@
+// The cluster's named repositories.
+
+import { Archive, KeyRound, Pencil, Plus, Stethoscope, Trash2 } from 'lucide-preact';
+import type { ComponentChildren } from 'preact';
+import { useState } from 'preact/hooks';
+import { roundSize } from '../../../../../src/model/quantities.ts';
+import type { RepositoryReply } from '../../../../../src/schema/backup/repositories.ts';
+import { call } from '../../../api/client.ts';
+import { Button } from '../../../components/button.tsx';
+import { Card } from '../../../components/card.tsx';
+import { confirm } from '../../../components/dialog.tsx';
+import { EmptyState } from '../../../components/states.tsx';
+import { type Column, Table } from '../../../components/table.tsx';
+import { toast, toastError } from '../../../components/toast.tsx';
+import { plural } from '../../../format.ts';
+import { chooseRepository, forgetRepository } from '../chosen-repository.ts';
+import { CheckDialog, KeyDialog, SettingsDialog } from './named-dialogs.tsx';
+
+const show = (repository: string): void => chooseRepository({ repository, keyFile: '' });
+
+const factColumns: readonly Column<RepositoryReply>[] = [
+  {
+    header: 'Name',
+    cell: ({ name }) => (
+      <button type="button" class="backup-link" title="Show its backups" onClick={() => show(name)}>
+        {name}
+      </button>
+    ),
+  },
+  {
+    header: 'Location',
+    secondary: true,
+    cell: ({ location, endpoint }) => (
+      <>
+        {location}
+        {endpoint && <p class="muted">{endpoint}</p>}
+      </>
+    ),
+  },
+  { header: 'Encrypted', secondary: true, cell: ({ encrypted }) => (encrypted ? 'Yes' : 'No') },
+  {
+    header: 'Object Lock',
+    secondary: true,
+    cell: ({ lockDays }) => (lockDays ? plural(lockDays, 'day') : '–'),
+  },
+  {
+    header: 'Bandwidth',
+    secondary: true,
+    cell: ({ maxBytesPerSecond: limit }) => (limit ? `${roundSize(limit)}/s` : '–'),
+  },
+  { header: 'Schedules', secondary: true, cell: ({ schedules }) => schedules.length },
+];
+
+function askToRemove(repository: string): void {
+  confirm({
+    title: `Remove repository ${repository}?`,
+    body: 'The cluster forgets its key and credentials. Its backups stay.',
+    action: 'Remove',
+    async run() {
+      await call('DELETE /v1/backup-repositories/:repository', { repository });
+      forgetRepository(repository);
+    },
+  });
+}
+
+export function NamedRepositories({ named }: { named: readonly RepositoryReply[] }) {
+  const [dialog, setDialog] = useState<ComponentChildren>(null);
+  const [report, setReport] = useState<ComponentChildren>(null);
+  const close = () => setDialog(null);
+  async function check(repository: string): Promise<void> {
+    const result = await call('POST /v1/backup-repositories/:repository/check', { repository });
+    setReport(<CheckDialog name={repository} result={result} onClose={() => setReport(null)} />);
+  }
+  function onSaved(name: string): void {
+    toast(`Saved repository ${name}`);
+    show(name);
+    check(name).catch(toastError);
+  }
+  const edit = (current?: RepositoryReply) =>
+    setDialog(<SettingsDialog current={current} onSaved={onSaved} onClose={close} />);
+  function actions(one: RepositoryReply) {
+    const { name } = one;
+    const common = (verb: string) =>
+      ({ variant: 'quiet', needs: 'admin', label: `${verb} repository ${name}` }) as const;
+    const changeKey = () => setDialog(<KeyDialog name={name} onClose={close} />);
+    return (
+      <div class="row backup-actions">
+        {one.encrypted && (
+          <Button {...common('Change the key of')} icon={KeyRound} onClick={changeKey} />
+        )}
+        <Button {...common('Check')} icon={Stethoscope} onClick={() => check(name)} />
+        <Button {...common('Edit')} icon={Pencil} onClick={() => edit(one)} />
+        <Button {...common('Remove')} icon={Trash2} onClick={() => askToRemove(name)} />
+      </div>
+    );
+  }
+  const add = (
+    <Button icon={Plus} needs="admin" onClick={() => edit()}>
+      Add repository
+    </Button>
+  );
+  return (
+    <Card flush title="Repositories" actions={add}>
+      <Table
+        label="Repositories"
+        columns={[...factColumns, { header: 'Actions', align: 'end', cell: actions }]}
+        rows={named}
+        rowKey={({ name }) => name}
+        empty={
+          <EmptyState icon={Archive} title="No named repositories">
+            Add a share or an S3 bucket once, and then choose it by name.
+          </EmptyState>
+        }
+      />
+      {dialog}
+      {report}
+    </Card>
+  );
+}

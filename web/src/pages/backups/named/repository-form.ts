@@ -1,0 +1,43 @@
+// Between the form of a named repository and the API.
+
+import { isBucket } from '../../../../../src/model/backup/named-repository.ts';
+import type {
+  RepositoryChangeBody,
+  RepositoryReply,
+} from '../../../../../src/schema/backup/repositories.ts';
+
+const mebibyte = 2 ** 20;
+
+export type NamedForm = ReturnType<typeof namedFormOf>;
+
+export function namedFormOf(current: RepositoryReply | undefined) {
+  return {
+    name: current?.name ?? '',
+    location: current?.location ?? '',
+    key: '',
+    endpoint: current?.endpoint ?? '',
+    region: current?.region ?? '',
+    accessKeyId: '',
+    secretAccessKey: '',
+    caCertificate: '',
+    lockDays: String(current?.lockDays ?? ''),
+    bandwidth: current?.maxBytesPerSecond ? String(current.maxBytesPerSecond / mebibyte) : '',
+  };
+}
+
+/** An empty text is left out, so a secret stays as it is. An empty number removes its limit. */
+export function settingsOf(form: NamedForm): RepositoryChangeBody & { location: string } {
+  const { name: _, location, key, lockDays, bandwidth, ...texts } = form;
+  const given = Object.entries(texts)
+    .map(([name, text]) => [name, text.trim()] as const)
+    .filter(([, text]) => text !== '');
+  return {
+    location: location.trim(),
+    maxBytesPerSecond: Math.round(Number(bandwidth) * mebibyte) || null,
+    ...(key !== '' && { key }),
+    ...(isBucket(location.trim()) && {
+      ...Object.fromEntries(given),
+      lockDays: Number(lockDays) || null,
+    }),
+  };
+}
