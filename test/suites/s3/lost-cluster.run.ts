@@ -31,7 +31,7 @@ test('a new cluster restores a database from a locked bucket in which everything
   writeFileSync(key, 'correct horse battery staple\n');
   writeFileSync(
     credentials,
-    `aws_access_key_id = ${at.s3.accessKeyId}\naws_secret_access_key = ${at.s3.secretAccessKey}\n`,
+    `AWS_ACCESS_KEY_ID=${at.s3.accessKeyId}\nAWS_SECRET_ACCESS_KEY=${at.s3.secretAccessKey}\n`,
   );
   const access = [
     '--endpoint',
@@ -60,11 +60,11 @@ test('a new cluster restores a database from a locked bucket in which everything
     'prune',
     '--from',
     'offsite',
-    '--keep',
-    'last=1',
+    '--keep-last',
+    '1',
     '--yes',
   );
-  expect(pruned).toMatch(/Removed 0 backups.*Object Lock keeps 1 backup/s);
+  expect(pruned).toMatch(/Object Lock keeps 1 backup.*Removed 0 backups/s);
   await deleteEverything(bucket);
   expect([...(await bucket.list('')).values()].filter(({ current }) => current)).toEqual([]);
   await lost.end();

@@ -21,7 +21,7 @@ export class Repository {
   static async open(at: RepositoryAccess, job: Job, { create = false } = {}): Promise<Repository> {
     const store = await openStore(at, job);
     if (create && (await store.readConfig()) === null) await store.create(newConfig(at));
-    const content = await store.readConfig();
+    const content = await store.readConfig((version) => identityOf(at, version));
     if (content === null) throw unusable(`There is no backup repository at ${at.path}`);
     return new Repository(at, store, parseConfig(at.path, content.toString()));
   }
@@ -47,6 +47,16 @@ export class Repository {
 
   close(): void {
     this.store.close();
+  }
+}
+
+/** What stays the same when the key changes; null if this version of `repository.json` cannot be opened. */
+function identityOf(at: RepositoryAccess, content: Buffer): string | null {
+  try {
+    const config = parseConfig(at.path, content.toString());
+    return `${config.id} ${masterKeyOf(at, config)?.toString('hex')}`;
+  } catch {
+    return null;
   }
 }
 
