@@ -1,15 +1,14 @@
 // Backups of a writing QEMU guest, whose disks are in an I/O thread. Whatever happens to the worker or the daemon in the
 // middle of one, the guest goes on. The test writes known data through the guest's devices, with its second monitor.
 
-import { execFileSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, expect, it } from 'vitest';
 import { QmpClient } from '../../../src/qemu/qmp/qmp.ts';
 import { RealCluster, until } from '../../e2e/support/real-cluster.ts';
 import { clock, log } from '../../support/guests.ts';
+import { stallWorker } from './stalled-worker.ts';
 
 const MiB = 2 ** 20;
 const host = 'host-1';
@@ -48,28 +47,7 @@ async function stalledBackup() {
   const api = cluster.api(host);
   await until('the last view is gone', () => !hasFilters());
   const begun = await api.call('POST /v1/vms/:vm/backups', { vm: 'db', body: { repository } });
-  while (!hasFilters()) await sleep(2);
-  const daemon = cluster.daemons.get(host)?.pid;
-  const workers = () =>
-    readFileSync(`/proc/${daemon}/task/${daemon}/children`, 'utf8')
-      .split(' ')
-      .filter(
-        (pid) => pid !== '' && readFileSync(`/proc/${pid}/cmdline`).includes('backup-worker'),
-      );
-  // Its sockets show that it has connected to the capture.
-  const isReading = (pid: string) =>
-    execFileSync('find', [`/proc/${pid}/fd`, '-lname', 'socket:*'], { encoding: 'utf8' })
-      .trim()
-      .split('\n').length > 1;
-  for (;;) {
-    const [pid] = workers();
-    if (pid !== undefined) {
-      process.kill(Number(pid), 'SIGSTOP');
-      if (isReading(pid)) return { worker: Number(pid), ended: () => endOf(begun.id) };
-      process.kill(Number(pid), 'SIGCONT');
-    }
-    await sleep(2);
-  }
+  return { worker: await stallWorker(cluster, host), ended: () => endOf(begun.id) };
 }
 
 async function endOf(task: string) {

@@ -8,6 +8,7 @@ import { join } from 'node:path';
 import { afterAll, expect, it } from 'vitest';
 import { RealCluster, until } from '../../e2e/support/real-cluster.ts';
 import { askQemu } from '../../machine/qemu/hardware-support.ts';
+import { stallWorker } from './stalled-worker.ts';
 
 const MiB = 2 ** 20;
 const cluster = new RealCluster();
@@ -56,6 +57,7 @@ it('backs up, clones and moves disks at paths', async () => {
   await ask('vm', 'create', 'db', '--memory', '96MiB', '--boot', 'disk', ...disks);
 
   const first = await backUp(async () => {
+    await stallWorker(cluster, 'host-1'); // the start cancels it, and its daemon then kills it
     const api = cluster.api('host-3');
     await until('it is read', async () => JSON.stringify(await api.vm('db')).includes('backed up'));
     await api.call('POST /v1/vms/:vm/start', { vm: 'db', body: { on: 'host-2' } });
