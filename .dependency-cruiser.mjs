@@ -65,6 +65,7 @@ const mayImport = {
     'import',
     'daemon',
     'manager/vm/offline-check.ts',
+    'platform/backup/repositories.ts',
     'platform/net/pki.ts',
     'platform/promises.ts',
     'yaml',

@@ -78,6 +78,8 @@ const exampleInputs: Partial<Record<RouteKey, object>> = {
   'GET /v1/backups/:backup/screenshot': { repository: '/mnt/backup' },
   'POST /v1/backups/prune': { repository: '/mnt/backup', keep: { daily: 7 } },
   'POST /v1/backups/:backup/restore': { repository: '/mnt/backup', name: 'web2' },
+  'POST /v1/backups/restore-all': { repository: '/mnt/backup', dryRun: true },
+  'POST /v1/vms/:vm/restore': { repository: '/mnt/backup', backup: '20270131-020000-5f3a9c1e' },
   'POST /v1/vms/:vm/backups': { repository: '/mnt/backup' },
   'PUT /v1/vms/:vm/backup-schedules/:schedule': {
     calendar: '02:30',

@@ -33,6 +33,7 @@ const commands = {
   revertSnapshot: '`snapshot revert`',
   removeSnapshot: '`snapshot remove`',
   createBackup: '`backup create`',
+  replaceDisks: '`backup restore --replace`',
   beginRestore: '`backup restore`',
   setSchedule: '`backup schedule set`',
   runSchedule: '`backup schedule run`',

@@ -8,6 +8,7 @@ import { BackupCopies } from './backup/copy/copies.ts';
 import { createBackups } from './backup/create/backups.ts';
 import { NamedRepositories } from './backup/named/named-repositories.ts';
 import { RepositoryTasks } from './backup/repository/admin.ts';
+import { createRestores } from './backup/restore/restores.ts';
 import type { ScheduleBackend } from './backup/schedules/context.ts';
 import { agesOnDuty } from './backup/schedules/duty.ts';
 import { createSchedules } from './backup/schedules/schedules.ts';
@@ -105,6 +106,7 @@ export function createManager(context: ManagerContext, parts: HostedParts) {
 
     // Backups
     createBackup: routed('createBackup', backups.create),
+    restores: createRestores(context),
     backupCopies,
     namedRepositories: new NamedRepositories(context),
     backupSchedules: createSchedules(scheduling, forwarding),

@@ -85,7 +85,7 @@ export type VmChange = Partial<Settable> & {
   } & HardwareRequest;
 
 export interface VmDefinition extends VmRequest {
-  /** The caller will fill the disks, so they need all their space at once. */
+  /** The caller will fill the disks. */
   readonly imports?: boolean;
 }
 

@@ -37,7 +37,7 @@ export const eventTypes = {
   'ha.timingChanged': 'A host has switched to another timing profile.',
   'backup.pruned': 'Backups were removed from a repository.',
   'backup.damaged': '`backup verify` found corrupt or missing data.',
-  'backup.restored': 'A VM was created from a backup.',
+  'backup.restored': 'A VM was created from a backup, or has got its disks.',
   'vm.created': 'A VM was created.',
   'vm.cloned': 'A clone of a VM is complete.',
   'vm.changed': "A VM's settings were changed.",

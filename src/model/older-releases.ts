@@ -74,6 +74,7 @@ export const featureLevels = {
   'Cancelling a rebalancing': 3,
   'Changing the disks of a VM with snapshots': 3,
   'Queueing the tasks of a stopped VM': 3,
+  "Replacing a VM's disks": 3,
   'Turning off the freeze': 3,
   'Wide physical addresses': 3,
 } as const;

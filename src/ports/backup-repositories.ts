@@ -12,6 +12,7 @@ import type {
   RepositoryInfo,
   VerifyResult,
 } from '../model/backup/backup.ts';
+import type { Losses } from '../model/backup/losses.ts';
 import type { RepositoryProbe } from '../model/backup/named-repository.ts';
 import type { VmSpec } from '../model/vm/vm.ts';
 
@@ -97,11 +98,13 @@ export interface BackupRepositories {
     at: RepositoryAddress,
     backups: readonly string[],
   ): RepositoryJob<{ readonly freedBytes: number }>;
-  /** Writes disks of the backup, by name, to exports that read as zeros, and flushes them. Each chunk is checked first. */
+  /** Writes disks of the backup, by name, to exports that read as zeros, and flushes them. Each chunk is checked first.
+   * With `salvage`, damage does not fail it. The result is null if nothing was lost. */
   restore(
     at: RepositoryAddress,
     backup: string,
     targets: readonly NbdDisk[],
     onProgress: OnProgress,
-  ): RepositoryJob<null>;
+    options?: { readonly salvage: boolean },
+  ): RepositoryJob<Losses | null>;
 }

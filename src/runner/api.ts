@@ -1,6 +1,7 @@
 // The runner as the layers above see it. The runner starts and stops the VMs of one host. It knows nothing of HA: HA
 // calls it and subscribes to its events.
 
+import type { Replacement } from '../model/backup/replacement.ts';
 import type { CaptureSource, SnapshotCaptureRequest, VmCapture } from '../model/capture/capture.ts';
 import type { DrainReason } from '../model/ha/drain.ts';
 import type { Migration, MigrationOrder } from '../model/ha/migration.ts';
@@ -105,6 +106,8 @@ export interface DiskChanger {
     check: () => void,
     fill?: FillDisk,
   ): Promise<AddedDisk>;
+  /** For a VM that is off. `fill` is called for one new disk after another, and one commit swaps them all. */
+  replace(vm: VmId, replacement: Replacement, control: Control, fill: FillDisk): Promise<void>;
   /** Deletes the disk, unless it is a file or an adopted image. */
   remove(vm: VmId, disk: string, control: Control, check: () => void): Promise<void>;
 }

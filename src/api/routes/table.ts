@@ -17,6 +17,7 @@ import { backupRoutes } from './storage/backups.ts';
 import { cephRoutes } from './storage/ceph.ts';
 import { diskRoutes } from './storage/disks.ts';
 import { repositoryRoutes } from './storage/repositories.ts';
+import { restoreRoutes } from './storage/restores.ts';
 import { storageRoutes } from './storage/storage.ts';
 import { consoleRoutes } from './vm/console.ts';
 import { definitionRoutes } from './vm/definitions.ts';
@@ -48,6 +49,7 @@ export const generalRoutes = {
   ...storageRoutes,
   ...cephRoutes,
   ...backupRoutes,
+  ...restoreRoutes,
   ...repositoryRoutes,
   ...taskRoutes,
   ...historyRoutes,

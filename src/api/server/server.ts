@@ -27,6 +27,7 @@ import { backupHandlers } from './storage/backup-handlers.ts';
 import { cephHandlers } from './storage/ceph-handlers.ts';
 import { diskHandlers } from './storage/disk-handlers.ts';
 import { repositoryHandlers } from './storage/repository-handlers.ts';
+import { restoreHandlers } from './storage/restore-handlers.ts';
 import { ServedDisks } from './storage/served-disks.ts';
 import { storageHandlers } from './storage/storage-handlers.ts';
 import { consoleHandlers } from './vm/console-handlers.ts';
@@ -127,6 +128,7 @@ export function addRoutes(
     ...cephHandlers(manager),
     ...repositoryHandlers(manager),
     ...backupHandlers(manager),
+    ...restoreHandlers(manager),
     ...taskHandlers(manager),
     ...historyHandlers(manager, streams),
     ...webhookHandlers(manager),

@@ -6,6 +6,8 @@ import { addCopyCommand } from './copy-command.ts';
 import { addCreateCommand } from './create-command.ts';
 import { addNamedRepositoryCommands } from './named/named-commands.ts';
 import { addRepositoryCommands } from './repository-commands.ts';
+import { addExportCommand } from './restore/export-command.ts';
+import { addRestoreCommand } from './restore/restore-command.ts';
 import { addScheduleCommands } from './schedule-commands.ts';
 import { addTestCommands } from './test-commands.ts';
 
@@ -15,6 +17,8 @@ export function backupCommands(session: Session): Command {
     .examples('holdfast backup create web --to /mnt/backup');
   addCreateCommand(group, session);
   addRepositoryCommands(group, session);
+  addRestoreCommand(group, session);
+  addExportCommand(group, session);
   addTestCommands(group, session);
   addCopyCommand(group, session);
   addNamedRepositoryCommands(group, session);

@@ -1,13 +1,12 @@
-// `holdfast backup list`, `verify`, `prune` and `restore`. They need nothing but the repository.
+// `holdfast backup list`, `verify` and `prune`. They need nothing but the repository.
 
-import { type Command, InvalidArgumentError, Option } from '@commander-js/extra-typings';
+import { type Command, InvalidArgumentError } from '@commander-js/extra-typings';
 import { ApiError } from '../../api/client/client.ts';
 import { backupIdPattern } from '../../model/backup/backup.ts';
 import type { PruneTaskResult } from '../../schema/backup/results.ts';
 import { plainName, wholeNumber } from '../shell/arguments.ts';
 import { confirm, isInteractive } from '../shell/confirm.ts';
 import { Interrupted, UsageError } from '../shell/failure.ts';
-import { vmName } from '../shell/names.ts';
 import type { Session } from '../shell/session.ts';
 import { defined } from '../shell/settings.ts';
 import { inline } from '../shell/terminal.ts';
@@ -16,7 +15,7 @@ import { resultOf } from '../tasks/wait-for-task.ts';
 import { fromOption, keyFileOption, repositoryKeys } from './repository-options.ts';
 import { backupTable, pruneText, verifyText } from './repository-text.ts';
 
-function backupId(text: string): string {
+export function backupId(text: string): string {
   if (new RegExp(backupIdPattern).test(text)) return text;
   throw new InvalidArgumentError(
     'Expected the id of a backup, such as 20270131-020000-5f3a9c1e. `holdfast backup list` shows them.',
@@ -30,7 +29,6 @@ export const backupIds = (text: string, before: string[] = []): string[] => [
 
 export function addRepositoryCommands(group: Command, session: Session): void {
   addList(group, session);
-  addRestore(group, session);
   addVerify(group, session);
   addPrune(group, session);
 }
@@ -52,47 +50,6 @@ function addList(group: Command, session: Session): void {
       const list = await session.call('GET /v1/backups', { query });
       session.print(list.backups, () => backupTable(session.io, list));
       for (const { text } of list.unreadable) session.io.err(`warning: ${inline(text)}.\n`);
-    });
-}
-
-function addRestore(group: Command, session: Session): void {
-  group
-    .command('restore')
-    .description('Create a VM from a backup')
-    .argument('<backup>', 'id of the backup', backupId)
-    .addOption(fromOption())
-    .addOption(keyFileOption())
-    .option('--as <name>', 'name of the new VM (default: the name that it had)', vmName)
-    .option('--storage <storage>', 'builtin or a storage, for its disks (default: where they were)')
-    .option('--policy <name>', 'storage policy of its disks (default: what they had)')
-    .option('--bridge <bridge>', 'connect its bridged network cards to this bridge')
-    .addOption(
-      new Option(
-        '--identity <identity>',
-        'its MAC addresses and UUID (default: keep, unless another VM has them)',
-      ).choices(['keep', 'new'] as const),
-    )
-    .option('--allow-degraded', 'create it even if too few hosts are up for its policy')
-    .option('--no-wait', 'return when the task has begun')
-    .note(
-      'The VM is new and powered off: a restore replaces nothing, and leaves nothing if it fails. Ctrl-C ends only the wait; `holdfast task cancel` ends the task.',
-    )
-    .examples(
-      'holdfast backup restore 20270131-020000-5f3a9c1e --from /mnt/backup',
-      'holdfast backup restore 20270131-020000-5f3a9c1e --from /mnt/backup --as web2 --storage ceph',
-    )
-    .action(async (backup, { from, keyFile, as: name, wait, ...plain }) => {
-      const at = await repositoryKeys(session, from, keyFile);
-      const client = await session.client();
-      const begun = await client.call('POST /v1/backups/:backup/restore', {
-        backup,
-        body: { ...at, name, ...plain },
-      });
-      if (!wait) return session.print(begun, () => `Restoring ${backup}: task ${begun.id}.\n`);
-      const { vm: id, ...vm } = await resultOf(session, client, begun);
-      const text = `Restored backup ${backup} as VM ${vm.name} (id ${id}). It is powered off.\n`;
-      session.print({ id, ...vm }, () => text);
-      if (!session.json) for (const one of vm.notes) session.io.err(`note: ${inline(one)}.\n`);
     });
 }
 

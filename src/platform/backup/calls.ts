@@ -8,6 +8,7 @@ import type {
   RepositoryInfo,
   VerifyResult,
 } from '../../model/backup/backup.ts';
+import type { Losses } from '../../model/backup/losses.ts';
 import type { RepositoryProbe } from '../../model/backup/named-repository.ts';
 import type { ErrorCode } from '../../model/errors.ts';
 import type {
@@ -30,8 +31,12 @@ export interface Calls {
   verify: { args: readonly string[]; result: VerifyResult };
   prune: { args: readonly string[]; result: { readonly freedBytes: number } };
   restore: {
-    args: { readonly backup: string; readonly targets: readonly NbdDisk[] };
-    result: null;
+    args: {
+      readonly backup: string;
+      readonly targets: readonly NbdDisk[];
+      readonly salvage?: boolean;
+    };
+    result: Losses | null;
   };
 }
 

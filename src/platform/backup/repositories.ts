@@ -170,7 +170,7 @@ export function createBackupRepositories(
       workers.run('writeScreenshot', at, { backup, png: Buffer.from(png).toString('base64') }).done,
     verify: (at, backups, onProgress) => workers.run('verify', at, backups, onProgress),
     prune: (at, backups) => workers.run('prune', at, backups, () => undefined),
-    restore: (at, backup, targets, onProgress) =>
-      workers.run('restore', at, { backup, targets }, onProgress),
+    restore: (at, backup, targets, onProgress, options) =>
+      workers.run('restore', at, { backup, targets, ...options }, onProgress),
   };
 }

@@ -166,6 +166,7 @@ export const RestoreRequestSchema = closed({
     'Connect all bridged network cards to this bridge.',
   ),
   allowDegraded: optional(Flag, 'Create the VM even if too few hosts are up.', '`false`'),
+  salvage: optional(Flag, 'Write zeros for what is damaged, instead of failing.', '`false`'),
 });
 
 export type BackupReply = Infer<typeof BackupSchema>;

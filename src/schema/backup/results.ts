@@ -45,5 +45,17 @@ export const RestoreResultSchema = closed({
   name: text('Name of the VM.'),
   backup: text('Id of the backup.'),
   notes: texts('How it differs from the VM that was backed up, as sentences without a full stop.'),
+  lost: optional(
+    closed({
+      bytes: integer('How much in all.'),
+      ranges: field(
+        Type.Array(
+          closed({ disk: Type.String(), offsetBytes: Type.Integer(), lengthBytes: Type.Integer() }),
+        ),
+        'The first 1000.',
+      ),
+    }),
+    'What a salvage has replaced with zeros.',
+  ),
 });
 export type RestoreTaskResult = Infer<typeof RestoreResultSchema>;

@@ -74,7 +74,7 @@ export interface VmImages {
 }
 
 /** Places a VM in the space that the earlier ones of the trial have left, and throws what `createVm` would. */
-export type TrialPlacement = (spec: VmSpec, placement: VmPlacement, isFilled?: boolean) => void;
+export type TrialPlacement = (spec: VmSpec, placement: VmPlacement) => void;
 
 /** Returns the changed specification, or throws to refuse. It may be called several times, must be pure and must keep
  * the list of disks. Needs feature level 1. */

@@ -6,7 +6,6 @@ import {
   BackupParamsSchema,
   BackupQuerySchema,
   PruneRequestSchema,
-  RestoreRequestSchema,
   VerifyRequestSchema,
 } from '../../../schema/backup/backups.ts';
 import {
@@ -16,11 +15,7 @@ import {
   TestResultSchema,
 } from '../../../schema/backup/boot-test.ts';
 import { BackupRequestSchema, CreatedBackupSchema } from '../../../schema/backup/create.ts';
-import {
-  PruneResultSchema,
-  RestoreResultSchema,
-  VerifyResultSchema,
-} from '../../../schema/backup/results.ts';
+import { PruneResultSchema, VerifyResultSchema } from '../../../schema/backup/results.ts';
 import {
   BackupScheduleParamsSchema,
   BackupScheduleQuerySchema,
@@ -61,15 +56,6 @@ export const backupRoutes = {
       'Without `keep` and `backups`, it removes only what interrupted backups have left. The reply is the task that does it. Its result is `{dryRun, removed, kept, freedBytes, backups}`, with the ids of up to 1000 removed backups.',
     body: PruneRequestSchema,
     taskResult: PruneResultSchema,
-  },
-  'POST /v1/backups/:backup/restore': {
-    role: 'admin',
-    summary: 'Create a VM from a backup, powered off.',
-    details:
-      'The reply is the task that does it. Its result is `{vm, name, backup, notes}`; the notes say how the VM differs from the one that was backed up. If it fails, there is no VM.',
-    params: BackupParamsSchema,
-    body: RestoreRequestSchema,
-    taskResult: RestoreResultSchema,
   },
   'POST /v1/backups/test': {
     role: 'admin',

@@ -1,7 +1,6 @@
 // Handlers for backups, their repositories and their schedules.
 
 import type { Manager } from '../../../manager/api.ts';
-import { vmRequestProblem } from '../../../schema/vm/vm-request-check.ts';
 import type { backupRoutes } from '../../routes/storage/backups.ts';
 import type { Handlers } from '../handlers.ts';
 
@@ -12,8 +11,6 @@ export function backupHandlers(manager: Manager): Handlers<typeof backupRoutes> 
     'GET /v1/backups': ({ query }) => manager.repository.list(query),
     'POST /v1/backups/verify': ({ body, user }) => manager.repository.verify(body, user),
     'POST /v1/backups/prune': ({ body, user }) => manager.repository.prune(body, user),
-    'POST /v1/backups/:backup/restore': ({ params, body, user }) =>
-      manager.repository.restore(params.backup, body, vmRequestProblem, user),
     'POST /v1/backups/test': ({ body, user }) => manager.backupTests.start(body, user),
     'GET /v1/backups/:backup/screenshot': async ({ params, query }) => ({
       png: Buffer.from(await manager.backupTests.screenshot(params.backup, query)).toString(

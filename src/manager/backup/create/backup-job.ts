@@ -11,6 +11,7 @@ import type { CreatedBackupReply } from '../../../schema/backup/create.ts';
 import type { ManagerContext } from '../../context/manager.ts';
 import type { TaskControl } from '../../tasks/registry.ts';
 import type { BackupOrder } from '../order.ts';
+import { schedulesToSave } from '../restore/saved-schedules.ts';
 import { changeStatus } from '../status.ts';
 
 export function requireRepositories<Port>({
@@ -119,7 +120,12 @@ export class BackupJob {
       consistency,
       schedule: this.#order.schedule,
     };
-    const source = { header, definition, disks: capture.disks.map(sourceOf) };
+    const backupSchedules = schedulesToSave(this.#context, vm);
+    const source = {
+      header,
+      definition: { ...definition, backupSchedules },
+      disks: capture.disks.map(sourceOf),
+    };
     const onProgress: OnProgress = (done) =>
       task.control.reportBytes(done.doneBytes, done.totalBytes);
     const repositories = requireRepositories(this.#context);

@@ -1,6 +1,8 @@
 // What users can ask of a backup repository. It is done by the host that is asked.
 
 import type { RepositoryAddress } from '../../../model/backup/backup.ts';
+import type { ManagerContext } from '../../context/manager.ts';
+import { requireRepositories } from '../create/backup-job.ts';
 
 export interface RepositoryRequest {
   readonly repository: string;
@@ -9,4 +11,11 @@ export interface RepositoryRequest {
 
 export function addressOf({ repository: path, keyFile }: RepositoryRequest): RepositoryAddress {
   return keyFile === undefined ? { path } : { path, keyFile };
+}
+
+export function repositoriesOf(
+  context: ManagerContext,
+): NonNullable<ManagerContext['repositories']> {
+  context.upgrade.require('A backup repository');
+  return requireRepositories(context);
 }

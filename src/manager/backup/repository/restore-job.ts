@@ -1,6 +1,7 @@
 // One restore: an import whose disks the repository's worker fills. It replaces nothing, and leaves nothing if it fails.
 
 import type { Backup, RepositoryAddress } from '../../../model/backup/backup.ts';
+import type { Losses } from '../../../model/backup/losses.ts';
 import { HoldfastError, reworded } from '../../../model/errors.ts';
 import type { VmId } from '../../../model/ids.ts';
 import type { Control } from '../../../model/operations/control.ts';
@@ -9,6 +10,7 @@ import { createCopy, type VmCopy } from '../../clone/vm-copy.ts';
 import type { ManagerContext } from '../../context/manager.ts';
 import { IdentityInUse } from '../../identity/identity.ts';
 import { cancellableFill, type Fill } from '../../tasks/cancellable-fill.ts';
+import { refreshAfterDamage } from '../restore/report.ts';
 
 export interface RestoreOrder {
   readonly at: RepositoryAddress;
@@ -16,6 +18,7 @@ export interface RestoreOrder {
   readonly copy: VmCopy;
   /** The same with a new identity, in case another VM has the old one. Null: the user has chosen. */
   readonly renewed: VmCopy | null;
+  readonly salvage?: boolean;
 }
 
 /** Takes the step with the order's copy, and again with the renewed one if its identity is in use. */
@@ -39,8 +42,9 @@ export async function withFreeIdentity<Result>(
 export function restoreVm(
   context: ManagerContext,
   repositories: BackupRepositories,
-  { at, backup, copy }: RestoreOrder,
+  { at, backup, copy, salvage = false }: RestoreOrder,
   control: Control,
+  onLosses?: (lost: Losses) => void,
 ): Promise<VmId> {
   const onProgress: OnProgress = (done) => control.reportBytes(done.doneBytes, done.totalBytes);
   const fill: Fill = async (work) => {
@@ -49,11 +53,13 @@ export function restoreVm(
       const socketPath = work.disks.find(({ name }) => name === disk.name)?.socket;
       return socketPath === undefined ? [] : { ...disk, socketPath, exportName: disk.name };
     });
-    const job = repositories.restore(at, backup.id, targets, onProgress);
+    const job = repositories.restore(at, backup.id, targets, onProgress, { salvage });
+    refreshAfterDamage(context, at, job.done);
     work.done.catch(() => job.cancel());
-    await job.done.catch((cause: unknown) => {
+    const lost = await job.done.catch((cause: unknown) => {
       throw reworded(cause, (why) => `${why}; ${copy.request.name} was not created`);
     });
+    if (lost !== null) onLosses?.(lost);
   };
   return createCopy(context, copy, cancellableFill(copy.request.name, control, fill));
 }

@@ -53,6 +53,6 @@ async function dispatch(
     case 'prune':
       return repository.store.prune(args, packsOf(repository), job);
     case 'restore':
-      return restore(repository, args.backup, args.targets, job);
+      return restore(repository, args, job);
   }
 }

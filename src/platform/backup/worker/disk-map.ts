@@ -116,6 +116,11 @@ export class MapReader {
     return segment;
   }
 
+  async *segments(): AsyncGenerator<Segment> {
+    for (let segment = await this.next(); segment !== null; segment = await this.next())
+      yield segment;
+  }
+
   async entriesOf(index: number): Promise<Entries> {
     const frames = this.#frames;
     while (frames.length < this.disk.frames && (frames.at(-1)?.index ?? -1) < index) {
@@ -134,7 +139,7 @@ export class MapReader {
     if (length > maxFrameBytes + maxOverheadBytes) throw new Damage(file, 'is corrupt');
     const sealed = await this.#read(file, previous.end + 4, length);
     const frame = this.#repository.codec.unseal(`${this.#place}/${number}`, sealed, maxFrameBytes);
-    const segment = frame === null ? null : parsed(frame, this.disk.sizeBytes);
+    const segment = frame === null ? null : parseFrame(frame, this.disk.sizeBytes);
     if (segment === null || segment.index <= previous.index) throw new Damage(file, 'is corrupt');
     this.#frames[number] = { index: segment.index, end: previous.end + 4 + length };
     this.#recent = [segment, ...this.#recent.slice(0, cachedSegments - 1)];
@@ -152,10 +157,14 @@ export class MapReader {
   }
 }
 
-function parsed(frame: Buffer, sizeBytes: number): Segment | null {
+export function frameBytes(sizeBytes: number, segment: number): number {
+  return 4 + chunksIn(sizeBytes, segment) * entryBytes;
+}
+
+export function parseFrame(frame: Buffer, sizeBytes: number): Segment | null {
   if (frame.length < 4) return null;
   const index = frame.readUInt32BE();
-  if (frame.length !== 4 + chunksIn(sizeBytes, index) * entryBytes) return null;
+  if (frame.length !== frameBytes(sizeBytes, index)) return null;
   const entries: (Entry | null)[] = [];
   for (let at = 4; at < frame.length; at += entryBytes) {
     const blob = readPlace(frame, at + blobAt);

@@ -2,8 +2,8 @@
 
 import { chunkBytes } from '../../../model/backup/backup.ts';
 import { HoldfastError } from '../../../model/errors.ts';
-import type { NbdDisk } from '../../../ports/backup-repositories.ts';
 import type { NbdClient } from '../../../ports/nbd/client.ts';
+import type { Calls } from '../calls.ts';
 import { ChunkReader, markDamage } from './chunk-reader.ts';
 import { type Entry, MapReader, segmentBytes } from './disk-map.ts';
 import { Damage, Unreadable } from './files.ts';
@@ -12,15 +12,16 @@ import { assertBackupExists, StoredBackup } from './manifest.ts';
 import { connectDisk } from './nbd-disk.ts';
 import type { Repository } from './repository.ts';
 import { RunWindow, runsOf } from './runs.ts';
+import { Salvage } from './salvage/salvage.ts';
 
 export async function restore(
   repository: Repository,
-  id: string,
-  targets: readonly NbdDisk[],
+  { backup: id, targets, salvage: maySalvage }: Calls['restore']['args'],
   job: Job,
-): Promise<null> {
+): Promise<Calls['restore']['result']> {
   const backup = await StoredBackup.open(repository, id);
   const chunks = new ChunkReader(repository);
+  const salvage = maySalvage === true ? new Salvage(backup, job) : null;
   const totalBytes = targets.reduce((sum, target) => sum + target.sizeBytes, 0);
   let doneBytes = 0;
   for (const target of targets) {
@@ -29,7 +30,7 @@ export async function restore(
     let client: NbdClient | undefined;
     try {
       client = await connectDisk({ ...target, sizeBytes: map.disk.sizeBytes }, job.signal);
-      await copy(map, chunks, client, (offset) => {
+      await copy(map, chunks, salvage, client, (offset) => {
         job.progress(doneBytes + offset, totalBytes);
         return job.step();
       });
@@ -39,23 +40,26 @@ export async function restore(
       await assertBackupExists(repository, id);
       await markDamage(repository, id, error);
       const text = `${target.name} of backup ${id} is damaged. ${error.message}`;
-      throw new HoldfastError('backup-damaged', text);
+      const todo = 'Use another backup, or add --salvage to get all that is intact.';
+      throw new HoldfastError('backup-damaged', text, { todo });
     } finally {
       client?.close();
     }
   }
-  return null;
+  if (!salvage?.losses) return null;
+  await assertBackupExists(repository, id);
+  return salvage.losses;
 }
 
 async function copy(
   map: MapReader,
   chunks: ChunkReader,
+  salvage: Salvage | null,
   client: NbdClient,
   reached: (offset: number) => Promise<void>,
 ): Promise<void> {
   const window = new RunWindow();
-  for (let segment = await map.next(); segment !== null; segment = await map.next()) {
-    const { index, entries } = segment;
+  for await (const { index, entries } of salvage?.segmentsOf(map.disk) ?? map.segments()) {
     chunks.expect(entries);
     for (const run of runsOf(entries.map((entry) => entry !== null))) {
       const offset = index * segmentBytes + run.first * chunkBytes;
@@ -64,7 +68,15 @@ async function copy(
       );
       for (let chunk = 0; chunk < run.chunks; chunk++) {
         const part = buffer.subarray(chunk * chunkBytes, (chunk + 1) * chunkBytes);
-        await chunks.read(entries[run.first + chunk] as Entry, part);
+        await chunks.read(entries[run.first + chunk] as Entry, part).catch((error: unknown) => {
+          if (salvage === null) throw error;
+          part.fill(0);
+          const offsetBytes = offset + chunk * chunkBytes;
+          return salvage.lose(
+            { disk: map.disk.name, offsetBytes, lengthBytes: part.length },
+            error,
+          );
+        });
       }
       window.add(client.write(offset, buffer), () => reached(offset));
     }

@@ -101,7 +101,12 @@ it('forwards every operation across a split storage network', async () => {
   await done(manager.cloneVm('web', { name: 'clone' }, null));
   await done(manager.createBackup('web', { repository }, null));
   await done(
-    manager.repository.restore('last', { repository, name: 'restored' }, () => null, null),
+    manager.restores.asNewVm(
+      'last',
+      { repository, name: 'restored' },
+      { vmProblem: () => null, isSchedule: () => true },
+      null,
+    ),
   );
   await done(manager.snapshots.create('web', { name: 'a' }, null));
   expect(await cluster.wait(manager.snapshots.list('web'))).toMatchObject([{ name: 'a' }]);

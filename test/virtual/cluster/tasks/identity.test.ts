@@ -62,10 +62,10 @@ it('gives one of two restores at the same time a new identity, and says so', asy
   await cluster.wait(at(1).createVm(vm('web', { nics })));
   await ended(cluster, at(1), at(1).createBackup('web', { repository }, null));
   const restore = (host: number, more = {}) =>
-    at(host).repository.restore(
+    at(host).restores.asNewVm(
       'last',
       { repository, name: `r${host}`, ...more },
-      () => null,
+      { vmProblem: () => null, isSchedule: () => true },
       null,
     );
   await expect(cluster.wait(restore(1, { identity: 'keep' }))).rejects.toMatchObject({

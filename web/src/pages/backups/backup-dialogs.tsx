@@ -1,4 +1,4 @@
-// The dialogs that make, restore and prune backups, and choose a repository. Each closes once its task has begun.
+// The dialogs that make and prune backups, and choose a repository. Each closes once its task has begun.
 
 import { useState } from 'preact/hooks';
 import { roundSize } from '../../../../src/model/quantities.ts';
@@ -7,11 +7,9 @@ import type { VmReply } from '../../../../src/schema/vm/vm.ts';
 import { call } from '../../api/client.ts';
 import { resultOf } from '../../api/task.ts';
 import { confirm, Dialog } from '../../components/dialog.tsx';
-import { binder, optionsFrom, SelectField, TextField } from '../../components/fields.tsx';
-import { toast, toastError } from '../../components/toast.tsx';
+import { toast } from '../../components/toast.tsx';
 import { formatTime, plural } from '../../format.ts';
 import { reportTask } from '../vms/change-report.ts';
-import { defaultPlacement, PlacementFields } from '../vms/storage-fields.tsx';
 import { KeepFields, RepositoryFields } from './backup-fields.tsx';
 import { keepFormOf, keepKeys, type RepositoryForm, repositoryKeys } from './backup-values.ts';
 import { chooseRepository } from './chosen-repository.ts';
@@ -48,54 +46,6 @@ export function BackUpDialog({ vm, at, onClose }: Props & { vm: VmReply }) {
   return (
     <Dialog title={`Back up ${vm.name}`} submitLabel="Back up" onSubmit={backUp} onClose={onClose}>
       <RepositoryFields isTarget value={form} onChange={setForm} />
-    </Dialog>
-  );
-}
-
-const identities = { '': 'Keep, unless another VM has them', keep: 'Keep', new: 'New' };
-
-export function RestoreDialog({
-  backup,
-  name,
-  at,
-  onClose,
-}: Props & { backup: BackupReply; name: string }) {
-  const identity = '' as keyof typeof identities;
-  const [form, setForm] = useState({ name, identity, bridge: '' });
-  const [placement, setPlacement] = useState(defaultPlacement);
-  const bind = binder(form, setForm);
-  async function restore(): Promise<void> {
-    const given = Object.entries({ ...form, ...placement }).filter(([, value]) => value !== '');
-    const body = { ...repositoryKeys(at), ...Object.fromEntries(given) };
-    const task = await call('POST /v1/backups/:backup/restore', { backup: backup.id, body });
-    resultOf(task).then((vm) => {
-      const hint = ['It is powered off', ...vm.notes].join('. ');
-      toast(`Restored the backup as VM ${vm.name}`, 'good', `${hint}.`);
-    }, toastError);
-  }
-  return (
-    <Dialog
-      title={`Restore ${backup.vmName} from ${formatTime(backup.createdAt)}`}
-      submitLabel="Restore"
-      onSubmit={restore}
-      onClose={onClose}
-    >
-      <TextField
-        label="Name of the new VM"
-        hint="A restore replaces nothing, so the name must be free."
-        required
-        {...bind('name')}
-      />
-      <SelectField
-        label="MAC addresses and UUID"
-        options={optionsFrom(identities)}
-        {...bind('identity')}
-      />
-      <div class="grid backup-placement">
-        <PlacementFields value={placement} onChange={setPlacement} />
-        <TextField label="Bridge" placeholder="Default" {...bind('bridge')} />
-      </div>
-      <p class="muted">By default, disks and network cards are where they were.</p>
     </Dialog>
   );
 }

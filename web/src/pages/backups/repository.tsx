@@ -25,9 +25,11 @@ import { EmptyState, Loaded, Notice } from '../../components/states.tsx';
 import { type Column, Table } from '../../components/table.tsx';
 import { toast, toastError } from '../../components/toast.tsx';
 import { formatTime, plural } from '../../format.ts';
-import { askToRemoveBackup, OpenDialog, PruneDialog, RestoreDialog } from './backup-dialogs.tsx';
+import { askToRemoveBackup, OpenDialog, PruneDialog } from './backup-dialogs.tsx';
 import { type RepositoryForm, repositoryKeys } from './backup-values.ts';
 import { CopyButton } from './copy/copy-button.tsx';
+import { RestoreAllButton } from './restore/restore-all.tsx';
+import { RestoreDialog } from './restore/restore-dialog.tsx';
 import { TestButton } from './test-dialog.tsx';
 
 const firstRows = 100;
@@ -158,6 +160,7 @@ export function Repository(props: { at: RepositoryForm; vm?: VmReply; more?: Com
             Verify all
           </Button>
           <CopyButton at={at} vm={vm} />
+          {!vm && <RestoreAllButton at={at} backups={resource.data?.backups ?? []} />}
           <Button icon={Scissors} onClick={() => setDialog('prune')}>
             Prune
           </Button>

@@ -1,0 +1,39 @@
+// Routes that restore backups.
+
+import { BackupParamsSchema, RestoreRequestSchema } from '../../../schema/backup/backups.ts';
+import {
+  ReplaceRequestSchema,
+  RestoreAllRequestSchema,
+  RestoreAllResultSchema,
+} from '../../../schema/backup/restore.ts';
+import { RestoreResultSchema } from '../../../schema/backup/results.ts';
+import type { RouteTable } from '../route.ts';
+
+export const restoreRoutes = {
+  'POST /v1/backups/:backup/restore': {
+    role: 'admin',
+    summary: 'Create a VM from a backup, powered off.',
+    details:
+      'The reply is the task that does it. Its result is `{vm, name, backup, notes}`; the notes say how the VM differs from the one that was backed up. After a salvage, `lost` has `{bytes, ranges}`. If it fails, there is no VM.',
+    params: BackupParamsSchema,
+    body: RestoreRequestSchema,
+    taskResult: RestoreResultSchema,
+  },
+  'POST /v1/vms/:vm/restore': {
+    role: 'admin',
+    summary: 'Replace the disks of a powered-off VM with those of a backup.',
+    details:
+      'The reply is the task that does it. Its result is that of a restore into a new VM. If it fails or is cancelled, the VM keeps all its former disks.',
+    body: ReplaceRequestSchema,
+    taskResult: RestoreResultSchema,
+  },
+  'POST /v1/backups/restore-all': {
+    role: 'admin',
+    summary:
+      'Restore the VMs of a cluster that this cluster lacks, each from its newest intact backup.',
+    details:
+      'The reply is the task that does it. It also succeeds if some VMs fail. Its result is `{vms}`, with `{name, backup, createdAt, outcome, vm, error, notes}` for each.',
+    body: RestoreAllRequestSchema,
+    taskResult: RestoreAllResultSchema,
+  },
+} satisfies RouteTable;

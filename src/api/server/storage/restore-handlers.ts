@@ -1,0 +1,24 @@
+// Handlers that restore backups.
+
+import type { Manager } from '../../../manager/api.ts';
+import { BackupScheduleRequestSchema } from '../../../schema/backup/schedules.ts';
+import { compileCheck } from '../../../schema/problems.ts';
+import { vmRequestProblem } from '../../../schema/vm/vm-request-check.ts';
+import type { restoreRoutes } from '../../routes/storage/restores.ts';
+import type { Handlers } from '../handlers.ts';
+
+const scheduleProblems = compileCheck(BackupScheduleRequestSchema);
+const checks = {
+  vmProblem: vmRequestProblem,
+  isSchedule: (settings: unknown): boolean => scheduleProblems(settings).length === 0,
+};
+
+export function restoreHandlers(manager: Manager): Handlers<typeof restoreRoutes> {
+  return {
+    'POST /v1/backups/:backup/restore': ({ params, body, user }) =>
+      manager.restores.asNewVm(params.backup, body, checks, user),
+    'POST /v1/vms/:vm/restore': ({ params, body, user }) =>
+      manager.restores.inPlace(params.vm, body, vmRequestProblem, user),
+    'POST /v1/backups/restore-all': ({ body, user }) => manager.restores.all(body, checks, user),
+  };
+}

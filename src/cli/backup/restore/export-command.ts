@@ -1,0 +1,132 @@
+// `holdfast backup export`: a disk of a backup as an image file. The command runs the backup worker itself, so it needs
+// neither a cluster nor a daemon.
+
+import { resolve } from 'node:path';
+import { type Command, Option } from '@commander-js/extra-typings';
+import {
+  type Backup,
+  type BackupDisk,
+  backupIdPattern,
+  type RepositoryAccess,
+} from '../../../model/backup/backup.ts';
+import type { Losses } from '../../../model/backup/losses.ts';
+import { HoldfastError, isError } from '../../../model/errors.ts';
+import { diskNames } from '../../../model/vm/disk-list.ts';
+import { createBackupRepositories } from '../../../platform/backup/repositories.ts';
+import { type ImageFile, writeImageFile } from '../../images/image-file.ts';
+import { progressBar } from '../../images/progress.ts';
+import { formatOfName, imageFormats } from '../../images/qemu-img.ts';
+import { withServedImage } from '../../images/served-image.ts';
+import { UsageError } from '../../shell/failure.ts';
+import { interruption } from '../../shell/process/signals.ts';
+import type { Session } from '../../shell/session.ts';
+import { directAccess, withS3Options } from '../named/access-options.ts';
+import { lossReport } from './restore-text.ts';
+
+interface Export extends ImageFile {
+  readonly at: RepositoryAccess;
+  readonly backup: string;
+  readonly disk: string | undefined;
+  readonly salvage: boolean;
+}
+
+export function addExportCommand(group: Command, session: Session): void {
+  withS3Options(group.command('export'))
+    .description('Write a disk of a backup to an image file, without a cluster')
+    .argument('<backup>', 'id of the backup, or the name of a VM for its newest one')
+    .argument('<file>', 'the image to write')
+    .requiredOption('--from <repository>', 'a directory on this machine, or s3://BUCKET/PREFIX')
+    .option('--key-file <file>', 'the key of an encrypted repository: a file on this machine')
+    .option('--disk <disk>', 'which disk, such as disk1 or efivars (default: the only hard disk)')
+    .addOption(
+      new Option('--format <format>', 'image format (default: by extension, else raw)').choices(
+        imageFormats,
+      ),
+    )
+    .option('--salvage', 'export around damage, and list the lost ranges')
+    .option('--force', 'replace the file if it exists')
+    .examples(
+      'holdfast backup export web web.qcow2 --from /mnt/backup',
+      'holdfast backup export 20270131-020000-5f3a9c1e data.raw --disk disk1 --from /mnt/backup',
+    )
+    .action(async (backup, target, options) => {
+      const file = resolve(target);
+      const format = options.format ?? formatOfName(file) ?? 'raw';
+      const { disk, salvage = false, force: overwrite = false } = options;
+      const at = await directAccess(session.io, options.from, options);
+      const result = await exportDisk(session, {
+        at,
+        backup,
+        disk,
+        salvage,
+        file,
+        format,
+        overwrite,
+      });
+      const text = `Exported ${result.disk} of backup ${result.backup} to ${file} (${format}).\n`;
+      session.print(result, () => text + lossReport(result.lost));
+    });
+}
+
+async function exportDisk(session: Session, request: Export) {
+  const { at, file, format, salvage } = request;
+  const repositories = createBackupRepositories();
+  const backup = new RegExp(backupIdPattern).test(request.backup)
+    ? (await repositories.read(at, request.backup)).backup
+    : newestOf((await repositories.list(at)).backups, request.backup);
+  const disk = diskOf(backup, request.disk);
+  const { signal, release } = interruption('The export', `${file} was not written.`);
+  function fill(socketPath: string): Promise<Losses | null> {
+    signal.throwIfAborted();
+    const bar = progressBar(session, `exporting ${disk.name}`);
+    const targets = [{ ...disk, socketPath, exportName: '' }];
+    const job = repositories.restore(
+      at,
+      backup.id,
+      targets,
+      ({ doneBytes }) => bar.update(doneBytes / disk.sizeBytes),
+      { salvage },
+    );
+    signal.addEventListener('abort', () => job.cancel(), { once: true });
+    return job.done.finally(bar.end);
+  }
+  try {
+    const { sizeBytes } = disk;
+    const lost = await writeImageFile(request, (partial) =>
+      withServedImage(partial, format, sizeBytes, fill),
+    );
+    return { backup: backup.id, disk: disk.name, file, format, sizeBytes, ...(lost && { lost }) };
+  } catch (error) {
+    signal.throwIfAborted();
+    if (!isError(error, 'disk-full')) throw error;
+    throw new HoldfastError('disk-full', `There is no space left for ${file}`, {
+      todo: 'Free space there, and retry.',
+    });
+  } finally {
+    release();
+  }
+}
+
+function newestOf(backups: readonly Backup[], name: string): Backup {
+  const newest = [...new Map(backups.map((one) => [one.vm, one])).values()];
+  const [found, ...others] = newest.filter(({ vm, vmName }) => vm === name || vmName === name);
+  if (found === undefined) {
+    const names = [...new Set(newest.map(({ vmName }) => vmName))].join(', ');
+    const todo = names === '' ? '' : `The repository has backups of ${names}.`;
+    throw new HoldfastError('unknown-backup', `There is no backup of a VM ${name}`, { todo });
+  }
+  if (others.length === 0) return found;
+  const ids = [found, ...others].map(({ id, cluster }) => `${id} (cluster ${cluster})`);
+  throw new UsageError(
+    `Several VMs had the name ${name}.`,
+    `Give one of their backups: ${ids.join(', ')}.`,
+  );
+}
+
+function diskOf({ id, disks }: Backup, wanted: string | undefined): BackupDisk {
+  const names = wanted === undefined ? diskNames : [wanted];
+  const [found, ...others] = disks.filter(({ name }) => names.includes(name));
+  if (found !== undefined && others.length === 0) return found;
+  const text = `Backup ${id} has ${disks.map(({ name }) => name).join(', ')}.`;
+  throw new UsageError(text, 'Choose one with --disk.');
+}

@@ -1,0 +1,133 @@
+// `holdfast backup restore`: into a new VM, over the disks of an existing one, or for a whole cluster.
+
+import { type Command, InvalidArgumentError, Option } from '@commander-js/extra-typings';
+import { ApiError } from '../../../api/client/client.ts';
+import type { ReplaceRequestBody, RestoreAllRequestBody } from '../../../schema/backup/restore.ts';
+import type { RestoreTaskResult } from '../../../schema/backup/results.ts';
+import type { TaskReply } from '../../../schema/tasks.ts';
+import { confirm, isInteractive } from '../../shell/confirm.ts';
+import { Interrupted, UsageError } from '../../shell/failure.ts';
+import { vmName } from '../../shell/names.ts';
+import type { Session } from '../../shell/session.ts';
+import { defined } from '../../shell/settings.ts';
+import { inline } from '../../shell/terminal.ts';
+import { counted, timeText } from '../../shell/texts.ts';
+import { resultOf } from '../../tasks/wait-for-task.ts';
+import { backupId } from '../repository-commands.ts';
+import { fromOption, keyFileOption, repositoryKeys } from '../repository-options.ts';
+import { lossReport, outcomeTable } from './restore-text.ts';
+
+export function addRestoreCommand(group: Command, session: Session): void {
+  restoreCommand(group).action(async (backup, options) => {
+    const { from, keyFile, wait, yes, all, replace, as: name, vm: vms, ...plain } = options;
+    if (!all && (plain.cluster ?? vms ?? plain.before ?? plain.dryRun) !== undefined) {
+      throw new UsageError('--cluster, --vm, --before and --dry-run need --all.');
+    }
+    if (plain.removeSnapshots && replace === undefined)
+      throw new UsageError('--remove-snapshots needs --replace.');
+    if ((backup === undefined) === !all)
+      throw new UsageError('Give either the id of a backup, or --all.');
+    const body = { ...(await repositoryKeys(session, from, keyFile)), ...plain };
+    if (backup === undefined) return restoreAll(session, { ...body, ...defined({ vms }) }, wait);
+    const begun =
+      replace === undefined
+        ? await session.call('POST /v1/backups/:backup/restore', {
+            backup,
+            body: { ...body, name },
+          })
+        : await beginReplacement(session, replace, { ...body, backup }, yes === true);
+    if (!wait) return session.print(begun, () => `Restoring ${backup}: task ${begun.id}.\n`);
+    const { vm: id, ...vm } = await resultOf(session, await session.client(), begun);
+    const where = replace === undefined ? 'as' : 'over the disks of';
+    const text = `Restored backup ${backup} ${where} VM ${vm.name} (id ${id}). It is powered off.\n`;
+    session.print({ id, ...vm }, () => text + lossReport(vm.lost));
+    if (!session.json) for (const one of vm.notes) session.io.err(`note: ${inline(one)}.\n`);
+  });
+}
+
+function restoreCommand(group: Command) {
+  const identity = new Option(
+    '--identity <identity>',
+    'its MAC addresses and UUID (default: keep, unless another VM has them)',
+  );
+  const replace = new Option('--replace <vm>', 'replace the disks of this powered-off VM');
+  const all = new Option('--all', 'restore each missing VM from its newest intact backup');
+  return group
+    .command('restore')
+    .description("Create VMs from backups, or replace a VM's disks")
+    .argument('[backup]', 'id of the backup', backupId)
+    .addOption(fromOption())
+    .addOption(keyFileOption())
+    .option('--as <name>', 'name of the new VM (default: the name that it had)', vmName)
+    .option('--storage <storage>', 'builtin or a storage, for its disks (default: where they were)')
+    .option('--policy <name>', 'storage policy of its disks (default: what they had)')
+    .option('--bridge <bridge>', 'connect its bridged network cards to this bridge')
+    .addOption(identity.choices(['keep', 'new'] as const))
+    .option('--allow-degraded', 'create it even if too few hosts are up for its policy')
+    .option('--salvage', 'restore around damage, and list the lost ranges')
+    .addOption(replace.conflicts(['as', 'bridge', 'identity', 'allowDegraded']))
+    .option('--remove-snapshots', 'with --replace: accept that the VM loses its snapshots')
+    .option('-y, --yes', 'do not ask for confirmation at a terminal')
+    .addOption(all.conflicts(['as', 'identity', 'replace']))
+    .option('--cluster <cluster>', 'with --all: whose VMs, if the repository has several clusters')
+    .option('--vm <vm...>', 'with --all: only these VMs')
+    .option('--before <time>', 'with --all: only backups from before this time (UTC)', instant)
+    .option('--dry-run', 'with --all: only show what would be restored')
+    .option('--no-wait', 'return when the task has begun')
+    .note(
+      'A restored VM is powered off. A restore that fails creates and replaces nothing. Ctrl-C ends only the wait; `holdfast task cancel` ends the task.',
+    )
+    .examples(
+      'holdfast backup restore 20270131-020000-5f3a9c1e --from /mnt/backup --as web2',
+      'holdfast backup restore 20270131-020000-5f3a9c1e --from /mnt/backup --replace web',
+      'holdfast backup restore --all --from /mnt/backup --dry-run',
+    );
+}
+
+/** Without a zone it is UTC, as in `backup list`. */
+function instant(text: string): number {
+  const [, day, time = '00:00', zone = 'Z'] =
+    /^(\d{4}-\d\d-\d\d)(?:[T ]([\d:]+)(Z|[+-][\d:]+)?)?$/.exec(text) ?? [];
+  const ms = day === undefined ? Number.NaN : Date.parse(`${day}T${time}${zone}`);
+  if (ms >= 0) return ms;
+  throw new InvalidArgumentError('Expected a time such as 2027-01-31 or 2027-01-31T14:00.');
+}
+
+async function beginReplacement(
+  session: Session,
+  vm: string,
+  body: ReplaceRequestBody,
+  isConfirmed: boolean,
+): Promise<TaskReply<RestoreTaskResult>> {
+  if (!isConfirmed && isInteractive(session.io)) {
+    const query = { repository: body.repository, ...defined({ keyFile: body.keyFile }) };
+    const { backups } = await session.call('GET /v1/backups', { query });
+    const found = backups.find(({ id }) => id === body.backup);
+    const source = found
+      ? `${found.vmName} from ${timeText(found.createdAt)}`
+      : `backup ${body.backup}`;
+    const question = `Replace the disks of VM ${vm} with those of ${source}? Their present content is lost.`;
+    if (!(await confirm(session.io, inline(question)))) {
+      throw new Interrupted('The restore was not confirmed.', 'Nothing was replaced.');
+    }
+  }
+  return session.call('POST /v1/vms/:vm/restore', { vm, body });
+}
+
+async function restoreAll(
+  session: Session,
+  body: RestoreAllRequestBody,
+  wait: boolean,
+): Promise<void> {
+  const begun = await session.call('POST /v1/backups/restore-all', { body });
+  if (!wait) return session.print(begun, () => `Restoring the VMs: task ${begun.id}.\n`);
+  const result = await resultOf(session, await session.client(), begun);
+  session.print(result, () => outcomeTable(session.io, result));
+  const failed = result.vms.filter(({ outcome }) => outcome === 'failed').length;
+  if (failed === 0) return;
+  throw new ApiError({
+    code: 'conflict',
+    message: `${counted(failed, 'VM')} could not be restored`,
+    todo: 'Remove the causes, and run the command again. It skips the VMs that are present.',
+  });
+}

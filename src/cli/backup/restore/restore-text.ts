@@ -1,0 +1,27 @@
+// The results of restores, as text.
+
+import { type Losses, lossLines, lossText } from '../../../model/backup/losses.ts';
+import type { RestoreAllResult } from '../../../schema/backup/restore.ts';
+import type { Io } from '../../shell/io.ts';
+import { columns } from '../../shell/tables.ts';
+import { inline } from '../../shell/terminal.ts';
+import { timeText } from '../../shell/texts.ts';
+
+export function lossReport(lost: Losses | null | undefined): string {
+  if (!lost) return '';
+  const lines = lossLines(lost).map((line) => `  ${inline(line)}\n`);
+  return `The backup is damaged. ${lossText(lost)}:\n${lines.join('')}`;
+}
+
+export function outcomeTable(io: Io, { vms }: RestoreAllResult): string {
+  const rows = vms.map(({ name, backup, createdAt, outcome }) => [
+    name,
+    backup,
+    timeText(createdAt),
+    outcome === 'failed' ? io.style('red', outcome) : outcome,
+  ]);
+  const remarks = vms.flatMap(({ name, error, notes }) =>
+    (error === null ? notes : [error]).map((text) => `${inline(`${name}: ${text}`)}.\n`),
+  );
+  return columns(io, ['VM', 'BACKUP', 'CREATED', 'OUTCOME'], rows) + remarks.join('');
+}

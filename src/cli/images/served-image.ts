@@ -1,0 +1,54 @@
+// A new image file behind qemu-nbd, so that an NBD client can write any of QEMU's formats.
+
+import { spawn } from 'node:child_process';
+import { existsSync } from 'node:fs';
+import { mkdtemp, open, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { HoldfastError } from '../../model/errors.ts';
+import { type ImageFormat, qemuImg } from './qemu-img.ts';
+
+const pollMs = 10;
+
+function failed(why: string): HoldfastError {
+  return new HoldfastError('disk-error', `The image cannot be written: ${why.trim()}`, {
+    todo: '',
+  });
+}
+
+/** Makes the file, whose path is absolute, an empty image. `fill` must connect once, to the export without a name. */
+export async function withServedImage<Result>(
+  file: string,
+  format: ImageFormat,
+  sizeBytes: number,
+  fill: (socket: string) => Promise<Result>,
+): Promise<Result> {
+  const created = await qemuImg(['create', '-f', format, file, String(sizeBytes)], () => {});
+  if (created.status !== 0) throw failed(created.stderr);
+  const folder = await mkdtemp(join(tmpdir(), 'holdfast-export-'));
+  const [socket, pidFile] = [join(folder, 'image.sock'), join(folder, 'pid')];
+  const options = [`--format=${format}`, `--socket=${socket}`, `--pid-file=${pidFile}`];
+  const server = spawn('qemu-nbd', [...options, '--cache=writeback', file], {
+    stdio: ['ignore', 'ignore', 'pipe'],
+  });
+  let output = '';
+  server.stderr.on('data', (data: Buffer) => (output += data.toString()));
+  server.on('error', ({ message }) => (output += message));
+  const ended = new Promise<number | null>((resolve) => server.on('close', resolve));
+  try {
+    while (!existsSync(pidFile)) {
+      if ((await Promise.race([ended, sleep(pollMs, 'alive')])) !== 'alive') throw failed(output);
+    }
+    const result = await fill(socket);
+    // It closes the image and exits when its client has left.
+    if ((await ended) !== 0) throw failed(output || 'qemu-nbd was killed');
+    const handle = await open(file);
+    await handle.sync().finally(() => handle.close());
+    return result;
+  } finally {
+    server.kill('SIGKILL');
+    await ended;
+    await rm(folder, { recursive: true, force: true });
+  }
+}

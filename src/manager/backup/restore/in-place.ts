@@ -1,0 +1,191 @@
+// The task that replaces the disks of a stopped VM with those of a backup. They are written beside the present ones, and
+// one commit swaps all of them. See docs/internals/protocols/disk-changes.md.
+
+import type { Backup, RepositoryAddress } from '../../../model/backup/backup.ts';
+import type { Losses } from '../../../model/backup/losses.ts';
+import {
+  keptDisks,
+  type Replacement,
+  withReplacedDisks,
+} from '../../../model/backup/replacement.ts';
+import { HoldfastError } from '../../../model/errors.ts';
+import type { Control } from '../../../model/operations/control.ts';
+import { coveredDisks } from '../../../model/snapshots/chain.ts';
+import { builtInStorage } from '../../../model/storage/storage.ts';
+import { firmwareSettingsOf } from '../../../model/vm/firmware.ts';
+import {
+  type DiskSpec,
+  isPathDisk,
+  isRbdDisk,
+  isScratch,
+  type VmSpec,
+} from '../../../model/vm/vm.ts';
+import type { OnProgress, RepositoryJob } from '../../../ports/backup-repositories.ts';
+import type { FillDisk } from '../../../runner/api.ts';
+import type { ReplaceRequestBody } from '../../../schema/backup/restore.ts';
+import type { RestoreTaskResult } from '../../../schema/backup/results.ts';
+import type { RequestCheck } from '../../../schema/vm/vm-request-check.ts';
+import type { VmView } from '../../../storage/api/storage.ts';
+import { withDefaultStorage, withImages } from '../../ceph/rbd-disks.ts';
+import { withDiskLayout } from '../../clone/layout.ts';
+import type { VmCopy } from '../../clone/vm-copy.ts';
+import type { ManagerContext } from '../../context/manager.ts';
+import type { DiskRequest } from '../../requests.ts';
+import { toSpec } from '../../vm/spec.ts';
+import { addressOf, repositoriesOf } from '../repository/requests.ts';
+import { planRestore } from '../repository/restore-plan.ts';
+import { refreshAfterDamage, reportRestored } from './report.ts';
+
+const feature = "Replacing a VM's disks";
+
+interface Order {
+  readonly at: RepositoryAddress;
+  readonly backup: Backup;
+  readonly replacement: Replacement;
+  readonly salvage: boolean;
+}
+
+export function createRestoreInPlace(context: ManagerContext) {
+  const { dispatcher, forwarding, ha, runner, upgrade } = context;
+  const task = dispatcher.define<Order, RestoreTaskResult>({
+    kind: 'backup.restore',
+    feature,
+    message: 'manager.replaceDisks',
+    whileOff: 'here',
+    endsWithDaemon: true,
+    toleratesLostDisks: true,
+    addsObjectsTo: ({ vm }) => vm,
+    describe: ({ name }, { backup }) => ({
+      title: `Replace the disks of VM ${name} from backup ${backup.id}`,
+      cancelRole: 'admin',
+      bytesVerb: 'restored',
+    }),
+    check({ name, spec }, { replacement }, isRunning) {
+      withReplacedDisks(spec, replacement); // throws before there is a task
+      if (!isRunning) return;
+      const todo = `Stop it first: \`holdfast vm stop ${name}\`.`;
+      throw new HoldfastError(
+        'already-running',
+        `VM ${name} is running, so its disks cannot be replaced`,
+        { todo },
+      );
+    },
+    work: (view, order, { control }) => replace(context, view, order, control),
+  });
+  const begin = forwarding.routed(
+    'replaceDisks',
+    (
+      vm,
+      request: ReplaceRequestBody,
+      source: { backup: Backup; copy: VmCopy },
+      user: string | null,
+    ) =>
+      task.request(vm, user, async (view) => ({
+        at: addressOf(request),
+        backup: source.backup,
+        replacement: await replacementOf(context, view, source.copy, request),
+        salvage: request.salvage === true,
+      })),
+  );
+  return async (
+    vm: string,
+    request: ReplaceRequestBody,
+    check: RequestCheck,
+    user: string | null,
+  ) => {
+    upgrade.require(feature);
+    const detail = await repositoriesOf(context).read(addressOf(request), request.backup);
+    const hasStorage = (name: string): boolean => !runner.cephPools.isUndefined(name);
+    const copy = planRestore(detail, request, { hosts: ha.hosts(), hasStorage }, check);
+    return begin(vm, request, { backup: detail.backup, copy }, user);
+  };
+}
+
+async function replacementOf(
+  { policies, runner: { cephPools } }: ManagerContext,
+  view: VmView,
+  { request, layout }: VmCopy,
+  wanted: ReplaceRequestBody,
+): Promise<Replacement> {
+  const isPlaced = (wanted.storage ?? wanted.policy) !== undefined;
+  const present = coveredDisks(view.spec);
+  const asked = request.disks.map((disk, index) => {
+    const former = present.find(({ name }) => name === layout.disks[index]);
+    return former === undefined || disk.scratch ? disk : successorOf(former, disk, isPlaced);
+  });
+  const complete = withDefaultStorage({ ...request, disks: asked }, cephPools.defaultStorage());
+  const named = withDiskLayout(await toSpec(complete, policies), layout);
+  const spec = await withImages(named, view.vm, cephPools, () => []);
+  return {
+    ...firmwareSettingsOf(spec),
+    boot: spec.boot,
+    disks: spec.disks.filter(
+      (disk): boolean => !('media' in disk && disk.media === 'cdrom') && !isScratch(disk),
+    ),
+    removesSnapshots: wanted.removeSnapshots === true,
+  };
+}
+
+/** Size, bus and serial number belong to the content. The limits stay, and so does the place unless the user has chosen one. */
+function successorOf(former: DiskSpec, saved: DiskRequest, isPlaced: boolean): DiskRequest {
+  const { limits: _limits, ...unlimited } = saved;
+  const disk = { ...unlimited, ...(former.limits && { limits: former.limits }) };
+  if (isPlaced || isPathDisk(former)) return disk;
+  const { policy: _policy, required, ...content } = disk;
+  if (isRbdDisk(former)) return { ...content, storage: former.storage };
+  const isOptional = required === false && former.required === false;
+  return {
+    ...content,
+    storage: builtInStorage,
+    policy: former.policy,
+    ...(isOptional && { required: false }),
+  };
+}
+
+async function replace(
+  context: ManagerContext,
+  { vm, name, spec }: VmView,
+  { at, backup, replacement, salvage }: Order,
+  control: Control,
+): Promise<RestoreTaskResult> {
+  const sources = backup.disks.filter((disk) =>
+    replacement.disks.some((one) => one.name === disk.name),
+  );
+  const totalBytes = sources.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
+  const losses: Losses[] = [];
+  let earlierBytes = 0;
+  let job: RepositoryJob<Losses | null> | undefined;
+  const onProgress: OnProgress = ({ doneBytes }) =>
+    control.reportBytes(earlierBytes + doneBytes, totalBytes);
+  const fill: FillDisk = async (served, flush) => {
+    const source = sources.find((disk) => disk.name === served.name);
+    if (source === undefined) return; // firmware state that reads as zeros is initialised at the next start
+    const target = { ...source, socketPath: served.socket, exportName: served.name };
+    job = repositoriesOf(context).restore(at, backup.id, [target], onProgress, { salvage });
+    refreshAfterDamage(context, at, job.done);
+    const lost = await job.done;
+    if (lost !== null) losses.push(lost);
+    earlierBytes += source.sizeBytes;
+    await flush();
+  };
+  await context.runner.diskChanges
+    .replace(vm, replacement, control, fill)
+    .finally(() => job?.cancel());
+  return reportRestored(
+    context,
+    at,
+    { vm, name, backup: backup.id, notes: notesOf(spec, replacement) },
+    losses,
+  );
+}
+
+function notesOf(before: VmSpec, replacement: Replacement): string[] {
+  const kept = keptDisks(before, replacement);
+  return coveredDisks(before).flatMap((disk) => {
+    if (kept.includes(disk.name)) return `Its ${disk.name} is not in the backup, and is unchanged`;
+    if (isPathDisk(disk))
+      return `Its ${disk.name} is no longer at ${disk.path}, which is unchanged`;
+    if (!isRbdDisk(disk) || disk.adopted !== true) return [];
+    return `Its ${disk.name} is no longer the image ${disk.image}, which is unchanged`;
+  });
+}

@@ -1,0 +1,143 @@
+// The task that restores a backup as a new VM.
+
+import type { Losses } from '../../../model/backup/losses.ts';
+import { asHoldfastError, HoldfastError, isError } from '../../../model/errors.ts';
+import type { VmId } from '../../../model/ids.ts';
+import type { RestoreRequestBody } from '../../../schema/backup/backups.ts';
+import type { RestoreTaskResult } from '../../../schema/backup/results.ts';
+import type { Task } from '../../../schema/tasks.ts';
+import type { RequestCheck } from '../../../schema/vm/vm-request-check.ts';
+import { copyPlacement, type VmCopy } from '../../clone/vm-copy.ts';
+import type { ManagerContext } from '../../context/manager.ts';
+import type { Remote } from '../../forward/forwarding.ts';
+import { warnIfDegraded } from '../../tasks/degraded-warning.ts';
+import type { TaskControl } from '../../tasks/registry.ts';
+import { assertFitsOtherRules } from '../../vm/placement-rules.ts';
+import { addressOf, repositoriesOf } from '../repository/requests.ts';
+import { type RestoreOrder, restoreVm, withFreeIdentity } from '../repository/restore-job.ts';
+import { planRestore } from '../repository/restore-plan.ts';
+import { reportRestored } from './report.ts';
+import { restoreSchedules, type SavedSchedules, savedSchedulesOf } from './saved-schedules.ts';
+
+/** What a backup says is untrusted, so it must pass the API's schemas. */
+export interface BackupChecks {
+  readonly vmProblem: RequestCheck;
+  readonly isSchedule: (settings: unknown) => boolean;
+}
+
+interface Order extends RestoreOrder {
+  /** Release 0.3.0 neither sends nor restores them. */
+  readonly schedules?: SavedSchedules;
+}
+
+export class NewVmRestores {
+  readonly #context: ManagerContext;
+  readonly #beginOn: Remote<[order: Order, user: string | null], Task<RestoreTaskResult>>;
+
+  constructor(context: ManagerContext) {
+    this.#context = context;
+    this.#beginOn = context.forwarding.offer('beginRestore', this.#beginHere.bind(this));
+  }
+
+  async restore(
+    id: string,
+    request: RestoreRequestBody,
+    checks: BackupChecks,
+    user: string | null,
+  ): Promise<Task<RestoreTaskResult>> {
+    return this.begin(await this.order(id, request, checks), user);
+  }
+
+  async order(id: string, request: RestoreRequestBody, checks: BackupChecks): Promise<Order> {
+    const { ha, runner } = this.#context;
+    const at = addressOf(request);
+    const detail = await repositoriesOf(this.#context).read(at, id);
+    const hasStorage = (name: string): boolean => !runner.cephPools.isUndefined(name);
+    const plan = (wanted: RestoreRequestBody): VmCopy =>
+      planRestore(detail, wanted, { hosts: ha.hosts(), hasStorage }, checks.vmProblem);
+    return {
+      at,
+      backup: detail.backup,
+      copy: plan(request),
+      renewed: request.identity === undefined ? plan({ ...request, identity: 'new' }) : null,
+      salvage: request.salvage === true,
+      schedules: savedSchedulesOf(detail, checks.isSchedule),
+    };
+  }
+
+  /** It is forwarded like a creation. */
+  begin(order: Order, user: string | null): Promise<Task<RestoreTaskResult>> {
+    return this.#beginHere(order, user).catch(async (error: unknown) => {
+      const host = await this.#context.forwarding.creatorAfter(error, order.copy.request);
+      return this.#beginOn(host, order, user);
+    });
+  }
+
+  /** Rejects as the creation would. Rules that this cluster cannot meet prevent no restore: they give a note. */
+  async check({ request, layout }: VmCopy): Promise<string[]> {
+    const { storage, creation } = this.#context;
+    const { name } = request;
+    if (storage.vmsNamed(name).length > 0) {
+      throw new HoldfastError('name-in-use', `There is a VM named ${name} already`, {
+        todo: `Give another name with --as, or replace that VM's disks with \`--replace ${name}\`.`,
+      });
+    }
+    const spec = await creation.check({ ...request, layout }).catch((cause: unknown) => {
+      const { code, message } = asHoldfastError(cause);
+      if (!message.includes('no bridge')) throw cause;
+      const todo = 'Create the bridge on the hosts, or give another with --bridge.';
+      throw new HoldfastError(code, message, { cause, todo });
+    });
+    storage.trialPlacement()(spec, { ...request, ...copyPlacement });
+    try {
+      await assertFitsOtherRules(this.#context, { ...spec, vm: name as VmId });
+      return [];
+    } catch (error) {
+      if (!isError(error, 'rule-violation')) throw error;
+      return [error.message];
+    }
+  }
+
+  /** If it rejects, nothing has been created. */
+  async #beginHere(order: Order, user: string | null): Promise<Task<RestoreTaskResult>> {
+    const { storage, tasks } = this.#context;
+    await storage.caughtUp();
+    const notes = await withFreeIdentity(order, (copy) => this.check(copy));
+    const { name } = order.copy.request;
+    const title = `Restore backup ${order.backup.id} as VM ${name}`;
+    const spec = {
+      kind: 'backup.restore',
+      title,
+      vm: { vm: null, name },
+      user,
+      bytesVerb: 'restored',
+    };
+    const started = tasks.start(spec, (task) =>
+      withFreeIdentity(order, (planned) => {
+        const request = { ...planned.request, skipRuleCheck: true };
+        const copy = { ...planned, request, notes: [...planned.notes, ...notes] };
+        return this.#work({ ...order, copy }, task);
+      }),
+    );
+    return tasks.stateOf(started);
+  }
+
+  async #work(order: Order, task: TaskControl): Promise<RestoreTaskResult> {
+    const context = this.#context;
+    const { at, backup, copy, schedules } = order;
+    const { name } = copy.request;
+    const losses: Losses[] = [];
+    const vm = await restoreVm(context, repositoriesOf(context), order, task.control, (lost) =>
+      losses.push(lost),
+    );
+    task.setVm({ vm, name });
+    warnIfDegraded(context.storage, vm, task);
+    const paused = schedules ? await restoreSchedules(context, { vm, name }, schedules) : [];
+    return reportRestored(
+      context,
+      at,
+      { vm, name, backup: backup.id, notes: [...copy.notes, ...paused] },
+      losses,
+    );
+  }
+}

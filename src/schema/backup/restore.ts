@@ -1,0 +1,72 @@
+// Schemas of the restores that replace a VM's disks, or cover a whole cluster.
+
+import { Type } from 'typebox';
+import {
+  closed,
+  Flag,
+  field,
+  type Infer,
+  number,
+  optional,
+  text,
+  textOrNull,
+  texts,
+  VmNameOrId,
+} from '../common.ts';
+import { BackupParamsSchema, RestoreRequestSchema, repositoryKeys } from './backups.ts';
+
+const { storage, policy, bridge, allowDegraded, salvage } = RestoreRequestSchema.properties;
+
+export const ReplaceRequestSchema = closed({
+  ...repositoryKeys,
+  ...BackupParamsSchema.properties,
+  storage,
+  policy,
+  salvage,
+  removeSnapshots: optional(Flag, 'Accept that the VM loses its snapshots.', '`false`'),
+});
+export type ReplaceRequestBody = Infer<typeof ReplaceRequestSchema>;
+
+export const RestoreAllRequestSchema = closed({
+  ...repositoryKeys,
+  cluster: optional(
+    Type.String({ minLength: 1, maxLength: 128, description: 'the name of a cluster' }),
+    'The cluster whose VMs are restored.',
+    'the only one in the repository',
+  ),
+  vms: optional(
+    Type.Array(VmNameOrId, { minItems: 1, maxItems: 1000, description: 'a list of 1 to 1000 VMs' }),
+    'Only these VMs, by their last names or their ids.',
+    'all',
+  ),
+  before: optional(
+    Type.Number({ minimum: 0, description: 'milliseconds since 1970' }),
+    'Use only backups from before this time.',
+  ),
+  storage,
+  policy,
+  bridge,
+  allowDegraded,
+  salvage,
+  dryRun: optional(Flag, 'Only say what would be restored.', '`false`'),
+});
+export type RestoreAllRequestBody = Infer<typeof RestoreAllRequestSchema>;
+
+const VmOutcomeSchema = closed({
+  name: text('Name of the VM.'),
+  backup: text('Id of the backup that was chosen.'),
+  createdAt: number('The instant that it shows, in milliseconds since 1970.'),
+  outcome: field(
+    Type.Enum(['restored', 'restorable', 'present', 'superseded', 'failed']),
+    '`restorable`: in a dry run. `present`: the cluster has the VM. `superseded`: another VM of this name has a later backup.',
+  ),
+  vm: textOrNull('Id of the VM in this cluster.'),
+  error: textOrNull('Why it has failed.'),
+  notes: texts('As in the restore of one VM.'),
+});
+export type VmOutcome = Infer<typeof VmOutcomeSchema>;
+
+export const RestoreAllResultSchema = closed({
+  vms: field(Type.Array(VmOutcomeSchema), 'By name.'),
+});
+export type RestoreAllResult = Infer<typeof RestoreAllResultSchema>;

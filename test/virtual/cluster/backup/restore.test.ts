@@ -1,0 +1,184 @@
+// Restores over a VM's disks, and of a whole cluster. The repository keeps definitions, without data.
+
+import { expect, it } from 'vitest';
+import type { BackupDetail } from '../../../../src/model/backup/backup.ts';
+import { HoldfastError } from '../../../../src/model/errors.ts';
+import type { BackupRepositories } from '../../../../src/ports/backup-repositories.ts';
+import type { RestoreAllResult } from '../../../../src/schema/backup/restore.ts';
+import type { Task } from '../../../../src/schema/tasks.ts';
+import { Cluster } from '../../../support/cluster.ts';
+import { onCeph } from '../ceph/web-on-ceph.ts';
+import { ended, MiB, repository } from '../tasks/support.ts';
+
+const inStore = { sizeBytes: 16 * MiB, storage: 'builtin' };
+const checks = { vmProblem: () => null, isSchedule: () => true };
+
+async function started() {
+  const cluster = new Cluster({ hosts: 3, ceph: true });
+  const saved: BackupDetail[] = [];
+  const worker = { fill: (_backup: string, _disk: string) => Promise.resolve(null) };
+  const info = { id: 'one', encrypted: false };
+  const port: Partial<BackupRepositories> = {
+    open: async () => info,
+    write(_at, { header, definition, disks }) {
+      const backup = {
+        ...header,
+        disks,
+        readBytes: 0,
+        storedBytes: 0,
+        incremental: false,
+        damaged: false,
+      };
+      saved.push(JSON.parse(JSON.stringify({ backup, definition })) as BackupDetail);
+      return { done: Promise.resolve(backup), cancel() {} };
+    },
+    list: async () => ({
+      repository: info,
+      backups: saved.map(({ backup }) => backup),
+      unreadable: [],
+    }),
+    read: async (_at, id) => saved.find(({ backup }) => backup.id === id)!,
+    restore: (_at, id, [target]) => ({ done: worker.fill(id, target!.name), cancel() {} }),
+  };
+  for (const { virtual } of cluster.machines) virtual.repositories = port as BackupRepositories;
+  await cluster.start();
+  await cluster.addCeph();
+  const { manager } = cluster.machine('host-2');
+  async function done(task: Promise<Task>): Promise<unknown> {
+    const { error, result } = await ended(cluster, manager, task);
+    expect(error).toBeNull();
+    return result;
+  }
+  const create = (name: string, more = {}) =>
+    cluster.wait(
+      manager.createVm({
+        name,
+        memoryBytes: 128 * MiB,
+        disks: [inStore, onCeph, inStore],
+        ...more,
+      }),
+    );
+  const backUp = async (vm: string) =>
+    ((await done(manager.createBackup(vm, { repository }, null))) as { id: string }).id;
+  const replace = (backup: string, more = {}) =>
+    cluster
+      .machine('host-1')
+      .manager.restores.inPlace('web', { repository, backup, ...more }, () => null, null);
+  /** All disk objects and images, also those of no VM. */
+  const stored = () =>
+    [
+      ...manager
+        .objects({})
+        .filter(({ kind }) => kind === 'disk')
+        .map(({ object }) => object),
+      ...cluster.world.ceph.images.keys(),
+    ].sort();
+  return { cluster, manager, saved, worker, done, create, backUp, replace, stored };
+}
+
+it('swaps all disks with a host down, and removes snapshots only if asked', async () => {
+  const { cluster, manager, done, create, backUp, replace, stored } = await started();
+  const { spec } = await create('web');
+  const backup = await backUp('web');
+  await done(manager.snapshots.create('web', { name: 'one' }, null));
+  const before = stored();
+  await expect(cluster.wait(replace(backup))).rejects.toThrow('would remove its snapshots (one)');
+  cluster.machine('host-3').crash();
+  await cluster.run(10_000);
+  await done(replace(backup, { removeSnapshots: true }));
+  expect(stored().map((id) => before.includes(id))).toEqual([false, false, false]);
+  const now = manager.vm('web').spec;
+  expect(now.snapshots).toBeUndefined();
+  expect(now).toMatchObject({
+    generation: spec.generation! + 1,
+    disks: [spec.disks[0], onCeph, spec.disks[2]],
+  });
+  await cluster.wait(manager.startVm('web', {}));
+  await cluster.until(() => cluster.writes('web') > 0, 20_000);
+  await cluster.run(1000);
+  await expect(cluster.wait(replace(backup))).rejects.toMatchObject({ code: 'already-running' });
+});
+
+it('brings back a removed disk and a lost one, and keeps one that the backup lacks', async () => {
+  const { cluster, manager, done, create, backUp, replace } = await started();
+  const single = { ...inStore, policy: 'single' };
+  await create('web', { disks: [inStore, inStore, single], objectHosts: { disk2: ['host-3'] } });
+  const backup = await backUp('web');
+  await done(manager.addDisk('web', inStore, null));
+  await done(manager.removeDisk('web', 'disk1', null));
+  const kept = manager.object('web/disk3').object;
+  cluster.machine('host-3').crash();
+  await cluster.run(10_000);
+  expect(await done(replace(backup))).toMatchObject({
+    notes: [expect.stringContaining('disk3 is not in')],
+  });
+  expect(
+    manager
+      .vm('web')
+      .spec.disks.map(({ name }) => name)
+      .join(),
+  ).toBe('disk0,disk1,disk2,disk3');
+  expect(manager.object('web/disk3').object).toBe(kept);
+  await cluster.wait(manager.startVm('web', {}));
+});
+
+it.each(['damage', 'cancellation', 'crash'])(
+  'keeps all former disks after %s at the last one',
+  async (fault) => {
+    const { cluster, manager, worker, create, backUp, replace, stored } = await started();
+    const { spec } = await create('web');
+    const backup = await backUp('web');
+    const before = stored().join();
+    let fail: ((error: Error) => void) | undefined;
+    worker.fill = (_backup, disk) =>
+      new Promise((resolve, reject) => (disk === 'disk2' ? (fail = reject) : resolve(null)));
+    const task = await cluster.wait(replace(backup));
+    await cluster.until(() => fail !== undefined, 20_000);
+    await expect(cluster.wait(manager.startVm('web', {}))).rejects.toThrow('being restored');
+    expect(stored().join()).not.toBe(before);
+    if (fault === 'damage') fail?.(new HoldfastError('backup-damaged', 'A chunk is corrupt'));
+    else if (fault === 'crash') cluster.machine('host-1').crash();
+    else await cluster.wait(manager.tasks.cancel(task.id));
+    await cluster.run(15_000);
+    await cluster.wait(manager.startVm('web', {}));
+    await cluster.until(() => stored().join() === before, 60_000);
+    expect(manager.vm('web').spec).toEqual(spec);
+  },
+);
+
+it('restores a cluster past a failure, with rules and paused schedules, and then only what is missing', async () => {
+  const { cluster, manager, saved, worker, done, create, backUp } = await started();
+  const rules = { separate: 'tier', separateRequired: true, after: ['db'] };
+  for (const name of ['web', 'web', 'db']) {
+    await create(name, name === 'web' ? rules : {});
+    await cluster.wait(
+      manager.backupSchedules.set(name, 'nightly', { calendar: '02:30', repository }),
+    );
+    await backUp(name);
+    await backUp(name);
+    await cluster.wait(manager.removeVm(name));
+  }
+  const newest = saved.at(-1)!.backup;
+  worker.fill = async (id) => {
+    if (id !== newest.id) return null;
+    Object.assign(newest, { damaged: true });
+    throw new HoldfastError('backup-damaged', 'A chunk is corrupt');
+  };
+  cluster.machine('host-3').crash();
+  await cluster.run(10_000);
+  async function outcomes(more = {}): Promise<string> {
+    const { vms } = (await done(
+      manager.restores.all({ repository, ...more }, checks, null),
+    )) as RestoreAllResult;
+    return vms.map(({ name, outcome }) => `${name} ${outcome}`).join(', ');
+  }
+  expect(await outcomes({ dryRun: true, vms: ['db'] })).toBe('db restorable');
+  expect(await outcomes()).toBe('db failed, web restored, web superseded');
+  expect(await outcomes()).toBe('db restored, web present, web superseded');
+  expect(manager.vm('web').spec).toMatchObject(rules);
+  expect(await cluster.wait(manager.backupSchedules.list('web'))).toMatchObject([
+    { name: 'nightly', state: 'paused' },
+  ]);
+  Object.assign(newest, { cluster: 'other' });
+  await expect(outcomes()).rejects.toThrow('several clusters');
+});

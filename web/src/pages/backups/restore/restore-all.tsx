@@ -1,0 +1,97 @@
+// Restores the VMs of a lost cluster: a dry run, a question, and then the task.
+
+import { ArchiveRestore } from 'lucide-preact';
+import { useState } from 'preact/hooks';
+import type { BackupReply } from '../../../../../src/schema/backup/backups.ts';
+import type {
+  RestoreAllRequestBody,
+  RestoreAllResult,
+} from '../../../../../src/schema/backup/restore.ts';
+import { call } from '../../../api/client.ts';
+import { resultOf } from '../../../api/task.ts';
+import { Button } from '../../../components/button.tsx';
+import { confirm, Dialog } from '../../../components/dialog.tsx';
+import { binder, optionsFrom, SelectField, TextField } from '../../../components/fields.tsx';
+import { toast, toastError } from '../../../components/toast.tsx';
+import { formatTime, plural } from '../../../format.ts';
+import { defaultPlacement, PlacementFields } from '../../vms/storage-fields.tsx';
+import { type RepositoryForm, repositoryKeys } from '../backup-values.ts';
+import { givenFields } from './restore-dialog.tsx';
+
+interface Props {
+  readonly at: RepositoryForm;
+  readonly backups: readonly BackupReply[];
+}
+
+const maxRemarks = 8;
+
+/** Failures first. */
+function remarksOf({ vms }: RestoreAllResult): string {
+  const all = [
+    ...vms.flatMap(({ name, error }) => (error === null ? [] : `${name}: ${error}.`)),
+    ...vms.flatMap(({ name, notes }) => notes.map((note) => `${name}: ${note}.`)),
+  ];
+  const more = all.length > maxRemarks ? [`And ${all.length - maxRemarks} more.`] : [];
+  return [...all.slice(0, maxRemarks), ...more].join(' ');
+}
+
+function report(result: RestoreAllResult): void {
+  const count = (wanted: string): number =>
+    result.vms.filter(({ outcome }) => outcome === wanted).length;
+  const text = `Restored ${plural(count('restored'), 'VM')}; ${count('present')} present, ${count('failed')} failed`;
+  toast(text, count('failed') > 0 ? 'danger' : 'good', remarksOf(result));
+}
+
+async function askToRestore(body: RestoreAllRequestBody): Promise<void> {
+  const plan = await resultOf(
+    await call('POST /v1/backups/restore-all', { body: { ...body, dryRun: true } }),
+  );
+  const missing = plan.vms.filter(({ outcome }) => outcome === 'restorable');
+  if (missing.length === 0) return report(plan);
+  const names = missing.map(({ name, createdAt }) => `${name} (${formatTime(createdAt)})`);
+  confirm({
+    title: `Restore ${plural(missing.length, 'VM')}?`,
+    body: `${names.join(', ')}. ${remarksOf(plan)}`,
+    action: 'Restore',
+    async run() {
+      resultOf(await call('POST /v1/backups/restore-all', { body })).then(report, toastError);
+    },
+  });
+}
+
+function RestoreAllDialog({ at, backups, onClose }: Props & { onClose: () => void }) {
+  const clusters = Object.fromEntries(backups.map(({ cluster }) => [cluster, cluster]));
+  const [form, setForm] = useState({ cluster: Object.keys(clusters)[0] ?? '', bridge: '' });
+  const [placement, setPlacement] = useState(defaultPlacement);
+  const bind = binder(form, setForm);
+  const body = { ...repositoryKeys(at), ...givenFields({ ...form, ...placement }) };
+  return (
+    <Dialog
+      title="Restore the missing VMs of a cluster"
+      submitLabel="Continue"
+      onSubmit={() => askToRestore(body)}
+      onClose={onClose}
+    >
+      <SelectField label="Cluster" options={optionsFrom(clusters)} {...bind('cluster')} />
+      <div class="grid backup-placement">
+        <PlacementFields value={placement} onChange={setPlacement} />
+        <TextField label="Bridge" placeholder="Default" {...bind('bridge')} />
+      </div>
+      <p class="muted">
+        Each VM comes from its newest intact backup, powered off. The next step lists them.
+      </p>
+    </Dialog>
+  );
+}
+
+export function RestoreAllButton(props: Props) {
+  const [isOpen, setIsOpen] = useState(false);
+  return (
+    <>
+      <Button icon={ArchiveRestore} onClick={() => setIsOpen(true)}>
+        Restore all
+      </Button>
+      {isOpen && <RestoreAllDialog {...props} onClose={() => setIsOpen(false)} />}
+    </>
+  );
+}

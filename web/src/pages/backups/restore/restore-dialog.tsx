@@ -1,0 +1,116 @@
+// Restores one backup, as a new VM or over the disks of an existing one. It closes once the task has begun.
+
+import { useState } from 'preact/hooks';
+import { lossLines, lossText } from '../../../../../src/model/backup/losses.ts';
+import type { BackupReply } from '../../../../../src/schema/backup/backups.ts';
+import type { ReplaceRequestBody } from '../../../../../src/schema/backup/restore.ts';
+import type { RestoreTaskResult } from '../../../../../src/schema/backup/results.ts';
+import { call } from '../../../api/client.ts';
+import { resultOf } from '../../../api/task.ts';
+import { confirm, Dialog } from '../../../components/dialog.tsx';
+import {
+  binder,
+  CheckField,
+  optionsFrom,
+  SelectField,
+  TextField,
+} from '../../../components/fields.tsx';
+import { toast, toastError } from '../../../components/toast.tsx';
+import { formatTime, plural } from '../../../format.ts';
+import { defaultPlacement, PlacementFields } from '../../vms/storage-fields.tsx';
+import { type RepositoryForm, repositoryKeys } from '../backup-values.ts';
+
+interface Props {
+  readonly backup: BackupReply;
+  readonly name: string;
+  readonly at: RepositoryForm;
+  readonly onClose: () => void;
+}
+
+const targets = { new: 'A new VM', replace: 'The disks of an existing VM' };
+const identities = { '': 'Keep, unless another VM has them', keep: 'Keep', new: 'New' };
+const maxShownRanges = 10;
+
+/** An empty field means the default. */
+export function givenFields(fields: object): object {
+  return Object.fromEntries(Object.entries(fields).filter(([, value]) => value !== ''));
+}
+
+function report({ name, notes, lost }: RestoreTaskResult): void {
+  const hint = `${['It is powered off', ...notes].join('. ')}.`;
+  if (lost === undefined) return toast(`Restored the backup as VM ${name}`, 'good', hint);
+  const ranges = lossLines({ ...lost, ranges: lost.ranges.slice(0, maxShownRanges) });
+  toast(`Salvaged VM ${name}: ${lossText(lost)}`, 'danger', `${ranges.join('; ')}. ${hint}`);
+}
+
+async function askToReplace(
+  vm: string,
+  backup: BackupReply,
+  request: ReplaceRequestBody,
+): Promise<void> {
+  const { id, name, spec } = await call('GET /v1/vms/:vm', { vm });
+  const snapshots = spec.snapshots?.length ?? 0;
+  const also = snapshots === 0 ? '' : `, with ${plural(snapshots, 'snapshot')}`;
+  confirm({
+    title: `Replace the disks of ${name}?`,
+    body: `It gets the disks of ${backup.vmName} from ${formatTime(backup.createdAt)}. Their present content is lost${also}.`,
+    action: 'Replace',
+    async run() {
+      const body = { ...request, removeSnapshots: snapshots > 0 };
+      resultOf(await call('POST /v1/vms/:vm/restore', { vm: id, body })).then(report, toastError);
+    },
+  });
+}
+
+export function RestoreDialog({ backup, name, at, onClose }: Props) {
+  const [form, setForm] = useState({
+    target: 'new' as keyof typeof targets,
+    vm: backup.vmName,
+    salvage: false,
+    name,
+    identity: '' as keyof typeof identities,
+    bridge: '',
+  });
+  const [placement, setPlacement] = useState(defaultPlacement);
+  const bind = binder(form, setForm);
+  const { target, vm, salvage, ...ofNewVm } = form;
+  async function restore(): Promise<void> {
+    const common = { ...repositoryKeys(at), ...givenFields(placement), salvage };
+    if (target === 'replace') return askToReplace(vm, backup, { ...common, backup: backup.id });
+    const body = { ...common, ...givenFields(ofNewVm) };
+    const task = await call('POST /v1/backups/:backup/restore', { backup: backup.id, body });
+    resultOf(task).then(report, toastError);
+  }
+  return (
+    <Dialog
+      title={`Restore ${backup.vmName} from ${formatTime(backup.createdAt)}`}
+      submitLabel="Restore"
+      onSubmit={restore}
+      onClose={onClose}
+    >
+      <SelectField label="Target" options={optionsFrom(targets)} {...bind('target')} />
+      {target === 'replace' ? (
+        <TextField label="VM" hint="It must be powered off." required {...bind('vm')} />
+      ) : (
+        <>
+          <TextField label="Name of the new VM" required {...bind('name')} />
+          <SelectField
+            label="MAC addresses and UUID"
+            options={optionsFrom(identities)}
+            {...bind('identity')}
+          />
+        </>
+      )}
+      <div class="grid backup-placement">
+        <PlacementFields value={placement} onChange={setPlacement} />
+        {target === 'new' && <TextField label="Bridge" placeholder="Default" {...bind('bridge')} />}
+      </div>
+      <p class="muted">By default, disks and network cards are where they were.</p>
+      <CheckField
+        label="Salvage"
+        hint="Damaged parts become zeros, and are listed."
+        {...bind('salvage')}
+      />
+    </Dialog>
+  );
+}
