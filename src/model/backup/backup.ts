@@ -115,7 +115,7 @@ export type VerifyResult = {
   readonly problems: readonly BackupProblem[];
 };
 
-/** How many backups of a VM to keep. The rules add up. Days, weeks and months are those of UTC that have a backup. */
+/** How many backups of a VM to keep. The rules add up. Days, weeks and months count only if they have a backup. */
 export type Retention = {
   readonly last?: number;
   readonly daily?: number;

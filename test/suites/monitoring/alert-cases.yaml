@@ -311,30 +311,6 @@ tests:
         exp_samples:
           - { labels: '{alertname="HoldfastStorageUnavailable",storage="fast"}', value: 1 }
 
-  - name: backups that are missing, old, paused or do not boot
-    interval: 4m
-    input_series:
-      - series: 'holdfast_backup_missing{job="holdfast",instance="h1",vm="db"}'
-        values: "1+0x750"
-      - series: 'holdfast_backup_last_good_timestamp_seconds{job="holdfast",instance="h1",vm="web"}'
-        values: "-600000+0x750"
-      - series: 'holdfast_backup_test_failed{job="holdfast",instance="h1",vm="web"}'
-        values: "1+0x750"
-      - series: 'holdfast_backup_schedule_paused{job="holdfast",instance="h1",vm="web",schedule="nightly"}'
-        values: "1+0x750"
-    promql_expr_test:
-      - expr: *firing
-        eval_time: 2h
-        exp_samples:
-          - { labels: '{alertname="HoldfastBackupTestFailed",vm="web"}', value: 1 }
-      - expr: *firing
-        eval_time: 49h
-        exp_samples:
-          - { labels: '{alertname="HoldfastBackupTestFailed",vm="web"}', value: 1 }
-          - { labels: '{alertname="HoldfastBackupOld",vm="web"}', value: 1 }
-          - { labels: '{alertname="HoldfastBackupPaused",vm="web",schedule="nightly"}', value: 1 }
-          - { labels: '{alertname="HoldfastVmWithoutBackup",vm="db"}', value: 1 }
-
   - name: a backup that fails on one host and is then missed on another
     interval: 1m
     input_series:

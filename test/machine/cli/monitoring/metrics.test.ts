@@ -36,6 +36,8 @@ async function scrape(): Promise<string> {
   await cluster.addCeph();
   await runVm('web', 'host-2', { affinity: { hosts: [hostId('host-1')], required: false } });
   await manager.backupSchedules.set('web', 'nightly', { calendar: 'daily', repository: '/backup' });
+  await manager.createBackup('web', { repository: '/backup' }, null);
+  await cluster.until(() => manager.vm('web').backups?.lastGoodAt !== null, 60_000);
   await crash('host-2');
   cluster.world.load('web').setCpuShare(0.5, cluster.world.time.now());
   await cluster.run(3000);
@@ -109,9 +111,9 @@ it('has rules and a dashboard that name only metrics and label values that exist
 });
 
 it('has alerts that pass their cases, each with a case and a runbook', () => {
-  const cases = 'test/suites/monitoring/alert-cases.yaml';
-  expect(promtool(['test', 'rules', cases])).toBe('accepted');
-  const firing = new Set(captures(read(cases), /alertname="(\w+)"/g));
+  const cases = ['', 'slow-'].map((kind) => `test/suites/monitoring/${kind}alert-cases.yaml`);
+  expect(promtool(['test', 'rules', ...cases])).toBe('accepted');
+  const firing = new Set(captures(cases.map(read).join(''), /alertname="(\w+)"/g));
   expect(new Set(rules.map(({ alert }) => alert))).toEqual(firing);
   expect(rules.filter(({ annotations }) => annotations.runbook === undefined)).toEqual([]);
 });
