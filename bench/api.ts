@@ -2,6 +2,7 @@
 // rate of requests over HTTPS, all on the master. It runs three real daemons in the lab, and judges nothing.
 //
 // Usage: make bench-api ARGS="[--streams 1000] [--rate 200] [--seconds 20]"
+//        make bench-api ARGS="command [--repetitions 15]"      the time of a command instead
 
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -12,14 +13,18 @@ import type { LabCluster } from '../src/lab/cluster.ts';
 import type { LabHost } from '../src/lab/host.ts';
 import { inHost } from '../src/lab/infra/namespaces.ts';
 import { run } from '../src/lab/program.ts';
+import { benchCommand } from './api/command.ts';
 import type { ClientOptions } from './api/load.ts';
 import { heartbeatIntervalMs, heartbeatsIn, recordHeartbeats } from './harness/heartbeats.ts';
 import { holdfast, inLab } from './harness/lab.ts';
 import { loader } from './harness/processes.ts';
+import { runParts } from './harness/report.ts';
 import { percentile } from './harness/statistics.ts';
 
-const { values } = parseArgs({
+const { values, positionals } = parseArgs({
+  allowPositionals: true,
   options: {
+    repetitions: { type: 'string', default: '15' },
     streams: { type: 'string', default: '1000' },
     rate: { type: 'string', default: '200' },
     seconds: { type: 'string', default: '20' },
@@ -89,5 +94,10 @@ Requests: ${summary(latenciesMs)}; ${rate * seconds - latenciesMs.length} failed
 Streams open at the end: ${stillOpen}`);
 }
 
-process.env['NODE_OPTIONS'] = recordHeartbeats;
-await inLab({ cluster: 'guest: process' }, measure);
+async function heartbeats() {
+  process.env['NODE_OPTIONS'] = recordHeartbeats;
+  await inLab({ cluster: 'guest: process' }, measure);
+}
+
+const command = () => benchCommand(Number(values.repetitions));
+await runParts({ heartbeats, command }, positionals, ['heartbeats']);

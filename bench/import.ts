@@ -1,13 +1,16 @@
 // How long `vm create --disk from=` takes beside `qemu-img convert -n` into `disk serve`, and whether its memory grows
-// with the image. Three real daemons on loopback; the two ways take turns.
+// with the image. Three real daemons on loopback; the two ways take turns. The part `upload` compares the web UI with
+// that command, and times `disk export`.
 //
-//   make bench-import ARGS="[--sizes 256,1024] [--repetitions 3]"        (MiB of data in a qcow2 image)
+//   make bench-import ARGS="[upload] [--sizes 256,1024] [--repetitions 3]"        (MiB of data in a qcow2 image)
 
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { appendFileSync, existsSync, rmSync } from 'node:fs';
 import { parseArgs } from 'node:util';
+import type { Page } from 'playwright-core';
 import { run } from '../src/lab/program.ts';
+import { launchBrowser } from '../test/e2e/support/browser.ts';
 import { startDaemons, withoutQemu } from './harness/daemons.ts';
 import {
   childrenOf,
@@ -19,9 +22,11 @@ import {
   start,
   waitFor,
 } from './harness/processes.ts';
+import { runParts } from './harness/report.ts';
 import { median, spread, sum } from './harness/statistics.ts';
 
-const { values } = parseArgs({
+const { values, positionals } = parseArgs({
+  allowPositionals: true,
   options: {
     sizes: { type: 'string', default: '256,1024' },
     repetitions: { type: 'string', default: '3' },
@@ -83,8 +88,7 @@ async function cleanUp() {
   await run(['sync']);
 }
 
-for (const mebibytes of values.sizes.split(',').map(Number)) {
-  await makeImage(mebibytes);
+async function compareConvert(mebibytes: number) {
   const runs: Record<Figure, number>[] = [];
   while (runs.length < Number(values.repetitions)) {
     const imported = await measureImport();
@@ -98,5 +102,62 @@ for (const mebibytes of values.sizes.split(',').map(Number)) {
       `${spread(all('ratio'))} times qemu-img (goal: 2); ` +
       `peak memory: command ${Math.max(...all('command')).toFixed(0)} MiB, daemon ${Math.max(...all('daemon')).toFixed(0)} MiB`,
   );
+}
+
+/** From the click until the page shows the VM. */
+async function measureUpload(page: Page) {
+  await page.goto(new URL('/vms', page.url()).href);
+  await page.getByRole('button', { name: 'Create VM' }).first().click();
+  await page.getByLabel('Name', { exact: true }).fill('vm');
+  await page.getByLabel('Memory (MiB)').fill('96');
+  await page.getByLabel('Image', { exact: true }).setInputFiles(at('image.qcow2'));
+  await page.getByText(/^qcow2, /).waitFor();
+  await page.getByLabel('Start after creation').uncheck();
+  const begunMs = performance.now();
+  await page.locator('dialog [type=submit]').click();
+  await page.waitForURL('**/vms/*', { timeout: 600_000 });
+  return performance.now() - begunMs;
+}
+
+/** Also checks that the disk has the image's content. */
+async function measureExport() {
+  const begunMs = performance.now();
+  await holdfast('disk', 'export', 'vm/disk0', at('export.qcow2'));
+  const ms = performance.now() - begunMs;
+  await run(['qemu-img', 'compare', at('image.qcow2'), at('export.qcow2')]);
+  rmSync(at('export.qcow2'));
+  return ms;
+}
+
+async function compareUpload(mebibytes: number) {
+  const browser = await launchBrowser();
+  try {
+    const page = await browser.newPage();
+    await page.goto((await holdfast('ui', '--enable')).trim());
+    await page.getByRole('link', { name: 'VMs', exact: true }).first().waitFor();
+    const runs: Record<'seconds' | 'upload' | 'export', number>[] = [];
+    while (runs.length < Number(values.repetitions)) {
+      const { ms } = await measureImport();
+      await cleanUp();
+      const upload = (await measureUpload(page)) / ms;
+      runs.push({ seconds: ms / 1000, upload, export: (await measureExport()) / ms });
+      await cleanUp();
+    }
+    const all = (key: keyof (typeof runs)[number]) => spread(runs.map((one) => one[key]));
+    console.log(
+      `${mebibytes} MiB: the command takes ${all('seconds')} s, the web UI ${all('upload')} times that (goal: 1.5), and an export ${all('export')} times`,
+    );
+  } finally {
+    await browser.close();
+  }
+}
+
+for (const mebibytes of values.sizes.split(',').map(Number)) {
+  await makeImage(mebibytes);
+  const parts = {
+    convert: () => compareConvert(mebibytes),
+    upload: () => compareUpload(mebibytes),
+  };
+  await runParts(parts, positionals, ['convert']);
 }
 await endAll();

@@ -6,7 +6,7 @@
 // and ends with the benchmark.
 
 import { runParts } from './harness/report.ts';
-import { benchDirect, benchDisk } from './storage/disk.ts';
+import { benchDirect, benchDisk, benchReplicas } from './storage/disk.ts';
 import { benchGuest } from './storage/guest.ts';
 import { benchFlip, benchGet, benchSet } from './storage/metadata.ts';
 import { positionals } from './storage/options.ts';
@@ -16,6 +16,7 @@ const parts = {
   get: benchGet,
   flip: benchFlip,
   disk: benchDisk,
+  replicas: benchReplicas,
   guest: benchGuest,
   direct: benchDirect,
 };

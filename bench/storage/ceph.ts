@@ -1,6 +1,6 @@
 // The lab's Ceph cluster (three OSDs, BlueStore on sparse files) on a loopback address, with Ceph's own
 // thread counts, unencrypted and without authentication, which is in Ceph's favour. One RBD image with
-// two copies, client caches off; fio drives it through librbd, which is part of the path and counted with it.
+// `replicas` copies, client caches off; fio drives it through librbd, which is part of the path and counted with it.
 
 import { once } from 'node:events';
 import { connect } from 'node:net';
@@ -18,12 +18,17 @@ async function dropCache(adminSocket: string) {
   if (answer.readUInt32BE(0) > 0) throw new Error(`${adminSocket}: ${answer.subarray(4)}`);
 }
 
-export async function startCeph(folder: string, network: string, sizeBytes: number) {
+export async function startCeph(
+  folder: string,
+  network: string,
+  sizeBytes: number,
+  replicas: number,
+) {
   const ceph = new LocalCeph({
     folder,
     address: `${network}.1`,
     osds: 3,
-    pool: { name: 'rbd', placementGroups: 32, size: 2, minSize: 1 },
+    pool: { name: 'rbd', placementGroups: 32, size: replicas, minSize: replicas - 1 },
     settings: {
       auth_cluster_required: 'none',
       auth_service_required: 'none',
@@ -65,7 +70,7 @@ export async function startCeph(folder: string, network: string, sizeBytes: numb
     folder,
     conf: ceph.adminConf,
     run: fio,
-    // Each write of RBD is durable on both replicas before it is answered.
+    // Each write of RBD is durable on all replicas before it is answered.
     flush: async () => {},
     dropOwnCache: () => Promise.all(ceph.osds.map((id) => dropCache(`${folder}/osd.${id}.asok`))),
     stop: () => ceph.stop(),

@@ -13,6 +13,7 @@ import { divided, type Figure, figuresOf, measure, print } from './results.ts';
 import {
   bare,
   ceph,
+  cephTriple,
   dropCaches,
   local,
   MiB,
@@ -23,6 +24,7 @@ import {
   qemuNbd,
   type System,
   startSystems,
+  triple,
   wholeDisk,
 } from './systems.ts';
 
@@ -71,6 +73,11 @@ export async function benchDisk() {
   printGoals();
 }
 
+export async function benchReplicas() {
+  await runAll('replicas', [[shapes.durableWrites, [triple, cephTriple]]]);
+  printGoals();
+}
+
 /** What O_DIRECT would change, measured on a server that has both modes. */
 export const benchDirect = () =>
   runAll(
@@ -82,9 +89,9 @@ export const benchDirect = () =>
 
 /** V8 needs some seconds of each kind of request to compile the data path. */
 export async function warmUp(systems: Map<string, System>) {
-  for (const name of [mirrored, local]) {
+  for (const name of [mirrored, triple, local]) {
     for (const shape of [shapes.smallReads, shapes.durableWrites, shapes.smallWrites]) {
-      await systems.get(name)?.run({ ...shape, ms: name === mirrored ? 2000 : 300 });
+      await systems.get(name)?.run({ ...shape, ms: name === local ? 300 : 2000 });
     }
     await systems.get(name)?.flush();
   }
@@ -130,7 +137,7 @@ async function runAll(part: string, all: Workload[]) {
     await daemons?.assertInSync();
     if (repetition + 1 < repetitions) for (const system of cold) await system.run(wholeDisk);
   }
-  await systems.get(ceph)?.stop?.();
+  for (const system of systems.values()) await system.stop?.();
   await endAll();
   for (const [{ what }, [first = '']] of chosen) print(what, first);
   if (daemons === null) return;
@@ -173,6 +180,8 @@ function printGoals() {
   goalRow('1 MiB writes, CPU per MiB', 'the bare pipeline', cpu, atMost(1.5));
   besideCeph('1 MiB reads', largeReads, atLeast(1.5));
   besideCeph(`${durableWrites.what} on both`, durableWrites, atLeast(8));
+  const ofThree = ratio(durableWrites, triple, cephTriple);
+  goalRow(`${durableWrites.what} on three`, 'Ceph RBD, size 3', ofThree, atLeast(5));
   besideCeph(`${smallWrites.what}, two replicas`, smallWrites);
   ofLocal(smallWrites, atLeast(1.2));
   ofLocal(singleWrites, atLeast(0.8));

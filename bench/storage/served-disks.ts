@@ -15,9 +15,10 @@ export async function startServedDisks(folder: string) {
   return {
     processes,
     folder,
-    /** Creates a VM with one disk, which h1 serves. Its replicas are on h1 and h2, or on h1 alone. */
+    /** Creates a VM with one disk, which h1 serves. Its replicas are on the first hosts. */
     async serve(vm: string, sizeBytes: number, replicas: number) {
-      const disks = [{ sizeBytes, ...(replicas === 1 && { policy: 'single' }) }];
+      const policy = { failuresToTolerate: replicas === 1 ? 0 : 1, replicas, stripes: 1 };
+      const disks = [{ sizeBytes, policy }];
       const hosts = replicas === 1 ? ['h1'] : hostNames;
       await client.call('POST /v1/vms', {
         body: { name: vm, memoryBytes: 96 * 2 ** 20, disks, hosts },

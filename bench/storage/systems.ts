@@ -31,6 +31,7 @@ const manyDisks = 32;
 export const wholeDisk = { blockBytes: MiB, depth: 4, ms: null };
 
 export const mirrored = 'holdfast, 2 replicas';
+export const triple = 'holdfast, 3 replicas';
 export const local = 'holdfast, 1 replica';
 export const many = `holdfast, ${manyDisks} disks`;
 export const bare = 'bare pipeline';
@@ -38,6 +39,7 @@ export const qemuNbd = 'qemu-nbd';
 export const qemuDirect = 'qemu-nbd, O_DIRECT';
 export const nbdkit = 'nbdkit';
 export const ceph = 'ceph rbd, 2 replicas';
+export const cephTriple = 'ceph rbd, 3 replicas';
 
 /** Starts those of the named systems that are installed and not excluded. */
 export async function startSystems(part: string, names: string[]) {
@@ -58,8 +60,12 @@ export async function startSystems(part: string, names: string[]) {
       startServer(own(name), (socket, file) => ['qemu-nbd', ...args, socket, file])
     );
   };
+  const rbd = (replicas: number) =>
+    has('ceph', 'ceph-osd', 'ceph-mon', 'ceph-mgr', 'rbd', 'fio') &&
+    startCeph(own('ceph'), `${options.network}.2`, diskBytes, replicas);
   const starters: Record<string, () => false | Promise<System>> = {
     [mirrored]: () => ours('mirrored', diskBytes, 2),
+    [triple]: () => ours('triple', diskBytes, 3),
     [local]: () => ours('local', diskBytes, 1),
     async [many]() {
       const disks = [];
@@ -74,9 +80,8 @@ export async function startSystems(part: string, names: string[]) {
     [nbdkit]: () =>
       has('nbdkit', 'nbdkit') &&
       startServer(own('nbdkit'), (socket, file) => ['nbdkit', '-f', '-U', socket, 'file', file]),
-    [ceph]: () =>
-      has('ceph', 'ceph-osd', 'ceph-mon', 'ceph-mgr', 'rbd', 'fio') &&
-      startCeph(own('ceph'), `${options.network}.2`, diskBytes),
+    [ceph]: () => rbd(2),
+    [cephTriple]: () => rbd(3),
   };
   const systems = new Map<string, System>();
   for (const name of new Set(names)) {

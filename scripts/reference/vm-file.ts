@@ -1,7 +1,7 @@
 // docs/reference/vm-file.md: the YAML file of `vm create -f`.
 
 import { FilePolicySchema, VmFileSchema } from '../../src/cli/vm/vm-file-schema.ts';
-import { builtInPolicies, hostsNeeded } from '../../src/model/policy.ts';
+import { builtInPolicies, hostsNeeded, replicaCount } from '../../src/model/policy.ts';
 import { formerNamesTable, keysOf, keyTable, valueTypes } from './keys.ts';
 import { block, code, page, table } from './markdown.ts';
 
@@ -67,7 +67,7 @@ export function vmFilePage(): string {
     'Machine';
   const builtIn = Object.entries(builtInPolicies).map(([name, policy]) => [
     code(name),
-    ...[policy.failuresToTolerate, policy.failuresToTolerate + 1, hostsNeeded(policy)].map(String),
+    ...[policy.failuresToTolerate, replicaCount(policy), hostsNeeded(policy)].map(String),
   ]);
   return page('VM file', 'src/cli/vm/vm-file-schema.ts', [
     '`holdfast vm create -f web.yaml` creates a VM from a YAML file. A name on the command line overrides `name`. [File syntax](file-syntax.md) has the rules for encodings, values, paths and errors.',

@@ -45,8 +45,15 @@ export function requestsTo(client: ApiClient): Requests {
 }
 
 /** The name of a policy for the lab, because users give policies to disks by name. */
-function nameOf({ failuresToTolerate, stripes, thick, deviceClass }: StoragePolicy): string {
+function nameOf({
+  failuresToTolerate,
+  replicas,
+  stripes,
+  thick,
+  deviceClass,
+}: StoragePolicy): string {
   const words = [`lab-f${failuresToTolerate}-s${stripes}`];
+  if (replicas !== undefined) words.push(`r${replicas}`);
   if (thick === true) words.push('thick');
   if (deviceClass !== undefined) words.push(deviceClass);
   return words.join('-');

@@ -5,6 +5,9 @@ import type { DeviceClass } from './device.ts';
 export interface StoragePolicy {
   /** Number of hosts (f) that may fail without loss of data or accessibility; 2f+1 hosts are needed. */
   readonly failuresToTolerate: number;
+  /** Copies of the data, up to one on each of the 2f+1 voters. Absent: f+1. More of them survive more lost devices, but
+   * accessibility still needs a majority of the voters. */
+  readonly replicas?: number;
   /** Number of components over which each replica is striped (RAID 0 below RAID 1). */
   readonly stripes: number;
   /** True: all space of the components is written, and so allocated, when they are created. Otherwise space is
@@ -28,12 +31,34 @@ export const builtInPolicies: Readonly<Record<string, StoragePolicy>> = {
 };
 
 export function policyText(policy: StoragePolicy): string {
-  const { failuresToTolerate, stripes, thick, deviceClass } = policy;
+  const { failuresToTolerate, replicas, stripes, thick, deviceClass } = policy;
   const where = deviceClass === undefined ? '' : `, on ${deviceClass} devices`;
-  return `failuresToTolerate ${failuresToTolerate}, stripes ${stripes}, ${thick === true ? 'thick' : 'thin'}${where}`;
+  const copies = replicas === undefined ? '' : `, replicas ${replicas}`;
+  return `failuresToTolerate ${failuresToTolerate}${copies}, stripes ${stripes}, ${thick === true ? 'thick' : 'thin'}${where}`;
 }
 
-/** Returns how many distinct hosts an object of this policy needs: f+1 with data and f witnesses. */
+/** Returns how many distinct hosts an object of this policy needs: its voters, some or all of which hold data. */
 export function hostsNeeded(policy: StoragePolicy): number {
   return 2 * policy.failuresToTolerate + 1;
+}
+
+type Tolerance = Pick<StoragePolicy, 'failuresToTolerate' | 'replicas'>;
+
+export function replicaCount({ failuresToTolerate, replicas }: Tolerance): number {
+  return replicas ?? failuresToTolerate + 1;
+}
+
+/** Says why the number of replicas does not fit the failures to tolerate; null if it does. */
+export function replicasProblem(policy: Tolerance): string | null {
+  const { failuresToTolerate: failures } = policy;
+  const replicas = replicaCount(policy);
+  if (Number.isInteger(replicas) && replicas > failures && replicas <= 2 * failures + 1)
+    return null;
+  const range = failures === 0 ? '1' : `${failures + 1} to ${2 * failures + 1}`;
+  return `expected ${range} for failuresToTolerate ${failures}, found ${replicas}`;
+}
+
+/** Sorts the policy first that tolerates the most failures, and of those the one with the most replicas. */
+export function strongestFirst(a: Tolerance, b: Tolerance): number {
+  return b.failuresToTolerate - a.failuresToTolerate || replicaCount(b) - replicaCount(a);
 }

@@ -7,7 +7,10 @@ import {
   builtInPolicies,
   defaultPolicyName,
   hostsNeeded,
+  replicaCount,
+  replicasProblem,
   type StoragePolicy,
+  strongestFirst,
 } from '../model/policy.ts';
 import { hint } from '../yaml/nearest.ts';
 import type { Place } from '../yaml/place.ts';
@@ -39,6 +42,7 @@ const policyKeys = record({
     integer(0, limits.maxFailuresToTolerate),
     defaultVm.policy.failuresToTolerate,
   ),
+  replicas: orNull(integer(1, 2 * limits.maxFailuresToTolerate + 1)),
   stripes: optional(integer(1, limits.maxStripes), defaultVm.policy.stripes),
   deviceClass: orNull(oneOf(...deviceClasses)),
   thick: optional(boolean, false),
@@ -56,7 +60,10 @@ export const policy: Field<StoragePolicy> = (place) => {
   }
   const read = policyKeys(place);
   if (read === undefined) return undefined;
-  const { deviceClass, thick, ...rest } = read;
+  const { deviceClass, thick, replicas, ...counts } = read;
+  const rest = replicas === null ? counts : { ...counts, replicas };
+  const problem = replicasProblem(rest);
+  if (problem !== null) return place.child('replicas').report(problem);
   return { ...rest, ...(deviceClass === null ? {} : { deviceClass }), ...(thick ? { thick } : {}) };
 };
 
@@ -205,17 +212,17 @@ function checkHosts(place: Place, read: Partial<Storage>, { hosts }: HostNames):
   const full = [...hosts.values()].filter((host) => host.kind === 'full').length;
   const fits = (at: Place, wanted: StoragePolicy): boolean => {
     const { failuresToTolerate } = wanted;
-    if (hosts.size >= hostsNeeded(wanted) && full > failuresToTolerate) return true;
-    const want = `failuresToTolerate ${failuresToTolerate} needs ${hostsNeeded(wanted)} hosts, ${failuresToTolerate + 1} of them full`;
+    if (hosts.size >= hostsNeeded(wanted) && full >= replicaCount(wanted)) return true;
+    const want = `failuresToTolerate ${failuresToTolerate} needs ${hostsNeeded(wanted)} hosts, ${replicaCount(wanted)} of them full`;
     at.report(`${want}; the cluster has ${hosts.size}, ${full} of them full`);
     return false;
   };
   const checkPinned = (at: Place, names: readonly string[], wanted: StoragePolicy): void => {
     if (at.isFaulty) return;
     const { failuresToTolerate } = wanted;
-    const copies = failuresToTolerate + 1;
+    const copies = replicaCount(wanted);
     if (names.length !== hostsNeeded(wanted)) {
-      const what = `${copies} with data, then ${failuresToTolerate} that only vote`;
+      const what = `${copies} with data, then ${hostsNeeded(wanted) - copies} that only vote`;
       at.report(
         `expected the ${hostsNeeded(wanted)} hosts of failuresToTolerate ${failuresToTolerate} (${what}), found ${names.length}`,
       );
@@ -234,9 +241,7 @@ function checkHosts(place: Place, read: Partial<Storage>, { hosts }: HostNames):
   if (verdicts.includes(false)) return;
   const policies = new Map(disks.map((one, index) => [`disk${index}`, one.policy ?? common]));
   // The namespace object survives whatever any of the disks survives.
-  const [strongest = common] = [...policies.values()].sort(
-    (a, b) => b.failuresToTolerate - a.failuresToTolerate,
-  );
+  const [strongest = common] = [...policies.values()].sort(strongestFirst);
   for (const [name, wanted] of new Map([['namespace', strongest], ...policies])) {
     const own = objectHosts[name];
     if (own !== undefined) checkPinned(givenKey(place, objectHostsKeys).child(name), own, wanted);

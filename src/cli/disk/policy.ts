@@ -4,7 +4,9 @@ import { Command, Option } from '@commander-js/extra-typings';
 import { deviceClasses } from '../../model/device.ts';
 import { limits } from '../../model/limits.ts';
 import { plainName, wholeNumber } from '../shell/arguments.ts';
+import { UsageError } from '../shell/failure.ts';
 import type { Session } from '../shell/session.ts';
+import { defined } from '../shell/settings.ts';
 import { showView, watchOption } from '../shell/watch.ts';
 import { policyTable, policyText } from '../tables/policy.ts';
 
@@ -13,40 +15,7 @@ export function policyCommands(session: Session): Command {
     .description('Manage storage policies: replicas, striping, provisioning')
     .examples('holdfast policy list');
 
-  policy
-    .command('create')
-    .description('Create a storage policy')
-    .argument('<name>', 'name of the policy: lower-case letters, digits, hyphens', plainName)
-    .requiredOption(
-      '--failures-to-tolerate <number>',
-      `host failures to survive, 0 to ${limits.maxFailuresToTolerate}; f failures take f+1 replicas and 2f+1 hosts`,
-      wholeNumber(0, limits.maxFailuresToTolerate),
-    )
-    .option(
-      '--stripes <number>',
-      'number of stripes of each replica',
-      wholeNumber(1, limits.maxStripes),
-      1,
-    )
-    .option('--thick', 'allocate all space at creation (default: thin)')
-    .addOption(
-      new Option(
-        '--class <class>',
-        'use only this device class; without it, large devices are used first',
-      ).choices(deviceClasses),
-    )
-    .examples('holdfast policy create gold --failures-to-tolerate 2 --stripes 2 --thick')
-    .action(async (name, { failuresToTolerate, stripes, thick, class: deviceClass }) => {
-      const body = {
-        name,
-        failuresToTolerate,
-        stripes,
-        thick: thick === true,
-        ...(deviceClass === undefined ? {} : { deviceClass }),
-      };
-      const made = await session.call('POST /v1/policies', { body });
-      session.print(made, () => `Created policy ${policyText(made)}.\n`);
-    });
+  addCreate(policy, session);
 
   policy
     .command('list')
@@ -91,4 +60,55 @@ export function policyCommands(session: Session): Command {
       session.print({ removed: name }, () => `Removed policy ${name}.\n`);
     });
   return policy;
+}
+
+function addCreate(policy: Command, session: Session): void {
+  policy
+    .command('create')
+    .description('Create a storage policy')
+    .argument('<name>', 'name of the policy: lower-case letters, digits, hyphens', plainName)
+    .option(
+      '--failures-to-tolerate <number>',
+      `host failures to survive, 0 to ${limits.maxFailuresToTolerate}; f failures take f+1 replicas and 2f+1 hosts`,
+      wholeNumber(0, limits.maxFailuresToTolerate),
+    )
+    .option(
+      '--replicas <number>',
+      'copies of the data, from f+1 (the default) to 2f+1; given alone, it chooses the lowest f that fits',
+      wholeNumber(1, 2 * limits.maxFailuresToTolerate + 1),
+    )
+    .option(
+      '--stripes <number>',
+      'number of stripes of each replica',
+      wholeNumber(1, limits.maxStripes),
+      1,
+    )
+    .option('--thick', 'allocate all space at creation (default: thin)')
+    .addOption(
+      new Option(
+        '--class <class>',
+        'use only this device class; without it, large devices are used first',
+      ).choices(deviceClasses),
+    )
+    .note(
+      'With --replicas 3, data survives two lost devices, but a VM still needs two of the three hosts to run.',
+    )
+    .examples(
+      'holdfast policy create triple --replicas 3',
+      'holdfast policy create gold --failures-to-tolerate 2 --stripes 2 --thick',
+    )
+    .action(async (name, { replicas, stripes, thick, class: deviceClass, ...given }) => {
+      const failuresToTolerate = given.failuresToTolerate ?? (replicas && Math.floor(replicas / 2));
+      if (failuresToTolerate === undefined)
+        throw new UsageError('Give --failures-to-tolerate or --replicas.');
+      const body = {
+        name,
+        failuresToTolerate,
+        stripes,
+        thick: thick === true,
+        ...defined({ replicas, deviceClass }),
+      };
+      const made = await session.call('POST /v1/policies', { body });
+      session.print(made, () => `Created policy ${policyText(made)}.\n`);
+    });
 }

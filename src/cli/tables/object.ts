@@ -1,5 +1,6 @@
 // Storage objects as text: a table of their health, and the layout of one as a tree.
 
+import { replicaCount } from '../../model/policy.ts';
 import { roundSize } from '../../model/quantities.ts';
 import type { ObjectReply } from '../../schema/storage/storage.ts';
 import type { Io } from '../shell/io.ts';
@@ -35,7 +36,7 @@ export function objectText(io: Io, object: ObjectReply): string {
     ...(object.kind === 'disk' ? [['Size', roundSize(object.sizeBytes)] as const] : []),
     [
       'Policy',
-      `tolerates ${failures(object.policy)}, ${counted(policy.stripes, 'stripe')}, ${policy.thick === true ? 'thick' : 'thin'}${policy.deviceClass === undefined ? '' : `, on ${policy.deviceClass} devices`}`,
+      `tolerates ${failures(object.policy)}, ${policy.replicas === undefined ? '' : `${policy.replicas} replicas, `}${counted(policy.stripes, 'stripe')}, ${policy.thick === true ? 'thick' : 'thin'}${policy.deviceClass === undefined ? '' : `, on ${policy.deviceClass} devices`}`,
     ],
     ['Accessible', accessible.accessible ? 'yes' : io.style('red', `no: ${accessible.text}`)],
     ['In sync', object.inSync.join(' ') || '-'],
@@ -116,7 +117,7 @@ function replicas(object: ObjectReply): string {
   const whole = mirrorsOf(object.components).filter(([, parts]) =>
     parts.every((part) => part.state === 'active'),
   );
-  return `${whole.length} of ${object.policy.failuresToTolerate + 1}`;
+  return `${whole.length} of ${replicaCount(object.policy)}`;
 }
 
 function stateText(io: Io, { accessible, problems }: ObjectReply): string {

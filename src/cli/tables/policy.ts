@@ -1,5 +1,6 @@
 // Storage policies as text.
 
+import { replicaCount } from '../../model/policy.ts';
 import type { PolicyReply } from '../../schema/storage/storage.ts';
 import type { Io } from '../shell/io.ts';
 import { columns } from '../shell/tables.ts';
@@ -8,7 +9,7 @@ import { counted } from '../shell/texts.ts';
 export function policyTable(io: Io, policies: readonly PolicyReply[]): string {
   return columns(
     io,
-    ['NAME', 'TOLERATES', 'STRIPES', 'SPACE', 'DEVICES', 'HOSTS', 'KIND'],
+    ['NAME', 'TOLERATES', 'STRIPES', 'SPACE', 'DEVICES', 'HOSTS', 'REPLICAS', 'KIND'],
     policies.map((policy) => [
       policy.name,
       failures(policy),
@@ -16,6 +17,7 @@ export function policyTable(io: Io, policies: readonly PolicyReply[]): string {
       policy.thick ? 'thick' : 'thin',
       policy.deviceClass ?? 'any',
       policy.hostsNeeded,
+      replicaCount(policy),
       [policy.isBuiltIn ? 'built in' : '', policy.isDefault ? 'default' : '']
         .filter((text) => text !== '')
         .join(', '),
@@ -25,7 +27,8 @@ export function policyTable(io: Io, policies: readonly PolicyReply[]): string {
 
 export function policyText(policy: PolicyReply): string {
   const { name, stripes, thick, deviceClass, hostsNeeded, isBuiltIn, isDefault } = policy;
-  return [
+  const quorum = policy.failuresToTolerate + 1;
+  const text = [
     `${name}: tolerates ${failures(policy)} on ${counted(hostsNeeded, 'host')}`,
     counted(stripes, 'stripe'),
     thick ? 'thick-provisioned' : 'thin-provisioned',
@@ -33,6 +36,9 @@ export function policyText(policy: PolicyReply): string {
     ...(isBuiltIn ? ['built in'] : []),
     ...(isDefault ? ['the default'] : []),
   ].join(', ');
+  const replicas = replicaCount(policy);
+  if (replicas === quorum) return text;
+  return `${text}.\nWith ${replicas} replicas, data survives ${replicas - 1} lost devices. A VM still needs ${quorum} of the ${hostsNeeded} hosts to run`;
 }
 
 export function failures({ failuresToTolerate }: { readonly failuresToTolerate: number }): string {

@@ -139,12 +139,14 @@ function storageMismatch(disk: DiskSpec, wanted: DiskRequest): string | null {
 
 function canonical({
   failuresToTolerate,
+  replicas,
   stripes,
   thick,
   deviceClass,
 }: StoragePolicy): StoragePolicy {
   return {
     failuresToTolerate,
+    ...(replicas === undefined ? {} : { replicas }),
     stripes,
     ...(thick === true ? { thick } : {}),
     ...(deviceClass === undefined ? {} : { deviceClass }),

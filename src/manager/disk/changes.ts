@@ -1,7 +1,7 @@
 // The tasks of `disk add` and `disk remove`.
 
 import { HoldfastError } from '../../model/errors.ts';
-import type { StoragePolicy } from '../../model/policy.ts';
+import { type StoragePolicy, strongestFirst } from '../../model/policy.ts';
 import { withRemovedDisk } from '../../model/vm/disk-list.ts';
 import { unusableText } from '../../model/vm/path-disk.ts';
 import {
@@ -158,7 +158,7 @@ async function importDisk(
 function policyOf({ disks }: VmSpec): StoragePolicy | undefined {
   return objectDisks(hardDisks(disks).filter((disk) => !isScratch(disk)))
     .map(({ policy }) => policy)
-    .sort((a, b) => b.failuresToTolerate - a.failuresToTolerate)[0];
+    .sort(strongestFirst)[0];
 }
 
 /** Checks the disk as `vm create` would. It gets its name when the VM's lock is held. */

@@ -1,6 +1,6 @@
 // `disk set-policy`. It returns when the change is agreed on; the work is done in the background, while the guest runs.
 
-import { policyText, type StoragePolicy } from '../../model/policy.ts';
+import { policyText, type StoragePolicy, strongestFirst } from '../../model/policy.ts';
 import { isFirmwareState } from '../../model/vm/firmware.ts';
 import { hardDisks, objectDisks } from '../../model/vm/vm.ts';
 import type { VmView } from '../../storage/api/storage.ts';
@@ -24,11 +24,11 @@ export function createPolicySetting(context: VmContext) {
   function weakerFirmwareState(view: VmView, disk: string, policy: StoragePolicy): string[] {
     const { disks } = view.spec;
     if (!hardDisks(disks).some(({ name }) => name === disk)) return [];
-    const tolerated = (name: string) => object(`${view.name}/${name}`).policy.failuresToTolerate;
+    const policyOf = (name: string) => object(`${view.name}/${name}`).policy;
     const names = objectDisks(disks)
       .filter((one) => isFirmwareState(one))
       .map(({ name }) => name);
-    return names.filter((name) => tolerated(name) < policy.failuresToTolerate);
+    return names.filter((name) => strongestFirst(policy, policyOf(name)) < 0);
   }
 
   return async (nameOrId: string, disk: string, wanted: string | StoragePolicy) => {

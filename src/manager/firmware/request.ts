@@ -1,6 +1,6 @@
 // Checks a VM's choice of firmware and TPM, and adds the objects that hold their state.
 
-import type { StoragePolicy } from '../../model/policy.ts';
+import { type StoragePolicy, strongestFirst } from '../../model/policy.ts';
 import {
   efivarsBytes,
   efivarsName,
@@ -55,7 +55,7 @@ export function firmwareObjects(
     throw refused('efivars.sizeBytes', `expected ${sizes.join(' or ')}, found ${sizeBytes}`);
   }
   const ofDisks = hardDisks(disks).map((disk) => (isObjectDisk(disk) ? disk.policy : common));
-  const [strongest = common] = ofDisks.sort((a, b) => b.failuresToTolerate - a.failuresToTolerate);
+  const [strongest = common] = ofDisks.sort(strongestFirst);
   return [
     ...(firmware === 'uefi' ? [firmwareObject(efivarsName, sizeBytes, strongest)] : []),
     ...(tpm === true ? [firmwareObject(tpmName, tpmStateBytes, strongest)] : []),

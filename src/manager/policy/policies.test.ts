@@ -35,6 +35,7 @@ class Host {
     this.#peer = peer;
     this.policies = createPolicies({
       peers: [peer],
+      upgrade: { require() {} },
       file: {
         read: async () => this.content,
         write: async (text) => {

@@ -7,11 +7,14 @@
 import { deviceClasses, isDeviceClass } from '../../model/device.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import { limits } from '../../model/limits.ts';
+import type { Feature } from '../../model/older-releases.ts';
 import {
   builtInPolicies,
   defaultPolicyName,
   hostsNeeded,
   policyText,
+  replicaCount,
+  replicasProblem,
   type StoragePolicy,
 } from '../../model/policy.ts';
 import type { Log } from '../../ports/log.ts';
@@ -31,17 +34,23 @@ import { PolicyReplica, type PolicyReplicaOptions } from './policy-replica.ts';
 /** The default if none was chosen, or if the chosen one was removed in another partition. */
 const fallback = 'mirror';
 
-export function createPolicies(options: PolicyReplicaOptions): Policies & { stop(): void } {
-  return new NamedPolicies(new PolicyReplica(options), options.log);
+interface Options extends PolicyReplicaOptions {
+  readonly upgrade: { require(feature: Feature): void };
+}
+
+export function createPolicies(options: Options): Policies & { stop(): void } {
+  return new NamedPolicies(new PolicyReplica(options), options);
 }
 
 class NamedPolicies implements Policies {
   readonly #replica: PolicyReplica;
   readonly #log: Log;
+  readonly #upgrade: Options['upgrade'];
 
-  constructor(replica: PolicyReplica, log: Log) {
+  constructor(replica: PolicyReplica, { log, upgrade }: Options) {
     this.#replica = replica;
     this.#log = log;
+    this.#upgrade = upgrade;
   }
 
   async list(): Promise<PolicyReply[]> {
@@ -54,9 +63,10 @@ class NamedPolicies implements Policies {
     return this.#info(name === defaultPolicyName ? this.#defaultName() : name);
   }
 
-  async create(name: string, policy: StoragePolicy): Promise<PolicyReply> {
+  async create(name: string, wanted: StoragePolicy): Promise<PolicyReply> {
     assertNotBuiltIn(name);
-    assertValid(policy);
+    assertValid(wanted);
+    const policy = this.#withValidReplicas('replicas', wanted);
     await this.#replica.change((map) => {
       if (policyNamed(map, name) !== null || isUnsupported(map, name)) {
         throw new HoldfastError('name-in-use', `Storage policy "${name}" already exists`, {
@@ -95,7 +105,7 @@ class NamedPolicies implements Policies {
     key: string,
     policy: StoragePolicy | string = defaultPolicyName,
   ): Promise<StoragePolicy> {
-    if (typeof policy !== 'string') return policy;
+    if (typeof policy !== 'string') return this.#withValidReplicas(`${key}.replicas`, policy);
     await this.#replica.loaded();
     const found = this.#supported(policy === defaultPolicyName ? this.#defaultName() : policy);
     if (found !== null) return found;
@@ -106,6 +116,16 @@ class NamedPolicies implements Policies {
 
   stop(): void {
     this.#replica.stop();
+  }
+
+  /** Keeps `replicas` only above f+1. An older release would remove those replicas as surplus. */
+  #withValidReplicas(key: string, policy: StoragePolicy): StoragePolicy {
+    const { replicas, ...plain } = policy;
+    if (replicas === undefined || replicas === replicaCount(plain)) return plain;
+    const problem = replicasProblem(policy);
+    if (problem !== null) throw new HoldfastError('bad-request', `${key}: ${problem}`);
+    this.#upgrade.require('A policy with extra replicas');
+    return policy;
   }
 
   #names(): string[] {
@@ -144,6 +164,7 @@ class NamedPolicies implements Policies {
     return {
       name,
       failuresToTolerate: policy.failuresToTolerate,
+      replicas: replicaCount(policy),
       stripes: policy.stripes,
       thick: policy.thick === true,
       deviceClass: policy.deviceClass ?? null,

@@ -97,8 +97,10 @@ export function entriesOf(map: PolicyMap): JsonValue {
 function encodeEntry({ name, value, counter, host, received }: Entry): JsonValue {
   if (received !== undefined || value === unsupported) return received ?? null;
   if (typeof value !== 'object' || value === null) return [name, counter, host, value];
-  const { failuresToTolerate, stripes, thick, deviceClass } = value;
+  const { failuresToTolerate, stripes, thick, deviceClass, replicas } = value;
   const policy = [failuresToTolerate, stripes, thick === true];
+  if (replicas !== undefined)
+    return [name, counter, host, [...policy, deviceClass ?? null, replicas]];
   return [name, counter, host, deviceClass === undefined ? policy : [...policy, deviceClass]];
 }
 
@@ -136,15 +138,19 @@ function readValue(name: string, value: JsonValue | undefined): Value {
   if (value === null) return null;
   if (name === defaultKey) return typeof value === 'string' ? value : unsupported;
   if (!Array.isArray(value)) return unsupported;
-  const [failuresToTolerate, stripes, thick, deviceClass] = value as readonly (
+  const [failuresToTolerate, stripes, thick, deviceClass, replicas] = value as readonly (
     | JsonValue
     | undefined
   )[];
   if (!isWithin(failuresToTolerate, 0, limits.maxFailuresToTolerate)) return unsupported;
   if (!isWithin(stripes, 1, limits.maxStripes)) return unsupported;
   if (deviceClass != null && !isDeviceClass(deviceClass)) return unsupported;
+  if (replicas != null && !isWithin(replicas, failuresToTolerate + 1, 2 * failuresToTolerate + 1)) {
+    return unsupported;
+  }
   return {
     failuresToTolerate,
+    ...(replicas == null ? {} : { replicas }),
     stripes,
     ...(thick === true ? { thick } : {}),
     ...(deviceClass == null ? {} : { deviceClass }),

@@ -2,7 +2,7 @@
 // `memory`, or that of a snapshot to which it was reverted. See docs/internals/protocols/saved-memory.md.
 
 import { HoldfastError } from '../errors.ts';
-import type { StoragePolicy } from '../policy.ts';
+import { type StoragePolicy, strongestFirst } from '../policy.ts';
 import { attachmentOf } from '../vm/disk-settings.ts';
 import {
   hardDisks,
@@ -53,7 +53,7 @@ export function memoryPolicy(disks: VmSpec['disks'], namespace: StoragePolicy): 
   const most = disks.every(isObjectDisk) ? 1 : Number.POSITIVE_INFINITY;
   const least = { ...namespace, failuresToTolerate: Math.min(most, namespace.failuresToTolerate) };
   const policies = [...objectDisks(hardDisks(disks)).map((it) => it.policy), least];
-  const [strongest = least] = policies.sort((a, b) => b.failuresToTolerate - a.failuresToTolerate);
+  const [strongest = least] = policies.sort(strongestFirst);
   const { thick: _, ...policy } = strongest;
   return policy;
 }

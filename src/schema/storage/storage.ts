@@ -40,6 +40,7 @@ export const PolicyParamsSchema = closed({
 export const PolicyInfoSchema = closed({
   name: text('Name of the policy.'),
   failuresToTolerate: integer('Host failures that an object survives.'),
+  replicas: integer('Copies of the data, each on another host.'),
   stripes: integer('Components that each replica is striped over.'),
   thick: boolean('Whether all space is allocated at creation.'),
   deviceClass: field(nullable(DeviceClass), 'Null: devices of either class.'),

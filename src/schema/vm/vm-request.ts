@@ -25,6 +25,11 @@ export const policyKeys = {
     between(0, limits.maxFailuresToTolerate),
     'Host failures that an object survives. f failures take f+1 replicas and 2f+1 hosts.',
   ),
+  replicas: optional(
+    between(1, 2 * limits.maxFailuresToTolerate + 1),
+    'Copies of the data, from f+1 to 2f+1. More copies survive more lost devices, but a VM still needs f+1 of the 2f+1 hosts to run.',
+    'f+1',
+  ),
   stripes: field(
     between(1, limits.maxStripes),
     'Components that each replica is striped over, all on one host.',

@@ -1,6 +1,7 @@
 // Checks at the end of a run that each object complies with its policy: the right numbers of replicas, stripes and
 // voters, on enough hosts. It reads the committed records, and returns one sentence per deviation.
 
+import { replicaCount } from '../../model/policy.ts';
 import type { DiskRecord, NamespaceRecord } from '../../model/record.ts';
 import type { Ledger } from './ledger.ts';
 
@@ -30,7 +31,7 @@ function diskProblems(vm: NamespaceRecord, disk: DiskRecord): string[] {
   const name = `${vm.name}/${disk.name}`;
   const problems = voterProblems(name, disk);
   const stripes = blueprint.mirrors.map((mirror) => mirror.stripes.length);
-  const wanted = Array.from({ length: policy.failuresToTolerate + 1 }, () => policy.stripes);
+  const wanted = Array.from({ length: replicaCount(policy) }, () => policy.stripes);
   if (disk.next !== undefined)
     problems.push(`${name} has a target layout that is still being filled`);
   if (stripes.join() !== wanted.join()) {

@@ -9,7 +9,7 @@
 import { haLimits } from '../../ha/limits.ts';
 import { type Ballot, compareBallots } from '../../model/ballot.ts';
 import type { HostId, ObjectId } from '../../model/ids.ts';
-import { hostsNeeded } from '../../model/policy.ts';
+import { hostsNeeded, replicaCount } from '../../model/policy.ts';
 import {
   type Component,
   components,
@@ -290,7 +290,7 @@ function isChanging(record: ObjectRecord): boolean {
   const { mirrors } = record.blueprint;
   return (
     record.next !== undefined ||
-    mirrors.length !== policy.failuresToTolerate + 1 ||
+    mirrors.length !== replicaCount(policy) ||
     mirrors[0]?.stripes.length !== policy.stripes
   );
 }

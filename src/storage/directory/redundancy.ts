@@ -2,6 +2,7 @@
 // in-sync replica of each stripe (accessibility.ts); its margin is the number of hosts that it has beyond that.
 
 import type { HostId } from '../../model/ids.ts';
+import { hostsNeeded, replicaCount } from '../../model/policy.ts';
 import { type DiskRecord, groupsOf, majority, type NamespaceRecord } from '../../model/record.ts';
 import type { Quorum, Redundancy } from '../../model/redundancy.ts';
 import { type StoreReachable, vmAccessibility } from './accessibility.ts';
@@ -34,9 +35,7 @@ export function vmRedundancy(
 ): Redundancy {
   const disks = namespace.disks.flatMap((object) => directory.disk(object) ?? []);
   // Disks come first, so that of equal margins the one that risks data is reported.
-  const margins = [...disks, namespace].map((record) =>
-    marginsOf(record, reachable).reduce(smaller),
-  );
+  const margins = [...disks, namespace].flatMap((record) => marginsOf(record, reachable));
   const isRequired = ({ record }: Margin): boolean => !namespace.optional?.includes(record.id);
   const weakest = margins.filter(isRequired).reduce(smaller);
   if (weakest.spare < 0 || disks.length < namespace.disks.length) {
@@ -44,7 +43,7 @@ export function vmRedundancy(
     if (!access.accessible) return { state: 'inaccessible', tolerates: 0, text: access.text };
   }
   const tolerates = weakest.spare;
-  const short = margins.filter(({ record, spare }) => spare < record.policy.failuresToTolerate);
+  const short = margins.filter(isShort);
   if (short.length > 0) {
     const worst = short.reduce(smaller);
     const text = `${shortfall(worst)}; ${cost(worst, isRequired(worst))}`;
@@ -89,13 +88,20 @@ function nameOf({ record }: Margin): string {
   return record.kind === 'disk' ? record.name : 'its namespace object';
 }
 
+function isShort({ record: { policy }, of, spare }: Margin): boolean {
+  return spare < (of === 'replicas' ? replicaCount(policy) - 1 : policy.failuresToTolerate);
+}
+
 function shortfall(margin: Margin): string {
-  const { failuresToTolerate } = margin.record.policy;
-  const wanted = margin.of === 'replicas' ? failuresToTolerate + 1 : 2 * failuresToTolerate + 1;
+  const { policy } = margin.record;
+  const wanted = margin.of === 'replicas' ? replicaCount(policy) : hostsNeeded(policy);
   return `${nameOf(margin)} has ${margin.hosts.length} of ${wanted} ${margin.of}`;
 }
 
-function cost({ of, hosts, spare }: Margin, isRequired: boolean): string {
+function cost(margin: Margin, isRequired: boolean): string {
+  const { of, hosts, record } = margin;
+  // Extra replicas outlast the quorum.
+  const spare = Math.min(margin.spare, record.policy.failuresToTolerate);
   if (spare < 0) return 'it is inaccessible';
   if (spare > 0) return `it survives ${spare} more host ${spare === 1 ? 'failure' : 'failures'}`;
   const where = hosts.join(' or ');

@@ -3,6 +3,7 @@
 
 import { HoldfastError } from '../../model/errors.ts';
 import type { ComponentId, Epoch } from '../../model/ids.ts';
+import { replicaCount } from '../../model/policy.ts';
 import {
   type Blueprint,
   type Component,
@@ -94,7 +95,7 @@ export function withoutMirror(
   );
   if (mirrors.length === blueprint.mirrors.length) return current;
   const inSync = current.inSync.filter((id) => !gone.has(id));
-  const isSpare = mirrors.length > current.policy.failuresToTolerate;
+  const isSpare = mirrors.length >= replicaCount(current.policy);
   return isSpare && isEveryStripeInSync(mirrors, inSync)
     ? { ...current, blueprint: { ...blueprint, mirrors }, inSync }
     : null;
@@ -141,7 +142,7 @@ export function swapped(
   if (current.next === undefined || !isSameLayout(current.next, next)) return null;
   if (!isEveryStripeInSync(next.mirrors, inSync)) return null;
   const { policy, blueprint: present } = current;
-  const wanted = Math.min(policy.failuresToTolerate + 1, present.mirrors.length);
+  const wanted = Math.min(replicaCount(policy), present.mirrors.length);
   if (next.mirrors.length < wanted) return null;
   const blueprint = underPolicy(next, current.policy);
   return { ...withoutNext(current), blueprint, inSync };

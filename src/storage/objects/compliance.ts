@@ -1,7 +1,7 @@
 // Policy compliance: whether an object would survive now the failures that its policy says it survives. An object that
 // is accessible but not compliant still works, but the next failure may be one too many.
 
-import { hostsNeeded } from '../../model/policy.ts';
+import { hostsNeeded, replicaCount } from '../../model/policy.ts';
 import { type Blueprint, isOnClass } from '../../model/record.ts';
 import type { ComponentView, ObjectView } from '../api/storage.ts';
 import type { Sites } from '../placement/sites.ts';
@@ -82,7 +82,7 @@ function scatteredHosts(components: readonly ComponentView[]): string | null {
 
 function replicaProblem({ kind, components, policy }: Omit<ObjectView, 'problems'>): string | null {
   if (kind !== 'disk') return null;
-  const wanted = policy.failuresToTolerate + 1;
+  const wanted = replicaCount(policy);
   const mirrors = new Map<number, ComponentView[]>();
   for (const part of components) {
     mirrors.set(part.mirror, [...(mirrors.get(part.mirror) ?? []), part]);

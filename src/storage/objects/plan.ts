@@ -195,9 +195,8 @@ class Planner {
     const pin = this.#pinOf(name);
     if (pin === null) {
       const label = name === namespaceName ? 'the VM' : name;
-      const needed = hostsNeeded(policy);
       const { allowDegraded, toleratesOutage, offersDegraded = true } = this.#placement;
-      const isOutage = hosts.length < needed && this.#context.members.length >= needed;
+      const isOutage = lacksHosts(policy, hosts, this.#context.members);
       const isTolerated = isOutage && hosts.length > policy.failuresToTolerate;
       const isDegraded = allowDegraded === true || (toleratesOutage === true && isTolerated);
       if (isOutage && !isDegraded) {
@@ -233,6 +232,18 @@ class Planner {
       sites.couldSpread(hostsOf(dataHosts), 'data') || sites.couldSpread(hostsOf(voters), 'votes');
     return this.#pinOf(name) !== null && couldSpread ? { gathered: true } : {};
   }
+}
+
+/** Whether the policy needs members that are down: as voters, or for extra replicas, which a witness cannot hold. */
+function lacksHosts(
+  policy: StoragePolicy,
+  up: PlanContext['members'],
+  members: PlanContext['members'],
+): boolean {
+  const { replicas = 0 } = policy;
+  const full = (hosts: typeof up) => hosts.filter(({ kind }) => kind === 'full').length;
+  if (members.length < hostsNeeded(policy)) return false;
+  return up.length < hostsNeeded(policy) || (full(up) < replicas && full(members) >= replicas);
 }
 
 /** How many failures the namespace object tolerates by default: one, if the cluster has enough hosts for that. With a

@@ -4,7 +4,7 @@
 import { HoldfastError } from '../../model/errors.ts';
 import type { HostId } from '../../model/ids.ts';
 import { limits } from '../../model/limits.ts';
-import { hostsNeeded, type StoragePolicy } from '../../model/policy.ts';
+import { hostsNeeded, replicaCount, type StoragePolicy } from '../../model/policy.ts';
 import type { VmPlacement } from '../api/storage.ts';
 import { type Offer, offerOf } from './offers.ts';
 import { type Placed, type PlacementHost, placedOn } from './placement.ts';
@@ -52,7 +52,7 @@ export function namespaceFailures(pin: Pin, ofDisks: number): number {
 }
 
 /**
- * Places an object on the hosts chosen for it: the first f+1 hold replicas of the data, the others only vote. An object
+ * Places an object on the hosts chosen for it: the first ones hold replicas of the data, the others only vote. An object
  * without bytes has voters only. Throws `bad-request` if the choice is wrong, `policy-unsatisfiable` if a host is
  * missing now, and `no-capacity`; the error names key and host.
  */
@@ -72,7 +72,7 @@ export function placePinned(
       `failuresToTolerate ${policy.failuresToTolerate} of ${object} needs ${needed} hosts, found ${listed(pin.hosts)}`,
     );
   }
-  const replicas = sizeBytes > 0 ? policy.failuresToTolerate + 1 : 0;
+  const replicas = sizeBytes > 0 ? replicaCount(policy) : 0;
   const chosen = pin.hosts.map((name, index): Offer => {
     const member = members.find((one) => one.host === name);
     if (member === undefined) throw refused(key, `there is no host ${name}`);
@@ -99,10 +99,7 @@ export function placePinned(
     }
     return offer;
   });
-  return placedOn(
-    chosen.slice(0, policy.failuresToTolerate + 1),
-    chosen.slice(policy.failuresToTolerate + 1),
-  );
+  return placedOn(chosen.slice(0, replicaCount(policy)), chosen.slice(replicaCount(policy)));
 }
 
 function listed(hosts: readonly HostId[]): string {

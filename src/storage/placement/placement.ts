@@ -7,11 +7,12 @@
 // first and then for the witnesses. With three sites and f = 1 no site holds a majority; with two sites the replicas
 // are still at different ones. Among equal hosts, replicas go where the smallest share of the capacity is provisioned,
 // and votes to the host that has the fewest. The devices for a replica are chosen after the host: see offers.ts.
+// A policy with `replicas` gives some or all of the witnesses a replica too.
 
 import { HoldfastError } from '../../model/errors.ts';
 import { componentId, type HostId, type ObjectId, type StoreId } from '../../model/ids.ts';
 import { limits } from '../../model/limits.ts';
-import { hostsNeeded, type StoragePolicy } from '../../model/policy.ts';
+import { hostsNeeded, replicaCount, type StoragePolicy } from '../../model/policy.ts';
 import { type Blueprint, joinedAtCreation, type Voter } from '../../model/record.ts';
 import { type Offer, offerOf, type PlacementHost, type ReplicaShape } from './offers.ts';
 import { tooFewHosts, tooLittleSpace } from './shortage.ts';
@@ -39,10 +40,7 @@ export function placeObject(
     allowDegraded ? Math.max(1, Math.min(wanted, present)) : wanted;
   const needed = upTo(hostsNeeded(policy), hosts.length);
   if (hosts.length < needed) throw tooFewHosts(name, policy, hosts);
-  const replicas = upTo(
-    policy.failuresToTolerate + 1,
-    hosts.filter(({ kind }) => kind === 'full').length,
-  );
+  const replicas = upTo(replicaCount(policy), hosts.filter(({ kind }) => kind === 'full').length);
   const able = offersOf(hosts, policy, sizeBytes);
   // An object without bytes has voters only, and any host can be one.
   if (sizeBytes > 0 && able.length < replicas) {

@@ -11,10 +11,14 @@ import { devicesAt, largestFit, offerOf, type PlacementHost, type ReplicaShape }
 export function tooFewHosts(
   name: string,
   policy: StoragePolicy,
-  reachable: readonly PlacementHost[],
+  up: readonly PlacementHost[],
   todo?: string,
 ): HoldfastError {
-  const need = `${name} needs ${counted(hostsNeeded(policy), 'host')} for failuresToTolerate ${policy.failuresToTolerate}`;
+  const isForReplicas = policy.replicas !== undefined && up.length >= hostsNeeded(policy);
+  const reachable = isForReplicas ? up.filter(({ kind }) => kind === 'full') : up;
+  const need = isForReplicas
+    ? `${name} needs ${policy.replicas} hosts for its replicas`
+    : `${name} needs ${counted(hostsNeeded(policy), 'host')} for failuresToTolerate ${policy.failuresToTolerate}`;
   const have =
     reachable.length === 0
       ? 'none is available'
@@ -81,6 +85,7 @@ export function needsMoreStripes(
   );
   const options = [
     `--failures-to-tolerate ${policy.failuresToTolerate} --stripes ${stripes}`,
+    ...(policy.replicas === undefined ? [] : [`--replicas ${policy.replicas}`]),
     ...(policy.thick === true ? ['--thick'] : []),
     ...(policy.deviceClass === undefined ? [] : [`--class ${policy.deviceClass}`]),
   ];

@@ -2,7 +2,7 @@
 // record, so any host can resume where another one stopped (docs/internals/protocols/policy.md).
 
 import type { ComponentId, HostId } from '../../model/ids.ts';
-import type { StoragePolicy } from '../../model/policy.ts';
+import { replicaCount, type StoragePolicy } from '../../model/policy.ts';
 import {
   type Blueprint,
   type Component,
@@ -40,7 +40,7 @@ export function layoutStep(record: DiskRecord, view: LayoutView): LayoutStep | n
   const { policy, blueprint, next } = record;
   if (next !== undefined) return isWanted(next, policy) ? null : { kind: 'abortTarget', next };
   if (!hasShape(blueprint, policy)) return { kind: 'restripe' };
-  const spare = blueprint.mirrors.length - replicasOf(policy);
+  const spare = blueprint.mirrors.length - replicaCount(policy);
   const scattered = blueprint.mirrors.filter((one) => hostsOf(one).size > 1);
   const isMoving = scattered.some(({ stripes }) =>
     stripes.some((one) => !record.inSync.includes(one.id) && view.isLost(one)),
@@ -78,7 +78,7 @@ export function hasPolicyLayout({ policy, blueprint, next }: DiskRecord): boolea
   return (
     next === undefined &&
     hasShape(blueprint, policy) &&
-    mirrors.length === replicasOf(policy) &&
+    mirrors.length === replicaCount(policy) &&
     mirrors.every((one) => hostsOf(one).size === 1)
   );
 }
@@ -93,10 +93,6 @@ function hostsOf({ stripes }: Blueprint['mirrors'][number]): ReadonlySet<HostId>
   return new Set(stripes.map(({ host }) => host));
 }
 
-function replicasOf({ failuresToTolerate }: StoragePolicy): number {
-  return failuresToTolerate + 1;
-}
-
 /** Whether the layout can stay, perhaps with more or fewer mirrors. Thick components do not violate a thin policy. */
 function hasShape(layout: Blueprint, policy: StoragePolicy): boolean {
   const isAsThick = policy.thick !== true || layout.thick === true;
@@ -109,7 +105,7 @@ function isWanted(next: Blueprint, policy: StoragePolicy): boolean {
   const isAsThick = (policy.thick === true) === (next.thick === true);
   const isOfClass = policy.deviceClass === next.deviceClass;
   return (
-    hasShape(next, policy) && isAsThick && isOfClass && next.mirrors.length === replicasOf(policy)
+    hasShape(next, policy) && isAsThick && isOfClass && next.mirrors.length === replicaCount(policy)
   );
 }
 
@@ -136,10 +132,10 @@ function leastWanted(
     blueprint.mirrors.some((one) => !isWhole(one) && !isOnSlow(one) && !one.stripes.some(isAway));
   const able = () => {
     const isBuilding = isEvacuating || blueprint.mirrors.some(isSpread);
-    if (whole <= replicasOf(policy) && isBuilding) return lost;
+    if (whole <= replicaCount(policy) && isBuilding) return lost;
     if (scattered.length === 0) return blueprint.mirrors.filter(isSpare);
     if (lost.length > 0) return lost;
-    return scattered.filter((one) => whole - Number(isWhole(one)) >= replicasOf(policy));
+    return scattered.filter((one) => whole - Number(isWhole(one)) >= replicaCount(policy));
   };
   /** Whether each stripe has enough in-sync replicas without this mirror. A mirror that is partly out of sync may have
    * the only good replica of a stripe. */
@@ -148,7 +144,7 @@ function leastWanted(
       const others = blueprint.mirrors.filter(
         ({ stripes }) => stripes !== one.stripes && inSync.some((id) => id === stripes[stripe]?.id),
       );
-      return !inSync.includes(part.id) || others.length >= replicasOf(policy);
+      return !inSync.includes(part.id) || others.length >= replicaCount(policy);
     });
   const atSameSite = (host: HostId) =>
     blueprint.mirrors.filter((one) => sites.of(hostOf(one)) === sites.of(host)).length;

@@ -3,6 +3,7 @@
 
 import type { HostId, ObjectId } from '../../model/ids.ts';
 import type { Timings } from '../../model/limits.ts';
+import { hostsNeeded } from '../../model/policy.ts';
 import {
   type Component,
   components,
@@ -198,6 +199,9 @@ function hasBetterVoters(
   vm: NamespaceRecord,
 ): boolean {
   if (!sitesFor(record, view.sites).canSpread(hostsOf(record.voters), 'votes')) return false;
+  // While a replica moves, more hosts may have data than can vote, and they would take turns.
+  const mirrors = record.kind === 'disk' ? record.blueprint.mirrors.length : 0;
+  if (mirrors > hostsNeeded(record.policy)) return false;
   try {
     return targetVoters(view, record, vm).some(({ host }) => !isVoter(record, host));
   } catch {

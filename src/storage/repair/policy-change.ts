@@ -4,7 +4,7 @@
 
 import { HoldfastError } from '../../model/errors.ts';
 import type { ObjectId, VmId } from '../../model/ids.ts';
-import { hostsNeeded, type StoragePolicy } from '../../model/policy.ts';
+import { hostsNeeded, replicaCount, type StoragePolicy } from '../../model/policy.ts';
 import { roundSize } from '../../model/quantities.ts';
 import {
   components,
@@ -70,7 +70,7 @@ export function createPolicyChange(options: {
       .filter(
         (host) => has.has(host.host) || hasSpace(host, shapeOf(record, policy), record.sizeBytes),
       );
-    const replicas = policy.failuresToTolerate + 1;
+    const replicas = replicaCount(policy);
     if (able.length >= replicas) return;
     const where = policy.deviceClass === undefined ? '' : ` on ${policy.deviceClass} devices`;
     throw new HoldfastError(
@@ -149,6 +149,7 @@ export function withPolicy(current: DiskRecord, policy: StoragePolicy): DiskReco
 export function isSamePolicy(a: StoragePolicy, b: StoragePolicy): boolean {
   return (
     a.failuresToTolerate === b.failuresToTolerate &&
+    replicaCount(a) === replicaCount(b) &&
     a.stripes === b.stripes &&
     (a.thick === true) === (b.thick === true) &&
     a.deviceClass === b.deviceClass

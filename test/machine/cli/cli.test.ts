@@ -232,8 +232,8 @@ web/disk0
     );
     expect((await run('policy default gold')).status).toBe(0);
     const { out } = await run('policy list');
-    expect(out).toMatch(/^mirror +1 failure +1 +thin +any +3 +built in$/m);
-    expect(out).toMatch(/^gold +2 failures +1 +thick +any +5 +default$/m);
+    expect(out).toMatch(/^mirror +1 failure +1 +thin +any +3 +2 +built in$/m);
+    expect(out).toMatch(/^gold +2 failures +1 +thick +any +5 +3 +default$/m);
     expect((await run('policy show default')).out).toMatch(/^Policy gold: /);
     expect((await run('policy remove gold')).err).toMatch(/"gold" is the default/);
     expect((await run('policy remove mirror')).err).toMatch(/"mirror" is a built-in policy/);
@@ -246,8 +246,15 @@ web/disk0
     expect((await run(`${quick} fast`)).out).toMatch(
       /^Created policy quick: .*, on fast devices\.$/m,
     );
-    expect((await run('policy list')).out).toMatch(/^quick +1 failure +1 +thin +fast +3$/m);
+    expect((await run('policy list')).out).toMatch(/^quick +1 failure +1 +thin +fast +3 +2$/m);
     expect((await run(`${quick} cheap`)).status).toBe(2);
+  });
+
+  it('makes a policy with a replica on each of three hosts', async () => {
+    const { run } = await served();
+    const { out } = await run('policy create triple --replicas 3');
+    expect(out).toContain('data survives 2 lost devices. A VM still needs 2 of the 3 hosts');
+    expect((await run('policy create nothing')).status).toBe(2);
   });
 
   it('for an unknown policy, which only the host knows', async () => {

@@ -24,9 +24,10 @@ export function storageHandlers(manager: Manager): Handlers<typeof storageRoutes
     'GET /v1/policies': () => manager.policies.list(),
     'GET /v1/policies/:policy': ({ params }) => manager.policies.get(params.policy),
     'POST /v1/policies': ({ body }) => {
-      const { name, failuresToTolerate, stripes = 1, thick = false, deviceClass } = body;
+      const { name, failuresToTolerate, replicas, stripes = 1, thick = false, deviceClass } = body;
       return manager.policies.create(name, {
         failuresToTolerate,
+        ...(replicas === undefined ? {} : { replicas }),
         stripes,
         ...(thick ? { thick } : {}),
         ...(deviceClass === undefined ? {} : { deviceClass }),

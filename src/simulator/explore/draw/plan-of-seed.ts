@@ -32,7 +32,7 @@ import { withLinkFaults } from './links.ts';
 import { withLongTimes } from './long-times.ts';
 import { withMaintenance } from './maintenance.ts';
 import { withMixedOperations } from './mixed.ts';
-import { drawPolicyChanges, possibleFailures } from './policies.ts';
+import { drawPolicyChanges, possibleFailures, withExtraReplicas } from './policies.ts';
 import { drawHostRemovals, drawRemovals } from './removals.ts';
 import { withPlannedRestarts } from './restarts.ts';
 import { drawSlowDevices } from './slow-devices.ts';
@@ -50,6 +50,7 @@ export function planOf(seed: number): Plan {
   plan = withDiskChanges(random.stream('disk changes'), plan);
   plan = withSnapshots(random.stream('snapshots'), plan);
   plan = withMixedOperations(random.stream('mixed'), plan);
+  plan = withExtraReplicas(random.stream('copies'), plan);
   return withLongTimes(random.stream('long times'), plan);
 }
 

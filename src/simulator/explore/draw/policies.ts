@@ -1,6 +1,7 @@
-import { hostsNeeded } from '../../../model/policy.ts';
+import { hostsNeeded, type StoragePolicy } from '../../../model/policy.ts';
 import type { ScenarioHost, Step } from '../../../scenario/scenario.ts';
 import type { SeededRandom } from '../../world/random.ts';
+import type { Plan } from '../plan.ts';
 import { drawVia, type Scope } from './choices.ts';
 
 /** Returns those of the wanted numbers of failures that a cluster of these hosts can tolerate. */
@@ -38,4 +39,27 @@ export function drawPolicyChanges(random: SeededRandom, { hosts, vms, durationMs
       via: drawVia(own, hosts),
     };
   });
+}
+
+/** In some seeds, most policies give every voter a replica: those of the VMs, and those that they are changed to. */
+export function withExtraReplicas(random: SeededRandom, plan: Plan): Plan {
+  if (!random.chance(0.3)) return plan;
+  const { scenario } = plan;
+  const { hosts } = scenario.cluster;
+  const raised = (policy: StoragePolicy, among: readonly ScenarioHost[]): StoragePolicy => {
+    const replicas = hostsNeeded(policy);
+    const able = among.filter(
+      ({ kind, devices }) => kind === 'full' && (policy.deviceClass === undefined || devices),
+    );
+    const isPossible = replicas > 1 && able.length >= replicas;
+    return isPossible && random.chance(0.8) ? { ...policy, replicas } : policy;
+  };
+  const vms = scenario.vms.map((vm) => {
+    const own = hosts.filter(({ name }) => vm.components?.includes(name));
+    return { ...vm, policy: raised(vm.policy, own) };
+  });
+  const steps = scenario.steps.map((step) =>
+    step.kind === 'setPolicy' ? { ...step, policy: raised(step.policy, hosts) } : step,
+  );
+  return { ...plan, scenario: { ...scenario, vms, steps } };
 }

@@ -4,6 +4,7 @@
 
 import { asHoldfastError, HoldfastError } from '../../../model/errors.ts';
 import type { HostId, ObjectId } from '../../../model/ids.ts';
+import { replicaCount } from '../../../model/policy.ts';
 import { components, type DiskRecord, votersOf } from '../../../model/record.ts';
 import { isDisarmed } from '../../../model/settings/settings.ts';
 import { pause, type Timer } from '../../../ports/clock.ts';
@@ -221,7 +222,7 @@ export class Balancer {
 function isBeingCopied({ blueprint, next, inSync, policy }: DiskRecord): boolean {
   return (
     next !== undefined ||
-    blueprint.mirrors.length > policy.failuresToTolerate + 1 ||
+    blueprint.mirrors.length > replicaCount(policy) ||
     components(blueprint).some(({ id }) => !inSync.includes(id))
   );
 }

@@ -60,13 +60,13 @@ async function holds(
   return Buffer.from(await withDisk(cluster, on, vm, read)).equals(wanted);
 }
 
-/** The replicas are on host-1 and host-2. */
-async function written(stripes: number) {
+/** The replicas are on host-1 and host-2, and a third on host-3. */
+async function written(stripes: number, replicas = 2) {
   const cluster = await threeHosts();
   const [one, two, three] = cluster.machines as [Machine, Machine, Machine];
   await cluster.makeWeb({
     cpus: 2,
-    disks: [{ sizeBytes, policy: { failuresToTolerate: 1, stripes } }],
+    disks: [{ sizeBytes, policy: { failuresToTolerate: 1, replicas, stripes } }],
   });
   await write(cluster, one, 10);
   return { cluster, one, two, three };
@@ -288,4 +288,26 @@ it('leaves nothing if its task is cancelled', async () => {
   await cluster.wait(two.manager.tasks.cancel(id));
   await expect(cluster.wait(done)).rejects.toThrow('VM web2 was not created: it was cancelled');
   expect(two.manager.vms().map(({ name }) => name)).toEqual(['web']);
+});
+
+it('brings a VM with three replicas back after two main devices are lost', async () => {
+  const { cluster, one, two, three } = await written(1, 3);
+  for (const { disk } of [one, two]) disk.isFailed = true;
+  await lose(cluster, three);
+  await three.boot();
+  await cluster.run(8000);
+  const { manager } = three;
+  // The last host cannot know whether the others went on without it.
+  await expect(three.startVm('web')).rejects.toMatchObject({ code: 'inaccessible' });
+  await cluster.wait(manager.recoverVm('web', consent));
+  expect(await holds(cluster, three, 'web2', image(10))).toBe(true);
+
+  for (const { virtual } of [one, two]) virtual.replaceDisk();
+  await cluster.until(() => manager.vm('web2').redundancy?.state === 'redundant', 120_000);
+  expect(manager.object('web2/disk0').components).toHaveLength(3);
+  await expect(three.startVm('web')).rejects.toMatchObject({ code: 'inaccessible' });
+  await cluster.wait(manager.removeVm('web'));
+  await lose(cluster, three);
+  expect(await holds(cluster, one, 'web2', image(10))).toBe(true);
+  await one.startVm('web2');
 });

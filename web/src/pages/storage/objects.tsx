@@ -3,6 +3,7 @@
 import { Box, ChevronRight } from 'lucide-preact';
 import { useMemo, useState } from 'preact/hooks';
 import { useLocation } from 'preact-iso';
+import { replicaCount } from '../../../../src/model/policy.ts';
 import { roundSize } from '../../../../src/model/quantities.ts';
 import type { ObjectReply } from '../../../../src/schema/storage/storage.ts';
 import { path } from '../../api/client.ts';
@@ -38,6 +39,7 @@ const ranks = [
 function ObjectFacts({ object }: { object: ObjectReply }) {
   const { policy, accessible, problems, vmName } = object;
   const layout = object.kind === 'disk' && [
+    plural(replicaCount(policy), 'replica'),
     plural(policy.stripes, 'stripe'),
     policy.thick ? 'thick' : 'thin',
     policy.deviceClass && `on ${policy.deviceClass} devices`,
