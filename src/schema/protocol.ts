@@ -26,3 +26,6 @@ export interface SerialStatus {
   /** Why there is no output at present, or why the last input was dropped. */
   readonly problem: string | null;
 }
+
+/** The largest part of an upload. */
+export const maxPartBytes = 8 * 1024 * 1024;

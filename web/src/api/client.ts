@@ -61,7 +61,8 @@ export async function send(
       ...(method === 'GET' ? {} : { [csrfHeader]: csrfToken.peek() }),
       ...headers,
     },
-    body: isBytes ? (body as Uint8Array<ArrayBuffer>) : (JSON.stringify(body) ?? null),
+    // Chromium copies an array several times, and once more as text for an attached debugger.
+    body: isBytes ? new Blob([body as Uint8Array<ArrayBuffer>]) : (JSON.stringify(body) ?? null),
     signal: signal ?? null,
   }).catch(() => {
     throw noAnswer(method);

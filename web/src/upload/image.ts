@@ -2,8 +2,7 @@
 // file and never parses one. The qcow2 format is described in QEMU's docs/interop/qcow2.rst.
 
 import { hasMagic, imageOf, isIso, volumeOffset } from '../../../src/model/vm/image-signature.ts';
-
-const partBytes = 1024 * 1024;
+import { maxPartBytes } from '../../../src/schema/protocol.ts';
 
 export interface Part {
   readonly offset: number;
@@ -14,7 +13,7 @@ export interface Image {
   readonly format: 'raw' | 'qcow2' | 'iso';
   /** The size that a guest sees. */
   readonly sizeBytes: number;
-  /** The content in order, at most `partBytes` at a time. What is left out is zeros. */
+  /** The content in order, at most `maxPartBytes` at a time. What is left out is zeros. */
   parts(): AsyncGenerator<Part>;
 }
 
@@ -56,8 +55,8 @@ export function rawImage(file: Blob): Image {
     format: 'raw',
     sizeBytes: file.size,
     async *parts() {
-      for (let offset = 0; offset < file.size; offset += partBytes) {
-        yield { offset, bytes: await read(file, offset, partBytes) };
+      for (let offset = 0; offset < file.size; offset += maxPartBytes) {
+        yield { offset, bytes: await read(file, offset, maxPartBytes) };
       }
     },
   };
@@ -72,7 +71,7 @@ async function openQcow2(file: File): Promise<Image> {
   const features = version === 3 ? header.getBigUint64(72) & ~1n : 0n;
   if (header.getBigUint64(8) !== 0n)
     throw new Error(`${file.name} needs a backing file. ${convertFirst}`);
-  const isKnown = [2, 3].includes(version) && clusterBits >= 9 && 2 ** clusterBits <= partBytes;
+  const isKnown = [2, 3].includes(version) && clusterBits >= 9 && clusterBits <= 21;
   if (!isKnown || features !== 0n || header.getUint32(32) !== 0) {
     throw new Error(
       `${file.name} uses qcow2 features that the browser cannot read. ${convertFirst}`,
@@ -86,40 +85,86 @@ async function openQcow2(file: File): Promise<Image> {
     (await readAll(file, Number(header.getBigUint64(40)), 8 * tables)).buffer,
   );
 
-  async function cluster(entry: bigint, length: number): Promise<Uint8Array | null> {
-    if (entry & (1n << 62n)) {
-      const offsetBits = BigInt(70 - clusterBits);
-      const offset = Number(entry & ((1n << offsetBits) - 1n));
-      const sectors = Number((entry & ((1n << 62n) - 1n)) >> offsetBits) + 1;
-      const packed = await read(file, offset, sectors * 512 - (offset % 512));
-      return (await inflate(packed, clusterBytes)).subarray(0, length);
-    }
-    const offset = Number(entry & offsetMask);
-    return offset === 0 || entry & 1n ? null : readAll(file, offset, length);
-  }
-
   async function* parts(): AsyncGenerator<Part> {
     for (let table = 0; table < tables; table++) {
-      const at = Number(l1.getBigUint64(8 * table) & offsetMask);
-      if (at === 0) continue;
-      const l2 = new DataView((await readAll(file, at, clusterBytes)).buffer);
+      const tableAt = Number(l1.getBigUint64(8 * table) & offsetMask);
+      if (tableAt === 0) continue;
+      const l2 = new DataView((await readAll(file, tableAt, clusterBytes)).buffer);
       const end = Math.min(sizeBytes, (table + 1) * tableSpan);
-      for (let offset = table * tableSpan; offset < end; offset += partBytes) {
-        const length = Math.min(partBytes, end - offset);
-        const clusters = await Promise.all(
-          Array.from({ length: Math.ceil(length / clusterBytes) }, (_, index) => {
-            const entry = l2.getBigUint64(8 * ((offset % tableSpan) / clusterBytes + index));
-            return cluster(entry, Math.min(clusterBytes, length - index * clusterBytes));
-          }),
-        );
-        if (clusters.every((data) => data === null)) continue;
-        const bytes = new Uint8Array(length);
-        for (const [index, data] of clusters.entries()) bytes.set(data ?? [], index * clusterBytes);
-        yield { offset, bytes };
+      for (let offset = table * tableSpan; offset < end; offset += maxPartBytes) {
+        const length = Math.min(maxPartBytes, end - offset);
+        const clusters: Cluster[] = [];
+        for (let at = 0; at < length; at += clusterBytes) {
+          const entry = l2.getBigUint64((8 * ((offset % tableSpan) + at)) / clusterBytes);
+          const found = locate(entry, clusterBits, at, Math.min(clusterBytes, length - at));
+          if (found !== null) clusters.push(found);
+        }
+        if (clusters.length > 0)
+          yield { offset, bytes: await readClusters(file, clusters, length, clusterBytes) };
       }
     }
   }
   return { format: 'qcow2', sizeBytes, parts };
+}
+
+interface Cluster {
+  /** Its place in the part. */
+  readonly at: number;
+  /** Its range in the file. */
+  readonly from: number;
+  readonly to: number;
+  readonly isCompressed: boolean;
+}
+
+/** Null: the cluster reads as zeros. */
+function locate(entry: bigint, clusterBits: number, at: number, length: number): Cluster | null {
+  if (entry & (1n << 62n)) {
+    const offsetBits = BigInt(70 - clusterBits);
+    const from = Number(entry & ((1n << offsetBits) - 1n));
+    const sectors = Number((entry & ((1n << 62n) - 1n)) >> offsetBits) + 1;
+    return { at, from, to: from - (from % 512) + sectors * 512, isCompressed: true };
+  }
+  const from = Number(entry & offsetMask);
+  return from === 0 || entry & 1n ? null : { at, from, to: from + length, isCompressed: false };
+}
+
+/** Each read of a file is a call to another process of the browser, so neighbours in the file are read together. */
+async function readClusters(
+  file: Blob,
+  clusters: readonly Cluster[],
+  length: number,
+  clusterBytes: number,
+): Promise<Uint8Array> {
+  if (clusters.some(({ to, isCompressed }) => !isCompressed && to > file.size)) {
+    throw new Error('The image is truncated or damaged.');
+  }
+  const start = clusters[0]?.from ?? 0;
+  const isAsStored = clusters.every(
+    ({ at, from, isCompressed }) => !isCompressed && from === start + at,
+  );
+  if (isAsStored && clusters.length * clusterBytes === length) return read(file, start, length);
+
+  const runs: { readonly from: number; to: number; readonly members: Cluster[] }[] = [];
+  for (const one of [...clusters].sort((a, b) => a.from - b.from)) {
+    const last = runs.at(-1);
+    if (last === undefined || one.from > last.to + clusterBytes) {
+      runs.push({ from: one.from, to: one.to, members: [one] });
+    } else {
+      last.to = Math.max(last.to, one.to);
+      last.members.push(one);
+    }
+  }
+  const bytes = new Uint8Array(length);
+  const copies = runs.map(async (run) => {
+    const stored = await read(file, run.from, run.to - run.from);
+    for (const { at, from, to, isCompressed } of run.members) {
+      const own = stored.subarray(from - run.from, to - run.from);
+      const data = isCompressed ? await inflate(own, clusterBytes) : own;
+      bytes.set(data.subarray(0, length - at), at);
+    }
+  });
+  await Promise.all(copies);
+  return bytes;
 }
 
 /** A compressed cluster is followed by unrelated bytes, at which the stream fails and drops its queue. So enough

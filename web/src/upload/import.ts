@@ -5,8 +5,10 @@ import type { ImportBegun, ImportEnded } from '../../../src/schema/vm/vm-change.
 import type { VmRequestBody } from '../../../src/schema/vm/vm-request.ts';
 import { ApiError, call, send } from '../api/client.ts';
 import type { Image, Part } from './image.ts';
+import { PartSizer } from './part-sizer.ts';
 
-const partsInFlight = 2;
+const partsInFlight = 3;
+const progressIntervalMs = 500;
 
 async function* jsonLines(response: Response): AsyncGenerator<unknown, void> {
   const reader = response.body?.pipeThrough(new TextDecoderStream()).getReader();
@@ -24,12 +26,17 @@ export interface Uploaded {
   readonly fraction: number;
 }
 
-async function* partsOf(images: ReadonlyMap<string, Image>): AsyncGenerator<Part & Uploaded> {
+async function* partsOf(
+  images: ReadonlyMap<string, Image>,
+  sizer: PartSizer,
+): AsyncGenerator<Part & Uploaded> {
   const totalBytes = [...images.values()].reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
   let doneBytes = 0;
   for (const [disk, image] of images) {
-    for await (const part of image.parts())
-      yield { ...part, disk, fraction: (doneBytes + part.offset) / totalBytes };
+    for await (const whole of image.parts()) {
+      for (const part of sizer.split(whole))
+        yield { ...part, disk, fraction: (doneBytes + part.offset) / totalBytes };
+    }
     doneBytes += image.sizeBytes;
   }
 }
@@ -54,19 +61,26 @@ export async function importVm(
         throw new Error('The connection to the host ended during the upload.');
       if ('ended' in last) throw new ApiError(500, last.ended);
     });
-    const parts = partsOf(images);
+    const sizer = new PartSizer();
+    const parts = partsOf(images, sizer);
+    let shownAt = -Infinity;
     const upload = async (): Promise<void> => {
       for (let part = await parts.next(); !part.done; part = await parts.next()) {
         signal.throwIfAborted();
         const { disk, offset, bytes, fraction } = part.value;
-        onProgress({ disk, fraction });
-        if (bytes.every((byte) => byte === 0)) continue;
+        if (performance.now() > shownAt + progressIntervalMs) {
+          shownAt = performance.now();
+          onProgress({ disk, fraction });
+        }
+        if (bytes.length === 0) continue;
         const write = requestOf('PUT /v1/imports/:vm/disks/:disk', {
           vm: id,
           disk,
           query: { offset },
         });
+        const sentAt = performance.now();
         await (await send({ ...write, body: bytes }, { signal })).text();
+        sizer.sent(bytes.length, performance.now() - sentAt);
       }
     };
     await Promise.race([outcome, Promise.all(Array.from({ length: partsInFlight }, upload))]);

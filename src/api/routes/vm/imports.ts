@@ -3,12 +3,11 @@
 
 import { Type } from 'typebox';
 import { closed, field } from '../../../schema/common.ts';
-import { binaryType } from '../../../schema/protocol.ts';
+import { binaryType, maxPartBytes } from '../../../schema/protocol.ts';
 import { ImportBegunSchema } from '../../../schema/vm/vm-change.ts';
 import { DiskRequestSchema, VmRequestSchema } from '../../../schema/vm/vm-request.ts';
 import type { RouteTable } from '../route.ts';
 
-const maxPartBytes = 1024 * 1024;
 const Offset = Type.String({ pattern: '^\\d{1,15}$', description: 'a number of bytes' });
 const remoteWrites = 'Writing to an import through the API';
 
@@ -54,7 +53,7 @@ export const importRoutes = {
     role: 'operator',
     needs: remoteWrites,
     summary: 'Write bytes to a disk of an import.',
-    details: `The body is 1 byte to 1 MiB of raw disk content, as \`${binaryType}\`. With curl, add \`--data-binary @FILE\` and that type. Parts may come in any order. What is not written reads as zeros.`,
+    details: `The body is 1 byte to 8 MiB of raw disk content, as \`${binaryType}\`. With curl, add \`--data-binary @FILE\` and that type. Parts may come in any order. What is not written reads as zeros.`,
     query: closed({ offset: field(Offset, 'Where on the disk the bytes belong.') }),
     maxBodyBytes: maxPartBytes,
     audit: 'upload',
