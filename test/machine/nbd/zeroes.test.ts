@@ -155,6 +155,15 @@ test('mapping a fragmented disk extent by extent reads it at most twice', async 
   expect(bytesRead(device)).toBeLessThanOrEqual(2 * device.sizeBytes);
 });
 
+test('the end of a long extent is found without reading all of it', async () => {
+  const device = new MemoryDevice(24 * MiB);
+  device.bytes.fill(1, 0, 20 * MiB + grain).fill(1, 22 * MiB);
+  const request = requestOf(CMD.BLOCK_STATUS, { length: 24 * MiB, flags: REQ_ONE });
+  const [status] = ask(await serve({ device }), request);
+  expect(status?.extents).toEqual([[20 * MiB + grain, 0]]);
+  expect(bytesRead(device)).toBeLessThan(3 * MiB);
+});
+
 test('a context that was chosen for another name, or taken back, is not chosen', async () => {
   const { streams } = await serve();
   const chosen = optionOf(OPT.SET_META_CONTEXT, contextData('', 'base:allocation'));

@@ -1,13 +1,16 @@
 // Finds out which parts of a disk are data (NBD's `base:allocation`). Ranges that the disk knows to be empty are
 // reported as holes without being read. The rest is read, and its runs of zeros are reported as holes too. The map thus
 // depends only on the content, although replicas with the same content can have different holes in their files.
+//
+// QEMU asks for one extent at a time, and `qemu-img convert` maps a disk twice before it reads it. For such a client a
+// long extent is followed by samples, so that a hole of less than 1 MiB within it may count as data.
 
 import type { HoldfastError } from '../../../model/errors.ts';
 import { releaseBuffer } from '../../../ports/buffers.ts';
 import { commandFlag } from '../../../ports/nbd/wire.ts';
 import type { BlockDevice, Extent } from '../../block/block-device.ts';
 import { HoleSkipper } from '../../block/hole-skipper.ts';
-import { grainBytes, zeroRuns } from '../../block/zero-runs.ts';
+import { grainBytes, isAllZero, zeroRuns } from '../../block/zero-runs.ts';
 
 /** The most bytes that are read for one request. The client continues where the answer ends. */
 export const statusScanBytes = 8 * 1024 * 1024;
@@ -15,6 +18,10 @@ export const statusScanBytes = 8 * 1024 * 1024;
 const maxPieceBytes = 1024 * 1024;
 /** The most reads and skips for one request. */
 const maxSteps = 64;
+/** Data of this length is followed by samples. */
+const longExtentBytes = 4 * grainBytes;
+const samplesAtOnce = 16;
+const sampleBytes = 4096;
 
 /** Passes on the extents from `offset` on. There is at least one, and they cover a beginning of the range. */
 export function readExtents(
@@ -44,11 +51,22 @@ export function readExtents(
     const isSpent = readBytes + grainBytes > statusScanBytes || steps === maxSteps;
     if (at === end || isSpent) return done(null, extents);
     steps += 1;
-    if (extents.at(-1)?.isZero === false) return read();
+    const last = extents.at(-1);
+    if (last?.isZero === false)
+      return wantsOne && last.length >= longExtentBytes ? sample() : read();
     holes.skip(at, end - at, (bytes) => {
       if (bytes === 0) return read();
       add(bytes, true);
       step();
+    });
+  }
+
+  function sample(): void {
+    const count = Math.min(samplesAtOnce, Math.floor((end - at) / maxPieceBytes));
+    if (count === 0) return read();
+    piecesWithData(device, at, count, (pieces) => {
+      add(pieces * maxPieceBytes, false);
+      return pieces === count ? step() : read();
     });
   }
 
@@ -70,4 +88,23 @@ export function readExtents(
   }
 
   step();
+}
+
+/** Calls back with the number of consecutive pieces, up to `count`, whose last bytes are data. */
+function piecesWithData(
+  device: BlockDevice,
+  offset: number,
+  count: number,
+  done: (pieces: number) => void,
+): void {
+  let pieces = count;
+  let pending = count;
+  for (let index = 0; index < count; index += 1) {
+    device.read(offset + (index + 1) * maxPieceBytes - sampleBytes, sampleBytes, (error, bytes) => {
+      if (error !== null || isAllZero(bytes, 0, sampleBytes)) pieces = Math.min(pieces, index);
+      if (error === null) releaseBuffer(bytes);
+      pending -= 1;
+      if (pending === 0) done(pieces);
+    });
+  }
 }
