@@ -6,7 +6,7 @@
 //
 // This and build-web.mjs are JavaScript, because an installation from npm runs them without a loader.
 
-import { spawnSync } from 'node:child_process';
+import { execFileSync, spawnSync } from 'node:child_process';
 import { cpSync, mkdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { basename, dirname, join, relative } from 'node:path';
@@ -45,17 +45,15 @@ const originalUrls = {
   },
 };
 
-/** An `import` of a built-in module evaluates all of its exports. For `node:http` that loads a WebSocket client, which
- * takes a fifth of a command's time.
+/** Loads these built-in modules on first use. Together they take a fifth of a command's time, and few commands use them.
  * @type {import('rolldown').Plugin} */
 const lazyBuiltIns = {
   name: 'lazy built-ins',
-  resolveId: (id, _importer, { kind }) =>
-    kind === 'import-statement' && /^node:(http|crypto|util)$/.test(id) ? `\0${id}.cjs` : null,
-  load(id) {
-    const [, name] = /^\0(node:\w+)\.cjs$/.exec(id) ?? [];
-    return name === undefined ? null : `module.exports = process.getBuiltinModule('${name}');`;
-  },
+  renderChunk: (code) =>
+    code.replace(
+      /\b(node_\w+|childProcess) = (require\("node:(?:child_process|crypto|fs\/promises|http|os|readline)"\));(?!\s*\w+ = [\w.$]*__toESM)/g,
+      '$1 = new Proxy({}, { get: (found, key) => (found[key] ??= $2[key]) });',
+    ),
 };
 
 /** @type {import('rolldown').InputOptions} */
@@ -69,7 +67,23 @@ const bundle = await rolldown({
   ...common,
   input: ['cli/main', ...separate].map((name) => join(root, modules, `${name}${ending}`)),
 });
-await bundle.write({ dir: `${program}.new`, cleanDir: true });
+// CommonJS, because Node's loader of ECMAScript modules alone takes longer than a command's work. So no bundled module
+// can have a top-level `await`.
+await bundle.write({
+  dir: `${program}.new`,
+  cleanDir: true,
+  format: 'cjs',
+  strict: true,
+  dynamicImportInCjs: false,
+  comments: { jsdoc: false },
+  // What every command needs is one file, because each file costs half a millisecond.
+  codeSplitting: {
+    groups: [
+      { name: 'shell', test: /\/cli\/(program|shell\/(io|watch|tables|texts|confirm))\.[jt]s$/ },
+    ],
+  },
+});
+writeFileSync(`${program}.new/package.json`, '{ "type": "commonjs" }\n');
 await bundle.close();
 // One file, because a daemon keeps it in memory (src/daemon/workers/io-threads.ts).
 const thread = await rolldown({
@@ -90,6 +104,9 @@ for (const name of [native, '@koromix']) {
 const crcSource = join(root, 'src/platform/disk/block-crc.c');
 const crcLibrary = join(`${program}.new`, 'block-crc.so');
 spawnSync('gcc', ['-O2', '-shared', '-fPIC', '-Wl,--no-as-needed', '-o', crcLibrary, crcSource]);
+// For help and completion: src/cli/loading/outline.ts.
+const outline = execFileSync(process.execPath, [`${program}.new/main.js`, '__outline']);
+writeFileSync(`${program}.new/outline.json`, outline);
 // Renamed into place, for the same reason.
 rmSync(program, { recursive: true, force: true });
 renameSync(`${program}.new`, program);

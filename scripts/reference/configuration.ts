@@ -1,6 +1,7 @@
 // docs/reference/configuration.md: the host's configuration file and the CLI's context file.
 
-import { ContextSchema, defaultSocket } from '../../src/cli/shell/context.ts';
+import { defaultSocket } from '../../src/cli/shell/context.ts';
+import { ContextSchema } from '../../src/cli/shell/context-file.ts';
 import { configSchema } from '../../src/daemon/config-schema.ts';
 import { timingRules } from '../../src/model/limits.ts';
 import { formerNamesTable, keysOf, keyTable, valueTypes } from './keys.ts';

@@ -1,15 +1,13 @@
 // The top-level commands, loaded on demand: `vm list` need not wait for the simulator or the certificate library.
 
-import type { CommandUnknownOpts } from '@commander-js/extra-typings';
-import type { Session } from './shell/session.ts';
+import { outlinedGroups } from './loading/outline.ts';
+import type { CommandGroup } from './loading/parts.ts';
 
-export type CommandGroup = (session: Session) => CommandUnknownOpts;
-
-/** By command name, in the order of the help. */
-const loaders = new Map<string, () => Promise<CommandGroup>>([
+/** By command name, in the order of the help. `word` is the next one on the line. */
+const loaders = new Map<string, (word: string) => Promise<CommandGroup>>([
   ['cluster', async () => (await import('./cluster/cluster.ts')).clusterCommands],
-  ['host', async () => (await import('./host/host.ts')).hostCommands],
-  ['vm', async () => (await import('./vm/vm.ts')).vmCommands],
+  ['host', async (word) => (await import('./host/host.ts')).hostCommands(word)],
+  ['vm', async (word) => (await import('./vm/vm.ts')).vmCommands(word)],
   ['ha', async () => (await import('./cluster/ha.ts')).haCommands],
   ['apply', async () => (await import('./apply/apply-command.ts')).applyCommand],
   ['disk', async () => (await import('./disk/disk.ts')).diskCommands],
@@ -38,11 +36,17 @@ const loaders = new Map<string, () => Promise<CommandGroup>>([
 ]);
 
 const globalOptions = new Set(['--context', '--socket', '--output', '-o']);
+/** These run no command of any group. */
+const outlineSuffices = /^(-h|--help|help|-V|--version)$|^(completion|__complete) /;
 
 /** Loads the group that a command line names, or all groups if it names none. */
-export function loadGroups(args: readonly string[] = []): Promise<CommandGroup[]> {
+export async function loadGroups(args: readonly string[] = []): Promise<CommandGroup[]> {
   let at = 0;
-  while (globalOptions.has(args[at] ?? '')) at += 2;
-  const named = loaders.get(args[at] ?? '');
-  return Promise.all((named === undefined ? [...loaders.values()] : [named]).map((load) => load()));
+  while (globalOptions.has(args[at]?.split('=')[0] ?? '')) at += args[at]?.includes('=') ? 1 : 2;
+  const words = args.slice(at);
+  const [first = '', second = ''] = words;
+  const named = loaders.get(first);
+  if (named !== undefined) return [await named(second)];
+  const outlined = outlineSuffices.test(words.join(' ')) ? outlinedGroups(words) : null;
+  return outlined ?? Promise.all([...loaders.values()].map((load) => load('')));
 }

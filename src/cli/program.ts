@@ -3,9 +3,12 @@
 
 import { Command, CommanderError, type CommandUnknownOpts } from '@commander-js/extra-typings';
 import { version } from '../model/version.ts';
-import { type CommandGroup, loadGroups } from './command-groups.ts';
+import { loadGroups } from './command-groups.ts';
 import { addCompletion } from './completion/completion-command.ts';
+import { outlineOf } from './loading/outline.ts';
+import type { CommandGroup } from './loading/parts.ts';
 import { exitStatus, printFailure, UsageError } from './shell/failure.ts';
+import { loadFormat } from './shell/formats.ts';
 import { helpConfiguration } from './shell/help.ts';
 import type { Io } from './shell/io.ts';
 import { createSession } from './shell/session.ts';
@@ -21,6 +24,7 @@ export async function runCli(args: readonly string[], rawIo: Io): Promise<number
   const io = guarded(rawIo);
   const program = createProgram(io, await loadGroups(args), args);
   const { args: line, format } = withOutputFirst(program, args);
+  await loadFormat(format);
   try {
     assertUtf8(args);
     await program.parseAsync(line, { from: 'user' });
@@ -55,6 +59,9 @@ export function createProgram(
   const session = createSession(io, () => program.opts());
   for (const group of groups) program.addCommand(group(session));
   addCompletion(program, io);
+  program
+    .command('__outline', { hidden: true })
+    .action(() => io.out(JSON.stringify(groups.map((group) => outlineOf(group(session))))));
   addAliases(program);
   // `disk serve` has its own `--socket`, so the other global options must come before the command.
   if (scanLine(program, args).command.name() === 'serve') program.enablePositionalOptions();

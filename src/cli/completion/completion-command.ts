@@ -2,7 +2,6 @@
 
 import { Argument, Command, type CommandUnknownOpts } from '@commander-js/extra-typings';
 import type { Io } from '../shell/io.ts';
-import { complete } from './complete.ts';
 import { completionScripts } from './scripts.ts';
 
 export function addCompletion(program: CommandUnknownOpts, io: Io): void {
@@ -22,6 +21,7 @@ export function addCompletion(program: CommandUnknownOpts, io: Io): void {
   program.addCommand(script);
 
   const answer = new Command('__complete').argument('[words...]').action(async (words) => {
+    const { complete } = await import('./complete.ts');
     const found = await complete(program, words, io.env);
     if (found === 'files') return io.out('files\n');
     io.out(`words\n${found.map(({ word, description }) => `${word}\t${description}\n`).join('')}`);

@@ -15,7 +15,7 @@ import {
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { stringify } from 'yaml';
-import type { Context } from '../shell/context.ts';
+import type { Context } from '../shell/context-file.ts';
 import { UsageError } from '../shell/failure.ts';
 
 const markFile = '.holdfast-demo';

@@ -2,7 +2,7 @@
 
 import { realpath } from 'node:fs/promises';
 import { dirname } from 'node:path';
-import { readContext } from '../shell/context.ts';
+import { readContext } from '../shell/context-file.ts';
 import { UsageError } from '../shell/failure.ts';
 import { removeFolder } from './folder.ts';
 import { removeNetwork } from './network.ts';

@@ -1,37 +1,34 @@
 // `holdfast host ...`: run this machine's daemon; join, list and remove hosts; add devices.
 
 import { Command, Option } from '@commander-js/extra-typings';
-import { addDevice } from '../../daemon/add-device.ts';
-import { readConfig } from '../../daemon/config.ts';
 import { deviceClasses } from '../../model/device.ts';
 import { HoldfastError } from '../../model/errors.ts';
-import { addMaintenance } from '../maintenance/maintenance-commands.ts';
-import { addHostShutdown } from '../maintenance/shutdown-commands.ts';
-import { addHostWhy } from '../monitoring/why.ts';
-import { addJoining } from '../setup/join-commands.ts';
+import { type CommandGroup, loadParts, type Parts } from '../loading/parts.ts';
 import type { Session } from '../shell/session.ts';
 import { showView, watchOption } from '../shell/watch.ts';
 import { hostTable, hostText } from '../tables/host.ts';
 import { deviceCapacity } from '../values/quantity-arguments.ts';
-import { addPrepareRestart } from './prepare-restart.ts';
-import { addRotateCertificate } from './rotate-certificate.ts';
 
-export function hostCommands(session: Session): Command {
-  const host = new Command('host')
-    .description('Run, join, inspect, maintain and remove hosts')
-    .examples('holdfast host list');
-  addRun(host);
-  addPrepareRestart(host, session);
-  addJoining(host, session);
-  addShareCaKey(host, session);
-  addRotateCertificate(host, session);
-  addInspection(host, session);
-  addHostWhy(host, session);
-  addMaintenance(host, session);
-  addHostShutdown(host, session);
-  addDeviceCommand(host, session);
-  addRemove(host, session);
-  return host;
+const parts: Parts = {
+  run: async () => addRun,
+  'prepare-restart': async () => (await import('./prepare-restart.ts')).addPrepareRestart,
+  'token join': async () => (await import('../setup/join-commands.ts')).addJoining,
+  'share-ca-key': async () => addShareCaKey,
+  'rotate-certificate': async () => (await import('./rotate-certificate.ts')).addRotateCertificate,
+  'list show': async () => addInspection,
+  why: async () => (await import('../monitoring/why.ts')).addHostWhy,
+  maintenance: async () => (await import('../maintenance/maintenance-commands.ts')).addMaintenance,
+  shutdown: async () => (await import('../maintenance/shutdown-commands.ts')).addHostShutdown,
+  'add-device': async () => addDeviceCommand,
+  remove: async () => addRemove,
+};
+
+export function hostCommands(word: string): Promise<CommandGroup> {
+  return loadParts(parts, word, () =>
+    new Command('host')
+      .description('Run, join, inspect, maintain and remove hosts')
+      .examples('holdfast host list'),
+  );
 }
 
 function addRun(host: Command): void {
@@ -45,6 +42,7 @@ function addRun(host: Command): void {
     )
     .examples('holdfast host run --config /var/lib/holdfast/config.yaml')
     .action(async ({ config, check }) => {
+      const { readConfig } = await import('../../daemon/config.ts');
       if (check) return void (await readConfig(config));
       // Imported here, because no other command needs the daemon's code, and loading it takes time.
       const { runDaemon } = await import('../../daemon/main.ts');
@@ -132,6 +130,7 @@ function addDeviceCommand(host: Command, session: Session): void {
       '    --config /var/lib/holdfast/config.yaml',
     )
     .action(async (path, options) => {
+      const { addDevice } = await import('../../daemon/add-device.ts');
       const { config: configFile, class: deviceClass, capacity, skipMountCheck } = options;
       const added = await addDevice({
         configFile,

@@ -3,8 +3,8 @@
 import { formatSize } from '../../model/quantities.ts';
 import { bandwidthKeys } from '../../model/vm/disk-settings.ts';
 import type { DiskSource, VmSource } from '../images/import.ts';
-import { resultText } from '../shell/formats.ts';
 import { defined } from '../shell/settings.ts';
+import { yamlText } from '../values/yaml-text.ts';
 import type { ForeignSource } from './source.ts';
 
 export function vmFileOf(vm: VmSource, { unpacked }: ForeignSource): object {
@@ -71,7 +71,6 @@ export function vmFileText(file: object, source: ForeignSource): string {
   const first =
     steps.length === 0 ? [] : [`Before \`holdfast vm create -f\`, ${steps.join(', and ')}.`];
   return (
-    [...first, ...omissionLines(source)].map((line) => `# ${line}\n`).join('') +
-    resultText('yaml', file)
+    [...first, ...omissionLines(source)].map((line) => `# ${line}\n`).join('') + yamlText(file)
   );
 }

@@ -75,7 +75,7 @@ function withWhy(error: unknown, name: string): unknown {
 }
 
 /** Paths of the VM's disks that are not objects. */
-export const pathsOf = ({ disks }: VmReply['spec']): string[] =>
+const pathsOf = ({ disks }: VmReply['spec']): string[] =>
   disks.flatMap((disk) => ('path' in disk ? [disk.path] : []));
 
 interface PowerAction {

@@ -1,7 +1,6 @@
 // The context of a command that names none: the host on this machine.
 
 import { existsSync } from 'node:fs';
-import { readConfig } from '../../daemon/config.ts';
 import { configFileIn, defaultHostDir, findHost } from '../../daemon/setup/default-host.ts';
 import { systemdRuns } from '../../daemon/setup/service.ts';
 
@@ -23,6 +22,7 @@ export async function localContext(socket: string, dir = defaultHostDir): Promis
         : 'This machine is not a host. Run `holdfast cluster init` or `holdfast host join`, or name a host with --context or --socket.';
     return { sockets: [socket], todo };
   }
+  const { readConfig } = await import('../../daemon/config.ts');
   const config = await readConfig(host.configFile).catch(() => null);
   return { sockets: [config?.api.socket ?? socket], todo: startHint(host.configFile) };
 }

@@ -1,6 +1,7 @@
 // Tables and label-value lists. They have no frames, so that `grep` and `awk` work on them.
 
-import Table from 'cli-table3';
+import { stripVTControlCharacters } from 'node:util';
+import stringWidth from 'string-width';
 import type { Io } from './io.ts';
 import { inline } from './terminal.ts';
 
@@ -11,13 +12,19 @@ export function columns(
   head: readonly string[],
   rows: readonly (readonly Cell[])[],
 ): string {
-  const table = new Table({
-    chars: frameless,
-    style: { head: [], border: [], 'padding-left': 0, 'padding-right': 2 },
-    head: head.map((text) => io.style('bold', text)),
-  });
-  table.push(...rows.map((row) => row.map((cell) => inline(String(cell)))));
-  return `${trimmed(table.toString())}\n`;
+  const lines = [
+    head.map((text) => io.style('bold', text)),
+    ...rows.map((row) => row.map((cell) => inline(String(cell)))),
+  ].filter((line) => line.length > 0);
+  const widths: number[] = [];
+  for (const line of lines) {
+    line.forEach((cell, at) => {
+      widths[at] = Math.max(widths[at] ?? 0, widthOf(cell));
+    });
+  }
+  const padded = (cell: string, at: number) =>
+    cell + ' '.repeat((widths[at] ?? 0) + 2 - widthOf(cell));
+  return `${lines.map((line) => line.map(padded).join('').trimEnd()).join('\n')}\n`;
 }
 
 /** Labels and values, one pair a line. */
@@ -31,22 +38,8 @@ export function pairs(io: Io, rows: readonly (readonly [string, Cell])[]): strin
     .join('');
 }
 
-const trimmed = (text: string): string => text.replace(/[ \t]+$/gm, '');
-
-const frameless = {
-  top: '',
-  'top-mid': '',
-  'top-left': '',
-  'top-right': '',
-  bottom: '',
-  'bottom-mid': '',
-  'bottom-left': '',
-  'bottom-right': '',
-  left: '',
-  'left-mid': '',
-  mid: '',
-  'mid-mid': '',
-  right: '',
-  'right-mid': '',
-  middle: '',
-};
+/** The library compiles a pattern of all emoji, which ASCII can do without. */
+function widthOf(text: string): number {
+  const bare = text.includes('\u001b') ? stripVTControlCharacters(text) : text;
+  return /^[ -~]*$/.test(bare) ? bare.length : stringWidth(bare);
+}

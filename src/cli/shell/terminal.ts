@@ -2,13 +2,16 @@
 // which escapes every control character but newline and tab. The command's own sequences, such as colours, travel as
 // tokens with a random part, which data cannot forge. Only the raw console and screenshots bypass this.
 
-import { randomInt } from 'node:crypto';
 import { printable, printableLines } from '../../model/text/printable.ts';
 import type { Io } from './io.ts';
 
 const csi = '\u001b[';
-/** A token has the shape of a colour sequence, so that tables give it no width. */
-const tokenStart = Array.from({ length: 4 }, () => `${randomInt(1000, 10_000)};`).join('');
+/** A token has the shape of a colour sequence, so that tables give it no width. `Math.random` will do, because it is
+ * seeded anew in each process, and no token leaves it. */
+const tokenStart = Array.from(
+  { length: 4 },
+  () => `${1000 + Math.floor(9000 * Math.random())};`,
+).join('');
 const tokens = new RegExp(`(\u001b\\[${tokenStart}\\d+m)`);
 const sequences = new Map<string, string>();
 

@@ -13,3 +13,7 @@ export function addAliases(command: CommandUnknownOpts): void {
   command.aliases(commandAliases.get(command.name()) ?? []);
   for (const inner of command.commands) addAliases(inner);
 }
+
+export function withoutAlias(word: string): string {
+  return [...commandAliases].find(([, aliases]) => aliases.includes(word))?.[0] ?? word;
+}

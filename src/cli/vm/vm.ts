@@ -5,15 +5,7 @@ import type { ApiClient } from '../../api/client/client.ts';
 import { roundSize } from '../../model/quantities.ts';
 import { cdromNames } from '../../model/vm/vm.ts';
 import type { VmReply } from '../../schema/vm/vm.ts';
-import { addClone } from '../clone/clone-command.ts';
-import { addConsoleCommands } from '../console/console.ts';
-import { addTimeline } from '../history/timeline-command.ts';
-import { addImport } from '../import/import-command.ts';
-import { addMigrate } from '../migration/migrate-command.ts';
-import { addVmStats } from '../monitoring/stats-command.ts';
-import { addVmWhy } from '../monitoring/why.ts';
-import { addPowerCommands, pathsOf } from '../power/power-commands.ts';
-import { addSuspendCommands } from '../power/suspend-commands.ts';
+import { type CommandGroup, loadParts, type Parts } from '../loading/parts.ts';
 import { confirm, isInteractive } from '../shell/confirm.ts';
 import { Interrupted } from '../shell/failure.ts';
 import type { Io } from '../shell/io.ts';
@@ -22,25 +14,41 @@ import { showView, watchOption } from '../shell/watch.ts';
 import { guestMemoryText } from '../tables/machine.ts';
 import { vmTable, vmText } from '../tables/vm.ts';
 import { tagsArgument } from '../values/machine-options.ts';
-import { metadataCommands } from './metadata.ts';
-import { addAgent } from './vm-agent.ts';
-import { addCreate } from './vm-create.ts';
-import { addRecover } from './vm-recover.ts';
-import { addSet } from './vm-set.ts';
 
-export function vmCommands(session: Session): Command {
-  const vm = new Command('vm')
-    .description('Create, run and manage virtual machines')
-    .examples('holdfast vm list');
-  addCreate(vm, session);
-  addImport(vm, session);
-  addClone(vm, session);
+const parts: Parts = {
+  create: async () => (await import('./vm-create.ts')).addCreate,
+  import: async () => (await import('../import/import-command.ts')).addImport,
+  clone: async () => (await import('../clone/clone-command.ts')).addClone,
+  'start stop': async () => (await import('../power/power-commands.ts')).addPowerCommands,
+  'suspend resume': async () => (await import('../power/suspend-commands.ts')).addSuspendCommands,
+  'reboot reset': async () => addRestarts,
+  'migrate migrations': async () => (await import('../migration/migrate-command.ts')).addMigrate,
+  'list show': async () => addInspection,
+  timeline: async () => (await import('../history/timeline-command.ts')).addTimeline,
+  why: async () => (await import('../monitoring/why.ts')).addVmWhy,
+  stats: async () => (await import('../monitoring/stats-command.ts')).addVmStats,
+  set: async () => (await import('./vm-set.ts')).addSet,
+  cdrom: async () => (vm, session) => vm.addCommand(cdromCommands(session)),
+  'console logs screenshot vnc': async () =>
+    (await import('../console/console.ts')).addConsoleCommands,
+  agent: async () => (await import('./vm-agent.ts')).addAgent,
+  metadata: async () => {
+    const { metadataCommands } = await import('./metadata.ts');
+    return (vm, session) => vm.addCommand(metadataCommands(session));
+  },
+  remove: async () => addRemove,
+  recover: async () => (await import('./vm-recover.ts')).addRecover,
+};
 
-  addPowerCommands(vm, session);
-  addSuspendCommands(vm, session);
-  addRestarts(vm, session);
-  addMigrate(vm, session);
+export function vmCommands(word: string): Promise<CommandGroup> {
+  return loadParts(parts, word, () =>
+    new Command('vm')
+      .description('Create, run and manage virtual machines')
+      .examples('holdfast vm list'),
+  );
+}
 
+function addInspection(vm: Command, session: Session): void {
   vm.command('list')
     .description('List the VMs')
     .option(
@@ -78,16 +86,9 @@ export function vmCommands(session: Session): Command {
         text: (detail) => vmText(session.io, detail, memoryUse),
       });
     });
+}
 
-  addTimeline(vm, session);
-  addVmWhy(vm, session);
-  addVmStats(vm, session);
-  addSet(vm, session);
-  vm.addCommand(cdromCommands(session));
-  addConsoleCommands(vm, session);
-  addAgent(vm, session);
-  vm.addCommand(metadataCommands(session));
-
+function addRemove(vm: Command, session: Session): void {
   vm.command('remove')
     .description('Remove a powered-off VM and destroy its disks')
     .argument('<name>', 'name or id of the VM')
@@ -103,12 +104,11 @@ export function vmCommands(session: Session): Command {
       const adopted = info.spec.disks.flatMap((disk) =>
         'adopted' in disk ? [`image ${disk.image} of storage ${disk.storage}`] : [],
       );
-      const kept = [...pathsOf(info.spec), ...adopted];
+      const paths = info.spec.disks.flatMap((disk) => ('path' in disk ? [disk.path] : []));
+      const kept = [...paths, ...adopted];
       const rest = kept.length === 0 ? '' : ` Not deleted: ${kept.join(', ')}.`;
       session.print({ removed: name }, () => `Removed VM ${info.name}.${rest}\n`);
     });
-  addRecover(vm, session);
-  return vm;
 }
 
 /** Null if it is unknown: the rest of the VM is shown even if its host does not answer. */

@@ -2,7 +2,8 @@
 // which credentials have been registered.
 
 import { X509Certificate } from 'node:crypto';
-import * as http from 'node:http';
+import type * as http from 'node:http';
+import { request as plainRequest } from 'node:http';
 import type { ConnectionOptions } from 'node:tls';
 
 export interface RemoteCredentials {
@@ -37,7 +38,7 @@ export function request(
 ): http.ClientRequest {
   const { socketPath, headers, ...rest } = options;
   const remote = remotes.get(socketPath);
-  if (remote === undefined) return http.request(options, onResponse);
+  if (remote === undefined) return plainRequest(options, onResponse);
   const authorization = remote.token === null ? {} : { authorization: `Bearer ${remote.token}` };
   // Loading TLS would take a tenth of the time of a local command.
   return process.getBuiltinModule('node:https').request(

@@ -75,7 +75,8 @@ it('moves a replica with its vote off an evacuated host, and rebuilds that of a 
 it('keeps the guest running when two data devices are lost at once', async () => {
   const devices = [{ name: 'ssd', class: 'fast', diskBytes: 1024 * MiB }] as const;
   const { cluster, manager } = await running({ hosts: 3, devices }, { deviceClass: 'fast' });
-  for (const host of ['host-1', 'host-2']) cluster.machine(host).virtual.device('ssd').disk.isFailed = true;
+  for (const host of ['host-1', 'host-2'])
+    cluster.machine(host).virtual.device('ssd').disk.isFailed = true;
   await cluster.run(6000);
   const before = cluster.writes('web');
   await cluster.until(() => cluster.writes('web') > before + 3, 10_000);
