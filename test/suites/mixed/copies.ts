@@ -61,6 +61,14 @@ export class Copies {
     }
   }
 
+  /** The newest backup with all the VM's disks. The guest would take a disk that stays ahead for lost writes. */
+  coveringBackup(vm: VmReply): string | undefined {
+    const names = hardDisks(vm).map(({ name }) => name);
+    return [...this.backups].findLast(([, { disks }]) =>
+      names.every((name) => disks.includes(name)),
+    )?.[0];
+  }
+
   async checkSnapshot(vm: VmReply, name: string, via?: ApiClient): Promise<void> {
     const instant = this.snapshots.get(name) as Instant;
     const client = vm.host === null && via ? via : clientOf([this.#testbed.host(vm.host)]);

@@ -41,6 +41,8 @@ export interface Operation {
   readonly boots?: true;
   /** It takes a host away, so no other one may be down. */
   readonly needsAllHosts?: true;
+  /** The only operations that may share its step; absent: any. */
+  readonly partners?: readonly string[];
   /** Rejects with an `ApiError` if it is refused or fails. */
   run(context: Context): Promise<Effect | void>;
 }
@@ -127,6 +129,20 @@ const table = {
       await follow(
         client.call('POST /v1/backups/:backup/restore', { backup: id, body: { repository, name } }),
       );
+    },
+  },
+  replace: {
+    weight: 12,
+    isPossible: (state) =>
+      state.power === 'off' && state.copies.coveringBackup(state.vm) !== undefined,
+    partners: ['start', 'backup', 'clone', 'restore', 'export', 'replace'],
+    async run({ client, follow, copies, vm, testbed: { repository } }) {
+      const body = {
+        repository,
+        backup: copies.coveringBackup(vm) as string,
+        removeSnapshots: true,
+      };
+      await follow(client.call('POST /v1/vms/:vm/restore', { vm: vmName, body }));
     },
   },
   prune: {

@@ -23,7 +23,11 @@ const refusals: readonly Refusal[] = [
     error: /has moved or stopped meanwhile/,
   },
   { beside: ['suspend'], error: /is (being )?suspended/ },
-  { of: ['export', 'exportSnapshot', 'start'], beside: ['start'], error: /^already-running/ },
+  {
+    of: ['export', 'exportSnapshot', 'start', 'replace'],
+    beside: ['start'],
+    error: /^already-running/,
+  },
   { beside: ['removeSnapshot', 'revert'], error: /has no snapshot|is being removed/ },
   { beside: ['removeDisk', 'revert'], error: /has no disk/ },
   {
@@ -39,6 +43,7 @@ const refusals: readonly Refusal[] = [
   { beside: ['export', 'exportSnapshot'], error: /^(conflict|lock-held).* (served|read)/ },
   { of: ['export', 'exportSnapshot'], error: /^(conflict|lock-held).* (being|migrating)/ },
   { of: ['start'], beside: ['moveToPath', 'moveToStore'], error: /being moved/ },
+  { of: ['start'], beside: ['replace'], error: /being restored/ },
   { of: ['reboot'], beside: ['memorySnapshot'], error: /is busy/ },
   {
     of: ['reboot', 'migrate'],

@@ -28,7 +28,7 @@ interface Outcome {
   readonly operation: OperationName;
   readonly hasSucceeded: boolean;
   readonly effect?: Effect | void;
-  /** Of the snapshot that the operation was given. */
+  /** Of the snapshot or backup that the operation was given. */
   readonly instant: Instant | undefined;
 }
 
@@ -194,7 +194,11 @@ class Sequence {
   async #operate(step: Step, index: number, context: Context): Promise<Outcome> {
     const { findings, print } = this.#options;
     const operation = step.operations[index] as OperationName;
-    const instant = this.#copies.snapshots.get(context.snapshot);
+    const { copies, vm, snapshot } = context;
+    const instant =
+      operation === 'replace'
+        ? copies.backups.get(copies.coveringBackup(vm) ?? '')
+        : copies.snapshots.get(snapshot);
     const beganMs = performance.now();
     findings.count('operations');
     try {
@@ -213,7 +217,7 @@ class Sequence {
   }
 }
 
-/** The guest has read what it wrote, has booted only for a reason, and has gone back only to a snapshot. */
+/** The guest has read what it wrote, has booted only for a reason, and has gone back only to a snapshot or backup. */
 function checkGuest({ errors, boots, rewinds }: Period, step: Step, outcomes: Outcome[]): void {
   assert(errors.length === 0, `no-lost-write: ${errors[0]}`);
   const mayBoot =
@@ -221,7 +225,9 @@ function checkGuest({ errors, boots, rewinds }: Period, step: Step, outcomes: Ou
     step.operations.some((name) => operations[name].boots) ||
     (step.fault !== undefined && faults[step.fault].boots);
   assert(boots === 0 || mayBoot, 'The guest was restarted');
-  const reverts = outcomes.filter(({ operation }) => operation === 'revert');
+  const reverts = outcomes.filter(
+    ({ operation }) => operation === 'revert' || operation === 'replace',
+  );
   for (const round of rewinds) {
     const fits = ({ instant }: Outcome) =>
       instant !== undefined && round >= instant.minRound && round <= instant.maxRound;

@@ -25,8 +25,12 @@ export function drawStep(random: SeededRandom, before: State, maxOperations: num
     .filter(([, { needsAllHosts }]) => !(isHostDown && needsAllHosts))
     .flatMap(([name, { weight }]) => Array.from({ length: weight }, () => name as OperationName));
   const length = Math.min(maxOperations, random.pick([1, 2]));
+  const drawn = Array.from({ length }, () => random.pick(urn));
+  const fits = drawn.every((one) =>
+    drawn.every((other) => operations[one].partners?.includes(other) ?? true),
+  );
   return {
-    operations: Array.from({ length }, () => random.pick(urn)),
+    operations: fits ? drawn : drawn.slice(0, 1),
     power,
     isHostDown,
     ...(hasFault && { fault: random.pick(Object.keys(faults) as FaultName[]) }),

@@ -40,7 +40,8 @@ export async function restore(
       await assertBackupExists(repository, id);
       await markDamage(repository, id, error);
       const text = `${target.name} of backup ${id} is damaged. ${error.message}`;
-      const todo = 'Use another backup, or add --salvage to get all that is intact.';
+      const todo =
+        'Use another backup, or restore or export this one with --salvage to get all that is intact.';
       throw new HoldfastError('backup-damaged', text, { todo });
     } finally {
       client?.close();

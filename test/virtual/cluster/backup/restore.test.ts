@@ -78,6 +78,7 @@ async function started() {
 
 it('swaps all disks with a host down, and removes snapshots only if asked', async () => {
   const { cluster, manager, done, create, backUp, replace, stored } = await started();
+  cluster.allowViolation('removed-by-user'); // it knows only the requests of scenarios
   const { spec } = await create('web');
   const backup = await backUp('web');
   await done(manager.snapshots.create('web', { name: 'one' }, null));
@@ -101,6 +102,7 @@ it('swaps all disks with a host down, and removes snapshots only if asked', asyn
 
 it('brings back a removed disk and a lost one, and keeps one that the backup lacks', async () => {
   const { cluster, manager, done, create, backUp, replace } = await started();
+  cluster.allowViolation('removed-by-user'); // it knows only the requests of scenarios
   const single = { ...inStore, policy: 'single' };
   await create('web', { disks: [inStore, inStore, single], objectHosts: { disk2: ['host-3'] } });
   const backup = await backUp('web');
