@@ -197,9 +197,12 @@ async function measureS3(server: Minio, sizeBytes: number) {
   await repositories.open(repository, { create: true });
   const restic = values.alone ? null : await initRestic(made.at, at());
   const rows: Record<string, Row> = {};
+  // Holdfast's restore flushes its disk, and restic's does not.
+  const restored = at('out', at('disk.qcow2'));
+  const flush = async () => existsSync(restored) && run(['sync', restored]);
   async function compare(title: string, own: Row, ...args: string[]) {
     rows[title] = own;
-    if (restic !== null) rows[`restic: ${title}`] = await timed(() => restic(...args));
+    if (restic !== null) rows[`restic: ${title}`] = await timed(() => restic(...args).then(flush));
   }
   const first = await serving('disk.qcow2', sizeBytes, ['-r'], backUp);
   await compare('first backup', first, 'backup', at('disk.qcow2'));

@@ -28,6 +28,8 @@ test('a backup extends the locks of what it shares, and is found under deletions
   }, patiently);
   expect((await bucket.list('packs/')).size).toBe(2);
 
+  expect((await call(at, 'list', 'with locks')).locked).toMatchObject([{ id: kept.id }]);
+
   const other = await newBucket();
   await call(other.at, 'open', { create: true });
   const file = 'repository.json';
@@ -55,4 +57,29 @@ test("a bucket's default retention hinders neither backups nor prunes", async ()
   expect([...(await bucket.list('incoming/')).values()]).toMatchObject([{ current: null }]);
   const file = (await filesIn({ bucket })).find((name) => name.startsWith('packs/'))!;
   expect(await bucket.lockOf({ file, id: null })).toMatchObject({ isCompliance: true });
+});
+
+test('a new key is locked too, and the old one ends with its lock', async () => {
+  const { at, bucket } = await newBucket({ lockDays: 1 });
+  const former = {
+    ...at,
+    key: btoa('the former secret key'),
+    s3: { ...at.s3, lockDays: 20 * seconds },
+  };
+  const renewed = { ...at, key: btoa('the renewed secret key') };
+  const { site, early } = await twoStates();
+  await call(former, 'open', { create: true });
+  await early.backUp(former);
+  await call(former, 'setKeys', [renewed.key, former.key]);
+  await call(renewed, 'setKeys', [renewed.key]);
+  const { id } = await early.backUp(renewed);
+  await deleteEverything(bucket);
+  await vi.waitFor(
+    async () => {
+      await call(renewed, 'prune', []);
+      await expect(idsIn(former)).rejects.toMatchObject({ code: 'wrong-key' });
+    },
+    { timeout: 180_000, interval: 22_000 },
+  );
+  expect(await site.restored(id, 'disk0', renewed)).toBe(digest(early.content));
 });

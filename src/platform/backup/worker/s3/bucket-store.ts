@@ -3,6 +3,7 @@
 
 import { randomBytes } from 'node:crypto';
 import {
+  type LockedBackup,
   newBackupId,
   type PruneResult,
   type RepositoryAccess,
@@ -13,6 +14,7 @@ import {
   backupName,
   configFile,
   type Draft,
+  forEachAtOnce,
   maxConfigBytes,
   type PacksOf,
   type Store,
@@ -89,9 +91,9 @@ export class BucketStore implements Store {
     await this.#dropFormerConfigs();
   }
 
-  async read(file: string, position: number, length: number): Promise<Buffer> {
+  async read(file: string, position: number, length: number, scratch?: Buffer): Promise<Buffer> {
     const version = await this.#versionOf(file);
-    const data = version && (await this.#bucket.get(version, position, length));
+    const data = version && (await this.#bucket.get(version, position, length, scratch));
     if (!data) throw new Damage(file, 'is missing');
     return data;
   }
@@ -113,6 +115,17 @@ export class BucketStore implements Store {
 
   async hasBackup(id: string): Promise<boolean> {
     return (await this.#bucket.find(`backups/${id}/manifest`))?.versions[0] !== undefined;
+  }
+
+  async locked(job: Job): Promise<LockedBackup[]> {
+    const bucket = this.#bucket;
+    const locked: LockedBackup[] = [];
+    await forEachAtOnce(bucket.isVersioned ? await this.backups() : [], job, async (id) => {
+      const manifest = await this.#versionOf(`backups/${id}/manifest`);
+      const until = manifest === undefined ? 0 : (await bucket.lockOf(manifest)).untilMs;
+      if (until > bucket.client.nowMs()) locked.push({ id, until });
+    });
+    return locked;
   }
 
   async hasNote(file: string): Promise<boolean> {

@@ -97,9 +97,19 @@ export class Bucket {
   }
 
   /** Null if it is missing. The result is shorter where the object ends. */
-  async get(version: VersionName, position: number, length: number): Promise<Buffer | null> {
+  async get(
+    version: VersionName,
+    position: number,
+    length: number,
+    scratch?: Buffer,
+  ): Promise<Buffer | null> {
     const headers = { Range: `bytes=${position}-${position + Math.max(1, length) - 1}` };
-    const request = { ...this.#request('GET', version), headers, maxBytes: position + length };
+    const request = {
+      ...this.#request('GET', version),
+      headers,
+      maxBytes: position + length,
+      scratch,
+    };
     const response = await this.client.send(request, 404, 416);
     if (response.status === 416) return Buffer.alloc(0);
     if (response.status === 206) return response.body.subarray(0, length);

@@ -33,6 +33,8 @@ export interface Request {
   readonly body?: Buffer;
   /** Of the reply, if it is not XML. */
   readonly maxBytes?: number;
+  /** The reply is put there if it fits. */
+  readonly scratch?: Buffer | undefined;
 }
 
 export class S3Client {
@@ -142,6 +144,7 @@ export class S3Client {
     return this.#transport.exchange({ method, path: signed.path, headers: signed.headers }, body, {
       silenceMs: patience[this.#phase].silenceMs,
       maxBytes: Math.max(maxBytes, maxXmlBytes),
+      scratch: request.scratch,
       throttle: this.#phase === 'cleaning' ? async () => {} : this.#throttle,
     });
   }

@@ -17,6 +17,7 @@ export interface Response {
 interface Limits {
   readonly silenceMs: number;
   readonly maxBytes: number;
+  readonly scratch: Buffer | undefined;
   readonly throttle: Throttle;
 }
 
@@ -29,7 +30,7 @@ export class Transport {
     this.#endpoint = new URL(endpoint);
     const protocol = this.#endpoint.protocol === 'https:' ? https : http;
     this.#protocol = protocol;
-    this.#agent = new protocol.Agent({ keepAlive: true, ca: caCertificate } as https.AgentOptions);
+    this.#agent = new protocol.Agent({ keepAlive: true, ca: caCertificate });
   }
 
   exchange(options: http.RequestOptions, body: Buffer, limits: Limits): Promise<Response> {
@@ -47,7 +48,9 @@ export class Transport {
     }
     return new Promise<Response>((resolve, reject) => {
       request.on('error', reject).on('response', (response) => {
-        receive(response, limits.maxBytes, pace).then(resolve, reject);
+        // From now on only `receive` ends the exchange, so that nothing writes to the scratch buffer afterwards.
+        request.off('error', reject).on('error', (error) => response.destroy(error));
+        receive(response, limits, pace).then(resolve, reject);
       });
       transmit(request, body, pace).catch(reject);
     }).finally(() => {
@@ -74,20 +77,19 @@ async function transmit(request: http.ClientRequest, body: Buffer, pace: Throttl
 
 async function receive(
   response: http.IncomingMessage,
-  maxBytes: number,
+  { maxBytes, scratch }: Limits,
   pace: Throttle,
 ): Promise<Response> {
-  const pieces: Buffer[] = [];
+  const { statusCode: status = 0, headers } = response;
+  let body =
+    scratch ?? Buffer.allocUnsafe(Math.min(maxBytes, Number(headers['content-length'] ?? 0)));
   let bytes = 0;
   for await (const piece of response as AsyncIterable<Buffer>) {
-    pieces.push(piece);
-    bytes += piece.length;
-    if (bytes > maxBytes) throw new RangeError('the reply is too long');
+    const end = bytes + piece.length;
+    if (end > maxBytes) throw new RangeError('the reply is too long');
+    if (end > body.length) body = Buffer.concat([body], 2 * end);
+    bytes += piece.copy(body, bytes);
     await pace(piece.length);
   }
-  return {
-    status: response.statusCode ?? 0,
-    headers: response.headers,
-    body: Buffer.concat(pieces),
-  };
+  return { status, headers, body: body.subarray(0, bytes) };
 }

@@ -65,6 +65,10 @@ export class DirectoryStore implements Store {
     return false;
   }
 
+  async locked(): ReturnType<Store['locked']> {
+    return [];
+  }
+
   async hasNote(file: string): Promise<boolean> {
     return exists(`${this.#directory.root}/${file}`);
   }

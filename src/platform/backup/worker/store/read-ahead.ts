@@ -25,6 +25,7 @@ interface Span {
   readonly first: number;
   last: number;
   readonly places: Place[];
+  scratch?: Buffer;
   data?: Promise<Buffer>;
 }
 
@@ -33,6 +34,8 @@ export class ReadAhead {
   readonly #expected = new Map<Place, { readonly span: Span; readonly position: number }>();
   /** In the order of their first reads. */
   readonly #spans = new Set<Span>();
+  /** Large buffers are reused, because collecting them would take a third of a restore's CPU time. */
+  readonly #spare: Buffer[] = [];
   #count = 0;
 
   constructor(store: Pick<Store, 'isRemote' | 'read'>) {
@@ -59,7 +62,7 @@ export class ReadAhead {
     }
   }
 
-  /** The result is shorter where the pack ends. */
+  /** The result is shorter where the pack ends, and is valid until the next call. */
   async read(place: Place): Promise<Buffer> {
     const { pack, offset, length } = place;
     const expected = this.#expected.get(place);
@@ -73,9 +76,11 @@ export class ReadAhead {
   #advance(position: number): void {
     let [spans, bytes] = [0, 0];
     for (const span of this.#spans) {
-      if (span.last <= position) {
+      if (span.last < position) {
         this.#spans.delete(span);
         for (const place of span.places) this.#expected.delete(place);
+        const { data, scratch } = span;
+        if (scratch) data?.then(() => this.#spare.push(scratch)).catch(() => undefined);
       } else if (span.first > position) {
         bytes += span.end - span.start;
         if (++spans > maxSpansAhead || bytes > maxBytesAhead) return;
@@ -86,7 +91,10 @@ export class ReadAhead {
 
   #start(span: Span): Promise<Buffer> {
     if (span.data === undefined) {
-      span.data = this.#store.read(`packs/${span.pack}`, span.start, span.end - span.start);
+      const bytes = span.end - span.start;
+      if (bytes > maxSpanBytes / 8)
+        span.scratch = this.#spare.pop() ?? Buffer.allocUnsafe(maxSpanBytes);
+      span.data = this.#store.read(`packs/${span.pack}`, span.start, bytes, span.scratch);
       span.data.catch(() => undefined); // `read` reports it
     }
     return span.data;

@@ -1,7 +1,11 @@
 // Where the files of a repository are: in a directory, or in a bucket. Both hold the same files. Each has a protocol of its
 // own that lets backups and prunes run at once (docs/internals/protocols/backup-repository.md and backup-bucket.md).
 
-import { backupIdPattern, type PruneResult } from '../../../../model/backup/backup.ts';
+import {
+  backupIdPattern,
+  type LockedBackup,
+  type PruneResult,
+} from '../../../../model/backup/backup.ts';
 import { HoldfastError } from '../../../../model/errors.ts';
 import type { Job } from '../job.ts';
 
@@ -25,12 +29,14 @@ export interface Store {
   /** Of two hosts that create a repository at once, one wins. */
   create(config: Buffer): Promise<void>;
   replaceConfig(config: Buffer): Promise<void>;
-  /** The result is shorter where the file ends. */
-  read(file: string, position: number, length: number): Promise<Buffer>;
+  /** The result is shorter where the file ends. It may be in `scratch`. */
+  read(file: string, position: number, length: number, scratch?: Buffer): Promise<Buffer>;
   readWhole(file: string, maxBytes: number): Promise<Buffer>;
   /** The ids of the finished backups, sorted. */
   backups(): Promise<string[]>;
   hasBackup(id: string): Promise<boolean>;
+  /** Those that a prune cannot remove yet. */
+  locked(job: Job): Promise<LockedBackup[]>;
   /** A note is an empty file. Nothing fails because one cannot be written, as on a read-only share. */
   hasNote(file: string): Promise<boolean>;
   setNote(file: string, isSet: boolean): Promise<void>;
