@@ -8,6 +8,7 @@ import type {
   BackupDisk,
   BackupHeader,
   BackupList,
+  PruneResult,
   RepositoryAddress,
   RepositoryInfo,
   VerifyResult,
@@ -82,7 +83,11 @@ export interface BackupRepositories {
   probe(at: RepositoryAddress): Promise<RepositoryProbe>;
   /** Afterwards exactly these keys, in base64, open the encrypted repository. */
   setKeys(at: RepositoryAddress, keys: readonly string[]): Promise<null>;
-  list(at: RepositoryAddress): Promise<BackupList>;
+  /** The locks cost a request for each backup. */
+  list(
+    at: RepositoryAddress,
+    detail?: 'with locks',
+  ): Promise<BackupList & Pick<PruneResult, 'locked'>>;
   read(at: RepositoryAddress, backup: string): Promise<BackupDetail>;
   /** The PNG file of the backup's last test; null if there is none. */
   readScreenshot(at: RepositoryAddress, backup: string): Promise<Uint8Array | null>;
@@ -94,10 +99,7 @@ export interface BackupRepositories {
     onProgress: OnProgress,
   ): RepositoryJob<VerifyResult>;
   /** Removes these backups and what crashed ones have left, and frees the data that no other backup uses. */
-  prune(
-    at: RepositoryAddress,
-    backups: readonly string[],
-  ): RepositoryJob<{ readonly freedBytes: number }>;
+  prune(at: RepositoryAddress, backups: readonly string[]): RepositoryJob<PruneResult>;
   /** Writes disks of the backup, by name, to exports that read as zeros, and flushes them. Each chunk is checked first.
    * With `salvage`, damage does not fail it. The result is null if nothing was lost. */
   restore(

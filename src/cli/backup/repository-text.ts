@@ -54,6 +54,7 @@ export function pruneText({
   kept,
   freedBytes,
   foreign,
+  locked,
   backups,
 }: PruneTaskResult): string {
   const summary = dryRun
@@ -61,5 +62,10 @@ export function pruneText({
     : `Removed ${counted(removed, 'backup')}, kept ${kept}, and freed ${roundSize(freedBytes)}.`;
   const more = removed > backups.length ? [`and ${removed - backups.length} more`] : [];
   const others = foreign ? [`Left ${counted(foreign, 'backup')} of other clusters alone.`] : [];
-  return lines([...backups, ...more, ...others, summary]);
+  const held = locked
+    ? [
+        `Object Lock keeps ${counted(locked.count, 'backup')} until ${timeText(locked.until)} UTC at the latest.`,
+      ]
+    : [];
+  return lines([...backups, ...more, ...others, ...held, summary]);
 }

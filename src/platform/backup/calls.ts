@@ -4,6 +4,7 @@ import type {
   Backup,
   BackupDetail,
   BackupList,
+  PruneResult,
   RepositoryAccess,
   RepositoryInfo,
   VerifyResult,
@@ -24,12 +25,12 @@ export interface Calls {
   probe: { args: null; result: RepositoryProbe };
   setKeys: { args: readonly string[]; result: null };
   copy: { args: CopyStep & { readonly from: RepositoryAccess }; result: Backup };
-  list: { args: null; result: BackupList };
+  list: { args: 'with locks' | null; result: BackupList & Pick<PruneResult, 'locked'> };
   read: { args: string; result: BackupDetail };
   readScreenshot: { args: string; result: string | null };
   writeScreenshot: { args: { readonly backup: string; readonly png: string }; result: null };
   verify: { args: readonly string[]; result: VerifyResult };
-  prune: { args: readonly string[]; result: { readonly freedBytes: number } };
+  prune: { args: readonly string[]; result: PruneResult };
   restore: {
     args: {
       readonly backup: string;

@@ -160,7 +160,7 @@ export function createBackupRepositories(
     probe: (at) => workers.run('probe', at, null).done,
     setKeys: (at, keys) => workers.run('setKeys', at, keys).done,
     copy: (from, to, step, onProgress) => workers.run('copy', to, { ...step, from }, onProgress),
-    list: (at) => workers.run('list', at, null).done,
+    list: (at, detail) => workers.run('list', at, detail ?? null).done,
     read: (at, backup) => workers.run('read', at, backup).done,
     async readScreenshot(at, backup) {
       const png = await workers.run('readScreenshot', at, backup).done;

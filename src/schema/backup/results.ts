@@ -35,6 +35,13 @@ export const PruneResultSchema = closed({
     Type.Integer(),
     'How many of those were left alone, because other clusters made them.',
   ),
+  locked: optional(
+    closed({
+      count: integer('How many.'),
+      until: integer('When the last lock ends, in milliseconds since 1970.'),
+    }),
+    'The backups that stay because of Object Lock.',
+  ),
   freedBytes: integer('The space that was freed.'),
   backups: texts('The ids of the first 1000 that were removed.'),
 });

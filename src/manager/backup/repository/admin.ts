@@ -51,18 +51,26 @@ export class RepositoryTasks {
   async prune(request: PruneRequestBody, user: string | null): Promise<Task<PruneTaskResult>> {
     assertPruneRequest(request);
     const { dryRun = false } = request;
-    const list = await this.#repositories.list(addressOf(request));
+    const list = await this.#repositories.list(
+      addressOf(request),
+      dryRun ? 'with locks' : undefined,
+    );
     const at = { ...addressOf(request), id: list.repository.id };
     await this.#context.storage.caughtUp();
     const { ids, foreign } = toPrune(this.#context, list, request);
     const title = `${dryRun ? 'Plan to remove' : 'Remove'} ${counted(ids.length)} from ${at.path}`;
-    const nothing = { done: Promise.resolve({ freedBytes: 0 }), cancel() {} };
+    const planned = {
+      freedBytes: 0,
+      locked: list.locked?.filter(({ id }) => ids.includes(id)) ?? [],
+    };
+    const nothing = { done: Promise.resolve(planned), cancel() {} };
     return this.#start(
       { kind: 'backup.prune', title, user },
       dryRun ? null : at,
       () => (dryRun ? nothing : this.#repositories.prune(at, ids)),
-      ({ freedBytes }) => {
-        const removed = ids.length;
+      ({ freedBytes, locked = [] }) => {
+        const gone = ids.filter((id) => !locked.some((one) => one.id === id));
+        const removed = gone.length;
         if (!dryRun && removed > 0) {
           const text = `Removed ${counted(removed)} from ${at.path}`;
           this.#context.emit('backup.pruned', text, undefined, { removed, freedBytes });
@@ -74,7 +82,10 @@ export class RepositoryTasks {
           kept,
           ...(foreign > 0 && { foreign }),
           freedBytes,
-          backups: ids.slice(0, maxListedIds),
+          ...(locked.length > 0 && {
+            locked: { count: locked.length, until: Math.max(...locked.map(({ until }) => until)) },
+          }),
+          backups: gone.slice(0, maxListedIds),
         };
       },
     );

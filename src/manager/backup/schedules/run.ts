@@ -125,8 +125,9 @@ async function prune(
   try {
     const expired = keep === undefined ? [] : await expiredIn(context, run, made, at, keep);
     if (expired.length === 0) return await cleanUp(context, at);
-    const { freedBytes } = await requireRepositories(context).prune(at, expired).done;
-    const removed = expired.length;
+    const { freedBytes, locked = [] } = await requireRepositories(context).prune(at, expired).done;
+    const removed = expired.length - locked.length;
+    if (removed === 0) return;
     const count = removed === 1 ? '1 backup' : `${removed} backups`;
     const text = `Schedule ${name} removed ${count} of VM ${view.name} from ${at.path}`;
     context.emit('backup.pruned', text, view, { schedule: name, removed, freedBytes });

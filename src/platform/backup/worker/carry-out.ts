@@ -37,7 +37,10 @@ async function dispatch(
     case 'copy':
       return copyBackup(repository, args, job);
     case 'list':
-      return listBackups(repository, job);
+      return {
+        ...(await listBackups(repository, job)),
+        ...(args && { locked: await repository.store.locked(job) }),
+      };
     case 'read': {
       const stored = await StoredBackup.open(repository, args);
       return { backup: await stored.summary(), definition: stored.manifest.definition };

@@ -3,6 +3,7 @@
 import { useState } from 'preact/hooks';
 import { roundSize } from '../../../../src/model/quantities.ts';
 import type { BackupReply } from '../../../../src/schema/backup/backups.ts';
+import type { PruneTaskResult } from '../../../../src/schema/backup/results.ts';
 import type { VmReply } from '../../../../src/schema/vm/vm.ts';
 import { call } from '../../api/client.ts';
 import { resultOf } from '../../api/task.ts';
@@ -54,8 +55,8 @@ async function remove(at: RepositoryForm, backups: readonly string[]): Promise<v
   const task = await call('POST /v1/backups/prune', { body: { ...repositoryKeys(at), backups } });
   reportTask(
     task,
-    ({ removed, freedBytes }) =>
-      `Removed ${plural(removed, 'backup')}, and freed ${roundSize(freedBytes)}`,
+    ({ removed, freedBytes, locked }) =>
+      `Removed ${plural(removed, 'backup')}, and freed ${roundSize(freedBytes)}${lockText(locked)}`,
   );
 }
 
@@ -75,12 +76,13 @@ export function PruneDialog({ vm, at, onClose }: Props & { vm: VmReply | undefin
   async function plan(): Promise<void> {
     const body = { ...repositoryKeys(at), ...rules, ...(vm && { vm: vm.id }), dryRun: true };
     const task = await call('POST /v1/backups/prune', { body });
-    const { backups, removed, kept } = await resultOf(task);
+    const { backups, removed, kept, locked } = await resultOf(task);
+    if (removed === 0 && locked) return toast(`Nothing can be removed${lockText(locked)}`, 'info');
     if (removed === 0) return toast('These counts keep all backups', 'info');
     const left = plural(kept + removed - backups.length, 'backup');
     confirm({
       title: `Remove ${plural(backups.length, 'backup')}?`,
-      body: `This cannot be undone. It leaves ${left}${vm ? ` of ${vm.name}` : ''} in ${at.repository}.`,
+      body: `This cannot be undone. It leaves ${left}${vm ? ` of ${vm.name}` : ''} in ${at.repository}${lockText(locked)}.`,
       action: 'Remove',
       run: () => remove(at, backups),
     });
@@ -99,4 +101,9 @@ export function PruneDialog({ vm, at, onClose }: Props & { vm: VmReply | undefin
       </p>
     </Dialog>
   );
+}
+
+function lockText(locked: PruneTaskResult['locked']): string {
+  if (locked === undefined) return '';
+  return `. Object Lock keeps ${plural(locked.count, 'backup')} until ${formatTime(locked.until)}`;
 }
