@@ -18,7 +18,7 @@ const mayImport = {
   ha: ['model', 'schema', 'ports', 'peer', 'storage/api/', 'runner'],
   manager: ['model', 'schema', 'ports', 'peer', 'storage/api/', 'runner', 'ha'],
   host: ['model', 'schema', 'ports', 'peer', 'storage', 'runner', 'ha', 'manager'],
-  platform: ['model', 'ports'],
+  platform: ['model', 'ports', 'storage/export/nbd/server.ts'],
   qemu: [
     'model',
     'ports',

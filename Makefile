@@ -93,6 +93,10 @@ test-s3: node24 minio debian-image
 test-s3: TEST_NODE := scripts/own-network.sh $(TS_NODE)
 crash-test: test-crash
 
+test-files: packages-files build/file-disks/built
+build/file-disks/built: test/suites/files/disks.sh | packages-files
+	@$< $(@D)
+
 test-kvm: packages-debian package
 	@test/suites/kvm/debian-root.sh
 	@$(SANDBOX) $(NODE) $(VITEST) --project kvm --bail 1 --reporter verbose

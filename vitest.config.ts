@@ -11,6 +11,7 @@
 // migration  The faults of `make test-migration`.
 // backup   The faults of `make test-backup`.
 // s3       Backups to a real S3 server, for `make test-s3`.
+// files    Files from a backup with libguestfs, for `make test-files`.
 // mixed    The random sequences of `make test-mixed`.
 // ceph     Faults of a real Ceph, for `make test-ceph`.
 // monitoring  Prometheus and real daemons, for `make test-monitoring`.
@@ -143,6 +144,14 @@ export default defineConfig({
           setupFiles,
           testTimeout: 15 * MINUTE_MS,
           hookTimeout: 2 * MINUTE_MS,
+        },
+      },
+      {
+        test: {
+          name: 'files',
+          include: ['test/suites/files/*.run.ts'],
+          testTimeout: 10 * MINUTE_MS,
+          hookTimeout: 5 * MINUTE_MS,
         },
       },
       { test: { name: 'mixed', include: ['test/suites/mixed/*.run.ts'] } },

@@ -1,7 +1,7 @@
 #!/bin/sh
 # Installs the Debian packages that are missing; silent if none is.
 #
-# Usage: scripts/setup.sh demo|ceph|debian|test|package|test-package|bench
+# Usage: scripts/setup.sh demo|ceph|debian|test|files|package|test-package|bench
 #
 # Root installs directly, other users through sudo. If neither is possible, the script prints the command to run.
 set -eu
@@ -16,6 +16,9 @@ debian="$demo mmdebstrap debian-archive-keyring e2fsprogs dosfstools mtools fdis
 # To test: independent NBD clients and servers, fincore for the page cache, nftables and ping for the lab, and Btrfs.
 # Prometheus checks the alert rules; its service is neither started nor enabled. Chromium drives the web UI.
 test="$debian $ceph ovmf swtpm libnbd-bin nbdkit fio util-linux-extra iputils-ping btrfs-progs prometheus chromium"
+# To read files from backups. libguestfs boots an installed kernel, which a container lacks.
+files="$demo guestfish libguestfs-xfs"
+ls /boot/vmlinuz-* >/dev/null 2>&1 || files="$files linux-image-cloud-amd64"
 # To build the Debian package.
 package="$demo build-essential debhelper"
 # To test the package: its checker, and containers that boot systemd.
@@ -28,11 +31,12 @@ demo) packages=$demo ;;
 ceph) packages=$ceph ;;
 debian) packages=$debian ;;
 test) packages=$test ;;
+files) packages=$files ;;
 package) packages=$package ;;
 test-package) packages=$test_package ;;
 bench) packages=$bench ;;
 *)
-    echo 'usage: scripts/setup.sh demo|ceph|debian|test|package|test-package|bench' >&2
+    echo 'usage: scripts/setup.sh demo|ceph|debian|test|files|package|test-package|bench' >&2
     exit 2
     ;;
 esac

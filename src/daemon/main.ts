@@ -29,6 +29,7 @@ import { createQemuDriver } from '../qemu/driver.ts';
 import type { MigrationStreams } from '../qemu/migration/streams.ts';
 import { vmRequestProblem } from '../schema/vm/vm-request-check.ts';
 import { defaultOvercommitRatio } from '../storage/devices/fullness.ts';
+import { fileHelper } from './artifacts/file-helper.ts';
 import { openHostArtifacts } from './artifacts/host-artifacts.ts';
 import {
   type DeviceConfig,
@@ -137,7 +138,7 @@ async function runOnce(
       consoles: createGuestConsoles({ runDir: config.runDir, clock, log }),
       scratchFiles: createScratchFiles(config.dataDir),
       history: historyFiles(paths.history),
-      repositories: createBackupRepositories(),
+      repositories: createBackupRepositories({}, () => fileHelper(config, guests.accelerator)),
       webhookSender: createWebhookSender(),
       probe: probeLog(log.child('points')),
       restart,

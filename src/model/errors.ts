@@ -152,6 +152,14 @@ export const errorCatalogue = {
     meaning: 'A file or chunk of a backup is corrupt or missing.',
     todo: 'Run `holdfast backup verify --from DIR` to see which backups are intact.',
   },
+  'unknown-file': {
+    meaning: 'A backup has no file system, folder or file at this path.',
+    todo: 'List the folder above it to see the names.',
+  },
+  'files-unreadable': {
+    meaning: 'A file or file system in a backup cannot be read, or the host lacks libguestfs.',
+    todo: 'The guest itself may be able to read it: restore the backup as a new VM.',
+  },
   'guest-failed': {
     meaning: 'The guest could not be started.',
     todo: 'If QEMU was started, `holdfast vm logs VM --qemu` shows its messages.',

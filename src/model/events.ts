@@ -143,6 +143,7 @@ export const eventTypes = {
   'backup.scheduleSet': 'A backup schedule was created or changed.',
   'backup.scheduleRemoved': 'A backup schedule was removed.',
   'audit.change': 'A change was requested over HTTPS or the API socket. The event has the result.',
+  'audit.download': 'A file or folder was requested from a backup.',
   'audit.console': "A VM's display was opened, or its serial console got input.",
   'audit.login': 'A user logged in.',
   'audit.refused': 'A login or a change of an account failed, or a change was refused to its user.',

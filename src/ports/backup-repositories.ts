@@ -13,6 +13,12 @@ import type {
   RepositoryInfo,
   VerifyResult,
 } from '../model/backup/backup.ts';
+import type {
+  DownloadRequest,
+  FileDownload,
+  FileList,
+  FileListRequest,
+} from '../model/backup/files.ts';
 import type { Losses } from '../model/backup/losses.ts';
 import type { RepositoryProbe } from '../model/backup/named-repository.ts';
 import type { VmSpec } from '../model/vm/vm.ts';
@@ -89,6 +95,9 @@ export interface BackupRepositories {
     detail?: 'with locks',
   ): Promise<BackupList & Pick<PruneResult, 'locked'>>;
   read(at: RepositoryAddress, backup: string): Promise<BackupDetail>;
+  /** This and `download` may wait for a small VM to boot. They also reject with `unknown-file` or `files-unreadable`. */
+  listFiles(at: RepositoryAddress, backup: string, request: FileListRequest): Promise<FileList>;
+  download(at: RepositoryAddress, backup: string, request: DownloadRequest): Promise<FileDownload>;
   /** The PNG file of the backup's last test; null if there is none. */
   readScreenshot(at: RepositoryAddress, backup: string): Promise<Uint8Array | null>;
   writeScreenshot(at: RepositoryAddress, backup: string, png: Uint8Array): Promise<null>;

@@ -9,6 +9,9 @@
 export const csrfHeader = 'x-csrf-token';
 export const binaryType = 'application/octet-stream';
 
+/** Says why a download is incomplete. */
+export const errorTrailer = 'holdfast-error';
+
 /** What a client names in its `Upgrade` header to reach a VNC server, or a disk of an import. */
 export const vncProtocol = 'rfb';
 export const nbdProtocol = 'nbd';

@@ -33,7 +33,11 @@ export interface ClientOptions {
 }
 
 /** A large cluster or a share may take longer than a question is given, so these are sent as commands. */
-const slowQuestions: readonly RouteKey[] = ['GET /v1/cluster/balance', 'GET /v1/backups'];
+const slowQuestions: readonly RouteKey[] = [
+  'GET /v1/cluster/balance',
+  'GET /v1/backups',
+  'GET /v1/backups/:backup/files',
+];
 
 export function createClient(sockets: readonly string[], options: ClientOptions = {}): ApiClient {
   return new ApiClient(sockets, options);

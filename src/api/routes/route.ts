@@ -40,6 +40,8 @@ export interface RouteDefinition {
   /** In place of `status` and `reply`: the reply is a task, with status 202, and this is its result. */
   readonly taskResult?: TSchema;
 
+  /** A GET that may take minutes. Like any other method, it gets `102 Processing` meanwhile. */
+  readonly isSlow?: true;
   readonly supports?: readonly Convention[];
   /** It reads or writes a cluster setting, whose `ETag` is made of these keys of the reply. */
   readonly settingKeys?: readonly string[];
@@ -47,7 +49,7 @@ export interface RouteDefinition {
    * keeps no secret that it has issued. */
   readonly isReplayable?: true;
   /** Absent: a GET is not recorded, and any other request is a change. `creation`: of the VM in the body's `name`. */
-  readonly audit?: 'none' | 'login' | 'console' | 'upload' | 'creation';
+  readonly audit?: 'none' | 'login' | 'console' | 'upload' | 'download' | 'creation';
 }
 
 export type RouteTable = Readonly<

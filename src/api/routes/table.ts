@@ -13,6 +13,7 @@ import { monitoringRoutes } from './monitoring/monitoring.ts';
 import { taskRoutes } from './monitoring/tasks.ts';
 import { webhookRoutes } from './monitoring/webhooks.ts';
 import { whyRoutes } from './monitoring/why.ts';
+import { backupFileRoutes } from './storage/backup-files.ts';
 import { backupRoutes } from './storage/backups.ts';
 import { cephRoutes } from './storage/ceph.ts';
 import { diskRoutes } from './storage/disks.ts';
@@ -49,6 +50,7 @@ export const generalRoutes = {
   ...storageRoutes,
   ...cephRoutes,
   ...backupRoutes,
+  ...backupFileRoutes,
   ...restoreRoutes,
   ...repositoryRoutes,
   ...taskRoutes,

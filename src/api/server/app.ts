@@ -61,7 +61,7 @@ export function createApp(log: Log, keepAliveMs = 5000): App {
   );
   // Sends `102 Processing`: creating a thick disk may take hours, and a guest may be slow to shut down.
   app.addHook('onRequest', async (request, { raw }) => {
-    if (request.method === 'GET') return;
+    if (request.method === 'GET' && !request.routeOptions.config.route?.isSlow) return;
     const beat = setInterval(() => {
       if (!raw.headersSent) raw.writeProcessing();
     }, keepAliveMs);

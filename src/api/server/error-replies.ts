@@ -12,6 +12,8 @@ const statuses: Partial<Record<ErrorCode, number>> = {
   'unknown-task': 404,
   'unknown-backup': 404,
   'repository-unusable': 409,
+  'unknown-file': 404,
+  'files-unreadable': 422,
   'wrong-key': 422,
   'backup-damaged': 422,
   'name-in-use': 409,

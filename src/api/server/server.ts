@@ -23,6 +23,7 @@ import { monitoringHandlers } from './monitoring/monitoring-handlers.ts';
 import { taskHandlers } from './monitoring/task-handlers.ts';
 import { webhookHandlers } from './monitoring/webhook-handlers.ts';
 import { whyHandlers } from './monitoring/why-handlers.ts';
+import { backupFileHandlers } from './storage/backup-file-handlers.ts';
 import { backupHandlers } from './storage/backup-handlers.ts';
 import { cephHandlers } from './storage/ceph-handlers.ts';
 import { diskHandlers } from './storage/disk-handlers.ts';
@@ -127,6 +128,7 @@ export function addRoutes(
     ...storageHandlers(manager),
     ...cephHandlers(manager),
     ...repositoryHandlers(manager),
+    ...backupFileHandlers(manager),
     ...backupHandlers(manager),
     ...restoreHandlers(manager),
     ...taskHandlers(manager),

@@ -4,6 +4,7 @@ import { Command } from '@commander-js/extra-typings';
 import type { Session } from '../shell/session.ts';
 import { addCopyCommand } from './copy-command.ts';
 import { addCreateCommand } from './create-command.ts';
+import { addFileCommands } from './file-commands.ts';
 import { addNamedRepositoryCommands } from './named/named-commands.ts';
 import { addRepositoryCommands } from './repository-commands.ts';
 import { addExportCommand } from './restore/export-command.ts';
@@ -22,6 +23,7 @@ export function backupCommands(session: Session): Command {
   addTestCommands(group, session);
   addCopyCommand(group, session);
   addNamedRepositoryCommands(group, session);
+  addFileCommands(group, session);
   addScheduleCommands(group, session);
   return group;
 }

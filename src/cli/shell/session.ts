@@ -31,8 +31,8 @@ export interface Session {
   hostClient(command: string): Promise<ApiClient>;
   /** Prints the command's result: as JSON or YAML, or as the text that `human` returns. */
   print<Value>(value: Value, human: (value: Value) => string): void;
-  /** Shows `text` on standard error until `work` settles. */
-  during<Value>(text: string, work: Promise<Value>): Promise<Value>;
+  /** Shows `text` on standard error until `work` settles. A terminal also shows `progress`. */
+  during<Value>(text: string, work: Promise<Value>, progress?: () => string): Promise<Value>;
 }
 
 /** Commands are given the session before the command line is parsed, so only their actions may read it. */
@@ -68,7 +68,7 @@ export function createSession(io: Io, globalOptions: () => GlobalOptions): Sessi
     print(value, human) {
       io.out(session.json ? resultText(session.format, value) : human(value));
     },
-    async during(text, work) {
+    async during(text, work, progress) {
       if (session.json) return work;
       if (!io.errIsTerminal) {
         io.err(`${text} ...\n`);
@@ -77,7 +77,8 @@ export function createSession(io: Io, globalOptions: () => GlobalOptions): Sessi
       const begun = Date.now();
       const show = (): void => {
         const seconds = Math.floor((Date.now() - begun) / 1000);
-        io.err(`${lineStart}${text} ...${seconds > 0 ? ` ${seconds} s` : ''}`);
+        const done = progress === undefined ? '' : ` ${progress()}${eraseToEnd}`;
+        io.err(`${lineStart}${text} ...${done}${seconds > 0 ? ` ${seconds} s` : ''}`);
       };
       show();
       const timer = setInterval(show, 1000);

@@ -14,7 +14,7 @@ const repeatIntervalMs = 10 * 60_000;
 
 /** `console`: typing is a request for each key, so only the first in a while is recorded. `upload`: likewise
  * for the parts of an image. `account`: a change that every user may request, of the own password or tokens. */
-export type AuditKind = 'change' | 'account' | 'console' | 'upload' | 'login';
+export type AuditKind = 'change' | 'account' | 'console' | 'upload' | 'download' | 'login';
 
 /** The VM that a request concerns. */
 export type AuditedVm = Required<Pick<ClusterEvent, 'vm' | 'vmName'>>;
@@ -37,7 +37,7 @@ export function createAudit({ self, clock, level, addEvent }: AccessContext): Au
     if (isRepeated && !repeats.take(use) && repeats.has(use)) return;
     const type: EventType = isRefused
       ? 'audit.refused'
-      : `audit.${kind === 'console' || kind === 'login' ? kind : 'change'}`;
+      : `audit.${kind === 'console' || kind === 'login' || kind === 'download' ? kind : 'change'}`;
     addEvent({
       at: clock.wallTime(),
       host: self,

@@ -19,6 +19,16 @@ import type {
   OnProgress,
 } from '../../ports/backup-repositories.ts';
 
+/** How this host runs libguestfs. */
+export interface FileHelper {
+  readonly host: string;
+  readonly guardPath: string;
+  /** Of `guard --tool`. Null: this host jails no guest. */
+  readonly jailOptions: readonly string[] | null;
+  readonly hasKvm: boolean;
+  readonly cacheDir: string;
+}
+
 export interface Calls {
   open: { args: { readonly create: boolean }; result: RepositoryInfo };
   write: { args: BackupSource; result: Backup };
@@ -26,6 +36,11 @@ export interface Calls {
   setKeys: { args: readonly string[]; result: null };
   copy: { args: CopyStep & { readonly from: RepositoryAccess }; result: Backup };
   list: { args: 'with locks' | null; result: BackupList & Pick<PruneResult, 'locked'> };
+  /** Serves the backup's files in `folder` (file-channel.ts), from its request for confirmation until it is cancelled. */
+  browse: {
+    args: { readonly backup: string; readonly folder: string; readonly helper: FileHelper };
+    result: never;
+  };
   read: { args: string; result: BackupDetail };
   readScreenshot: { args: string; result: string | null };
   writeScreenshot: { args: { readonly backup: string; readonly png: string }; result: null };

@@ -10,7 +10,8 @@ import type {
   OnProgress,
   RepositoryJob,
 } from '../../ports/backup-repositories.ts';
-import type { Calls, Reply } from './calls.ts';
+import type { Calls, FileHelper, Reply } from './calls.ts';
+import { FileSessions } from './file-sessions.ts';
 
 const defaultTimes = {
   /** For a worker to take up a call. That depends on this host's load, and not on the share. */
@@ -22,6 +23,8 @@ const defaultTimes = {
   cancelMs: 5000,
   /** For which a worker waits for another call. */
   idleMs: 5000,
+  /** For which a backup stays open after a request for its files. */
+  filesIdleMs: 300_000,
 };
 
 /** It includes workers that were killed but cannot exit. */
@@ -40,9 +43,10 @@ function stalled({ path }: RepositoryAddress, ms: number): HoldfastError {
 }
 
 /** A timer that lets a daemon which has stalled itself read its messages first. Returns the function that cancels it. */
-function afterSilence(ms: number, callback: () => void): () => void {
+function afterSilence(ms: number, callback: () => void, keepsAlive = true): () => void {
   let immediate: NodeJS.Immediate | undefined;
   const timer = setTimeout(() => (immediate = setImmediate(callback)), ms);
+  if (!keepsAlive) timer.unref();
   return () => {
     clearTimeout(timer);
     clearImmediate(immediate);
@@ -97,7 +101,8 @@ class Workers {
       };
       const onReply = (reply: Reply): void => {
         stopWaiting();
-        stopWaiting = afterSilence(stallMs, () => kill(stalled(at, stallMs)));
+        // A backup that is open for its files must not delay the daemon's exit.
+        stopWaiting = afterSilence(stallMs, () => kill(stalled(at, stallMs)), name !== 'browse');
         if ('hasBegun' in reply) return;
         if ('progress' in reply) return onProgress?.(reply.progress);
         if ('wantsConfirmation' in reply) return void confirm().then(onConfirmed, onRefused);
@@ -152,8 +157,20 @@ class Workers {
 
 export function createBackupRepositories(
   times: Partial<typeof defaultTimes> = {},
+  fileHelper?: () => Promise<FileHelper>,
 ): BackupRepositories {
   const workers = new Workers({ ...defaultTimes, ...times });
+  const files = new FileSessions(async (at, args, onReady) => {
+    if (fileHelper === undefined) throw new HoldfastError('internal', 'Only a daemon reads files');
+    const helper = await fileHelper();
+    return workers.run(
+      'browse',
+      at,
+      { ...args, helper },
+      () => undefined,
+      async () => onReady(),
+    );
+  }, times.filesIdleMs ?? defaultTimes.filesIdleMs);
   return {
     open: (at, options) => workers.run('open', at, options).done,
     write: (at, ...rest) => workers.run('write', at, ...rest),
@@ -168,6 +185,8 @@ export function createBackupRepositories(
     },
     writeScreenshot: (at, backup, png) =>
       workers.run('writeScreenshot', at, { backup, png: Buffer.from(png).toString('base64') }).done,
+    listFiles: (...args) => files.list(...args),
+    download: (...args) => files.download(...args),
     verify: (at, backups, onProgress) => workers.run('verify', at, backups, onProgress),
     prune: (at, backups) => workers.run('prune', at, backups, () => undefined),
     restore: (at, backup, targets, onProgress, options) =>

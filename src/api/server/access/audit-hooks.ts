@@ -11,7 +11,7 @@ import { isLocal, sourceOf, tokenOf } from './callers.ts';
 
 /** Only these are copied from a body or query: any other key may hold a secret. */
 const recordedKeys =
-  'name user role enabled port vm disk on to force boot policy protected program'.split(' ');
+  'name user role enabled port vm disk on to force boot policy protected program path'.split(' ');
 const maxTextLength = 200;
 
 function kindOf(request: FastifyRequest): AuditKind | null {
@@ -19,7 +19,7 @@ function kindOf(request: FastifyRequest): AuditKind | null {
   const { audit, role } = request.routeOptions.config.route ?? {};
   if (audit === 'login') return audit;
   if (tokenOf(request) === null && !isLocal(request)) return null;
-  if (audit === 'console' || audit === 'upload') return audit;
+  if (audit === 'console' || audit === 'upload' || audit === 'download') return audit;
   if (audit === 'none' || request.method === 'GET') return null;
   return role === 'viewer' ? 'account' : 'change';
 }
@@ -62,7 +62,7 @@ export function addAuditHooks(app: App, access: Access, manager: Pick<Manager, '
     if (kindOf(request) !== null) vms.set(request, vmOf(request, {}, manager));
     // A reply that stays open is recorded when it begins, and again if it is refused.
     const { route } = request.routeOptions.config;
-    if (route?.isUpgrade || route?.stream) record(request, 'opened');
+    if (route?.isUpgrade || route?.stream || route?.audit === 'download') record(request, 'opened');
   });
   app.addHook('onError', async (request, _reply, error) => {
     errors.set(request, errorReply(error).body.code);

@@ -1,6 +1,12 @@
 // `backup list`, `verify` and `prune`. A request is checked against the repository, and then becomes a task.
 
 import type { BackupList, RepositoryAddress, VerifyResult } from '../../../model/backup/backup.ts';
+import type {
+  DownloadRequest,
+  FileDownload,
+  FileList,
+  FileListRequest,
+} from '../../../model/backup/files.ts';
 import type { BackupRepositories, RepositoryJob } from '../../../ports/backup-repositories.ts';
 import type { PruneRequestBody, VerifyRequestBody } from '../../../schema/backup/backups.ts';
 import type { PruneTaskResult, VerifyTaskResult } from '../../../schema/backup/results.ts';
@@ -8,7 +14,7 @@ import type { Task } from '../../../schema/tasks.ts';
 import type { ManagerContext } from '../../context/manager.ts';
 import type { TaskControl, TaskSpec } from '../../tasks/registry.ts';
 import { refreshStatus } from '../status.ts';
-import { addressOf, repositoriesOf } from './requests.ts';
+import { addressOf, type RepositoryRequest, repositoriesOf } from './requests.ts';
 import { assertPruneRequest, backupsOf, selected, toPrune } from './selection.ts';
 
 /** The result of a task must be small. */
@@ -30,6 +36,22 @@ export class RepositoryTasks {
   async list(request: VerifyRequestBody): Promise<BackupList> {
     const list = await this.#repositories.list(addressOf(request));
     return { ...list, backups: backupsOf(this.#context, list, request) };
+  }
+
+  async listFiles(
+    from: RepositoryRequest,
+    id: string,
+    request: FileListRequest,
+  ): Promise<FileList> {
+    return this.#repositories.listFiles(addressOf(from), id, request);
+  }
+
+  async download(
+    from: RepositoryRequest,
+    id: string,
+    request: DownloadRequest,
+  ): Promise<FileDownload> {
+    return this.#repositories.download(addressOf(from), id, request);
   }
 
   async verify(request: VerifyRequestBody, user: string | null): Promise<Task<VerifyTaskResult>> {

@@ -45,6 +45,10 @@ async function dispatch(
       const stored = await StoredBackup.open(repository, args);
       return { backup: await stored.summary(), definition: stored.manifest.definition };
     }
+    case 'browse': {
+      const { browse } = await import('./browse/session.ts');
+      return browse(repository, args, job, (error) => explained(error, repository.root));
+    }
     case 'write':
       return writeBackup(repository, args, job);
     case 'readScreenshot':

@@ -53,6 +53,8 @@ export function virtualRepositories(
     probe: async () => ({ backups: 0, freeBytes: null, notes: [] }),
     setKeys: async () => notModelled(),
     copy: notModelled,
+    listFiles: notModelled,
+    download: notModelled,
     verify: notModelled,
     prune: notModelled,
     restore: notModelled,

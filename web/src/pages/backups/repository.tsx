@@ -4,6 +4,7 @@ import {
   Archive,
   ArchiveRestore,
   FolderOpen,
+  FolderSearch,
   Lock,
   Scissors,
   ShieldCheck,
@@ -28,6 +29,7 @@ import { formatTime, plural } from '../../format.ts';
 import { askToRemoveBackup, OpenDialog, PruneDialog } from './backup-dialogs.tsx';
 import { type RepositoryForm, repositoryKeys } from './backup-values.ts';
 import { CopyButton } from './copy/copy-button.tsx';
+import { FilesDialog } from './files-dialog.tsx';
 import { RestoreAllButton } from './restore/restore-all.tsx';
 import { RestoreDialog } from './restore/restore-dialog.tsx';
 import { TestButton } from './test-dialog.tsx';
@@ -82,6 +84,7 @@ const factColumns: readonly Column<BackupReply>[] = [
 function Backups(props: { at: RepositoryForm; list: BackupListReply; showsVm: boolean }) {
   const { at, list } = props;
   const [restored, setRestored] = useState<BackupReply | null>(null);
+  const [browsed, setBrowsed] = useState<BackupReply | null>(null);
   const [showsAll, setShowsAll] = useState(false);
   function actions(backup: BackupReply) {
     const common = (verb: string) => ({ variant: 'quiet', label: `${verb} ${backup.id}` }) as const;
@@ -91,6 +94,7 @@ function Backups(props: { at: RepositoryForm; list: BackupListReply; showsVm: bo
         <Button {...common('Restore')} icon={ArchiveRestore} onClick={() => setRestored(backup)}>
           Restore
         </Button>
+        <Button {...common('Files of')} icon={FolderSearch} onClick={() => setBrowsed(backup)} />
         <Button {...common('Verify')} icon={ShieldCheck} onClick={check} />
         <TestButton at={at} backup={backup} />
         <Button {...common('Remove')} icon={Trash2} onClick={() => askToRemoveBackup(at, backup)} />
@@ -121,6 +125,7 @@ function Backups(props: { at: RepositoryForm; list: BackupListReply; showsVm: bo
           <Button onClick={() => setShowsAll(true)}>Show all {list.backups.length}</Button>
         </div>
       )}
+      {browsed && <FilesDialog backup={browsed} at={at} onClose={() => setBrowsed(null)} />}
       {restored && (
         <RestoreDialog
           backup={restored}

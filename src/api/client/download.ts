@@ -1,0 +1,46 @@
+// A reply of any length, as a stream of bytes.
+
+import type { IncomingMessage } from 'node:http';
+import { text } from 'node:stream/consumers';
+import type { ErrorReply } from '../../schema/common.ts';
+import { errorTrailer } from '../../schema/protocol.ts';
+import type { ApiRequest } from '../routes/call.ts';
+import { ApiError } from './errors.ts';
+import { begin, parseReply } from './exchange.ts';
+
+const silenceMs = 600_000;
+
+function brokenOff(cause: unknown): ApiError {
+  const message = `The download broke off (${(cause as Error).message}).`;
+  return new ApiError({ code: 'unreachable', message, todo: '' }, { cause });
+}
+
+/** Resolves when the reply begins. The stream throws at its end unless it is complete. */
+export async function download(
+  socket: string,
+  sent: ApiRequest,
+  signal: AbortSignal,
+): Promise<AsyncIterable<Buffer>> {
+  const call = begin(socket, sent).setHeader('te', 'trailers');
+  call.setTimeout(silenceMs, () => call.destroy(new Error('the host is silent')));
+  signal.addEventListener('abort', () => call.destroy());
+  const response = await new Promise<IncomingMessage>((resolve, reject) => {
+    call
+      .on('error', (error) => reject(brokenOff(error)))
+      .once('response', resolve)
+      .end();
+  });
+  if (response.statusCode !== 200) parseReply(response.statusCode ?? 0, await text(response));
+  return contentOf(response);
+}
+
+async function* contentOf(response: IncomingMessage): AsyncGenerator<Buffer> {
+  try {
+    yield* response;
+  } catch (error) {
+    throw brokenOff(error);
+  }
+  const failure = response.trailers[errorTrailer];
+  if (failure === undefined) return;
+  throw new ApiError(JSON.parse(Buffer.from(failure, 'base64').toString()) as ErrorReply);
+}

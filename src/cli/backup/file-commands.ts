@@ -1,0 +1,146 @@
+// `holdfast backup files list` and `get`: single files and folders from a backup.
+
+import { mkdir } from 'node:fs/promises';
+import { resolve } from 'node:path';
+import type { Command } from '@commander-js/extra-typings';
+import { download } from '../../api/client/download.ts';
+import { type ApiRequest, requestOf } from '../../api/routes/call.ts';
+import type { FileList } from '../../model/backup/files.ts';
+import { HoldfastError } from '../../model/errors.ts';
+import { roundSize } from '../../model/quantities.ts';
+import type { FileEntryReply } from '../../schema/backup/files.ts';
+import type { Io } from '../shell/io.ts';
+import { interruption } from '../shell/process/signals.ts';
+import type { Session } from '../shell/session.ts';
+import { columns } from '../shell/tables.ts';
+import { inline } from '../shell/terminal.ts';
+import { counted, timeText } from '../shell/texts.ts';
+import { backupId } from './repository-commands.ts';
+import { fromOption, keyFileOption, repositoryKeys } from './repository-options.ts';
+
+const example = '20270131-020000-5f3a9c1e';
+
+export function addFileCommands(parent: Command, session: Session): void {
+  const group = parent
+    .command('files')
+    .description('List and get single files and folders from a backup')
+    .examples(`holdfast backup files list ${example} --from /mnt/backup`);
+  addList(group, session);
+  addGet(group, session);
+}
+
+function addList(group: Command, session: Session): void {
+  group
+    .command('list')
+    .description('List the file systems of a backup, or a folder in one')
+    .argument('<backup>', 'id of the backup', backupId)
+    .argument('[guest-path]', 'a file system and a path in it, such as /disk0p1/etc')
+    .addOption(fromOption())
+    .addOption(keyFileOption())
+    .examples(
+      `holdfast backup files list ${example} --from /mnt/backup`,
+      `holdfast backup files list ${example} /disk0p1/etc --from /mnt/backup`,
+    )
+    .action(async (backup, path, { from, keyFile }) => {
+      const at = await repositoryKeys(session, from, keyFile);
+      const page = (after?: string): Promise<FileList> =>
+        session.call('GET /v1/backups/:backup/files', { backup, query: { ...at, path, after } });
+      let list = await session.during('Reading the backup', page());
+      const entries = [...list.entries];
+      while (list.next !== null) {
+        list = await page(list.next);
+        entries.push(...list.entries);
+      }
+      session.print(entries, () =>
+        (list.folder === '/' ? fileSystemTable : fileTable)(session.io, entries),
+      );
+    });
+}
+
+function fileSystemTable(io: Io, entries: readonly FileEntryReply[]): string {
+  if (entries.length === 0) return 'Found no file system. Encrypted ones cannot be read.\n';
+  const rows = entries.map(({ name, format = '-', sizeBytes = 0, label }) => [
+    `/${name}`,
+    format,
+    roundSize(sizeBytes),
+    label || '-',
+  ]);
+  return columns(io, ['PATH', 'TYPE', 'SIZE', 'LABEL'], rows);
+}
+
+/** Fixed widths, because `columns` is too slow for a folder of many thousand files. */
+function fileTable(io: Io, entries: readonly FileEntryReply[]): string {
+  if (entries.length === 0) return 'The folder is empty.\n';
+  const rows = entries.map(({ name, kind, sizeBytes, modifiedAt, target }) => [
+    kind,
+    sizeBytes === undefined ? '-' : roundSize(sizeBytes),
+    modifiedAt === undefined ? '-' : timeText(modifiedAt),
+    target === undefined ? name : `${name} -> ${target}`,
+  ]);
+  const widths = [10, 10, timeText(0).length];
+  const line = (cells: readonly string[]): string =>
+    inline(cells.map((cell, index) => cell.padEnd(widths[index] ?? 0)).join('  '));
+  return [io.style('bold', line(['KIND', 'SIZE', 'MODIFIED', 'NAME'])), ...rows.map(line), ''].join(
+    '\n',
+  );
+}
+
+function addGet(group: Command, session: Session): void {
+  group
+    .command('get')
+    .description('Copy a file or folder from a backup to this machine')
+    .argument('<backup>', 'id of the backup', backupId)
+    .argument('<guest-path>', 'a file system and a path in it, such as /disk0p1/etc/fstab')
+    .argument('[dir]', 'the folder to put it in (default: the current one)')
+    .addOption(fromOption())
+    .addOption(keyFileOption())
+    .note(
+      'It replaces nothing. The copies belong to you. Devices, pipes, sockets and setuid bits are left out.',
+    )
+    .examples(`holdfast backup files get ${example} /disk0p1/etc/nginx restored --from /mnt/backup`)
+    .action(async (backup, path, dir = '.', { from, keyFile }) => {
+      const at = await repositoryKeys(session, from, keyFile);
+      const query = { ...at, path, format: 'tar' } as const;
+      await copy(
+        session,
+        requestOf('GET /v1/backups/:backup/files/content', { backup, query }),
+        resolve(dir),
+      );
+    });
+}
+
+async function copy(session: Session, request: ApiRequest, target: string): Promise<void> {
+  const { Unpacker } = await import('./unpack.ts');
+  const socket = await (await session.client()).answeringSocket();
+  const unpacker = new Unpacker(target);
+  const amount = (): string => `${counted(unpacker.files, 'file')} (${roundSize(unpacker.bytes)})`;
+  const signals = interruption('The copy', 'The files that are complete stay.');
+  try {
+    const archive = await session.during(
+      'Reading the backup',
+      download(socket, request, signals.signal),
+    );
+    await mkdir(target, { recursive: true });
+    await session.during('Copying', unpacker.unpack(archive), amount);
+  } catch (error) {
+    if (unpacker.files > 0 && !session.json)
+      session.io.err(`Copied only ${counted(unpacker.files, 'file')}.\n`);
+    signals.signal.throwIfAborted();
+    throw explained(error as NodeJS.ErrnoException, target);
+  } finally {
+    signals.abort(new Error('The copy has ended'));
+    signals.release();
+  }
+  const { files, bytes, top } = unpacker;
+  const path = resolve(target, top ?? '');
+  session.print({ path, files, bytes }, () => `Copied ${amount()} to ${inline(path)}.\n`);
+}
+
+function explained(error: NodeJS.ErrnoException, target: string): Error {
+  if (error.syscall === undefined) return error;
+  const text =
+    error.code === 'EEXIST'
+      ? `${error.path} exists already`
+      : `Cannot write to ${target}: ${error.message}`;
+  return new HoldfastError('path-unusable', inline(text), { todo: 'Give another folder.' });
+}
