@@ -1,6 +1,7 @@
 /*
  * The launcher: all that a guest needs besides its deadline. jail.c confines it, linker.c passes sockets to and from the
- * jail, efivars.c initialises the UEFI variables, and tpm.c runs the TPM. tool.c and pass-file.c work without a guard.
+ * jail, efivars.c initialises the UEFI variables, and tpm.c runs the TPM. tool.c, pass-file.c and relay.c work without
+ * a guard.
  *
  * It is linked into the guard's executable, so that an upgrade cannot pair a guard with another release's launcher.
  */
@@ -19,6 +20,7 @@
 #include "linker.h"
 #include "pass-file.h"
 #include "process.h"
+#include "relay.h"
 #include "tool.h"
 #include "tpm.h"
 
@@ -30,6 +32,10 @@ void run_subcommand(int count, char **values)
 		exit(pass_file(values[2], values[3], values[4]));
 	if (count >= 5 && count <= 7 && strcmp(values[1], "--pass-tap") == 0)
 		exit(pass_tap(values[2], values[3], values[4], count > 5 ? atoi(values[5]) : 1, count > 6 ? values[6] : NULL));
+	if (count == 4 && strcmp(values[1], "--relay-out") == 0)
+		exit(relay_channels(true, values[2], atoi(values[3])));
+	if (count == 4 && strcmp(values[1], "--relay-in") == 0)
+		exit(relay_channels(false, values[2], atoi(values[3])));
 	if (count > 1 && strcmp(values[1], "--tool") == 0)
 		run_tool(values + 2);
 }

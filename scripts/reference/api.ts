@@ -112,6 +112,7 @@ const exampleInputs: Partial<Record<RouteKey, object>> = {
   'PUT /v1/hosts/:host/maintenance': { on: true },
   'GET /v1/cluster/ok-to-stop': { hosts: 'h1' },
   'POST /v1/cluster/what-if': { hosts: ['h1', 'h2'] },
+  'PATCH /v1/cluster/migration': { maxDowntimeMs: 2000 },
   'PATCH /v1/cluster/admission': { hostFailures: 1, action: 'refuse' },
   'POST /v1/cluster/balance/moves': { vm: 'web', to: 'h2' },
   'PUT /v1/ha/timing': { profile: 'fast' },

@@ -40,7 +40,12 @@ export function createTransports(daemon: Daemon) {
       onSuperseded(by) {
         if (noteSuperseded(members, config.name, by)) membersChanged();
       },
-      ...(name === 'storage' ? { onMigrationStream: migrations.accept.bind(migrations) } : {}),
+      ...(name === 'storage'
+        ? {
+            onMigrationStream: migrations.accept.bind(migrations),
+            onMigrationChannel: migrations.channels.accept.bind(migrations.channels),
+          }
+        : {}),
       ...(name === 'storage' && workers
         ? { onWorkerConnection: workers.accept.bind(workers) }
         : {}),

@@ -1,6 +1,7 @@
 // The hypervisor port: the guests of one machine, each a process under its own guard. The guard outlives the daemon. It
 // pauses the guest when the latest deadline set by the daemon has passed; only `resume` undoes that.
 
+import type { MigrationLimits } from '../model/ha/migration.ts';
 import type { Epoch, VmId } from '../model/ids.ts';
 import type { CephAccess } from '../model/storage/storage.ts';
 import type { HostCapabilities } from '../model/vm/capabilities.ts';
@@ -179,7 +180,7 @@ export interface Guest {
   /** Set from `startIncoming` until the guest is activated. */
   readonly incoming?: IncomingMigration | null;
   /** Rejects with `conflict`, and the reason, if this guest cannot be migrated. */
-  machineState?(): Promise<MachineState>;
+  machineState?(limits?: MigrationLimits): Promise<MachineState>;
   /** Begins to send the guest to another host, while it runs. */
   migrate?(request: OutgoingRequest): Promise<OutgoingMigration>;
   /** Like `migrate`, into an empty object of the size that `memoryObject` gives. It always converges: a guest that changes its memory too

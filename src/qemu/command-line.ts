@@ -169,6 +169,6 @@ export function commandLine(
     ...['-boot', 'strict=on'],
     ...(image === null ? [] : imageArguments(image)),
     ...(waitsAtStart(launch) ? ['-S'] : []),
-    ...(launch.incoming === undefined ? [] : ['-incoming', `unix:${files.receiveSocket}`]),
+    ...(launch.incoming === undefined ? [] : ['-incoming', 'defer']),
   ];
 }

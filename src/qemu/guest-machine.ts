@@ -25,6 +25,8 @@ export interface GuestMachine {
   readonly program: string;
   /** Whether the machine has a port for the QEMU guest agent. */
   readonly hasAgentPort: boolean;
+  /** Whether it has QEMU's commands for an encrypted migration, and listens for one only when it is told to. */
+  readonly canEncrypt?: true;
   /** Absent: its guests can have no layers. */
   readonly layerFormat?: LayerFormat;
   /** Absent: the machine offers no bridges, machine types or CPU models. */

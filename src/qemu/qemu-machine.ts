@@ -53,6 +53,7 @@ const featuresRefreshMs = 60_000;
 export class QemuMachine implements GuestMachine {
   readonly program: string;
   readonly hasAgentPort = true;
+  readonly canEncrypt = true;
   readonly facts = queryFacts;
   readonly layerFormat: LayerFormat;
   readonly #options: QemuMachineOptions;

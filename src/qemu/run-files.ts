@@ -27,6 +27,9 @@ export interface RunFiles {
   /** For migrations: the daemon listens at the first on the source, and QEMU at the second on the target. */
   readonly sendSocket: string;
   readonly receiveSocket: string;
+  /** The TLS credentials of a migration, under the names that QEMU expects. */
+  readonly migrationKey: string;
+  readonly dhParameters: string;
   /** Output of the guest's serial console, from all its starts on this host. */
   readonly serialLog: string;
   /** Output of QEMU and the guard. */
@@ -59,6 +62,8 @@ export function runFiles(runDir: string, vm: VmId): RunFiles {
     screenSocket: join(dir, 'screen.sock'),
     sendSocket: join(dir, 'send.sock'),
     receiveSocket: join(dir, 'receive.sock'),
+    migrationKey: join(dir, 'keys.psk'),
+    dhParameters: join(dir, 'dh-params.pem'),
     serialLog: join(dir, 'serial.log'),
     guestLog: join(dir, 'guest.log'),
     seedImage: join(dir, 'seed.iso'),
@@ -246,7 +251,7 @@ export async function readLaunch(files: RunFiles): Promise<LaunchRecord | null> 
 export async function removeRunFiles(files: RunFiles): Promise<void> {
   const { guardSocket, qmpSocket, heartbeatSocket, agentSocket } = files;
   const consoles = [files.serialSocket, files.vncSocket, files.screenSocket];
-  const streams = [files.sendSocket, files.receiveSocket];
+  const streams = [files.sendSocket, files.receiveSocket, files.migrationKey, files.dhParameters];
   const passing = [guardSocket, qmpSocket, heartbeatSocket, agentSocket, ...consoles, ...streams];
   for (const folder of [files.cephFolder, files.seedFolder, files.tpmFolder, files.jail])
     await rm(folder, { recursive: true, force: true });

@@ -27,6 +27,7 @@ export async function streamHost(text: string, members: Map<HostId, Member>) {
     random: createRandom(),
     installationOf: (host) => members.get(host)?.installation ?? 1,
     onMigrationStream: (host, socket) => streams.accept(host, socket),
+    onMigrationChannel: (token, socket) => streams.channels.accept(token, socket),
   });
   const storageAddress = await transport.listen();
   transport.start({ up() {}, down() {}, frame() {} });
@@ -48,9 +49,9 @@ export async function twoHosts(open) {
   return Promise.all([host('host-1'), host('host-2')]);
 }
 
-/** Starts the target's guest and the transfer. */
+/** Starts the target's guest and the transfer. QEMU uses multifd whatever the limits. */
 export async function beginMigration(guest, from, to, launch, limits = {}) {
-  const request = { source: from.name, machine: await guest.machineState() };
+  const request = { source: from.name, machine: await guest.machineState({}) };
   const arrived = await to.driver.startIncoming({ ...launch, epoch: guest.epoch }, request);
   const { incoming } = arrived;
   const outgoing = await guest.migrate({ target: to.name, endpoint: incoming.endpoint, ...limits });

@@ -9,6 +9,7 @@ import { addAdmission } from '../capacity/admission.ts';
 import { addBalance } from '../capacity/balance.ts';
 import { addWhatIf } from '../capacity/what-if.ts';
 import { addClusterShutdown } from '../maintenance/shutdown-commands.ts';
+import { addMigrationLimits } from '../migration/migration-limits.ts';
 import { addInit } from '../setup/init-command.ts';
 import { AlreadyReported, UsageError } from '../shell/failure.ts';
 import type { Session } from '../shell/session.ts';
@@ -51,6 +52,7 @@ export function clusterCommands(session: Session): Command {
   addWhatIf(cluster, session);
   addRemoteAccess(cluster, session);
   addAdmission(cluster, session);
+  addMigrationLimits(cluster, session);
   addBalance(cluster, session);
   cluster.addCommand(upgradeCommands(session));
   return cluster;

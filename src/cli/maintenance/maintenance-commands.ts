@@ -3,6 +3,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Command } from '@commander-js/extra-typings';
 import type { ApiClient } from '../../api/client/client.ts';
+import { estimateText, lateShutdownText } from '../../model/ha/evacuation.ts';
 import type { MaintenanceReply, StopVerdictReply } from '../../schema/cluster/maintenance.ts';
 import { AlreadyReported, UsageError } from '../shell/failure.ts';
 import type { Io } from '../shell/io.ts';
@@ -11,7 +12,7 @@ import { columns } from '../shell/tables.ts';
 import { counted } from '../shell/texts.ts';
 import { showView, watchOption } from '../shell/watch.ts';
 import { durationUpTo } from '../values/quantity-arguments.ts';
-import { pollMs, progressLine, remainingText } from './drain-progress.ts';
+import { pollMs, progressLine, remainingText, warnOfLateShutdown } from './drain-progress.ts';
 
 const maxWaitMs = 7 * 24 * 3_600_000;
 /** Both questions make the daemon go through all objects. */
@@ -39,7 +40,9 @@ export function addMaintenance(host: Command, session: Session): void {
 
   maintenance
     .command('status')
-    .description('Show what has yet to leave a host, and which VMs will return')
+    .description(
+      'Show what has yet to leave a host, how long that takes, and which VMs will return',
+    )
     .argument('<host>', 'name of the host')
     .examples('holdfast host maintenance status h1')
     .addOption(watchOption())
@@ -94,6 +97,10 @@ async function untilSettled(
   timeoutMs = Number.POSITIVE_INFINITY,
 ): Promise<MaintenanceReply> {
   const deadlineMs = performance.now() + timeoutMs;
+  if (begun.estimate !== undefined && !session.json) {
+    const late = begun.estimate.durationMs > timeoutMs ? ' That is longer than --timeout.' : '';
+    session.io.err(`${estimateText(begun.host, begun.estimate)}${late}\n`);
+  }
   const line = progressLine(session);
   let status = begun;
   try {
@@ -113,13 +120,17 @@ async function untilSettled(
 }
 
 function statusText(io: Io, status: MaintenanceReply): string {
-  const { host, on, vms, away, replicas, votes } = status;
+  const { host, on, vms, away, replicas, votes, estimate } = status;
   const lines = [];
   if (!on) lines.push(`${host} is not in maintenance.`);
   else if (vms.length === 0) lines.push(`${host} is in maintenance and runs no VMs.`);
   else lines.push(`${host} is in maintenance, but still runs ${counted(vms.length, 'VM')}.`);
   if (!status.confirmed)
     lines.push(`${host} has not confirmed this. It does when it is reachable.`);
+  if (estimate !== undefined && !vms.some(({ state }) => state === 'blocked')) {
+    lines.push(estimateText(host, estimate));
+    if (!estimate.fitsShutdown) lines.push(io.style('yellow', lateShutdownText()));
+  }
   if (status.evacuateData) {
     lines.push(`It stores ${counted(replicas, 'replica')} and ${counted(votes, 'vote')}.`);
   }
@@ -168,6 +179,8 @@ function addOkToStop(host: Command, session: Session): void {
       }
       session.print(verdict, verdictText);
       if (!verdict.ok) throw new AlreadyReported();
+      if (verdict.vms.length === 0) return;
+      await Promise.all(verdict.hosts.map((name) => warnOfLateShutdown(session, client, name)));
     });
 }
 

@@ -16,7 +16,7 @@ import type { Session } from '../shell/session.ts';
 import { columns } from '../shell/tables.ts';
 import { counted } from '../shell/texts.ts';
 import { durationUpTo } from '../values/quantity-arguments.ts';
-import { pollMs, progressLine, remainingText } from './drain-progress.ts';
+import { pollMs, progressLine, remainingText, warnOfLateShutdown } from './drain-progress.ts';
 
 export function addHostShutdown(host: Command, session: Session): void {
   host
@@ -41,6 +41,8 @@ export function addHostShutdown(host: Command, session: Session): void {
         const status = await client.call('DELETE /v1/host/shutdown');
         return session.print(status, (it) => `${it.host} is not shutting down.\n`);
       }
+      const { host: name } = await client.call('GET /v1/host/shutdown');
+      await warnOfLateShutdown(session, client, name, timeout);
       const work = client.call('POST /v1/host/shutdown', { body: { timeoutMs: timeout } });
       const status = await withProgress(session, work, async () =>
         hostProgress(session, await client.call('GET /v1/host/shutdown')),

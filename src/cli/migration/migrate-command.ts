@@ -1,13 +1,8 @@
 // `holdfast vm migrate` and `holdfast vm migrations`.
 
-import { type Command, InvalidArgumentError, Option } from '@commander-js/extra-typings';
+import { type Command, Option } from '@commander-js/extra-typings';
 import type { ApiClient } from '../../api/client/client.ts';
 import { HoldfastError } from '../../model/errors.ts';
-import {
-  maxBandwidthBytesPerSecond,
-  minBandwidthBytesPerSecond,
-} from '../../model/ha/migration.ts';
-import { readSize } from '../../model/quantities.ts';
 import type { MigrationReply, MigrationRequestBody } from '../../schema/vm/migration.ts';
 import { Interrupted } from '../shell/failure.ts';
 import { interruption } from '../shell/process/signals.ts';
@@ -16,6 +11,7 @@ import { defined } from '../shell/settings.ts';
 import { showView, watchOption } from '../shell/watch.ts';
 import { migrationTable, timesText } from '../tables/migration.ts';
 import { followMigrations } from './follow-migrations.ts';
+import { bandwidth, downtime } from './migration-limits.ts';
 
 export function addMigrate(vm: Command, session: Session): void {
   vm.command('migrate')
@@ -23,6 +19,7 @@ export function addMigrate(vm: Command, session: Session): void {
     .argument('<name>', 'name or id of the VM')
     .option('--to <host>', 'the target (default: the best other host)')
     .option('--bandwidth <size>', 'send at most this much memory per second', bandwidth)
+    .option('--max-downtime <duration>', 'the longest pause for the rest of its memory', downtime)
     .option('--no-auto-converge', 'never slow down a guest that changes its memory quickly')
     .option('--move-replicas', 'afterwards, move a replica of each disk to the target')
     .option('--no-wait', 'return when the migration is queued')
@@ -30,13 +27,14 @@ export function addMigrate(vm: Command, session: Session): void {
       new Option('--cancel', "cancel the VM's migration").conflicts([
         'to',
         'bandwidth',
+        'maxDowntime',
         'autoConverge',
         'moveReplicas',
         'wait',
       ]),
     )
     .note(
-      'The VMs of its `together` group move with it. Ctrl-C cancels the migration, and the guest keeps running where it is.',
+      'The VMs of its `together` group move with it. Ctrl-C cancels the migration, and the guest keeps running where it is. `holdfast cluster migration` has the default limits.',
     )
     .examples(
       'holdfast vm migrate web',
@@ -52,6 +50,7 @@ export function addMigrate(vm: Command, session: Session): void {
       const request = defined({
         to: options.to,
         bandwidthBytesPerSecond: options.bandwidth,
+        maxDowntimeMs: options.maxDowntime,
         autoConverge: options.autoConverge ? undefined : false,
         moveReplicas: options.moveReplicas,
       });
@@ -77,13 +76,6 @@ export function addMigrate(vm: Command, session: Session): void {
           all.length === 0 ? 'There are no recent migrations.\n' : migrationTable(session.io, all),
       });
     });
-}
-
-function bandwidth(text: string): number {
-  const range = { minBytes: minBandwidthBytesPerSecond, maxBytes: maxBandwidthBytesPerSecond };
-  const { value, problem } = readSize(text.replace(/\/s$/, ''), range);
-  if (problem === null) return value;
-  throw new InvalidArgumentError(`${problem.replace(/^e/, 'E')}.`);
 }
 
 /** A signal cancels the migration. The command still waits for the outcome, because it may be too late to cancel. A

@@ -48,8 +48,9 @@ export function partDone({ phase, progress }: MigrationReply): number {
 function transferText(migration: MigrationReply): string {
   const { phase, progress } = migration;
   if (phase !== 'copying' || progress === null) return '';
-  const { bytesPerSecond, throttlePercent } = progress;
+  const { bytesPerSecond, throttlePercent, allowedDowntimeMs } = progress;
   const rate = bytesPerSecond > 0 ? `, ${roundSize(Math.round(bytesPerSecond))}/s` : '';
   const slowed = throttlePercent > 0 ? `, guest slowed by ${throttlePercent}%` : '';
-  return `${Math.floor(partDone(migration) * 100)}%${rate}${slowed}`;
+  const pause = allowedDowntimeMs === undefined ? '' : `, may pause for ${allowedDowntimeMs} ms`;
+  return `${Math.floor(partDone(migration) * 100)}%${rate}${slowed}${pause}`;
 }

@@ -22,7 +22,7 @@ export const recipes: Readonly<Record<ArtifactName, ArtifactRecipe>> = {
     files: ['guard'],
     sourceFolders: ['native/guard', 'native/launcher'],
     needs: ['gcc', 'stdio.h'],
-    script: 'gcc -O2 -o "$out/guard" native/guard/*.c native/launcher/*.c',
+    script: 'gcc -O2 -pthread -o "$out/guard" native/guard/*.c native/launcher/*.c',
   },
   'process-guest': {
     what: 'the process guest',

@@ -10,6 +10,8 @@ const publicSettings = new Set([
   'timingProfile',
   'admission',
   'balancing',
+  'migrationLimits',
+  'migrationRate',
   'shutdown',
   'remoteAccess',
 ]);

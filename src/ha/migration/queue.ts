@@ -3,7 +3,12 @@
 // migrations that its host's table has from the last master.
 
 import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
-import { hasEnded, type Migration, type MigrationReason } from '../../model/ha/migration.ts';
+import {
+  hasEnded,
+  limitsOf,
+  type Migration,
+  type MigrationReason,
+} from '../../model/ha/migration.ts';
 import { epoch, type HostId, type VmId } from '../../model/ids.ts';
 import { isDisarmed } from '../../model/settings/settings.ts';
 import { noPayload } from '../../peer/frame.ts';
@@ -249,7 +254,7 @@ export class MigrationQueue {
     { reason, request, among }: QueueRequest,
   ): MigrationOrder[] {
     const { random, clock } = this.#context;
-    const { bandwidthBytesPerSecond, autoConverge } = request;
+    const limits = { ...this.#context.settings.get('migrationLimits'), ...limitsOf(request) };
     const batch = random.id();
     return migrants.map(({ view: { vm, name }, from, row }, index) =>
       this.#put({
@@ -260,8 +265,7 @@ export class MigrationQueue {
           from,
           to,
           reason,
-          ...(bandwidthBytesPerSecond === undefined ? {} : { bandwidthBytesPerSecond }),
-          ...(autoConverge === undefined ? {} : { autoConverge }),
+          ...limits,
           phase: 'queued',
           progress: null,
           downtimeMs: null,

@@ -2,7 +2,7 @@
 // host is master. That is also how a new master learns of them.
 
 import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
-import { hasEnded, type Migration } from '../../model/ha/migration.ts';
+import { hasEnded, limitsOf, type Migration } from '../../model/ha/migration.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
 import { noPayload } from '../../peer/frame.ts';
 import type { MigrationContext } from './context.ts';
@@ -92,7 +92,7 @@ export class SourceAgent {
 
   async #migrate({ migration, moveReplicas }: MigrationOrder): Promise<void> {
     const { runner, clock } = this.#context;
-    const { id, vm, to, reason, bandwidthBytesPerSecond, autoConverge } = migration;
+    const { id, vm, to, reason } = migration;
     this.#unlisted.set(id, migration);
     try {
       const { phase } = await runner.migrations.start({
@@ -100,8 +100,7 @@ export class SourceAgent {
         vm,
         to,
         reason,
-        ...(bandwidthBytesPerSecond === undefined ? {} : { bandwidthBytesPerSecond }),
-        ...(autoConverge === undefined ? {} : { autoConverge }),
+        ...limitsOf(migration),
       });
       this.#unlisted.delete(id);
       if (phase === 'completed' && moveReplicas) this.#pullReplicas(to, vm, migration.name);

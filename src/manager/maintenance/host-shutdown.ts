@@ -2,6 +2,7 @@
 // while other hosts need this one. Each phase has a time limit. Nothing is stored, so the next boot ends it.
 
 import { HoldfastError } from '../../model/errors.ts';
+import { shutdownMigrateMs } from '../../model/ha/evacuation.ts';
 import type { VmId } from '../../model/ids.ts';
 import type { HostShutdownReply } from '../../schema/cluster/maintenance.ts';
 import type { HostContext } from '../context/host.ts';
@@ -12,8 +13,7 @@ import { OrderedStop } from './ordered-stop.ts';
 import { stopBlockers } from './stop-check.ts';
 import type { TemporaryProtection } from './temporary-protection.ts';
 
-/** Together they must stay below `TimeoutStopSec` of holdfast-shutdown.service. */
-const defaultMigrateMs = 300_000;
+/** Together with `shutdownMigrateMs` they must stay below `TimeoutStopSec` of holdfast-shutdown.service. */
 const stopMs = 120_000;
 const waitMs = 120_000;
 /** How long a killed guest may take to leave the list. */
@@ -61,7 +61,7 @@ export class HostShutdown {
   }
 
   /** Begins the shutdown or joins it. `advance` does the work. */
-  async begin({ timeoutMs = defaultMigrateMs }: ShutdownRequest): Promise<HostShutdownReply> {
+  async begin({ timeoutMs = shutdownMigrateMs }: ShutdownRequest): Promise<HostShutdownReply> {
     const { self, upgrade, runner, clock, emit } = this.#context;
     upgrade.require('A clean shutdown');
     if (this.phase === 'done') return this.status();

@@ -38,6 +38,7 @@ export function createMaintenance(context: HostContext, origins: Origins): Maint
       away: away.flatMap(([vm]) => storage.vm(vm)?.name ?? []).sort(),
       ...storage.dataOn(host),
       dataProblem: storage.evacuationProblem(host),
+      ...(report?.estimate && { estimate: report.estimate }),
     };
   }
 

@@ -1,7 +1,7 @@
 // The maintenance protocol. It travels over the HA network.
 
 import type { Message } from '../../peer/typed-peer.ts';
-import type { RemainingVm } from '../../schema/cluster/maintenance.ts';
+import type { EvacuationEstimate, RemainingVm } from '../../schema/cluster/maintenance.ts';
 
 export interface MaintenanceMessages {
   /** Asks a host about its own maintenance. */
@@ -11,4 +11,6 @@ export interface MaintenanceMessages {
 export interface DrainReport {
   readonly isInMaintenance: boolean;
   readonly vms: readonly RemainingVm[];
+  /** Absent from an older release, and without guests. */
+  readonly estimate?: EvacuationEstimate;
 }

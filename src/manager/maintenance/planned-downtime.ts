@@ -8,6 +8,7 @@ import type { HostContext } from '../context/host.ts';
 import type { Maintenance, Shutdown } from './api.ts';
 import { ClusterShutdown } from './cluster-shutdown.ts';
 import { Drainer } from './drainer.ts';
+import { EvacuationEstimator } from './evacuation-estimate.ts';
 import { HostShutdown } from './host-shutdown.ts';
 import { createMaintenance } from './maintenance.ts';
 import type { MaintenanceMessages } from './messages.ts';
@@ -97,10 +98,15 @@ export class PlannedDowntime {
       if (isOrigin) this.#poller.wake();
     });
     const peer = typedPeer<MaintenanceMessages>(this.#context.peer);
-    peer.serve('maintenance.report', () => ({
-      isInMaintenance: this.#isInMaintenance(),
-      vms: this.#drainer.remaining(),
-    }));
+    const estimator = new EvacuationEstimator(this.#context);
+    peer.serve('maintenance.report', async () => {
+      const estimate = await estimator.estimate();
+      return {
+        isInMaintenance: this.#isInMaintenance(),
+        vms: this.#drainer.remaining(),
+        ...(estimate && { estimate }),
+      };
+    });
   }
 
   #changed(): void {

@@ -1,7 +1,12 @@
 // `vm migrate` on the host that the user has asked: resolves the VM's name, and passes the request to HA's master.
 
 import type { HaMigrations } from '../../ha/migration/api.ts';
-import type { Migration, MigrationRequest } from '../../model/ha/migration.ts';
+import {
+  defaultMaxDowntimeMs,
+  type Migration,
+  type MigrationRequest,
+} from '../../model/ha/migration.ts';
+import type { MigrationDefaults, MigrationDefaultsChange } from '../../schema/vm/migration.ts';
 import type { ManagerContext } from '../context/manager.ts';
 
 export interface Migrations extends Pick<HaMigrations, 'list' | 'get' | 'wait'> {
@@ -9,14 +14,36 @@ export interface Migrations extends Pick<HaMigrations, 'list' | 'get' | 'wait'> 
   start(nameOrId: string, request: MigrationRequest): Promise<Migration[]>;
   /** Cancels the migrations of the VM and its group. */
   cancel(nameOrId: string): Promise<void>;
+  /** The limits of migrations that have none of their own. */
+  defaults(): MigrationDefaults;
+  setDefaults(change: MigrationDefaultsChange): Promise<MigrationDefaults>;
 }
 
 export function createMigrations(context: ManagerContext): Migrations {
-  const { views, upgrade, forwarding } = context;
+  const { views, upgrade, forwarding, settings } = context;
   const { migrations } = context.ha;
+  const defaults = (): MigrationDefaults => ({
+    maxDowntimeMs: defaultMaxDowntimeMs,
+    bandwidthBytesPerSecond: null,
+    ...settings.get('migrationLimits'),
+  });
   return {
+    defaults,
+    async setDefaults(change) {
+      upgrade.require('A default limit for migrations');
+      const { bandwidthBytesPerSecond, ...others } = {
+        ...settings.get('migrationLimits'),
+        ...change,
+      };
+      await settings.set(
+        'migrationLimits',
+        bandwidthBytesPerSecond ? { ...others, bandwidthBytesPerSecond } : others,
+      );
+      return defaults();
+    },
     start: forwarding.routed('startMigration', async (nameOrId, request) => {
       upgrade.require('Live migration');
+      if (request.maxDowntimeMs !== undefined) upgrade.require('A downtime limit');
       return migrations.request(views.find(nameOrId).vm, 'user', request);
     }),
     cancel: forwarding.routed('cancelMigration', async (nameOrId) => {

@@ -6,11 +6,36 @@ import type { HostId, VmId } from '../ids.ts';
 export const minBandwidthBytesPerSecond = 2 ** 20;
 export const maxBandwidthBytesPerSecond = 2 ** 40;
 
+/** The range of a downtime limit. QEMU's monitor does not answer during the downtime. */
+export const downtimeRange = { minMs: 100, maxMs: 5000 } as const;
+export const defaultMaxDowntimeMs = 1000;
+const usualDowntimeMs = 300;
+
 export interface MigrationLimits {
+  /** How long the guest may be paused for the rest of its memory; absent: `defaultMaxDowntimeMs`. */
+  readonly maxDowntimeMs?: number;
   /** Absent: no limit. */
   readonly bandwidthBytesPerSecond?: number;
   /** Whether the guest's processors are slowed down if it changes memory faster than it is sent; absent: true. */
   readonly autoConverge?: boolean;
+}
+
+/** Only the limits that are set. */
+export function limitsOf({
+  bandwidthBytesPerSecond,
+  autoConverge,
+  maxDowntimeMs,
+}: MigrationLimits): MigrationLimits {
+  return {
+    ...(bandwidthBytesPerSecond !== undefined && { bandwidthBytesPerSecond }),
+    ...(autoConverge !== undefined && { autoConverge }),
+    ...(maxDowntimeMs !== undefined && { maxDowntimeMs }),
+  };
+}
+
+/** The downtime that a migration tries first. */
+export function firstDowntimeMs({ maxDowntimeMs = defaultMaxDowntimeMs }: MigrationLimits): number {
+  return Math.min(usualDowntimeMs, maxDowntimeMs);
 }
 
 export interface TransferProgress {
@@ -20,6 +45,10 @@ export interface TransferProgress {
   readonly bytesPerSecond: number;
   /** By how much auto-converge slows the guest down. */
   readonly throttlePercent: number;
+  /** Completed passes over the memory. */
+  readonly passes?: number;
+  /** Present once it has been raised. */
+  readonly allowedDowntimeMs?: number;
 }
 
 export const migrationReasons = [

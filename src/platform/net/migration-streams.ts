@@ -3,14 +3,19 @@
 //
 // The source sends the one-time token that the target has issued for it. The target answers with one byte if it admits
 // the stream, and closes the connection if not. After that only the source sends.
+//
+// Such a stream passes through the control thread. It serves older releases and guests whose hypervisor cannot encrypt;
+// all others use `channels`.
 
 import { randomBytes } from 'node:crypto';
+import type { Socket } from 'node:net';
 import { connect, type TLSSocket } from 'node:tls';
 import { parseAddress } from '../../model/address.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import type { HostId } from '../../model/ids.ts';
 import type { StreamEndpoint } from '../../ports/hypervisor/migration.ts';
 import type { Log } from '../../ports/log.ts';
+import { ChannelAdmissions, dialChannels } from './data/migration-channels.ts';
 import { readIdentity, type TlsCredentials } from './identity.ts';
 import { installationOf, type Member } from './members.ts';
 
@@ -59,7 +64,13 @@ function prepared(socket: TLSSocket): TLSSocket {
   return socket.setNoDelay(true);
 }
 
+function cannotOpen(target: HostId, cause: unknown): HoldfastError {
+  const text = `Cannot open a migration stream to ${target}: ${(cause as Error).message}`;
+  return new HoldfastError('unreachable', text, { cause });
+}
+
 export class TlsMigrationStreams {
+  readonly channels = new ChannelAdmissions();
   readonly #options: MigrationStreamOptions;
   /** By token. */
   readonly #admissions = new Map<string, Admission>();
@@ -116,8 +127,16 @@ export class TlsMigrationStreams {
       throw new Error('it speaks another protocol');
     } catch (cause) {
       socket?.destroy();
-      const text = `Cannot open a migration stream to ${target}: ${(cause as Error).message}`;
-      throw new HoldfastError('unreachable', text, { cause });
+      throw cannotOpen(target, cause);
+    }
+  }
+
+  /** Rejects with `unreachable`. */
+  async openChannels(target: HostId, tokens: readonly string[]): Promise<Socket[]> {
+    try {
+      return await dialChannels(this.#find(target).address, tokens);
+    } catch (cause) {
+      throw cannotOpen(target, cause);
     }
   }
 
@@ -126,10 +145,15 @@ export class TlsMigrationStreams {
     return member === undefined || member.removed ? null : member;
   }
 
-  #dial(target: HostId): TLSSocket {
+  #find(target: HostId): { member: Member; address: { host: string; port: number } } {
     const member = this.#member(target);
     const address = member && parseAddress(member.storageAddress);
     if (member === null || address === null) throw new Error('it is not a member of the cluster');
+    return { member, address };
+  }
+
+  #dial(target: HostId): TLSSocket {
+    const { member, address } = this.#find(target);
     const { ca, certificate: cert, key } = this.#credentials;
     return connect({
       ...address,

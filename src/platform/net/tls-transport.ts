@@ -47,6 +47,8 @@ export interface TlsTransportOptions {
   readonly onJoin?: JoinHandler;
   /** Takes the connections of hosts that send a migrating guest. Default: they are refused. */
   readonly onMigrationStream?: (host: HostId, socket: TLSSocket) => void;
+  /** The same, if QEMU encrypts. */
+  readonly onMigrationChannel?: SortingEvents['channel'];
   /** Takes the connections of other hosts' workers. Default: they are refused. */
   readonly onWorkerConnection?: SortingEvents['worker'];
   /** The latest installation that is known of a host; earlier ones get no session. Default: 1. */
@@ -167,12 +169,13 @@ class MutualTlsTransport implements TlsTransport {
       rejectUnauthorized: true,
       handshakeTimeout: handshakeTimeoutMs,
     });
-    const worker = options.onWorkerConnection;
+    const { onWorkerConnection: worker, onMigrationChannel: channel } = options;
     this.#listener =
-      worker === undefined
+      worker === undefined && channel === undefined
         ? this.#server
         : createSortingListener({
             worker,
+            channel,
             tls: (socket) => this.#server.emit('connection', socket),
           });
     this.#listener.maxConnections = maxConnections;

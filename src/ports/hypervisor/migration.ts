@@ -9,7 +9,7 @@ import type { JsonValue } from '../../model/json.ts';
  * type, the addresses of its devices, the state of its CD-ROM drive. Only drivers read it. */
 export type MachineState = JsonValue;
 
-/** Where the source sends the stream, and the one-time token that admits it. Only drivers read it. */
+/** Where the source sends the stream, and the one-time secrets that admit it. Only drivers read it. */
 export type StreamEndpoint = JsonValue;
 
 export interface IncomingRequest {
@@ -26,6 +26,8 @@ export interface OutgoingRequest extends MigrationLimits {
 /** The source's side. Its promises reject with `guest-failed` if the stream or the guest's process ends. */
 export interface OutgoingMigration {
   progress(): Promise<TransferProgress>;
+  /** The processors stop once the rest can be sent in this time. */
+  allowDowntime?(limitMs: number): Promise<void>;
   /** Resolves when little memory is left and the guest's processors have stopped. Nothing more is sent until `finish`. */
   converged(): Promise<void>;
   /** Flushes the guest's disks and sends the rest. The guest's processors stay stopped. */

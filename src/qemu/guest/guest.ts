@@ -3,6 +3,7 @@
 // the guest's OS. Each connection is re-established if it breaks.
 
 import { HoldfastError, isError } from '../../model/errors.ts';
+import type { MigrationLimits } from '../../model/ha/migration.ts';
 import type { Epoch, HostId, VmId } from '../../model/ids.ts';
 import type { CdromName } from '../../model/vm/vm.ts';
 import { settlesWithin } from '../../ports/clock.ts';
@@ -229,9 +230,9 @@ export class QemuGuest implements Guest {
     await this.#migration.receive(source, machine);
   }
 
-  async machineState(): Promise<MachineState> {
+  async machineState(limits?: MigrationLimits): Promise<MachineState> {
     this.#os.assertMayLeave();
-    return this.#migration.machineState();
+    return this.#migration.machineState(limits);
   }
 
   async migrate(request: OutgoingRequest): Promise<OutgoingMigration> {

@@ -123,11 +123,12 @@ function grantSockets(
     const socket = diskSocket?.(launch.vm, name);
     if (socket !== undefined) grants.add('--import-later', `${linkName(name)}=${socket}`);
   }
-  if (launch.incoming !== undefined) grants.add('--export', basename(files.receiveSocket));
   // The monitor is the last, so a guest that has answered has all its sockets.
   const { serialSocket, screenSocket, vncSocket, heartbeatSocket, agentSocket, qmpSocket } = files;
   const sockets = [serialSocket, screenSocket, vncSocket, heartbeatSocket, agentSocket, qmpSocket];
   grants.add('--export', ...sockets.map((path) => basename(path)));
+  // Except this one, which QEMU creates on request.
+  if (launch.incoming !== undefined) grants.add('--export', basename(files.receiveSocket));
 }
 
 /** Only user networking and RBD images make QEMU a client or server on the host's network. */

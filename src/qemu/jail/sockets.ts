@@ -12,7 +12,7 @@ export function diskInJail(jail: string, { name }: ServedDisk): ServedDisk {
   return { name, socket: join(dirname(jail), linkName(name)) };
 }
 
-/** Gives a socket of the daemon to the guest, under this name in its own directory. */
+/** Gives a socket or file of the daemon to the guest, under this name in its own directory. */
 export async function importSocket(
   jail: string,
   socket: string,

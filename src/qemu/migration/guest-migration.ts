@@ -2,7 +2,6 @@
 // time. The phase is in the launch record before QEMU is told, so that a later daemon knows that the guest's processors
 // may have stopped. They are started only while the guard lets the guest run, so never without a lease.
 
-import type { Duplex } from 'node:stream';
 import { isDeepStrictEqual } from 'node:util';
 import { asHoldfastError, HoldfastError, isError } from '../../model/errors.ts';
 import type { MigrationLimits } from '../../model/ha/migration.ts';
@@ -29,15 +28,32 @@ import {
   SavedMemoryWriter,
 } from '../saved-memory/memory-object.ts';
 import { type DiskRoot, diskRoots, prepareBitmaps, receivedCaptures } from './bitmaps.ts';
+import {
+  acceptEncryption,
+  disableEncryption,
+  type Encryption,
+  enableEncryption,
+  offerEncryption,
+} from './encryption.ts';
 import { cpuMismatch } from './guest-cpu.ts';
-import { IncomingTransfer } from './incoming.ts';
+import {
+  IncomingStream,
+  type IncomingTransfer,
+  incomingChannels,
+  listenForState,
+} from './incoming.ts';
 import {
   attachedDisks,
   cannotReceive,
   type RunningMachine,
   toMachineState,
 } from './machine-state.ts';
-import { OutgoingTransfer } from './outgoing.ts';
+import {
+  beginTransfer,
+  OutgoingStream,
+  type OutgoingTransfer,
+  outgoingChannels,
+} from './outgoing.ts';
 import { tryToRun } from './processors.ts';
 import { MigrationStatus, setCapabilities } from './status.ts';
 import type { MigrationStreams } from './streams.ts';
@@ -53,6 +69,13 @@ interface GuestMigrationOptions extends GuestAccess {
   crash(): Promise<void>;
 }
 
+/** What this driver reads of a target's endpoint. */
+type Endpoint = {
+  readonly bitmapRoots?: readonly DiskRoot[];
+  readonly encryption?: Encryption;
+  readonly tokens?: readonly string[];
+};
+
 const retryMs = 10;
 const monitorTimeoutMs = 2000;
 /** QEMU may refuse to start the processors, for example because it cannot read a disk image any more. */
@@ -65,6 +88,9 @@ export class GuestMigration {
   #status: MigrationStatus | null = null;
   #transfer: IncomingTransfer | OutgoingTransfer | null = null;
   #isSaving = false;
+  #isEncrypting = false;
+  /** QEMU was told to send the rest of its latest migration. */
+  #isFinishing = false;
   #incoming: IncomingMigration | null = null;
   /** The machine that a target was last told to build. */
   #described: RunningMachine | null = null;
@@ -131,21 +157,30 @@ export class GuestMigration {
     });
   }
 
-  async machineState(): Promise<MachineState> {
-    const { clock, isRunning } = this.#options;
+  async machineState(limits?: MigrationLimits): Promise<MachineState> {
+    const { clock, isRunning, machine, qmp } = this.#options;
     // The monitor of a guest that was just adopted or resumed is still connecting.
     const giveUpAtMs = clock.now() + monitorTimeoutMs;
     while (isRunning() && this.#connectedQmp() === null && clock.now() < giveUpAtMs) {
       await pause(clock, retryMs);
     }
     this.#described = await this.#options.betweenChanges(() => this.#describe());
-    return toMachineState(this.#described);
+    const encryption = limits && machine.canEncrypt && (await offerEncryption(qmp(), limits));
+    return toMachineState({ ...this.#described, encryption });
   }
 
   send(request: OutgoingRequest): Promise<OutgoingMigration> {
     const { target, endpoint } = request;
-    const { bitmapRoots } = endpoint as { readonly bitmapRoots?: readonly DiskRoot[] };
-    return this.#send(() => this.#streams().open(target, endpoint), request, bitmapRoots);
+    const { bitmapRoots, encryption, tokens = [] } = endpoint as Endpoint;
+    const open = async (status: MigrationStatus): Promise<OutgoingTransfer> => {
+      if (encryption === undefined) {
+        return new OutgoingStream(status, await this.#streams().open(target, endpoint));
+      }
+      await this.#encrypt('client', encryption);
+      const channels = await this.#streams().openChannels(target, tokens);
+      return outgoingChannels(this.#options.guardPath, status, channels);
+    };
+    return this.#send(open, request, bitmapRoots);
   }
 
   /** Sends the guest into a memory object. Once the stream is as long as the guest's memory, the processors are
@@ -159,40 +194,43 @@ export class GuestMigration {
       stopAtBytes = Number.POSITIVE_INFINITY;
       qmp.execute('stop').catch(() => undefined); // if it fails, the object becomes full
     });
-    const sent = await this.#send(async () => writer, { autoConverge: false }).catch(
-      (error: unknown) => {
-        writer.destroy();
-        throw error;
-      },
-    );
+    const open = async (status: MigrationStatus) => new OutgoingStream(status, writer);
+    const sent = await this.#send(open, { autoConverge: false }).catch((error: unknown) => {
+      writer.destroy();
+      throw error;
+    });
     this.#isSaving = true;
     return { ...sent, finish: () => Promise.all([sent.finish(), writer.saved]).then(() => {}) };
   }
 
   async #send(
-    open: () => Promise<Duplex>,
+    open: (status: MigrationStatus) => Promise<OutgoingTransfer>,
     limits: MigrationLimits,
     bitmapRoots: readonly DiskRoot[] = [],
   ): Promise<OutgoingMigration> {
-    const { vm, files, record, save, qmp, betweenChanges } = this.#options;
+    const { vm, machine, save, qmp, betweenChanges } = this.#options;
     if (this.isActive) throw new HoldfastError('conflict', `VM ${vm} is being migrated already`);
     const status = this.#newStatus();
+    this.#isFinishing = false;
     const abort = (): Promise<void> => this.#abort(status);
     try {
       await betweenChanges(() => this.#assertUnchanged());
+      // An earlier daemon may have left it on.
+      if (machine.canEncrypt) await this.#stopEncrypting();
       const hasBitmaps = await this.#prepareBitmaps(bitmapRoots, limits);
-      const stream = await open();
-      const transfer = new OutgoingTransfer(status, stream);
+      const transfer = await open(status);
       this.#transfer = transfer;
       await save({ migration: 'stopped' });
-      const place = { socket: files.sendSocket, jail: record()?.jail };
-      await transfer.begin(qmp(), place, limits, hasBitmaps);
+      await beginTransfer(this.#options, status, transfer, { ...limits, hasBitmaps });
     } catch (error) {
       await abort();
       throw asHoldfastError(error, 'guest-failed');
     }
     return {
       progress: () => status.progress(),
+      allowDowntime: async (limitMs) => {
+        await qmp().execute('migrate-set-parameters', { 'downtime-limit': limitMs });
+      },
       converged: () => status.until('pre-switchover'),
       finish: async () => {
         await status.until('pre-switchover');
@@ -200,6 +238,8 @@ export class GuestMigration {
           status.assertAlive();
           await unplugBackend(qmp(), nic.name);
         });
+        status.assertAlive();
+        this.#isFinishing = true;
         await qmp()
           .execute('migrate-continue', { state: 'pre-switchover' })
           .catch((error: Error) => status.fail(error.message));
@@ -207,6 +247,18 @@ export class GuestMigration {
       },
       abort,
     };
+  }
+
+  #encrypt(endpoint: 'client' | 'server', encryption: Encryption): Promise<void> {
+    this.#isEncrypting = true;
+    return this.#options.betweenChanges(() =>
+      enableEncryption(this.#options, endpoint, encryption),
+    );
+  }
+
+  #stopEncrypting(): Promise<void> {
+    this.#isEncrypting = false;
+    return this.#options.betweenChanges(() => disableEncryption(this.#options));
   }
 
   /** Never rejects: without bitmaps, the next backup reads everything. */
@@ -225,7 +277,7 @@ export class GuestMigration {
 
   /** For a guest that was started to receive this machine. Rejects if it turns out to be a different one. */
   async receive(source: HostId | SavedMemoryReader, machine: RunningMachine): Promise<void> {
-    const { vm, host, files, qmp, save } = this.#options;
+    const { vm, host, qmp, save } = this.#options;
     const { facts } = await this.#describe();
     const mismatch = cpuMismatch(machine.facts ?? {}, facts ?? {}, host);
     if (mismatch !== null) throw cannotReceive(vm, host, mismatch);
@@ -240,19 +292,32 @@ export class GuestMigration {
       'late-block-activate': true,
       'dirty-bitmaps': hasBitmaps,
     });
+    const encryption = await acceptEncryption(qmp(), machine.encryption);
+    if (encryption !== undefined) await this.#encrypt('server', encryption);
+    if (this.#options.machine.canEncrypt) await listenForState(this.#options);
     const status = this.#newStatus();
-    const transfer = new IncomingTransfer((onStream) => {
-      if (typeof source === 'string') return this.#streams().expect(source, onStream);
-      onStream(source.stream().on('error', ({ message }) => status.fail(message)));
-      return { endpoint: null, cancel() {} };
-    }, files.receiveSocket);
+    const transfer =
+      encryption === undefined
+        ? this.#plainStream(source, status)
+        : incomingChannels(this.#options, status, this.#streams(), encryption);
     this.#transfer = transfer;
     this.#incoming = {
       endpoint: hasBitmaps ? { ...(transfer.endpoint as object), bitmapRoots } : transfer.endpoint,
       ...(typeof source !== 'string' && { progress: () => source.progress() }),
-      received: () => status.until('completed'),
+      received: async () => {
+        await status.until('completed');
+        if (encryption?.multifdChannels) await status.assertIntact(qmp());
+      },
       activate: (epoch, deadlineMs) => this.#activate(status, machine, epoch, deadlineMs),
     };
+  }
+
+  #plainStream(source: HostId | SavedMemoryReader, status: MigrationStatus): IncomingTransfer {
+    return new IncomingStream((onStream) => {
+      if (typeof source === 'string') return this.#streams().expect(source, onStream);
+      onStream(source.stream().on('error', ({ message }) => status.fail(message)));
+      return { endpoint: null, cancel() {} };
+    }, this.#options.files.receiveSocket);
   }
 
   async #activate(
@@ -298,13 +363,16 @@ export class GuestMigration {
       });
       await this.#running;
     }
+    if (this.#isEncrypting && this.#status === null && !this.#shouldRun) {
+      this.#stopEncrypting().catch(() => undefined); // the next migration repeats it
+    }
   }
 
   async #startProcessors(): Promise<void> {
     const { vm, clock, log, isRunning, save, crash } = this.#options;
     for (let refusedAtMs: number | null = null; isRunning(); await pause(clock, retryMs)) {
       try {
-        if (!(await tryToRun(this.#options.qmp()))) continue;
+        if (!(await tryToRun(this.#options.qmp(), this.#isFinishing))) continue;
         await this.#forUnsentNetworks((network) => this.#restoreNetwork(network));
         this.#shouldRun = false;
         // If the phase stays on disk, a later daemon merely repeats this.

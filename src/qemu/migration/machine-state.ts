@@ -15,6 +15,7 @@ import { hasSparePorts, type MachineLaunch, type StartedMachine } from '../machi
 import { type QmpClient, type QmpObject, textOf } from '../qmp/qmp.ts';
 import { blockNodes, deviceIds } from '../qmp/queries.ts';
 import type { LaunchRecord } from '../run-files.ts';
+import type { EncryptionOffer } from './encryption.ts';
 import { type CpuFacts, queryCpu } from './guest-cpu.ts';
 
 /** What only a running QEMU knows. */
@@ -39,6 +40,8 @@ export interface RunningMachine {
   readonly hasAgentStopped: boolean;
   /** The captures whose bitmaps it can send to a target that asks for them. */
   readonly keptViews?: LaunchRecord['keptViews'] | undefined;
+  /** Absent: its source sends one plain stream. */
+  readonly encryption?: EncryptionOffer | undefined;
 }
 
 export function startedMachine(launch: MachineLaunch, accelerator: string): StartedMachine {

@@ -76,6 +76,13 @@ export class MigrationStatus {
     });
   }
 
+  /** On the target. QEMU 10 completes even if a multifd channel has failed, and only notes the error. */
+  async assertIntact(qmp: QmpClient): Promise<void> {
+    const { 'error-desc': error } = (await qmp.execute('query-migrate')) as QmpObject;
+    if (typeof error === 'string') this.fail(error);
+    this.assertAlive();
+  }
+
   /** The latest figures that QEMU has reported. */
   async progress(): Promise<TransferProgress> {
     await this.#query();
@@ -108,6 +115,7 @@ export class MigrationStatus {
         remainingBytes: ram['remaining'] ?? 0,
         bytesPerSecond: Math.max(0, Math.round(((ram['mbps'] ?? 0) * 1e6) / 8)),
         throttlePercent: Number(info['cpu-throttle-percentage'] ?? 0),
+        passes: Math.max(0, (ram['dirty-sync-count'] ?? 0) - 1),
       };
     }
     this.report(textOf(info['status'], 'none'), textOf(info['error-desc'], 'QEMU gave no reason'));

@@ -1,7 +1,12 @@
-// Decides when the copying of a guest's memory is hopeless. The bound is on the volume sent, not on time, so it holds for
-// any memory size and bandwidth.
+// Raises the allowed downtime of a busy guest in steps, and decides when the copying of its memory is hopeless. Both go
+// by what was sent, not by time, so they hold for any memory size and bandwidth.
 
-import type { TransferProgress } from '../../model/ha/migration.ts';
+import {
+  defaultMaxDowntimeMs,
+  firstDowntimeMs,
+  type MigrationLimits,
+  type TransferProgress,
+} from '../../model/ha/migration.ts';
 import { roundSize } from '../../model/quantities.ts';
 
 /** How many times the guest's memory may be sent. Auto-converge needs many passes to reach its strongest throttle. */
@@ -9,15 +14,19 @@ const maxPasses = { throttled: 25, plain: 5 } as const;
 /** A small guest is given this time, however often it is sent: its load may be a short burst. */
 const minCopyMs = 30_000;
 const maxStallMs = 20_000;
+/** The first pass is long, so a quiet guest may need a second. */
+const freePasses = 2;
 
 export class Convergence {
   readonly #isThrottled: boolean;
   readonly #beganAtMs: number;
+  readonly #limits: MigrationLimits;
   #advancedAtMs: number;
   #progress: TransferProgress | null = null;
 
-  constructor(isThrottled: boolean, nowMs: number) {
-    this.#isThrottled = isThrottled;
+  constructor(limits: MigrationLimits, nowMs: number) {
+    this.#isThrottled = limits.autoConverge ?? true;
+    this.#limits = limits;
     this.#beganAtMs = nowMs;
     this.#advancedAtMs = nowMs;
   }
@@ -25,6 +34,15 @@ export class Convergence {
   report(progress: TransferProgress, nowMs: number): void {
     if (progress.sentBytes > (this.#progress?.sentBytes ?? 0)) this.#advancedAtMs = nowMs;
     this.#progress = progress;
+  }
+
+  /** Doubles with each further pass, so it is at its limit before auto-converge throttles hard. Null: not raised. */
+  raisedDowntimeMs(): number | null {
+    const { maxDowntimeMs = defaultMaxDowntimeMs } = this.#limits;
+    const firstMs = firstDowntimeMs(this.#limits);
+    const steps = (this.#progress?.passes ?? 0) - freePasses;
+    const allowedMs = Math.min(maxDowntimeMs, firstMs * 2 ** steps);
+    return allowedMs > firstMs ? allowedMs : null;
   }
 
   /** Why the migration is to be aborted; null if it may continue. */
@@ -36,7 +54,7 @@ export class Convergence {
     const { sentBytes, totalBytes } = this.#progress;
     const passes = maxPasses[this.#isThrottled ? 'throttled' : 'plain'];
     if (totalBytes === 0 || sentBytes < passes * totalBytes) return null;
-    const remedy = this.#isThrottled ? 'more bandwidth' : 'auto-converge or more bandwidth';
-    return `the guest changes its memory faster than it is sent (${roundSize(sentBytes)} so far); it needs ${remedy}`;
+    const remedy = this.#isThrottled ? 'more bandwidth' : 'auto-converge, more bandwidth';
+    return `the guest changes its memory faster than it is sent (${roundSize(sentBytes)} so far); it needs ${remedy} or a higher downtime limit`;
   }
 }

@@ -2,7 +2,12 @@
 // any failure just ends the stream. source-handover.ts has the part in which the lock is at stake.
 
 import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
-import type { Migration, MigrationOrder } from '../../model/ha/migration.ts';
+import {
+  limitsOf,
+  type Migration,
+  type MigrationOrder,
+  type TransferProgress,
+} from '../../model/ha/migration.ts';
 import type { MigrationDetails } from '../../model/monitoring/history.ts';
 import { chainOf, deviceDisks } from '../../model/snapshots/chain.ts';
 import { efivarsName } from '../../model/vm/firmware.ts';
@@ -22,8 +27,9 @@ import type { Attempt, MigrationMessages, Prepared } from './messages.ts';
 import { type HandoverEnd, SourceHandover } from './source-handover.ts';
 
 const prepareTimeoutMs = 60_000;
-/** How long the guest's processors may be stopped for the flush and the rest of the stream. */
-const switchTimeoutMs = 10_000;
+/** How long the guest's processors may be stopped for the flush and the rest of the stream, on top of a raised
+ * downtime. */
+const baseSwitchTimeoutMs = 10_000;
 
 export type MigratingGuest = Guest & Required<Pick<Guest, 'machineState' | 'migrate'>>;
 
@@ -163,7 +169,7 @@ export class MigrationSource {
     const isKept = (disk: DiskSpec) =>
       isObjectDisk(disk) || guest.disks?.includes(disk.name) !== false;
     const spec = { ...defined, disks: defined.disks.filter(isKept) };
-    const machine = await this.#abort.unless(guest.machineState());
+    const machine = await this.#abort.unless(guest.machineState(limitsOf(this.#state)));
     const open = disks.disks.map(({ name }) => name);
     const attached = objectDisks(deviceDisks(spec.disks))
       .filter(({ name }) => (guest.disks ?? open).includes(name))
@@ -187,12 +193,11 @@ export class MigrationSource {
   /** Resolves when the guest's processors have stopped. */
   async #copy(endpoint: Prepared['endpoint']): Promise<OutgoingMigration> {
     const { clock } = this.#context;
-    const { to: target, bandwidthBytesPerSecond, autoConverge = true } = this.#state;
-    const limit = bandwidthBytesPerSecond === undefined ? {} : { bandwidthBytesPerSecond };
+    const limits = limitsOf(this.#state);
     this.#abort.assertNone();
-    this.#stream = this.#departure.guest.migrate({ target, endpoint, autoConverge, ...limit });
+    this.#stream = this.#departure.guest.migrate({ target: this.#state.to, endpoint, ...limits });
     const stream = await this.#abort.unless(this.#stream);
-    this.#copying = { stream, bound: new Convergence(autoConverge, clock.now()) };
+    this.#copying = { stream, bound: new Convergence(limits, clock.now()) };
     this.#copyingAt = clock.wallTime();
     this.#update({ phase: 'copying' });
     this.#reached('migration.copying');
@@ -209,6 +214,7 @@ export class MigrationSource {
     const { clock } = this.#context;
     const { disks } = this.#departure;
     this.#abort.assertNone();
+    const switchTimeoutMs = baseSwitchTimeoutMs + (this.#state.progress?.allowedDowntimeMs ?? 0);
     const timer = clock.after(switchTimeoutMs, () =>
       this.#abort.signal(`the switch-over took more than ${switchTimeoutMs / 1000} s`),
     );
@@ -255,12 +261,20 @@ export class MigrationSource {
 
   #pollProgress(stream: OutgoingMigration): void {
     stream.progress().then(
-      (progress) => {
-        this.#copying?.bound.report(progress, this.#context.clock.now());
-        if (this.#state.endedAt === null) this.#update({ progress });
-      },
+      (progress) => this.#progressed(stream, progress),
       () => undefined, // a broken stream also fails the step that is awaited
     );
+  }
+
+  #progressed(stream: OutgoingMigration, progress: TransferProgress): void {
+    if (this.#state.endedAt !== null) return;
+    this.#copying?.bound.report(progress, this.#context.clock.now());
+    const raisedMs = this.#copying?.bound.raisedDowntimeMs() ?? null;
+    if (raisedMs !== null) stream.allowDowntime?.(raisedMs).catch(() => undefined); // the next report repeats it
+    const allowedDowntimeMs = raisedMs ?? this.#state.progress?.allowedDowntimeMs;
+    this.#update({
+      progress: allowedDowntimeMs === undefined ? progress : { ...progress, allowedDowntimeMs },
+    });
   }
 
   /** Lets the guest's processors run again, and has the target discard what it has. Never rejects. */

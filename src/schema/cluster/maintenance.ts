@@ -40,6 +40,15 @@ export const MaintenanceRequestSchema = closed({
 });
 export type MaintenanceRequestBody = Infer<typeof MaintenanceRequestSchema>;
 
+const EvacuationEstimateSchema = closed({
+  bytes: integer('The memory in use that is left to send.'),
+  bytesPerSecond: integer('The expected rate, within the bandwidth limit.'),
+  isMeasured: boolean('The rate is that of earlier migrations. Otherwise 1 Gbit/s is assumed.'),
+  durationMs: integer('The expected time. Busy guests take longer.'),
+  fitsShutdown: boolean('That is within the default time limit of a host shutdown.'),
+});
+export type EvacuationEstimate = Infer<typeof EvacuationEstimateSchema>;
+
 export const MaintenanceStatusSchema = closed({
   host: text('Name of the host.'),
   on: boolean('It is in maintenance.'),
@@ -51,6 +60,10 @@ export const MaintenanceStatusSchema = closed({
   replicas: integer('Number of replicas on the host.'),
   votes: integer('Number of objects for which it votes.'),
   dataProblem: textOrNull('Why its data cannot be evacuated now.'),
+  estimate: optional(
+    EvacuationEstimateSchema,
+    'How long its VMs take to leave, also before a maintenance. Absent if it has none, or does not say.',
+  ),
 });
 export type MaintenanceReply = Infer<typeof MaintenanceStatusSchema>;
 

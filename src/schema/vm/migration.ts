@@ -2,6 +2,7 @@
 
 import { Type } from 'typebox';
 import {
+  downtimeRange,
   maxBandwidthBytesPerSecond,
   migrationPhases,
   migrationReasons,
@@ -21,12 +22,38 @@ import {
   textOrNull,
 } from '../common.ts';
 
+const Bandwidth = between(
+  minBandwidthBytesPerSecond,
+  maxBandwidthBytesPerSecond,
+  'a number of bytes',
+);
+const Downtime = between(downtimeRange.minMs, downtimeRange.maxMs, 'a number of milliseconds');
+const downtimeMeaning = 'How long a busy guest may be paused for the rest of its memory.';
+const bandwidthMeaning = 'Limit of the stream of each migration; null for none.';
+
+export const MigrationDefaultsSchema = closed({
+  maxDowntimeMs: number(downtimeMeaning),
+  bandwidthBytesPerSecond: field(nullable(Type.Number()), bandwidthMeaning),
+});
+
+export const MigrationDefaultsChangeSchema = closed({
+  maxDowntimeMs: optional(Downtime, downtimeMeaning, 'unchanged'),
+  bandwidthBytesPerSecond: optional(
+    Type.Union([Bandwidth, Type.Null()], {
+      description: 'a number of bytes from 1 MiB to 1 TiB, or null',
+    }),
+    bandwidthMeaning,
+    'unchanged',
+  ),
+});
+
 const limits = {
   bandwidthBytesPerSecond: optional(
-    between(minBandwidthBytesPerSecond, maxBandwidthBytesPerSecond, 'a number of bytes'),
+    Bandwidth,
     'Limit of the stream of guest memory.',
-    'no limit',
+    "the cluster's limit",
   ),
+  maxDowntimeMs: optional(Downtime, downtimeMeaning, "the cluster's limit"),
   autoConverge: optional(
     Flag,
     'Slow the guest down if it changes its memory faster than that is sent.',
@@ -67,6 +94,11 @@ export const MigrationSchema = closed({
         remainingBytes: number('Left to send.'),
         bytesPerSecond: number('The present rate.'),
         throttlePercent: number('By how much auto-converge slows the guest down.'),
+        passes: optional(Type.Number(), 'Completed passes over the memory.'),
+        allowedDowntimeMs: optional(
+          Type.Number(),
+          'The allowed downtime, once it has been raised.',
+        ),
       }),
     ),
     "The transfer of the guest's memory.",
@@ -80,3 +112,5 @@ export const MigrationSchema = closed({
 
 export type MigrationRequestBody = Infer<typeof MigrationRequestSchema>;
 export type MigrationReply = Infer<typeof MigrationSchema>;
+export type MigrationDefaults = Infer<typeof MigrationDefaultsSchema>;
+export type MigrationDefaultsChange = Infer<typeof MigrationDefaultsChangeSchema>;

@@ -73,3 +73,41 @@ it('queues a migration without waiting, lists it and cancels it', async () => {
   expect((await run('vm migrate web --cancel')).status).toBe(0);
   expect(await json('vm migrations')).toMatchObject([{ phase: 'cancelled' }]);
 });
+
+it("raises the downtime of a busy guest up to the cluster's limit, or its own", async () => {
+  const { run, json, cluster } = host;
+  expect((await run('cluster migration --max-downtime 1min')).status).toBe(2);
+  await run('cluster migration --max-downtime 400ms --bandwidth 50MiB');
+  cluster.machine('host-1').guest('web').dirtyBytesPerSecond = 2 ** 30;
+  await json('vm migrate web --no-auto-converge --no-wait');
+  await cluster.run(20_000);
+  expect((await run('vm migrations')).out).toContain('may pause for 400 ms');
+  await json('vm migrate web --cancel');
+  await json('vm migrate web --no-auto-converge --max-downtime 5s --no-wait');
+  await cluster.run(20_000);
+  expect(await json('vm migrations')).toMatchObject([
+    { phase: 'cancelled', maxDowntimeMs: 400 },
+    { phase: 'completed', maxDowntimeMs: 5000, bandwidthBytesPerSecond: 50 * 2 ** 20 },
+  ]);
+  expect((await run('cluster migration --bandwidth none')).out).toMatch(/400ms\n.*no limit/);
+});
+
+it('estimates an evacuation from the measured rate, and warns if it will not fit', async () => {
+  const { run, json } = host;
+  await json('vm create big --memory 2GiB --disk 4MiB');
+  await json('vm start big --on host-2');
+  expect((await run('host maintenance status host-2')).out).toContain('at an assumed 110 MiB/s');
+  await json('vm migrate big --to host-1');
+  await host.cluster.run(1000);
+  const { estimate } = await json('host maintenance status host-1');
+  expect(estimate).toMatchObject({ isMeasured: true, fitsShutdown: true });
+  // The simulated link has 10 Gbit/s.
+  expect(estimate.bytesPerSecond / 1.25e9).toBeCloseTo(1, 0);
+  expect((await run('host ok-to-stop host-1')).err).toBe('');
+
+  await json('cluster migration --bandwidth 1MiB');
+  const late = /takes about \d+ min .* at 2 MiB\/s\)\.\sA shutdown migrates for only/;
+  expect((await run('host maintenance status host-1')).out).toMatch(late);
+  expect((await run('host ok-to-stop host-1')).err).toMatch(late);
+  expect((await run('host shutdown --timeout 2s')).err).toMatch(late);
+});

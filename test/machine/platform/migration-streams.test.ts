@@ -1,6 +1,7 @@
 // Whose migration stream a host admits on its storage port.
 
 import { once } from 'node:events';
+import type { Socket } from 'node:net';
 import { expect, test } from 'vitest';
 import { streamHost } from '../../support/guest-migration.ts';
 
@@ -51,4 +52,21 @@ test('the token is not sent to another host that has the address of the target',
   const { members, target, other, open, change } = await threeHosts();
   change(target, { storageAddress: members.get(other.name).storageAddress });
   await expect(open()).rejects.toThrow('is not that of host-2');
+});
+
+test('each token admits one channel, and the channels keep the order of their tokens', async () => {
+  const { source, target } = await threeHosts();
+  const arrived: Socket[] = [];
+  const expected = target.streams.channels.expect(3, (channels) => arrived.push(...channels));
+  const open = (...tokens: string[]) => source.streams.openChannels(target.name, tokens);
+  await expect(open('00'.repeat(32))).rejects.toMatchObject(refused);
+  const sockets = await open(...expected.tokens.toReversed());
+  for (const [index, socket] of sockets.entries()) socket.end(String(index));
+  const received = await Promise.all(arrived.map((socket) => once(socket, 'data')));
+  expect(received.map(String)).toEqual(['2', '1', '0']);
+  await expect(open(...expected.tokens)).rejects.toMatchObject(refused);
+
+  const cancelled = target.streams.channels.expect(1, () => {});
+  cancelled.cancel();
+  await expect(open(...cancelled.tokens)).rejects.toMatchObject(refused);
 });

@@ -1,6 +1,8 @@
 // Routes for live migrations.
 
 import {
+  MigrationDefaultsChangeSchema,
+  MigrationDefaultsSchema,
   MigrationParamsSchema,
   MigrationRequestSchema,
   MigrationSchema,
@@ -34,5 +36,19 @@ export const migrationRoutes = {
     summary: 'Show a migration.',
     params: MigrationParamsSchema,
     reply: MigrationSchema,
+  },
+  'GET /v1/cluster/migration': {
+    role: 'viewer',
+    summary: 'Get the default limits of migrations.',
+    reply: MigrationDefaultsSchema,
+    settingKeys: ['maxDowntimeMs', 'bandwidthBytesPerSecond'],
+  },
+  'PATCH /v1/cluster/migration': {
+    role: 'admin',
+    summary: 'Change the default limits of migrations.',
+    details: 'They apply to all migrations that are queued from now on, also to evacuations.',
+    body: MigrationDefaultsChangeSchema,
+    reply: MigrationDefaultsSchema,
+    settingKeys: ['maxDowntimeMs', 'bandwidthBytesPerSecond'],
   },
 } satisfies RouteTable;

@@ -17,5 +17,7 @@ export function migrationHandlers(manager: Manager): Handlers<typeof migrationRo
     'POST /v1/vms/:vm/migrate/cancel': ({ params }) => manager.migrations.cancel(params.vm),
     'GET /v1/migrations': () => manager.migrations.list(),
     'GET /v1/migrations/:id': ({ params }) => manager.migrations.get(params.id),
+    'GET /v1/cluster/migration': () => manager.migrations.defaults(),
+    'PATCH /v1/cluster/migration': ({ body }) => manager.migrations.setDefaults(body),
   };
 }

@@ -16,7 +16,7 @@ import type { GuestMemory } from './program.ts';
 
 const linkBytesPerSecond = 1.25e9;
 const tickMs = 20;
-/** The processors stop when the rest can be sent in this time. */
+/** The processors stop when the rest can be sent in this time, unless more is allowed later. */
 const switchMs = 10;
 /** A stream that has stalled for this long breaks. */
 const giveUpMs = 5000;
@@ -93,6 +93,7 @@ export class StreamSender implements OutgoingMigration {
   #sentBytes = 0;
   #remainingBytes: number;
   #stalledMs = 0;
+  #switchMs = switchMs;
 
   constructor(ends: Ends, limits: MigrationLimits) {
     this.#ends = ends;
@@ -112,7 +113,12 @@ export class StreamSender implements OutgoingMigration {
       remainingBytes: Math.round(this.#remainingBytes),
       bytesPerSecond: this.#stalledMs > 0 ? 0 : this.#bytesPerSecond,
       throttlePercent: this.#throttlePercent,
+      passes: this.#passes,
     };
+  }
+
+  async allowDowntime(limitMs: number): Promise<void> {
+    this.#switchMs = limitMs;
   }
 
   converged(): Promise<void> {
@@ -131,10 +137,13 @@ export class StreamSender implements OutgoingMigration {
     this.#ends.guest.continueProcessors();
   }
 
+  get #passes(): number {
+    return Math.floor(this.#sentBytes / this.#ends.guest.memoryBytes);
+  }
+
   /** Grows with each pass over the whole memory after the first. */
   get #throttlePercent(): number {
-    const passes = Math.floor(this.#sentBytes / this.#ends.guest.memoryBytes);
-    return this.#isAutoConverging ? Math.min(99, Math.max(0, passes - 1) * 20) : 0;
+    return this.#isAutoConverging ? Math.min(99, Math.max(0, this.#passes - 1) * 20) : 0;
   }
 
   #tick(): void {
@@ -162,7 +171,7 @@ export class StreamSender implements OutgoingMigration {
     const sent = Math.min(pending, this.#bytesPerSecond * seconds);
     this.#sentBytes += sent;
     this.#remainingBytes = Math.min(guest.memoryBytes, pending - sent);
-    if (this.#remainingBytes > (this.#bytesPerSecond * switchMs) / 1000) return;
+    if (this.#remainingBytes > (this.#bytesPerSecond * this.#switchMs) / 1000) return;
     this.#phase = 'stopping';
     guest.stopProcessors(() => {
       if (this.#phase !== 'stopping') return;

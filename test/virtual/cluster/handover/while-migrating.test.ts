@@ -83,7 +83,7 @@ it('gives up on a busy guest, unless auto-converge may slow it down', async () =
   const web = await Migrating.setUp();
   web.cluster.workload.intervalMs = 900;
   web.source.guest('web').dirtyBytesPerSecond = 200 * MiB;
-  const limit = { bandwidthBytesPerSecond: 100 * MiB };
+  const limit = { bandwidthBytesPerSecond: 100 * MiB, maxDowntimeMs: 300 };
   const failed = await web.migrate({ ...limit, autoConverge: false });
   expect(failed).toMatchObject({ phase: 'failed', error: expect.stringMatching(/auto-converge/) });
   await web.expectWorking(web.source, 1);

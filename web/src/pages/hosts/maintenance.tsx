@@ -2,6 +2,7 @@
 
 import { Wrench } from 'lucide-preact';
 import { useState } from 'preact/hooks';
+import { estimateText, lateShutdownText } from '../../../../src/model/ha/evacuation.ts';
 import type { HostReply } from '../../../../src/schema/cluster/cluster.ts';
 import type {
   MaintenanceReply,
@@ -42,8 +43,23 @@ function Blockers({ host, verdict: { blockers } }: { host: string; verdict: Stop
   );
 }
 
+function Estimate({ status: { host, estimate } }: { status: MaintenanceReply }) {
+  if (estimate === undefined) return null;
+  return (
+    <>
+      <p>{estimateText(host, estimate)}</p>
+      {!estimate.fitsShutdown && (
+        <Notice tone="warning" title={`Do not shut ${host} down before it is empty`}>
+          {lateShutdownText()}
+        </Notice>
+      )}
+    </>
+  );
+}
+
 function EnterDialog({ host, onClose }: { host: string; onClose: () => void }) {
   const verdict = useStopVerdict(host);
+  const status = useResource('GET /v1/hosts/:host/maintenance', { host }).data;
   const [evacuateData, setEvacuateData] = useState(false);
   const [force, setForce] = useState(false);
   return (
@@ -64,6 +80,7 @@ function EnterDialog({ host, onClose }: { host: string; onClose: () => void }) {
                 ? 'No VM runs on it, and none will be placed there.'
                 : `${plural(found.vms.length, 'VM')} will migrate to other hosts, and return afterwards: ${fewNames(found.vms)}.`}
             </p>
+            {status && <Estimate status={status} />}
             {!found.ok && <Blockers host={host} verdict={found} />}
             <CheckField
               label="Also move its data"
@@ -157,6 +174,7 @@ function Drain({ status }: { status: MaintenanceReply }) {
           text={`${away.length} of ${plural(total, 'VM')} moved`}
         />
       )}
+      <Estimate status={status} />
       <Facts
         items={[
           ...vms.slice(0, maxListed).map((vm) => [vm.name, <Leaving vm={vm} />] as const),

@@ -9,6 +9,7 @@ import { Usage } from '../../components/usage.tsx';
 import { plural } from '../../format.ts';
 import { memoryByHost } from '../../picture/live-scene.ts';
 import { isConnected } from '../hosts/host-state.tsx';
+import { MigrationLimits } from './migration-limits.tsx';
 import { Timing } from './timing.tsx';
 
 const sum = <Item,>(items: readonly Item[], of: (item: Item) => number) =>
@@ -65,6 +66,7 @@ export function Capacity({ status, vms }: { status: ClusterReply; vms: readonly 
               </>,
             ],
             ['HA timing', <Timing profile={status.timingProfile} />],
+            ['Migrations', <MigrationLimits />],
           ]}
         />
       </div>

@@ -13,6 +13,7 @@ import { reportChange } from './change-report.ts';
 import { type Card, cardChanges, cardsOf, ruleChanges, rulesOf } from './form-values.ts';
 import { LabelFields, MachineFields } from './hardware/machine-fields.tsx';
 import { machineChanges, machineOf, replacesVariables } from './hardware/machine-values.ts';
+import { limitsRequest, MigrationFields } from './migration-fields.tsx';
 import {
   CardFields,
   mebibyte,
@@ -148,6 +149,7 @@ export function EditDialog({
 export function MigrateDialog({ vm, onClose }: Props) {
   const [to, setTo] = useState('');
   const [moveReplicas, setMoveReplicas] = useState(false);
+  const [limits, setLimits] = useState({ downtime: '', bandwidth: '' });
   const targets = (cluster.value?.hosts ?? [])
     .filter(({ name, memoryBytes }) => name !== vm.host && memoryBytes > 0)
     .map(({ name, state, maintenance }) => {
@@ -157,7 +159,7 @@ export function MigrateDialog({ vm, onClose }: Props) {
   const migrate = () =>
     call('POST /v1/vms/:vm/migrate', {
       vm: vm.id,
-      body: { moveReplicas, ...(to === '' ? {} : { to }) },
+      body: { moveReplicas, ...limitsRequest(limits), ...(to === '' ? {} : { to }) },
     });
   return (
     <Dialog title={`Migrate ${vm.name}`} submitLabel="Migrate" onSubmit={migrate} onClose={onClose}>
@@ -168,6 +170,7 @@ export function MigrateDialog({ vm, onClose }: Props) {
         value={to}
         onChange={setTo}
       />
+      <MigrationFields value={limits} onChange={setLimits} />
       <CheckField
         label="Move a replica of each disk to the target"
         value={moveReplicas}

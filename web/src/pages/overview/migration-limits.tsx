@@ -1,0 +1,44 @@
+// The cluster's default limits for migrations, and the dialog that changes them.
+
+import { useState } from 'preact/hooks';
+import { roundSize } from '../../../../src/model/quantities.ts';
+import type { MigrationDefaults } from '../../../../src/schema/vm/migration.ts';
+import { call } from '../../api/client.ts';
+import { useResource } from '../../api/resource.ts';
+import { Button } from '../../components/button.tsx';
+import { Dialog } from '../../components/dialog.tsx';
+import { limitsRequest, MigrationFields } from '../vms/migration-fields.tsx';
+
+function LimitsDialog({ limits, onClose }: { limits: MigrationDefaults; onClose: () => void }) {
+  const { maxDowntimeMs, bandwidthBytesPerSecond: bytes } = limits;
+  const [texts, setTexts] = useState({
+    downtime: String(maxDowntimeMs),
+    bandwidth: bytes === null ? '' : String(bytes / 2 ** 20),
+  });
+  const save = () =>
+    call('PATCH /v1/cluster/migration', {
+      body: { bandwidthBytesPerSecond: null, ...limitsRequest(texts) },
+    });
+  return (
+    <Dialog title="Limits of migrations" submitLabel="Save" onSubmit={save} onClose={onClose}>
+      <p>They apply to each migration that has none of its own, also when a host is emptied.</p>
+      <MigrationFields value={texts} onChange={setTexts} isForCluster />
+    </Dialog>
+  );
+}
+
+export function MigrationLimits() {
+  const limits = useResource('GET /v1/cluster/migration', {}).data;
+  const [isEditing, setEditing] = useState(false);
+  if (limits === undefined) return null;
+  const { maxDowntimeMs, bandwidthBytesPerSecond: bytes } = limits;
+  return (
+    <div class="row">
+      Downtime up to {maxDowntimeMs} ms{bytes !== null && `, ${roundSize(bytes)}/s`}
+      <Button needs="admin" onClick={() => setEditing(true)}>
+        Set limits
+      </Button>
+      {isEditing && <LimitsDialog limits={limits} onClose={() => setEditing(false)} />}
+    </div>
+  );
+}

@@ -1,0 +1,54 @@
+// The fields for the limits of one migration, or of all.
+
+import {
+  downtimeRange,
+  type MigrationLimits,
+  maxBandwidthBytesPerSecond,
+} from '../../../../src/model/ha/migration.ts';
+import { binder, TextField } from '../../components/fields.tsx';
+
+/** In ms and MiB/s; empty if not set. */
+interface LimitTexts {
+  readonly downtime: string;
+  readonly bandwidth: string;
+}
+
+export function limitsRequest({ downtime, bandwidth }: LimitTexts): MigrationLimits {
+  return {
+    ...(downtime !== '' && { maxDowntimeMs: Number(downtime) }),
+    ...(bandwidth !== '' && { bandwidthBytesPerSecond: Math.round(Number(bandwidth) * 2 ** 20) }),
+  };
+}
+
+export function MigrationFields(props: {
+  value: LimitTexts;
+  onChange: (value: LimitTexts) => void;
+  isForCluster?: boolean;
+}) {
+  const { value, onChange, isForCluster = false } = props;
+  const bind = binder(value, onChange);
+  const inherited = "The cluster's limit";
+  return (
+    <>
+      <TextField
+        label="Maximum downtime (ms)"
+        hint="How long a busy guest may be paused for the rest of its memory."
+        type="number"
+        min={downtimeRange.minMs}
+        max={downtimeRange.maxMs}
+        required={isForCluster}
+        placeholder={isForCluster ? '' : inherited}
+        {...bind('downtime')}
+      />
+      <TextField
+        label="Bandwidth (MiB/s)"
+        type="number"
+        min={1}
+        max={maxBandwidthBytesPerSecond / 2 ** 20}
+        step="any"
+        placeholder={isForCluster ? 'No limit' : inherited}
+        {...bind('bandwidth')}
+      />
+    </>
+  );
+}
