@@ -48,7 +48,15 @@ async function pinged(lab: LabRecord, address: string, work: () => Promise<numbe
   }
 }
 
-async function migrateWithHoldfast({ client }: LabCluster, name: string) {
+/** Of a guest on h1. */
+export function machineOf(cluster: LabCluster, vm: string) {
+  return JSON.parse(readFileSync(join(cluster.host('h1').runDir, vm, 'launch.json'), 'utf8'))
+    .machine;
+}
+
+/** To the other one of h1 and h2. Resolves with the total time. */
+export async function migrateWithHoldfast(cluster: LabCluster, name: string) {
+  const { client } = cluster.host('h3');
   const to = (await client.vm(name)).host === 'h1' ? 'h2' : 'h1';
   const beganAt = Date.now();
   let [migration] = await client.call('POST /v1/vms/:vm/migrate', { vm: name, body: { to } });
@@ -68,9 +76,7 @@ async function measure(cluster: LabCluster, disks: number, { repetitions, memory
   const devices = ['--nic=bridge=br0', ...Array<string>(disks).fill(`--disk=${diskBytes}B`)];
   await holdfast(cluster, 'vm', 'create', name, '--memory', memory, `--ip=${ours}/24`, ...devices);
   const { id } = await client.call('POST /v1/vms/:vm/start', { vm: name, body: { on: 'h1' } });
-  const { machine } = JSON.parse(
-    readFileSync(join(cluster.host('h1').runDir, id, 'launch.json'), 'utf8'),
-  );
+  const machine = machineOf(cluster, id);
   const twin = {
     ...machine,
     name: `plain${disks}`,

@@ -1,10 +1,10 @@
 // The baseline for migrations: QEMU by itself, with Holdfast's command line, on disks that qemu-nbd serves. It migrates
-// over its own TLS between two hosts of a lab, with their certificates.
+// directly between two hosts of a lab, with the same TLS cipher and number of multifd channels.
 
-import { copyFileSync, existsSync, mkdirSync, truncateSync, writeFileSync } from 'node:fs';
+import { randomBytes } from 'node:crypto';
+import { existsSync, mkdirSync, truncateSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { readConfig } from '../../src/daemon/config.ts';
 import type { LabCluster } from '../../src/lab/cluster.ts';
 import { addressOf, inHost } from '../../src/lab/infra/namespaces.ts';
 import { run } from '../../src/lab/program.ts';
@@ -15,6 +15,12 @@ import { commandLine } from '../../src/qemu/command-line.ts';
 import { writeSeed } from '../../src/qemu/devices/seed.ts';
 import { seedFiles } from '../../src/qemu/devices/seed-files.ts';
 import { tapsOf } from '../../src/qemu/devices/taps.ts';
+import {
+  dhParameters,
+  multifdChannelCount,
+  tlsPriority,
+} from '../../src/qemu/migration/encryption.ts';
+import { setCapabilities } from '../../src/qemu/migration/status.ts';
 import { QmpClient } from '../../src/qemu/qmp/qmp.ts';
 import { runFiles } from '../../src/qemu/run-files.ts';
 import { builtInGuest, silent } from '../harness/lab.ts';
@@ -34,6 +40,7 @@ export class PlainQemu {
   readonly #folder: string;
   readonly #clock = createClock();
   readonly #children: Child[] = [];
+  readonly #key = randomBytes(32).toString('hex');
   #image!: Awaited<ReturnType<typeof builtInGuest>>;
   #current!: Qemu;
   #resumedAtMs = 0;
@@ -47,10 +54,15 @@ export class PlainQemu {
 
   async start(diskBytes: number): Promise<void> {
     mkdirSync(this.#folder);
-    this.#image = await builtInGuest(this.#host(0));
+    this.#image = await builtInGuest(this.#host(0), this.#launch.boot);
     await Promise.all(this.#launch.disks.map(({ name }) => this.#serve(name, diskBytes)));
     await Promise.all([0, 1].map((index) => this.#prepare(index)));
     this.#current = await this.#startOn(0, []);
+  }
+
+  /** Of the first host. */
+  get serialLog(): string {
+    return this.#files(0).serialLog;
   }
 
   /** To the other host. The total time includes the start of the target's QEMU, as Holdfast's does. */
@@ -60,19 +72,21 @@ export class PlainQemu {
     const uri = `tcp:${addressOf('storage', index)}:${port}`;
     const beganAtMs = performance.now();
     const target = await this.#startOn(index, ['-incoming', 'defer']);
+    for (const { qmp } of [source, target]) {
+      await setCapabilities(qmp, { multifd: true, 'auto-converge': true });
+      await qmp.execute('migrate-set-parameters', { 'multifd-channels': multifdChannelCount() });
+    }
     await target.qmp.execute('migrate-set-parameters', { 'tls-creds': 'server' });
     await target.qmp.execute('migrate-incoming', { uri });
-    const capabilities = [{ capability: 'auto-converge', state: true }];
-    await source.qmp.execute('migrate-set-capabilities', { capabilities });
     await source.qmp.execute('migrate-set-parameters', {
       'tls-creds': 'client',
-      'tls-hostname': this.#host(index).name,
       'max-bandwidth': 2 ** 40,
     });
     await source.qmp.execute('migrate', { uri });
     await waitFor('plain QEMU has migrated', () => this.#resumedAtMs > beganAtMs, target.child);
     this.#current = target;
     source.child.kill('SIGKILL');
+    await waitFor('its source has exited', () => source.child.exited.aborted);
     return this.#resumedAtMs - beganAtMs;
   }
 
@@ -109,12 +123,8 @@ export class PlainQemu {
   async #prepare(index: number) {
     const files = this.#files(index);
     mkdirSync(files.dir);
-    const { tls } = await readConfig(this.#host(index).configFile);
-    copyFileSync(tls.ca, join(files.dir, 'ca-cert.pem'));
-    for (const role of ['server', 'client']) {
-      copyFileSync(tls.certificate, join(files.dir, `${role}-cert.pem`));
-      copyFileSync(tls.key, join(files.dir, `${role}-key.pem`));
-    }
+    writeFileSync(files.migrationKey, `qemu:${this.#key}\n`);
+    writeFileSync(files.dhParameters, dhParameters());
     await writeSeed(files, seedFiles(this.#launch, this.#launch.cloudInit ?? {}));
     for (const { name, bridge } of tapsOf(this.#launch, files)) {
       const batch = `tuntap add ${name} mode tap\nlink set ${name} master ${bridge} up\n`;
@@ -127,7 +137,7 @@ export class PlainQemu {
     const files = this.#files(index);
     const credentials = ['server', 'client'].flatMap((role) => [
       '-object',
-      `tls-creds-x509,id=${role},endpoint=${role},dir=${files.dir},verify-peer=on,sanity-check=off`,
+      `tls-creds-psk,id=${role},endpoint=${role},dir=${files.dir},priority=${tlsPriority}`,
     ]);
     const argv = commandLine(this.#launch, files, 'tcg', this.#image);
     const child = this.#spawn(index, ['qemu-system-x86_64', ...argv, ...credentials, ...more]);

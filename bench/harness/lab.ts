@@ -61,8 +61,8 @@ export async function untilHealthy(cluster: LabCluster): Promise<void> {
   await waitFor('the cluster is healthy', isHealthy, null, 100);
 }
 
-export async function builtInGuest(host: LabHost) {
-  const image = (await readConfig(host.configFile)).hypervisor.images['counter'];
+export async function builtInGuest(host: LabHost, name = 'counter') {
+  const image = (await readConfig(host.configFile)).hypervisor.images[name];
   if (image?.initrd == null) throw new Error(`${host.name} lacks the built-in guest`);
   return { ...image, initrd: image.initrd };
 }
@@ -75,7 +75,7 @@ export async function addLoadImages(cluster: LabCluster): Promise<void> {
   await run([process.execPath, join(root, 'guest/cpio.mjs'), initrd, `load=${load}`]);
   writeFileSync(initrd, Buffer.concat([readFileSync(counter.initrd), readFileSync(initrd)]));
   const images: Record<string, object> = { counter };
-  for (const name of ['neighbour', 'greedy', 'iops']) {
+  for (const name of ['neighbour', 'greedy', 'iops', 'memory']) {
     images[name] = { ...counter, initrd, append: `${counter.append} rdinit=/load -- ${name}` };
   }
   for (const host of cluster.hosts) {

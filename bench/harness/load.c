@@ -4,6 +4,7 @@
  * With `neighbour`, it writes and flushes 4 KiB every 10 ms, and prints each latency in microseconds.
  * With `greedy`, eight processes write 128 KiB at random offsets without a pause, and it prints how many writes that made.
  * With `iops`, eight processes do random 4 KiB writes for a second, then reads, and it prints their kind and rate.
+ * With `memory`, it fills the memory in whole steps of 256 MiB, and prints how many MiB that is.
  */
 #define _GNU_SOURCE
 #include <fcntl.h>
@@ -14,6 +15,7 @@
 #include <sys/mman.h>
 #include <sys/mount.h>
 #include <sys/syscall.h>
+#include <sys/sysinfo.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -85,6 +87,17 @@ static void count_iops(int disk)
 	}
 }
 
+static void fill_memory(void)
+{
+	long mebibytes = get_phys_pages() / 256 / 256 * 256;
+	long *words = mmap(NULL, mebibytes << 20, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+	/* QEMU sends the whole of a page that is not all zeros. */
+	for (long page = 0; page < mebibytes * 256; page++)
+		words[page * 4096 / sizeof *words] = page + 1;
+	for (;; sleep(1))
+		printf("load: %ld\n", mebibytes);
+}
+
 int main(int count, char **values)
 {
 	glob_t modules;
@@ -103,5 +116,7 @@ int main(int count, char **values)
 		be_greedy(disk);
 	if (strcmp(values[count - 1], "iops") == 0)
 		count_iops(disk);
+	if (strcmp(values[count - 1], "memory") == 0)
+		fill_memory();
 	be_neighbour(disk);
 }
