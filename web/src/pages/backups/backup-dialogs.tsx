@@ -14,6 +14,7 @@ import { reportTask } from '../vms/change-report.ts';
 import { KeepFields, RepositoryFields } from './backup-fields.tsx';
 import { keepFormOf, keepKeys, type RepositoryForm, repositoryKeys } from './backup-values.ts';
 import { chooseRepository } from './chosen-repository.ts';
+import { useNewRepository } from './new-repository.tsx';
 
 interface Props {
   readonly at: RepositoryForm;
@@ -36,8 +37,12 @@ export function OpenDialog({ at, onClose }: Props) {
 
 export function BackUpDialog({ vm, at, onClose }: Props & { vm: VmReply }) {
   const [form, setForm] = useState(at);
+  const fresh = useNewRepository();
   async function backUp(): Promise<void> {
-    const task = await call('POST /v1/vms/:vm/backups', { vm: vm.id, body: repositoryKeys(form) });
+    const task = await call('POST /v1/vms/:vm/backups', {
+      vm: vm.id,
+      body: { ...repositoryKeys(form), ...fresh.keys },
+    }).catch(fresh.onError);
     chooseRepository(form);
     reportTask(
       task,
@@ -47,6 +52,7 @@ export function BackUpDialog({ vm, at, onClose }: Props & { vm: VmReply }) {
   return (
     <Dialog title={`Back up ${vm.name}`} submitLabel="Back up" onSubmit={backUp} onClose={onClose}>
       <RepositoryFields isTarget value={form} onChange={setForm} />
+      {fresh.field}
     </Dialog>
   );
 }

@@ -24,6 +24,7 @@ import {
 } from './backup-values.ts';
 import { chooseRepository, shownRepository } from './chosen-repository.ts';
 import { CopyFields } from './copy/copy-fields.tsx';
+import { useNewRepository } from './new-repository.tsx';
 
 const states: Readonly<Record<Schedule['state'], readonly [string, Tone]>> = {
   new: ['Not run yet', 'neutral'],
@@ -46,12 +47,13 @@ function ScheduleDialog({ edit, onClose }: { edit: Edit; onClose: () => void }) 
   const { vm, vmName, taken } = edit;
   const [form, setForm] = useState(edit.form);
   const bind = binder(form, setForm);
+  const fresh = useNewRepository();
   async function save(): Promise<void> {
     const { nextAt, paused } = await call('PUT /v1/vms/:vm/backup-schedules/:schedule', {
       vm,
       schedule: form.name,
-      body: scheduleRequest(form),
-    });
+      body: { ...scheduleRequest(form), ...fresh.keys },
+    }).catch(fresh.onError);
     chooseRepository(form);
     toast(
       `Saved schedule ${form.name}. ${paused ? 'It is paused' : `Next run: ${formatTime(nextAt)}`}`,
@@ -74,6 +76,7 @@ function ScheduleDialog({ edit, onClose }: { edit: Edit; onClose: () => void }) 
         {...bind('calendar')}
       />
       <RepositoryFields isTarget value={form} onChange={setForm} />
+      {fresh.field}
       <KeepFields {...bind('keep')} />
       <p class="muted">
         After each good backup, the schedule removes those of its own that no count keeps. Without a
