@@ -51,13 +51,7 @@ export interface VmViews {
 export function createVmViews(context: HostContext, diskServices: DiskServices): VmViews {
   const { storage, ha } = context;
 
-  function haSnapshot(): HaSnapshot {
-    return {
-      hosts: new Map(ha.hosts().map((host) => [host.host, host])),
-      waiting: new Map(ha.waiting().map(({ vm, text }) => [vm, text])),
-      migrations: new Map(ha.migrations.active().map((migration) => [migration.vm, migration])),
-    };
-  }
+  const haSnapshot = (): HaSnapshot => snapshotOf(context);
 
   function running(view: VmView): Place | null {
     const reports = ha.hosts().flatMap(({ host, running }) => {
@@ -150,6 +144,14 @@ export function createVmViews(context: HostContext, diskServices: DiskServices):
     eachInfo,
     powerWhenNotRunning: (view) => powerOf(view, null),
     servedBy,
+  };
+}
+
+function snapshotOf({ ha }: HostContext): HaSnapshot {
+  return {
+    hosts: new Map(ha.hosts().map((host) => [host.host, host])),
+    waiting: new Map(ha.waiting().map(({ vm, text }) => [vm, text])),
+    migrations: new Map(ha.migrations.active().map((migration) => [migration.vm, migration])),
   };
 }
 

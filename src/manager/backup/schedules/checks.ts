@@ -10,7 +10,6 @@ import {
 import { HoldfastError } from '../../../model/errors.ts';
 import type { VmId } from '../../../model/ids.ts';
 import type { VerifyTaskResult } from '../../../schema/backup/results.ts';
-import type { Task } from '../../../schema/tasks.ts';
 import type { ScheduleContext } from './context.ts';
 import { changeSchedule, readSchedules } from './records.ts';
 
@@ -61,7 +60,7 @@ export class ScheduledChecks {
     const { tasks, testBackup, verifyBackups } = this.#context;
     const at = { repository, ...(keyFile === undefined ? {} : { keyFile }) };
     if (check === 'test') {
-      await tasks.resultOf((await testBackup({ ...at, backup }, null)) as Task);
+      await tasks.resultOf(await testBackup({ ...at, backup }, null));
       return;
     }
     const task = await verifyBackups({ ...at, vm }, null);

@@ -54,7 +54,10 @@ const vmColumn: Column<BackupReply> = {
     <>
       {currentName ? `${currentName} (was ${vmName})` : vmName}
       <p class="muted">
-        {cluster}, <span class="mono">{vm}</span>
+        {cluster},{' '}
+        <span class="mono" title={vm}>
+          {vm.slice(0, 8)}
+        </span>
       </p>
     </>
   ),
@@ -64,13 +67,13 @@ const factColumns: readonly Column<BackupReply>[] = [
   {
     header: 'Time',
     sortBy: ({ createdAt }) => createdAt,
-    cell: ({ createdAt, damaged }) => (
+    cell: ({ id, createdAt, damaged }) => (
       <>
         {formatTime(createdAt)} {damaged && <Badge tone="danger">Damaged</Badge>}
+        <p class="muted mono">{id}</p>
       </>
     ),
   },
-  { header: 'Id', secondary: true, cell: ({ id }) => <span class="mono nowrap">{id}</span> },
   { header: 'Schedule', secondary: true, cell: ({ schedule }) => schedule ?? '–' },
   { header: 'Consistency', secondary: true, cell: ({ consistency }) => consistencies[consistency] },
   {

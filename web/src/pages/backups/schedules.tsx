@@ -153,8 +153,8 @@ const factColumns: readonly Column<Schedule>[] = [
         {name}
         <p class="muted">{calendar}</p>
         {copyTo && <p class="muted">Copy to {copyTo}</p>}
-        {verify && <p class="muted">Verify: {verify}</p>}
-        {test && <p class="muted">Test: {test}</p>}
+        {verify && <p class="muted nowrap">Verify: {verify}</p>}
+        {test && <p class="muted nowrap">Test: {test}</p>}
       </>
     ),
   },
