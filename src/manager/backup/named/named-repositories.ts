@@ -101,6 +101,7 @@ export class NamedRepositories {
     }
     const wanted = { ...current, key };
     await repositories.setKeys(current, [key, current.key]);
+    await repositories.open(wanted, { create: false });
     const saved = await this.#save(name, current, wanted);
     for (const [alias, other] of settings.all('backupRepository')) {
       const isAlias = alias !== name && other.id === current.id && other.path === current.path;

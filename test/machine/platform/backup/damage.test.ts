@@ -101,6 +101,6 @@ test('a directory with other files, another id or a newer format is not used', a
   await expect(open({ path: `${folder}/share/backups` })).rejects.toThrow('does not exist');
   await expect(open({ ...at, id: 'other' })).rejects.toThrow('not other');
   const config = `${at.path}/repository.json`;
-  writeFileSync(config, readFileSync(config, 'utf8').replace('"version": 1', '"version": 2'));
-  await expect(open(at)).rejects.toThrow('has the format version 2');
+  writeFileSync(config, readFileSync(config, 'utf8').replace('"version": 1', '"version": 3'));
+  await expect(open(at)).rejects.toThrow('has the format version 3');
 });
