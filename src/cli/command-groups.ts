@@ -5,7 +5,7 @@ import type { CommandGroup } from './loading/parts.ts';
 
 /** By command name, in the order of the help. `word` is the next one on the line. */
 const loaders = new Map<string, (word: string) => Promise<CommandGroup>>([
-  ['cluster', async () => (await import('./cluster/cluster.ts')).clusterCommands],
+  ['cluster', async (word) => (await import('./cluster/cluster.ts')).clusterCommands(word)],
   ['host', async (word) => (await import('./host/host.ts')).hostCommands(word)],
   ['vm', async (word) => (await import('./vm/vm.ts')).vmCommands(word)],
   ['ha', async () => (await import('./cluster/ha.ts')).haCommands],

@@ -4,27 +4,38 @@ import { Command, InvalidArgumentError } from '@commander-js/extra-typings';
 import { HoldfastError } from '../../model/errors.ts';
 import { warningCodes } from '../../model/warnings.ts';
 import type { ClusterReply } from '../../schema/cluster/cluster.ts';
-import { addRemoteAccess } from '../access/remote-access-commands.ts';
-import { addAdmission } from '../capacity/admission.ts';
-import { addBalance } from '../capacity/balance.ts';
-import { addWhatIf } from '../capacity/what-if.ts';
-import { addClusterShutdown } from '../maintenance/shutdown-commands.ts';
-import { addMigrationLimits } from '../migration/migration-limits.ts';
-import { addInit } from '../setup/init-command.ts';
+import { type CommandGroup, loadParts, type Parts } from '../loading/parts.ts';
 import { AlreadyReported, UsageError } from '../shell/failure.ts';
 import type { Session } from '../shell/session.ts';
 import { showView, watchOption } from '../shell/watch.ts';
 import { clusterText } from '../tables/host.ts';
 import { accumulated } from '../values/option-rules.ts';
-import { upgradeCommands } from './upgrade.ts';
 
-export function clusterCommands(session: Session): Command {
-  const cluster = new Command('cluster')
-    .description('Create, inspect and upgrade the cluster')
-    .examples('holdfast cluster status');
+const parts: Parts = {
+  init: async () => (await import('../setup/init-command.ts')).addInit,
+  status: async () => addStatus,
+  shutdown: async () => (await import('../maintenance/shutdown-commands.ts')).addClusterShutdown,
+  'what-if': async () => (await import('../capacity/what-if.ts')).addWhatIf,
+  'remote-access': async () =>
+    (await import('../access/remote-access-commands.ts')).addRemoteAccess,
+  admission: async () => (await import('../capacity/admission.ts')).addAdmission,
+  migration: async () => (await import('../migration/migration-limits.ts')).addMigrationLimits,
+  balance: async () => (await import('../capacity/balance.ts')).addBalance,
+  upgrade: async () => {
+    const { upgradeCommands } = await import('./upgrade.ts');
+    return (cluster, session) => cluster.addCommand(upgradeCommands(session));
+  },
+};
 
-  addInit(cluster, session);
+export function clusterCommands(word: string): Promise<CommandGroup> {
+  return loadParts(parts, word, () =>
+    new Command('cluster')
+      .description('Create, inspect and upgrade the cluster')
+      .examples('holdfast cluster status'),
+  );
+}
 
+function addStatus(cluster: Command, session: Session): void {
   cluster
     .command('status')
     .description('Show the master, the hosts, and what needs attention')
@@ -48,14 +59,6 @@ export function clusterCommands(session: Session): Command {
       });
       if (check === true) assertHealthy(status, ignore ?? []);
     });
-  addClusterShutdown(cluster, session);
-  addWhatIf(cluster, session);
-  addRemoteAccess(cluster, session);
-  addAdmission(cluster, session);
-  addMigrationLimits(cluster, session);
-  addBalance(cluster, session);
-  cluster.addCommand(upgradeCommands(session));
-  return cluster;
 }
 
 function knownCodes(text: string): string[] {
