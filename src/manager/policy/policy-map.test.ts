@@ -80,7 +80,7 @@ describe('maps of policies', () => {
   });
 
   it('keeps further fields of a policy that it can apply', () => {
-    const entry = ['gold', 1, 'h1', [1, 2, false, null, 'note'], { by: 'ada' }];
+    const entry = ['gold', 1, 'h1', [1, 2, false, null, null, 'note'], { by: 'ada' }];
     const map = joined(empty, readPolicyMap([entry]));
     expect(policyNamed(map, 'gold')).toEqual({ failuresToTolerate: 1, stripes: 2 });
     expect(entriesOf(map)).toEqual([entry]);
