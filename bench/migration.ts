@@ -86,7 +86,6 @@ async function pinged<T>({ lab }: LabCluster, delays: number[], work: () => Prom
   return result;
 }
 
-/** Like a switch with deep buffers. */
 async function slowDown({ lab }: LabCluster, rate: string): Promise<void> {
   const queue = ['tbf', 'rate', rate, 'burst', '128k', 'latency', '200ms'];
   for (const host of ['h1', 'h2']) {

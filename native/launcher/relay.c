@@ -6,7 +6,7 @@
  * The relay prints "ready", and later the first failure. The end of its standard input ends the migration.
  *
  * QEMU must never see a multifd channel break: the source can hang with its guest stopped, and the target can overlook
- * the missing pages. See docs/internals/decisions/0022-migration-relay.md.
+ * the missing pages. See docs/internals/decisions/0023-migration-relay.md.
  */
 #define _GNU_SOURCE
 #include <errno.h>
@@ -15,6 +15,7 @@
 #include <linux/tcp.h>
 #include <netinet/in.h>
 #include <netinet/ip.h>
+#include <poll.h>
 #include <pthread.h>
 #include <signal.h>
 #include <stdatomic.h>
@@ -33,9 +34,11 @@
 #define MAX_CHANNELS 17
 #define FIRST_REMOTE 3
 #define PIPE_BYTES (1 << 20)
-/* QEMU writes page by page. After a short read the relay lets some gather, which saves wake-ups and packets. */
-#define BATCH_BYTES (64 << 10)
-#define BATCH_US 50
+/* QEMU writes page by page. The relay pauses so that a batch gathers, which saves wake-ups and packets. QEMU's socket
+ * holds about 160 KiB. */
+#define BATCH_BYTES (112 << 10)
+#define PAUSE_STEP_US 20
+#define MAX_PAUSE_US 1000
 /* How long the stream may make other traffic wait in the network's queues. */
 #define QUEUE_US 4000
 #define WINDOW_INTERVAL_US 20000
@@ -49,6 +52,7 @@
 struct channel {
 	int remote, local;
 	int pipe[2];
+	unsigned pause_us;
 	pthread_t sender;
 	/* What was sent since the window was last set. */
 	int64_t sent_bytes, since_us;
@@ -99,8 +103,9 @@ static void discard_input(int fd)
 static int copy(int from, int to)
 {
 	char bytes[4096];
-	ssize_t count;
-	while ((count = read(from, bytes, sizeof bytes)) > 0)
+	ssize_t count = -1;
+	/* A blocked read would wake whenever the other direction of a Unix socket gets room. */
+	while (poll(&(struct pollfd){ from, POLLIN, 0 }, 1, -1) > 0 && (count = read(from, bytes, sizeof bytes)) > 0)
 		send(to, bytes, (size_t)count, 0);
 	return count == 0 ? 0 : errno;
 }
@@ -115,8 +120,9 @@ static bool empty_pipe(struct channel *channel, int to, ssize_t count)
 	for (ssize_t moved, left = count; left > 0; left -= moved)
 		if ((moved = splice(channel->pipe[0], NULL, to, NULL, (size_t)left, 0)) <= 0)
 			return false;
-	if (count < BATCH_BYTES)
-		usleep(BATCH_US);
+	channel->pause_us = count < BATCH_BYTES ? MIN(channel->pause_us + PAUSE_STEP_US, MAX_PAUSE_US) : channel->pause_us * 3 / 4;
+	if (channel->pause_us >= PAUSE_STEP_US)
+		usleep(channel->pause_us);
 	return true;
 }
 
@@ -227,6 +233,7 @@ static void connect_channel(struct channel *channel)
 {
 	channel->local = socket(AF_UNIX, SOCK_STREAM, 0);
 	need(connect(channel->local, (struct sockaddr *)&address, sizeof address) == 0);
+	set_option(channel->local, SOL_SOCKET, SO_SNDBUFFORCE, PIPE_BYTES);
 	start_thread(send_replies, channel);
 }
 

@@ -1,5 +1,6 @@
 // `make test-migration`: each fault at each step of a live migration, on real daemons with process guests. The daemon
-// that reaches the step freezes itself there, and continues once the fault is in place.
+// that reaches the step freezes itself there, and continues once the fault is in place. `STEPS=copying` chooses steps by a
+// regular expression.
 
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -29,6 +30,7 @@ const patiently = { timeout: 90_000, interval: 300 };
 /** Longer than the usual lease and its safety margin, so that a failover can begin. */
 const outageMs = 6000;
 const steps = Object.keys(migrationSteps);
+const chosenSteps = new RegExp(process.env['STEPS'] ?? '');
 const commitPoint = steps.indexOf('migration.taken');
 
 /** A daemon that has crashed several times within a minute would wait before it starts. */
@@ -186,6 +188,7 @@ test.concurrent.for(Object.keys(faults))(
 
     let source = await settled(cluster, id);
     for (const [index, step] of steps.entries()) {
+      if (!chosenSteps.test(step)) continue;
       const target = hosts[(hosts.indexOf(source) + 1) % hosts.length];
       const stopped = migrationSteps[step] === 'source' ? source : target;
       const before = guestReports(hosts, id);
