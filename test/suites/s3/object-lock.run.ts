@@ -43,14 +43,18 @@ test('a backup extends the locks of what it shares, and is found under deletions
   expect(await call(at, 'verify', [kept.id, next.id])).toMatchObject({ backups: 2, damaged: [] });
 });
 
-test("a bucket's default retention hinders neither backups nor prunes", async () => {
+test("a bucket's default retention works in compliance mode, and is refused in governance mode", async () => {
   const { at, bucket } = await newBucket({ lockDays: 1 });
-  const rule =
-    '<Rule><DefaultRetention><Mode>GOVERNANCE</Mode><Days>2</Days></DefaultRetention></Rule>';
-  const body = Buffer.from(
-    `<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled>${rule}</ObjectLockConfiguration>`,
-  );
-  await bucket.client.send({ method: 'PUT', query: { 'object-lock': '' }, body });
+  async function setDefault(mode: string): Promise<void> {
+    const rule = `<Rule><DefaultRetention><Mode>${mode}</Mode><Days>2</Days></DefaultRetention></Rule>`;
+    const body = Buffer.from(
+      `<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled>${rule}</ObjectLockConfiguration>`,
+    );
+    await bucket.client.send({ method: 'PUT', query: { 'object-lock': '' }, body });
+  }
+  await setDefault('GOVERNANCE');
+  await expect(call(at, 'open', { create: true })).rejects.toThrow('governance mode');
+  await setDefault('COMPLIANCE');
   await call(at, 'open', { create: true });
   const { id } = await (await twoStates()).early.backUp(at);
   expect(await call(at, 'prune', [id])).toMatchObject({ freedBytes: 0, locked: [{ id }] });
@@ -79,7 +83,7 @@ test('a new key is locked too, and the old one ends with its lock', async () => 
       await call(renewed, 'prune', []);
       await expect(idsIn(former)).rejects.toMatchObject({ code: 'wrong-key' });
     },
-    { timeout: 180_000, interval: 22_000 },
+    { timeout: 180_000, interval: 3000 },
   );
   expect(await site.restored(id, 'disk0', renewed)).toBe(digest(early.content));
 });

@@ -63,6 +63,14 @@ export class Bucket {
       notImplemented,
     );
     const found = response.status === 200 ? this.client.xml(response, /ObjectLock/) : null;
+    // Such a lock can be bypassed, and servers refuse to turn it into one that cannot.
+    if (textOf(found, 'Rule').includes('GOVERNANCE')) {
+      const text = `The bucket ${this.client.bucket} has a default retention in governance mode`;
+      throw unusable(
+        text,
+        'Remove that default: Holdfast locks each backup itself, in compliance mode.',
+      );
+    }
     if (textOf(found, 'ObjectLockEnabled') === 'Enabled') return;
     const todo = 'Use a bucket that was created with Object Lock, or leave out --lock-days.';
     throw unusable(`The bucket ${this.client.bucket} has no Object Lock`, todo);
@@ -156,8 +164,6 @@ export class Bucket {
     if (response.status < 300) return;
     const held = await this.lockOf(version);
     if (held.untilMs >= untilMs && held.isCompliance) return;
-    // A lock in governance mode, from the bucket's default, can be bypassed.
-    if (held.untilMs > untilMs) return this.lock(version, held.untilMs);
     throw this.client.refusal(request, response);
   }
 
