@@ -44,7 +44,11 @@ export async function withServedImage<Result>(
     // It closes the image and exits when its client has left.
     if ((await ended) !== 0) throw failed(output || 'qemu-nbd was killed');
     const handle = await open(file);
-    await handle.sync().finally(() => handle.close());
+    try {
+      await handle.sync();
+    } finally {
+      await handle.close();
+    }
     return result;
   } finally {
     server.kill('SIGKILL');

@@ -88,7 +88,7 @@ class Planner {
     }
   }
 
-  async #create({ imports: _, ...request }: VmDefinition): Promise<VmPlan> {
+  async #create(request: VmDefinition): Promise<VmPlan> {
     const spec = await this.#context.creation.check(request);
     this.#takeDevices(spec);
     this.#place(spec, request);

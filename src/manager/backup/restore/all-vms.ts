@@ -99,7 +99,7 @@ async function restoreIfMissing(
   task.control.onCancel(() => void tasks.cancel(begun.id).catch(() => undefined));
   const { vm, lost, notes: differences } = (await tasks.resultOf(begun)) as RestoreTaskResult;
   const losses = lost
-    ? [`${lossText(lost)}; \`holdfast task show ${begun.id} --json\` lists the ranges`]
+    ? [`${lossText(lost)}; \`holdfast task show ${begun.id} --output json\` lists the ranges`]
     : [];
   return { outcome: 'restored', vm, notes: [...losses, ...notes, ...differences] };
 }
