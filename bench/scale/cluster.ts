@@ -1,0 +1,181 @@
+// Many real daemons on loopback, with process guests. Their certificates are issued here, because joins take turns.
+
+import { mkdirSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { type ApiClient, createClient } from '../../src/api/client/client.ts';
+import { type ConfigSettings, formatConfig, statePaths } from '../../src/daemon/config.ts';
+import { listPids, mentions, readArguments, signal } from '../../src/lab/infra/processes.ts';
+import { formatLevelFile, newClusterLevels } from '../../src/model/feature-level.ts';
+import { hostId } from '../../src/model/ids.ts';
+import { type Member, openMembers } from '../../src/platform/net/members.ts';
+import { createAuthority, createHostRequest, signHost } from '../../src/platform/net/pki.ts';
+import { type Child, program, start, waitFor } from '../harness/processes.ts';
+
+const mebibyte = 2 ** 20;
+const hostsPerSite = 8;
+/** Questions cost the daemons CPU time, too. */
+export const pollMs = 500;
+
+export interface ClusterOptions {
+  readonly hosts: number;
+  /** The first three numbers of the addresses. */
+  readonly network: string;
+  /** The pause between two writes of a guest. Its heartbeats come with them. */
+  readonly guestIntervalMs: number;
+}
+
+export class Host {
+  readonly member: Member;
+  readonly name: string;
+  readonly dir: string;
+  readonly client: ApiClient;
+  daemon: Child | null = null;
+
+  constructor(member: Member, folder: string) {
+    this.member = member;
+    this.name = member.name;
+    this.dir = join(folder, member.name);
+    this.client = createClient([join(this.dir, 'data/run/api.sock')], {
+      questionTimeoutMs: 30_000,
+    });
+  }
+
+  async boot(): Promise<void> {
+    const command = [program, 'host', 'run', '--config', join(this.dir, 'config.yaml')];
+    this.daemon = start(command, `${this.dir}.log`, { cwd: this.dir });
+    const answers = async () => (await this.client.hosts()).length > 0;
+    await waitFor(`${this.name} answers`, answers, this.daemon, 200);
+  }
+}
+
+export class Cluster {
+  readonly hosts: readonly Host[];
+  #lastVm = 0;
+
+  private constructor(hosts: readonly Host[]) {
+    this.hosts = hosts;
+  }
+
+  static async form(folder: string, options: ClusterOptions): Promise<Cluster> {
+    const members = membersOf(options);
+    const hosts = members.map((member) => new Host(member, folder));
+    const authority = await createAuthority('scale');
+    for (const { name, dir, member } of hosts) {
+      const { key, request } = await createHostRequest(name);
+      const state = statePaths(join(dir, 'data'));
+      const write = (file: string, text: string) =>
+        writeFileSync(join(dir, file), text, { mode: 0o600 });
+      mkdirSync(join(dir, 'data'), { recursive: true, mode: 0o700 });
+      write('ca.crt', authority.certificate);
+      write('host.crt', await signHost(authority, request, name));
+      write('host.key', key);
+      write('config.yaml', formatConfig(settingsOf(member, options), join(dir, 'config.yaml')));
+      writeFileSync(state.level, formatLevelFile(newClusterLevels));
+      await (await openMembers(state.members)).merge(members);
+    }
+    // The smaller name dials, so in this order each host finds the earlier ones at once.
+    await inParallel(hosts.toReversed(), 2, (host) => host.boot());
+    const cluster = new Cluster(hosts);
+    await cluster.untilHealthy();
+    return cluster;
+  }
+
+  get alive(): Host[] {
+    return this.hosts.filter(({ daemon }) => daemon !== null);
+  }
+
+  get client(): ApiClient {
+    return (this.alive.at(-1) as Host).client;
+  }
+
+  async master(): Promise<Host> {
+    const name = (await this.client.hosts()).find(({ state }) => state === 'master')?.name;
+    const master = this.hosts.find((host) => host.name === name);
+    if (master === undefined) throw new Error('the cluster has no master');
+    return master;
+  }
+
+  async untilHealthy(): Promise<void> {
+    for (const { name, client, daemon } of this.hosts) {
+      const seesAll = async () =>
+        (await client.hosts()).every(
+          ({ state, storage }) =>
+            storage === 'reachable' && ['master', 'connectedToMaster'].includes(state),
+        );
+      await waitFor(`${name} reaches all hosts`, seesAll, daemon, pollMs);
+    }
+    const isWell = async () =>
+      (await this.client.vms()).every((vm) => vm.ready && vm.protection.status === 'protected') &&
+      (await this.client.call('GET /v1/objects', { query: { problems: true } })).length === 0;
+    await waitFor('all VMs are protected and in sync', isWell, null, pollMs);
+  }
+
+  async addGuests(hosts: readonly Host[], each: number): Promise<void> {
+    const places = Array.from({ length: each }, () => hosts).flat();
+    await inParallel(places, 4, async ({ name: on, client }) => {
+      this.#lastVm += 1;
+      const name = `v${this.#lastVm}`;
+      const disks = [{ sizeBytes: mebibyte }];
+      await client.call('POST /v1/vms', {
+        body: { name, cpus: 1, memoryBytes: 16 * mebibyte, disks, boot: 'counter' },
+      });
+      await client.call('POST /v1/vms/:vm/start', { vm: name, body: { on } });
+    });
+    await this.untilHealthy();
+  }
+
+  /** Kills these daemons with their guests. Returns the wall time of that. */
+  kill(hosts: readonly Host[]): number {
+    const pids = listPids().filter((pid) => {
+      const words = readArguments(pid);
+      return hosts.some(({ dir }) => mentions(words, dir));
+    });
+    const at = Date.now();
+    for (const host of hosts) {
+      host.daemon?.kill('SIGKILL');
+      host.daemon = null;
+    }
+    for (const pid of pids) signal(pid, 'SIGKILL');
+    return at;
+  }
+}
+
+/** There are at least three sites, so that the VMs survive the loss of one. */
+function membersOf({ hosts, network }: ClusterOptions): Member[] {
+  const sites = hosts < 6 ? hosts : Math.max(3, Math.ceil(hosts / hostsPerSite));
+  return Array.from({ length: hosts }, (_, index) => ({
+    name: hostId(`h${String(index + 1).padStart(2, '0')}`),
+    kind: 'full',
+    site: `s${(index % sites) + 1}`,
+    storageAddress: `${network}.${index + 1}:7480`,
+    haAddress: `${network}.${index + 1}:7481`,
+    issuer: false,
+  }));
+}
+
+function settingsOf(member: Member, { guestIntervalMs }: ClusterOptions): ConfigSettings {
+  // A process guest reads only the kernel's command line, so any file will do as the kernel.
+  const counter = { kernel: program, append: `holdfast.interval_ms=${guestIntervalMs}` };
+  return {
+    cluster: 'scale',
+    name: member.name,
+    ...(member.site === undefined ? {} : { site: member.site }),
+    dataDir: 'data',
+    storage: { address: member.storageAddress },
+    ha: { address: member.haAddress },
+    tls: { ca: 'ca.crt', certificate: 'host.crt', key: 'host.key' },
+    hypervisor: { driver: 'process', images: { counter } },
+  };
+}
+
+async function inParallel<Item>(
+  items: readonly Item[],
+  atOnce: number,
+  act: (item: Item) => Promise<void>,
+): Promise<void> {
+  const queue = items.values();
+  const work = async () => {
+    for (const item of queue) await act(item);
+  };
+  await Promise.all(Array.from({ length: atOnce }, work));
+}
