@@ -27,6 +27,13 @@ const maxRedialMs = 400;
 /** Interval between dials of a slow route. Most former hosts never return, but one that is powered on again must learn
  * of its removal before it starts VMs, which takes it more than 2 s. */
 const slowRedialMs = 1000;
+/** A member whose port is closed has no daemon. Its next daemon calls this host, which then redials at once. So if there
+ * are more than a few such members, each of them adds `closedRedialMs` to the interval of all. */
+const fewClosed = 4;
+const closedRedialMs = 250;
+
+/** `inTurn`: this host should dial. `outOfTurn`: the other one should. `former`: the other one was removed. */
+type RouteKind = 'inTurn' | 'outOfTurn' | 'former';
 
 export interface TlsDialerOptions {
   readonly network: string;
@@ -47,6 +54,11 @@ interface Route {
   readonly address: string;
   /** Dialled rarely, and only while there is no session: the host was removed, or is the side that should dial. */
   readonly isSlow: boolean;
+  readonly isMember: boolean;
+  /** The last dial to this member found its port closed. */
+  isClosed: boolean;
+  /** A slow route has no timer while the other side's session is up. */
+  isParked: boolean;
   failures: number;
   /** Consecutive dials that the host closed after the TLS handshake. */
   refusals: number;
@@ -70,12 +82,16 @@ export class TlsDialer {
   }
 
   /** Starts dialling the host, unless it has a route already. */
-  add(host: HostId, address: string, isSlow: boolean): void {
+  add(host: HostId, address: string, kind: RouteKind): void {
     if (this.#routes.has(host)) return;
+    const isSlow = kind !== 'inTurn';
     const route: Route = {
       host,
       address,
       isSlow,
+      isMember: kind !== 'former',
+      isClosed: false,
+      isParked: false,
       failures: 0,
       refusals: 0,
       failuresAtCall: null,
@@ -109,7 +125,11 @@ export class TlsDialer {
   onCall(host: HostId): void {
     const route = this.#routes.get(host);
     if (route === undefined) return;
-    if (route.failures < failuresBeforeReversal || route.failuresAtCall !== null) return;
+    if (route.failures < failuresBeforeReversal || route.failuresAtCall !== null) {
+      if (!route.isClosed || route.session !== null || this.#options.isConnected(host)) return;
+      route.redial?.cancel();
+      return this.#dial(route);
+    }
     route.session?.close('redialling');
     route.redial?.cancel();
     route.failuresAtCall = route.failures;
@@ -119,21 +139,31 @@ export class TlsDialer {
   onSessionUp(host: HostId): void {
     const route = this.#routes.get(host);
     if (route === undefined) return;
+    route.isClosed = false;
     route.failures = 0;
     route.refusals = 0;
     route.failuresAtCall = null;
   }
 
-  /** Redials if this host had dialled the session. */
+  /** Redials if this host had dialled the session, or if its route was parked for it. */
   onSessionClosed(session: TlsSession, { wasUp, reason }: SessionClose): void {
     const route = this.#routes.get(session.host);
+    if (route?.isParked === true && wasUp) {
+      route.isParked = false;
+      this.#dialLater(route, slowRedialMs / 2);
+    }
     if (route?.session !== session) return;
     route.session = null;
     if (this.#options.isStopped()) return;
     if (!wasUp) this.#logFailure(route, reason);
     const delayMs = backoffMs({ minMs: minRedialMs, maxMs: maxRedialMs }, route.failures);
     route.failures += 1;
-    this.#dialLater(route, route.isSlow ? slowRedialMs : delayMs);
+    route.isClosed = route.isMember && reason.includes('ECONNREFUSED');
+    const closed = route.isClosed
+      ? [...this.#routes.values()].filter((it) => it.isClosed).length
+      : 0;
+    if (closed > fewClosed) this.#dialLater(route, closed * closedRedialMs);
+    else this.#dialLater(route, route.isSlow ? slowRedialMs : delayMs);
   }
 
   #logFailure(route: Route, reason: string): void {
@@ -150,7 +180,8 @@ export class TlsDialer {
 
   #dial(route: Route): void {
     const { network, clock, log, isConnected, openSession } = this.#options;
-    if (route.isSlow && isConnected(route.host)) return this.#dialLater(route, slowRedialMs);
+    route.isParked = route.isSlow && isConnected(route.host);
+    if (route.isParked) return;
     const target = parseAddress(route.address);
     if (target === null) return log.error(`${route.address} is not an address`, { network });
     const socket = this.#connect(route, target);

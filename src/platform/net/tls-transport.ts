@@ -257,9 +257,9 @@ class MutualTlsTransport implements TlsTransport {
     for (const [host, address] of this.#peers) {
       // A host with a smaller name should dial this one. But if every host that it knows was replaced while it was
       // down, it can dial nobody, so it gets a slow route.
-      this.#dialer.add(host, address, host < this.#options.self);
+      this.#dialer.add(host, address, host < this.#options.self ? 'outOfTurn' : 'inTurn');
     }
-    for (const [host, address] of this.#former) this.#dialer.add(host, address, true);
+    for (const [host, address] of this.#former) this.#dialer.add(host, address, 'former');
   }
 
   #disconnectChanged(before: Addresses, after: Addresses): void {

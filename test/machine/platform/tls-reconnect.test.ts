@@ -2,6 +2,7 @@
 
 import { connect, createServer, type Server, type Socket } from 'node:net';
 import { afterEach, expect, it } from 'vitest';
+import { hostId } from '../../../src/model/ids.ts';
 import { startHost, until } from './fixture.ts';
 
 const servers: Server[] = [];
@@ -45,4 +46,34 @@ it('gets one session, which stays', async () => {
   await until(() => a.events.length > 0 && b.events.length > 0);
   await new Promise((resolve) => setTimeout(resolve, 1500));
   expect([a.events, b.events]).toEqual([['up host-b'], ['up host-a']]);
+}, 20_000);
+
+it('connects to one of many stopped daemons when that calls, though it rarely dials them', async () => {
+  const a = await startHost('host-a');
+  const b = await startHost('host-b');
+  const [toB, closed] = [await way(b.address), await way(b.address)];
+  for (const { server } of [toB, closed]) await new Promise((resolve) => server.close(resolve));
+  const others = Array.from(
+    { length: 62 },
+    (_, n) => [hostId(`other-${n}`), closed.address] as const,
+  );
+  a.transport.setPeers(new Map([...others, [b.name, toB.address]]));
+  await until(() => a.logged.some((line) => line.startsWith('cannot reach host-b')));
+  await toB.again();
+  b.transport.setPeers(new Map([[a.name, a.address]]));
+  await until(() => a.events.length > 0 && b.events.length > 0);
+  expect([a.events[0], b.events[0]]).toEqual(['up host-b', 'up host-a']);
+}, 20_000);
+
+it('dials out of turn again after the session that the other host dialled has ended', async () => {
+  const a = await startHost('host-a');
+  const b = await startHost('host-b');
+  a.transport.setPeers(new Map([[b.name, b.address]]));
+  await until(() => b.events.length > 0);
+  b.transport.setPeers(new Map([[a.name, a.address]]));
+  // Later than the timer of the first dial, which finds the session up.
+  await new Promise((resolve) => setTimeout(resolve, 1100));
+  a.transport.setPeers(new Map());
+  await until(() => b.events.length > 2);
+  expect(b.events[2]).toBe('up host-a');
 }, 20_000);
