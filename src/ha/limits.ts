@@ -24,6 +24,10 @@ export const haLimits = {
   startsAtFirst: 4,
   startsAtLeast: 2,
   startsAtMost: 32,
+  /** From this many on, starts on one target are ordered in batches, and so are a failover's writes of the protection
+   * state within `protectBatchMs`. */
+  batchFrom: 8,
+  protectBatchMs: 250,
   /** A start that takes longer is slow. It counts from the order to the answer: lock, disks and process. */
   slowStartMs: 3000,
   /** Standby guests per target, and how long one is kept after the lease should have expired. */

@@ -93,7 +93,8 @@ export class RestartList {
     }
     const capacities = this.capacities();
     const plan = this.#plan.current(capacities, nowMs);
-    const open = new Set(capacities.filter((it) => it.freeStarts > 0).map(({ host }) => host));
+    const hasRoom = (it: HostCapacity) => it.freeStarts >= this.#throttle.batchSize(it.host);
+    const open = new Set(capacities.filter(hasRoom).map(({ host }) => host));
     const round: Round = { nowMs, plan, capacities, open, toAsk: [] };
     entries.forEachInOrder((entry) => this.#startIfPlanned(entry, round));
     // Memory that is reserved for a VM which waits for another one may stay unused for minutes.

@@ -37,3 +37,10 @@ test('a start whose storage does not answer is slow, one that is refused says no
   pace.answered(h1, 100, 200, 'timeout');
   expect(pace.startsAtOnce(h1)).toBe(startsAtLeast);
 });
+
+test('a few starts are ordered one by one, and many in batches of half the limit', () => {
+  const pace = new StartThrottle();
+  expect(pace.batchSize(h1)).toBe(1);
+  for (let start = 0; start < 100; start += 1) pace.answered(h1, 0, 300, null);
+  expect(pace.batchSize(h1)).toBe(startsAtMost / 2);
+});

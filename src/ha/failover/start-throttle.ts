@@ -24,6 +24,13 @@ export class StartThrottle {
     return this.#windows.get(host)?.starts ?? haLimits.startsAtFirst;
   }
 
+  /** How many starts must be allowed before any is ordered. Starts that are ordered together share their messages to
+   * the voters, the syncs of the journals, and the heartbeat that begins their leases. */
+  batchSize(host: HostId): number {
+    const starts = this.startsAtOnce(host);
+    return starts < haLimits.batchFrom ? 1 : Math.floor(starts / 2);
+  }
+
   /** True if a start on the host has failed slowly or for lack of storage, and none has succeeded since. */
   isFailing(host: HostId): boolean {
     return this.#failing.has(host);

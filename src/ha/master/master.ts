@@ -147,6 +147,7 @@ export class Master {
       random: random.stream('protector'),
       log,
       probe,
+      isFailingOver: () => !this.#failover.isIdle,
       onSettled: options.scheduleTurn,
     });
   }

@@ -32,6 +32,8 @@ export class Protector {
   /** Called after each write has ended, so that the next step is taken. */
   readonly #onSettled: () => void;
   readonly #pending = new Map<VmId, Pending>();
+  readonly #isFailingOver: () => boolean;
+  #batch = { endsAtMs: 0, reports: 0 };
   #isClosed = false;
 
   constructor(options: {
@@ -41,6 +43,7 @@ export class Protector {
     readonly log: Log;
     readonly probe: Probe;
     readonly onSettled: () => void;
+    readonly isFailingOver?: () => boolean;
   }) {
     this.#vmAccess = options.vmAccess;
     this.#clock = options.clock;
@@ -48,6 +51,7 @@ export class Protector {
     this.#log = options.log;
     this.#probe = options.probe;
     this.#onSettled = options.onSettled;
+    this.#isFailingOver = options.isFailingOver ?? (() => false);
   }
 
   report(from: HostId, report: ProtectReport): void {
@@ -60,7 +64,7 @@ export class Protector {
       report,
       attempts: 0,
       inFlight: false,
-      dueMs: 0,
+      dueMs: this.#firstDueMs(),
       loggedProblem: '',
     });
   }
@@ -95,6 +99,16 @@ export class Protector {
   close(): void {
     this.#isClosed = true;
     this.#pending.clear();
+  }
+
+  /** In a mass failover, writes wait for each other. A restarted VM is still protected meanwhile, at its former epoch. */
+  #firstDueMs(): number {
+    if (!this.#isFailingOver()) return 0;
+    const nowMs = this.#clock.now();
+    if (nowMs >= this.#batch.endsAtMs)
+      this.#batch = { endsAtMs: nowMs + haLimits.protectBatchMs, reports: 0 };
+    this.#batch.reports += 1;
+    return this.#batch.reports < haLimits.batchFrom ? 0 : this.#batch.endsAtMs;
   }
 
   async #write(pending: Pending): Promise<void> {
