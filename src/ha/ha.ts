@@ -439,7 +439,9 @@ class HaModule implements Ha {
     this.#heartbeats.broadcastList(nowMs);
     if (this.#isBeatDue || nowMs >= this.#nextBeatMs) {
       this.#isBeatDue = false;
-      this.#nextBeatMs = nowMs + this.#inForce().heartbeatIntervalMs;
+      const { heartbeatIntervalMs } = this.#inForce();
+      this.#nextBeatMs = nowMs + heartbeatIntervalMs;
+      this.#turns.runAtTick(heartbeatIntervalMs, () => (this.#isBeatDue = true));
       this.#heartbeats.reaches(this.#options.storage.reachableHosts());
       this.#heartbeats.checkOffer();
       this.#reviewQuarantines(nowMs);

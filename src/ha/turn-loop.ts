@@ -8,6 +8,7 @@ export class TurnLoop {
   readonly #turn: (nowMs: number) => number;
   #isDue = false;
   #timer: Timer | null = null;
+  #tick: Timer | undefined;
 
   /** `turn` returns the delay until the next turn. */
   constructor(clock: Clock, turn: (nowMs: number) => number) {
@@ -21,6 +22,15 @@ export class TurnLoop {
     this.#clock.defer(() => this.run());
   }
 
+  /** Also runs a turn with the daemon's other periodic work, if the clock gathers that. Replaces the last such call. */
+  runAtTick(intervalMs: number, before: () => void): void {
+    this.#tick?.cancel();
+    this.#tick = this.#clock.tick?.(intervalMs, () => {
+      before();
+      this.run();
+    });
+  }
+
   run(): void {
     this.#isDue = false;
     if (!this.isRunning) return;
@@ -31,6 +41,7 @@ export class TurnLoop {
 
   stop(): void {
     this.isRunning = false;
+    this.#tick?.cancel();
     this.#timer?.cancel();
   }
 }

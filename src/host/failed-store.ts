@@ -4,7 +4,7 @@
 // store is recreated as soon as an operator has emptied it.
 
 import type { HoldfastError } from '../model/errors.ts';
-import type { Clock, Timer } from '../ports/clock.ts';
+import { atTick, type Clock, type Timer } from '../ports/clock.ts';
 import type { LocalDisk } from '../ports/disk.ts';
 import { tryDevice } from '../ports/disk-calls.ts';
 import type { Log } from '../ports/log.ts';
@@ -27,11 +27,11 @@ export function watchFailedStore(options: {
 }): { stop(): void } {
   const { clock, disk, log } = options;
   const startedAtMs = clock.now();
-  let timer: Timer = clock.after(pollEveryMs, poll);
+  let timer: Timer = atTick(clock, pollEveryMs, poll);
   let stopped = false;
 
   function poll(): void {
-    timer = clock.after(pollEveryMs, poll);
+    timer = atTick(clock, pollEveryMs, poll);
     const failure = options.failure();
     if (failure === null || clock.now() - startedAtMs < minUptimeMs) return;
     timer.cancel();
@@ -41,7 +41,7 @@ export function watchFailedStore(options: {
       },
       (error: unknown) => {
         log.debug(`the device of the store does not work yet: ${String(error)}`);
-        if (!stopped) timer = clock.after(pollEveryMs, poll);
+        if (!stopped) timer = atTick(clock, pollEveryMs, poll);
       },
     );
   }

@@ -8,6 +8,7 @@
 import { performance } from 'node:perf_hooks';
 import koffi from 'koffi';
 import type { Clock, Timer } from '../ports/clock.ts';
+import { Ticks } from './ticks.ts';
 import { defer } from './turn.ts';
 
 /** Where the time comes from, in milliseconds with fractions; replaced in tests. */
@@ -65,7 +66,7 @@ export function createClock(sources: TimeSources = systemSources): RunClock {
     if (aheadMs - beforeMs > sleptMs) for (const timer of timers) timer.rearm();
   }
 
-  return {
+  const clock: RunClock = {
     now,
     wallTime: () => Date.now(),
     after(delayMs, callback): Timer {
@@ -94,10 +95,13 @@ export function createClock(sources: TimeSources = systemSources): RunClock {
       timers.add(timer);
       return timer;
     },
+    tick: (intervalMs, callback) => ticks.add(intervalMs, callback),
     defer,
     stop() {
       isStopped = true;
       for (const timer of timers) timer.cancel();
     },
   };
+  const ticks = new Ticks(clock);
+  return clock;
 }

@@ -12,8 +12,16 @@ export interface Clock {
   wallTime(): number;
   /** Calls back once, not before `delayMs` have passed. */
   after(delayMs: number, callback: () => void): Timer;
+  /** See `atTick`. A clock whose timers cost nothing need not have it. */
+  tick?(intervalMs: number, callback: () => void): Timer;
   /** Calls back soon, after the code that runs now has returned. */
   defer(callback: () => void): void;
+}
+
+/** Schedules the next round of periodic work. Unlike `after` it may call back early,
+ * so that all such work shares one wake-up. Repeated calls keep the interval on average. */
+export function atTick(clock: Clock, intervalMs: number, callback: () => void): Timer {
+  return clock.tick?.(intervalMs, callback) ?? clock.after(intervalMs, callback);
 }
 
 export function pause(clock: Clock, ms: number): Promise<void> {

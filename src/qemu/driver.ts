@@ -40,6 +40,9 @@ export interface GuestDriverOptions extends GuestTableOptions {
 export type QemuDriverOptions = GuestDriverOptions & QemuMachineOptions;
 
 const savedMemoryTimeoutMs = 20_000;
+/** Processors and memory can be hot-plugged, but counting them reads files, and each heartbeat asks. */
+const capacityKeptMs = 10_000;
+
 export async function createQemuDriver(options: QemuDriverOptions): Promise<GuestDriver> {
   await mkdir(options.runDir, { recursive: true, mode: 0o700 });
   const machine = await QemuMachine.open({ ...options, log: options.log.child('qemu') });
@@ -65,6 +68,8 @@ class QemuDriver implements GuestDriver {
   readonly #starting = new Map<VmId, GuestLaunch>();
   readonly #paths: PathProbes;
   #capabilities: HostCapabilities | null = null;
+  #capacity = { cpus: 0, memoryBytes: 0 };
+  #countedAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(options: GuestDriverOptions, machine: GuestMachine) {
     this.#options = options;
@@ -96,10 +101,14 @@ class QemuDriver implements GuestDriver {
   }
 
   capacity(): { readonly cpus: number; readonly memoryBytes: number } {
-    return {
+    const nowMs = this.#clock.now();
+    if (nowMs - this.#countedAtMs < capacityKeptMs) return this.#capacity;
+    this.#countedAtMs = nowMs;
+    this.#capacity = {
       cpus: this.#options.capacity?.cpus ?? availableParallelism(),
       memoryBytes: this.#options.capacity?.memoryBytes ?? Math.floor(totalmem() * 0.9),
     };
+    return this.#capacity;
   }
 
   async pathProblem(path: string): Promise<string | null> {

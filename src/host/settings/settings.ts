@@ -14,7 +14,7 @@ import {
 } from '../../model/settings/settings.ts';
 import type { Peer } from '../../peer/peer.ts';
 import { type TypedPeer, typedPeer } from '../../peer/typed-peer.ts';
-import type { Clock, Timer } from '../../ports/clock.ts';
+import { atTick, type Clock, type Timer } from '../../ports/clock.ts';
 import type { Log } from '../../ports/log.ts';
 import { checksumOf, digestOf, type Entry, idOf, isEntry, nextCounter } from './entries.ts';
 import { LocalCopy, type LocalCopyOptions } from './local-copy.ts';
@@ -202,7 +202,7 @@ export class GossipedSettings implements ClusterSettings {
   #gossip(): void {
     const { clock, timings, log } = this.#options;
     this.#timer?.cancel();
-    this.#timer = clock.after(timings.directorySyncMs, () => {
+    this.#timer = atTick(clock, timings.directorySyncMs, () => {
       this.#gossip();
       this.#copy.dropObsolete();
     });

@@ -1,7 +1,7 @@
 // Measures what the guests of this host use, as a moving average over the last minute.
 
 import type { VmId } from '../../model/ids.ts';
-import type { Clock, Timer } from '../../ports/clock.ts';
+import { atTick, type Clock, type Timer } from '../../ports/clock.ts';
 import type { GuestUsage } from '../../ports/hypervisor/migration.ts';
 import type { Runner } from '../../runner/api.ts';
 import type { VmLoad } from './messages.ts';
@@ -30,7 +30,7 @@ export class LoadMeter {
   constructor(runner: Runner, clock: Clock) {
     this.#runner = runner;
     this.#clock = clock;
-    this.#timer = clock.after(sampleIntervalMs, () => this.#sample());
+    this.#timer = atTick(clock, sampleIntervalMs, () => this.#sample());
     runner.onChange(() => this.#noteArrivals());
   }
 
@@ -64,7 +64,7 @@ export class LoadMeter {
   }
 
   #sample(): void {
-    this.#timer = this.#clock.after(sampleIntervalMs, () => this.#sample());
+    this.#timer = atTick(this.#clock, sampleIntervalMs, () => this.#sample());
     const before = this.#series;
     this.#series = new Map();
     for (const { vm, epoch } of this.#runner.running()) {

@@ -4,7 +4,7 @@
 import { HoldfastError } from '../../model/errors.ts';
 import type { VmId } from '../../model/ids.ts';
 import { type Message, type TypedPeer, typedPeer } from '../../peer/typed-peer.ts';
-import type { Timer } from '../../ports/clock.ts';
+import { atTick, type Timer } from '../../ports/clock.ts';
 import type { RunningVm } from '../../runner/api.ts';
 import type { VmContext } from '../context/vm.ts';
 import { hostOf } from '../vm/views.ts';
@@ -54,7 +54,7 @@ export class VmSampler {
       'stats.vm',
       ({ vm, after }) => this.#series.get(vm)?.samples.filter(({ at }) => at > after) ?? [],
     );
-    this.#timer = context.clock.after(intervalMs, () => this.#sample());
+    this.#timer = atTick(context.clock, intervalMs, () => this.#sample());
     context.onStop(() => this.#timer.cancel());
   }
 
@@ -77,7 +77,7 @@ export class VmSampler {
 
   #sample(): void {
     const { clock, runner } = this.#context;
-    this.#timer = clock.after(intervalMs, () => this.#sample());
+    this.#timer = atTick(clock, intervalMs, () => this.#sample());
     const before = this.#series;
     this.#series = new Map();
     for (const guest of runner.running()) {

@@ -9,7 +9,7 @@ import { policyText } from '../../model/policy.ts';
 import type { Peer } from '../../peer/peer.ts';
 import { ReplicatedMap } from '../../peer/replicated-map.ts';
 import { type TypedPeer, typedPeer } from '../../peer/typed-peer.ts';
-import type { Clock, Timer } from '../../ports/clock.ts';
+import { atTick, type Clock, type Timer } from '../../ports/clock.ts';
 import type { Log } from '../../ports/log.ts';
 import type { SmallFile } from '../../ports/small-file.ts';
 import type { PolicyMessages } from './messages.ts';
@@ -111,7 +111,7 @@ export class PolicyReplica {
 
   #sendDigests(): void {
     const { clock, timings } = this.#options;
-    this.#digestTimer = clock.after(timings.directorySyncMs, () => this.#sendDigests());
+    this.#digestTimer = atTick(clock, timings.directorySyncMs, () => this.#sendDigests());
     this.#inBackground(this.#save());
     for (const peer of this.#peers) {
       peer.sendAll(othersOn(peer), 'cluster.policyDigest', digestOf(this.map));

@@ -66,6 +66,8 @@ export async function openMembers(path: string): Promise<Members> {
   const format = (members: ReadonlyMap<HostId, Member>): string =>
     `${JSON.stringify({ members: sorted(members), ...otherFields }, null, 2)}\n`;
   let known = loaded;
+  /** Each heartbeat asks for the list several times. */
+  let listed: readonly Member[] | null = null;
   let written = format(known);
   let last: Promise<unknown> = Promise.resolve();
 
@@ -90,6 +92,7 @@ export async function openMembers(path: string): Promise<Members> {
   function hear(entries: readonly Member[], sender?: HostId): boolean {
     const before = format(known);
     known = merged(known, entries, sender);
+    listed = null;
     return format(known) !== before;
   }
 
@@ -101,7 +104,7 @@ export async function openMembers(path: string): Promise<Members> {
   }
 
   return {
-    list: () => sorted(known).filter((member) => !member.removed),
+    list: () => (listed ??= sorted(known).filter((member) => !member.removed)),
     all: () => sorted(known),
     async remove(name) {
       const member = known.get(name);

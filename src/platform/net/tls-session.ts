@@ -4,7 +4,7 @@
 import type { TLSSocket } from 'node:tls';
 import type { HostId } from '../../model/ids.ts';
 import { limits } from '../../model/limits.ts';
-import type { Clock, Timer } from '../../ports/clock.ts';
+import { atTick, type Clock, type Timer } from '../../ports/clock.ts';
 import type { SessionEnd } from '../../ports/transport.ts';
 import { FrameReader, FrameWriter } from './frame-stream.ts';
 import { readSocket } from './socket-input.ts';
@@ -141,6 +141,10 @@ export class TlsSession {
   #checkIdle(): void {
     const { clock, idleTimeoutMs } = this.#options;
     const idleMs = clock.now() - this.#lastReceivedAt;
+    if (idleMs < idleTimeoutMs / 2) {
+      this.#timer = atTick(clock, idleTimeoutMs / 2, () => this.#checkIdle());
+      return;
+    }
     if (idleMs < idleTimeoutMs) {
       this.#timer = clock.after(idleTimeoutMs - idleMs, () => this.#checkIdle());
       return;

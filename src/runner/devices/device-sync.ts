@@ -8,7 +8,7 @@ import { limitsByDisk } from '../../model/vm/disk-settings.ts';
 import { withCards } from '../../model/vm/hardware.ts';
 import type { Nic } from '../../model/vm/nic.ts';
 import { runnerService, startedWithKey, type VmSpec } from '../../model/vm/vm.ts';
-import { pause } from '../../ports/clock.ts';
+import { atTick, pause } from '../../ports/clock.ts';
 import type { GuestDevices } from '../../ports/hypervisor/guest-devices.ts';
 import type { VmView } from '../../storage/api/storage.ts';
 import type { RunnerContext } from '../context.ts';
@@ -46,7 +46,7 @@ export class DeviceSync {
   constructor(context: Context, guest: SyncedGuest) {
     this.#context = context;
     this.#guest = guest;
-    context.clock.after(pollMs, () => void this.#poll());
+    atTick(context.clock, pollMs, () => void this.#poll());
   }
 
   /** Returns what the guest has not got, each as a sentence. */
@@ -66,7 +66,7 @@ export class DeviceSync {
         log.debug(`${vm.name}: cannot change its devices: ${String(error)}`, { vm: vm.vm });
       });
     }
-    clock.after(pollMs, () => void this.#poll());
+    atTick(clock, pollMs, () => void this.#poll());
   }
 
   async #sync(waitMs: number, problems: string[]): Promise<void> {

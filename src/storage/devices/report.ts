@@ -58,6 +58,8 @@ export const classOf = (device: DeviceReport): DeviceClass => device.class ?? de
 
 /** Whether both reports offer the same usable devices. */
 export function haveSameDevices(a: StoreReport, b: StoreReport): boolean {
+  if (a.devices === undefined && b.devices === undefined)
+    return a.id === b.id && a.problem === b.problem;
   const [ofA, ofB] = [devicesOf(a), devicesOf(b)];
   return (
     ofA.length === ofB.length &&

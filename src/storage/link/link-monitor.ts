@@ -8,7 +8,7 @@ import {
   type LinkHealth,
   type Quarantine,
 } from '../../model/link-health.ts';
-import type { Timer } from '../../ports/clock.ts';
+import { atTick, type Timer } from '../../ports/clock.ts';
 import { Outages, type OutagesOptions } from './outages.ts';
 import { PathProbes, type PathProbesOptions } from './path-probes.ts';
 
@@ -68,7 +68,7 @@ export class LinkMonitor {
   #poll(): void {
     const { clock, inForce } = this.#options;
     const nowMs = clock.now();
-    this.#timer = clock.after(inForce().heartbeatIntervalMs, () => this.#poll());
+    this.#timer = atTick(clock, inForce().heartbeatIntervalMs, () => this.#poll());
     this.#outages.poll(nowMs);
     this.paths.poll(nowMs);
     if (!this.paths.isOwnLinkFaulty()) return;

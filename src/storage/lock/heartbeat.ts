@@ -7,7 +7,7 @@ import type { Timings } from '../../model/limits.ts';
 import type { FailoverTimings } from '../../model/settings/timing-profile.ts';
 import type { Peer } from '../../peer/peer.ts';
 import { type TypedPeer, typedPeer } from '../../peer/typed-peer.ts';
-import type { Clock, Timer } from '../../ports/clock.ts';
+import { atTick, type Clock, type Timer } from '../../ports/clock.ts';
 import { haveSameDevices, type StoreReport } from '../devices/report.ts';
 import type { LeaseHolder } from './holder.ts';
 import type { Ack } from './lease.ts';
@@ -153,7 +153,7 @@ export class Heartbeats {
   #beat(): void {
     const { clock, inForce } = this.#options;
     this.#timer?.cancel();
-    this.#timer = clock.after(inForce().heartbeatIntervalMs, () => this.#beat());
+    this.#timer = atTick(clock, inForce().heartbeatIntervalMs, () => this.#beat());
     this.#send(this.#everyone());
   }
 
@@ -186,8 +186,23 @@ export class Heartbeats {
       store: this.#options.store(),
       digest: this.#options.digest(),
     };
-    this.#peer.sendAll(receivers, 'storage.heartbeat', heartbeat);
+    const [asked, others] = extra === undefined ? this.#byNeedOfAck(receivers) : [receivers, []];
+    this.#peer.sendAll(asked, 'storage.heartbeat', heartbeat);
+    this.#peer.sendAll(others, 'storage.heartbeat', { ...heartbeat, needsNoAck: true });
     this.#noticeChanges();
+  }
+
+  /** Voters must acknowledge. So must a host whose own heartbeats are too rare to keep the session from timing out. */
+  #byNeedOfAck(receivers: Iterable<HostId>): [asked: HostId[], others: HostId[]] {
+    const { clock, timings, holder } = this.#options;
+    const recentMs = clock.now() - 2 * timings.heartbeatIntervalMs;
+    const asked: HostId[] = [];
+    const others: HostId[] = [];
+    for (const host of receivers) {
+      const isHeard = (this.#hosts.get(host)?.receivedAtMs ?? recentMs) > recentMs;
+      (isHeard && !holder.isVoter(host) ? others : asked).push(host);
+    }
+    return [asked, others];
   }
 
   #noticeChanges(): void {
@@ -236,7 +251,7 @@ export class Heartbeats {
     // The configured lease stays allowed, so that the way back from a shorter one waits for no device.
     this.#options.allowLease(Math.max(leaseMs, timings.leaseDurationMs));
     const number = this.#options.voter().onHeartbeat(from, heartbeat);
-    if (number !== null) {
+    if (number !== null && heartbeat.needsNoAck !== true) {
       this.#peer.send(from, 'storage.heartbeatAck', [
         heartbeat.incarnation,
         heartbeat.sequence,

@@ -166,6 +166,11 @@ export class LeaseHolder {
     this.#disowned.delete(vm);
   }
 
+  /** Whether the host votes on any lease of this one, valid or not. */
+  isVoter(host: HostId): boolean {
+    return this.#quorums.isVoter(host);
+  }
+
   isHeld(vm: VmId): boolean {
     return this.#leases.has(vm);
   }

@@ -23,6 +23,8 @@ export interface Heartbeat {
   readonly leaseDurationMs: number;
   /** The lease is for a planned restart of the sender's daemon. This only explains the wait to users. */
   readonly isForRestart?: true;
+  /** The receiver votes on none of the sender's leases. Older releases acknowledge all the same. */
+  readonly needsNoAck?: true;
   /** Silence after which the sender would suspect another host. Its own heartbeats may be as far apart as its
    * configuration allows. Absent in heartbeats of older versions. */
   readonly suspectAfterMs?: number;
@@ -46,8 +48,7 @@ export interface HeartbeatAck {
   readonly number: VoterNumber;
 }
 
-/** `storage.heartbeatAck`: a `HeartbeatAck` without field names, because no message is more frequent. 64 hosts send
- * 8000 per second, each of which is parsed, while a heartbeat is parsed once for all. */
+/** `storage.heartbeatAck`: a `HeartbeatAck` without field names. */
 export type HeartbeatAckBody = readonly [Incarnation, number, VoterNumber];
 
 /** `lease.confirm` asks whether the receiver's accepted records carry these locks of the sender, and these voters. */

@@ -87,6 +87,10 @@ export class LeaseQuorums {
     for (const { voter } of lease.seats) voter.leases.delete(lease);
   }
 
+  isVoter(host: HostId): boolean {
+    return (this.#voters.get(host)?.leases.size ?? 0) > 0;
+  }
+
   /** Must be called with every change of what may count for the lease. */
   invalidate(lease: Lease): void {
     for (const { voter } of lease.seats) voter.counted = null;
@@ -179,7 +183,10 @@ export class LeaseQuorums {
     this.#links.confirm(voter.host, { locks }, (answer) => {
       voter.isAsked = false;
       // Without an answer, the voter is asked again at its next acknowledgement.
-      if (answer !== null) this.#answered(questions, answer);
+      if (answer === null) return;
+      this.#answered(questions, answer);
+      // Locks that were taken meanwhile would wait for the next heartbeat.
+      if (voter.ack !== null && voter.ack !== ack) this.#askToConfirm(voter, voter.ack);
     });
   }
 

@@ -7,7 +7,7 @@ import { HoldfastError, isError } from '../../model/errors.ts';
 import type { Epoch, HostId, VmId } from '../../model/ids.ts';
 import type { JsonValue } from '../../model/json.ts';
 import { type NamespaceRecord, type ObjectRecord, votingOf } from '../../model/record.ts';
-import type { Clock, Timer } from '../../ports/clock.ts';
+import { atTick, type Clock, type Timer } from '../../ports/clock.ts';
 import type { Log } from '../../ports/log.ts';
 import type { Directory } from '../directory/directory.ts';
 import type { Records } from '../directory/records.ts';
@@ -46,7 +46,7 @@ export class LockReconciler {
   }
 
   start(): void {
-    this.#timer = this.#options.clock.after(intervalMs, () => this.start());
+    this.#timer = atTick(this.#options.clock, intervalMs, () => this.start());
     this.#releaseStale();
   }
 

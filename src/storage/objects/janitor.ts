@@ -10,7 +10,7 @@ import {
   type ObjectRecord,
   votingOf,
 } from '../../model/record.ts';
-import type { Clock, Timer } from '../../ports/clock.ts';
+import { atTick, type Clock, type Timer } from '../../ports/clock.ts';
 import type { Log } from '../../ports/log.ts';
 import type { VmImages } from '../api/catalog.ts';
 import type { StoreReachable } from '../directory/accessibility.ts';
@@ -50,7 +50,7 @@ export class Janitor {
   }
 
   start(): void {
-    this.#timer = this.#options.clock.after(this.#options.intervalMs, () => this.start());
+    this.#timer = atTick(this.#options.clock, this.#options.intervalMs, () => this.start());
     this.#removeOrphans();
     this.#removeIncompleteVms();
   }

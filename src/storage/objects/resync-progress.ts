@@ -4,7 +4,7 @@
 import type { HostId, ObjectId } from '../../model/ids.ts';
 import type { Peer } from '../../peer/peer.ts';
 import { typedPeer } from '../../peer/typed-peer.ts';
-import type { Clock, Timer } from '../../ports/clock.ts';
+import { atTick, type Clock, type Timer } from '../../ports/clock.ts';
 import type { ObjectMessages, ObjectResync } from './messages.ts';
 
 /** Time between two reports; short pieces of work are not reported at all. */
@@ -40,7 +40,7 @@ export function createResyncReports(options: {
   });
 
   function tell(): void {
-    timer = clock.after(intervalMs, tell);
+    timer = atTick(clock, intervalMs, tell);
     const all = options.own();
     // The end is reported once, by an empty list.
     if (all.length === 0 && !hadSome) return;

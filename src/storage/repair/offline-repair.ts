@@ -17,7 +17,7 @@ import {
   type ObjectRecord,
   votersOf,
 } from '../../model/record.ts';
-import type { Timer } from '../../ports/clock.ts';
+import { atTick, type Timer } from '../../ports/clock.ts';
 import { objectAccessibility } from '../directory/accessibility.ts';
 import { isSupported, withDisks } from '../directory/needs.ts';
 import type { LeaseHolder } from '../lock/holder.ts';
@@ -137,9 +137,10 @@ class OfflineScheduler {
   poll(): void {
     const { cooldowns, pending } = this;
     const { clock, timings, directory, absence } = this.options;
-    this.timer = clock.after(timings.repairIntervalMs, () => this.poll());
-    this.devicesWithCapacity = this.options.devicesWithCapacity().join();
+    this.timer = atTick(clock, timings.repairIntervalMs, () => this.poll());
     const isAnythingGone = absence.isAnythingGone();
+    if (!isAnythingGone && pending.size === 0) return;
+    this.devicesWithCapacity = this.options.devicesWithCapacity().join();
     if (isAnythingGone) {
       for (const record of directory.namespaces()) {
         if (!cooldowns.has(record.vm)) this.consider(record);

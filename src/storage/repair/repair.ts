@@ -14,7 +14,7 @@ import {
   type ObjectRecord,
   votersOf,
 } from '../../model/record.ts';
-import type { Clock, Timer } from '../../ports/clock.ts';
+import { atTick, type Clock, type Timer } from '../../ports/clock.ts';
 import { isSupported } from '../directory/needs.ts';
 import type { LeaseHolder } from '../lock/holder.ts';
 import {
@@ -108,7 +108,7 @@ class RepairScheduler implements RepairStatus {
   poll(): void {
     const { backoffs, pending } = this;
     const { clock, timings, directory, absence } = this.options;
-    this.timer = clock.after(timings.repairIntervalMs, () => this.poll());
+    this.timer = atTick(clock, timings.repairIntervalMs, () => this.poll());
     this.checkSites();
     this.checkOpenDisks();
     // While nothing is gone, only pending objects can need a step, so the directory is not scanned.

@@ -8,7 +8,7 @@ import { connect as connectTcp, Socket } from 'node:net';
 import { connect, createServer, type TLSSocket } from 'node:tls';
 import { parseAddress } from '../../../model/address.ts';
 import type { HostId } from '../../../model/ids.ts';
-import type { Clock, Timer } from '../../../ports/clock.ts';
+import { atTick, type Clock, type Timer } from '../../../ports/clock.ts';
 import type { Log } from '../../../ports/log.ts';
 import type { DataConnection, DataNetwork } from '../../../ports/workers.ts';
 import { readIdentity, type TlsCredentials } from '../identity.ts';
@@ -200,7 +200,7 @@ class Connection implements DataConnection {
   #up(): void {
     const { clock, idleTimeoutMs } = this.#options;
     const tick = () => {
-      this.#timer = clock.after(idleTimeoutMs / 4, () => {
+      this.#timer = atTick(clock, idleTimeoutMs / 4, () => {
         this.#session.send([keepalive]);
         tick();
       });

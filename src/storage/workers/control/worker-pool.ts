@@ -2,7 +2,7 @@
 // heartbeat. The poll is the watchdog, and carries the status of the worker's disks and devices.
 
 import type { ObjectId } from '../../../model/ids.ts';
-import type { Clock, Timer } from '../../../ports/clock.ts';
+import { atTick, type Clock, type Timer } from '../../../ports/clock.ts';
 import type { Log } from '../../../ports/log.ts';
 import type { WorkerThreads } from '../../../ports/workers.ts';
 import { Calls } from '../calls.ts';
@@ -114,7 +114,7 @@ export class WorkerPool {
 
   #schedule(): void {
     const intervalMs = this.#options.timings.heartbeatIntervalMs;
-    this.#timer = this.#options.clock.after(intervalMs, () => {
+    this.#timer = atTick(this.#options.clock, intervalMs, () => {
       this.#schedule();
       for (const worker of this.started) {
         if (worker.isStarting) continue;
