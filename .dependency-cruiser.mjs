@@ -66,6 +66,7 @@ const mayImport = {
     'daemon',
     'manager/vm/offline-check.ts',
     'platform/backup/repositories.ts',
+    'platform/images/',
     'platform/net/pki.ts',
     'platform/promises.ts',
     'yaml',

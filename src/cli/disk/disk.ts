@@ -5,7 +5,7 @@ import { Command, Option } from '@commander-js/extra-typings';
 import { ApiError } from '../../api/client/client.ts';
 import { policyText } from '../../model/policy.ts';
 import { exportDisk } from '../images/export.ts';
-import { formatOfName, imageFormats } from '../images/qemu-img.ts';
+import { formatOfName, imageFormats } from '../../platform/images/qemu-img.ts';
 import { UsageError } from '../shell/failure.ts';
 import { recordText } from '../shell/formats.ts';
 import { interruption } from '../shell/process/signals.ts';

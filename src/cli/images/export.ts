@@ -7,7 +7,7 @@ import { type ApiClient, ApiError } from '../../api/client/client.ts';
 import type { Session } from '../shell/session.ts';
 import { type ImageFile, writeImageFile } from './image-file.ts';
 import { progressBar } from './progress.ts';
-import { convert, nbdImage, type Outcome } from './qemu-img.ts';
+import { convert, nbdImage, type Outcome } from '../../platform/images/qemu-img.ts';
 
 export interface ExportRequest extends ImageFile {
   readonly vm: string;

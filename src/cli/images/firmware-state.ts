@@ -6,8 +6,8 @@ import { join, resolve } from 'node:path';
 import { tpmStateBytes } from '../../model/vm/firmware.ts';
 import { efivarsSize, tpmStateKind } from '../../model/vm/firmware-signature.ts';
 import { UsageError } from '../shell/failure.ts';
-import { type Image, inspectDiskImage } from './inspect.ts';
-import { qemuImg } from './qemu-img.ts';
+import { type Image, inspectDiskImage } from '../../platform/images/inspect.ts';
+import { qemuImg } from '../../platform/images/qemu-img.ts';
 
 const headBytes = 512;
 

@@ -3,7 +3,7 @@
 import { link, lstat, mkdtemp, open, rename, rm } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { UsageError } from '../shell/failure.ts';
-import type { ImageFormat } from './qemu-img.ts';
+import type { ImageFormat } from '../../platform/images/qemu-img.ts';
 
 export interface ImageFile {
   /** Absolute. */

@@ -12,9 +12,9 @@ import type { VmRequestBody } from '../../schema/vm/vm-request.ts';
 import { UsageError } from '../shell/failure.ts';
 import type { Session } from '../shell/session.ts';
 import { inspectEfivars, inspectTpmState } from './firmware-state.ts';
-import { type Image, imageNode, inspectDiskImage, inspectIso } from './inspect.ts';
+import { type Image, imageNode, inspectDiskImage, inspectIso } from '../../platform/images/inspect.ts';
 import { progressBar } from './progress.ts';
-import { convert, type ImageFormat, nbdImage } from './qemu-img.ts';
+import { convert, type ImageFormat, nbdImage } from '../../platform/images/qemu-img.ts';
 
 type DiskBody = VmRequestBody['disks'][number];
 

@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { HoldfastError } from '../../model/errors.ts';
-import { type ImageFormat, qemuImg } from './qemu-img.ts';
+import { type ImageFormat, qemuImg } from '../../platform/images/qemu-img.ts';
 
 const pollMs = 10;
 

@@ -5,8 +5,8 @@
 import { existsSync } from 'node:fs';
 import { dirname, isAbsolute, resolve } from 'node:path';
 import type { Mapper } from '../../import/mappings.ts';
-import { backingOf } from '../images/inspect.ts';
-import type { ImageFormat } from '../images/qemu-img.ts';
+import { backingOf } from '../../platform/images/inspect.ts';
+import type { ImageFormat } from '../../platform/images/qemu-img.ts';
 import { UsageError } from '../shell/failure.ts';
 
 export interface ChainRules {

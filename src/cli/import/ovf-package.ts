@@ -11,7 +11,7 @@ import { memberName, type PackageFile, packageFiles } from '../../import/ovf/ref
 import { parseXml } from '../../import/xml.ts';
 import { roundSize } from '../../model/quantities.ts';
 import { readText } from '../../yaml/text-file.ts';
-import { namedFiles } from '../images/named-files.ts';
+import { namedFiles } from '../../platform/images/named-files.ts';
 import { progressBar } from '../images/progress.ts';
 import { UsageError } from '../shell/failure.ts';
 import type { Session } from '../shell/session.ts';

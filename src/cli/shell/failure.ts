@@ -3,6 +3,7 @@
 
 import { ApiError } from '../../api/client/client.ts';
 import { HoldfastError } from '../../model/errors.ts';
+import { UsageError } from '../../model/text/usage-error.ts';
 import type { ErrorReply } from '../../schema/common.ts';
 import { InvalidFile } from '../../yaml/problems.ts';
 import { type OutputFormat, recordText } from './formats.ts';
@@ -16,15 +17,7 @@ export const cliErrorCodes = {
   interrupted: 'The command was interrupted by a signal, or a confirmation was declined.',
 } as const;
 
-/** The command line, or a file that it names, is invalid. */
-export class UsageError extends Error {
-  readonly todo: string;
-  constructor(message: string, todo = 'Run the command with --help for its usage.') {
-    super(message);
-    this.name = 'UsageError';
-    this.todo = todo;
-  }
-}
+export { UsageError };
 
 /** Files are invalid. Each line of the message is one mistake. */
 export class FileError extends UsageError {

@@ -20,7 +20,7 @@ import {
   policyKeys,
   VmRequestSchema,
 } from '../../schema/vm/vm-request.ts';
-import { imageFormats } from '../images/qemu-img.ts';
+import { imageFormats } from '../../platform/images/qemu-img.ts';
 
 const notesOf = (schema: object): KeyNotes => schema;
 

@@ -16,7 +16,7 @@ import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { afterAll, expect, it } from 'vitest';
 import { planImport } from '../../../src/cli/images/import.ts';
-import { inspectDiskImage, inspectIso } from '../../../src/cli/images/inspect.ts';
+import { inspectDiskImage, inspectIso } from '../../../src/platform/images/inspect.ts';
 import { diskArguments } from '../../../src/cli/values/disk-argument.ts';
 
 const MiB = 2 ** 20;

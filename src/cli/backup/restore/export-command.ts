@@ -15,7 +15,7 @@ import { diskNames } from '../../../model/vm/disk-list.ts';
 import { createBackupRepositories } from '../../../platform/backup/repositories.ts';
 import { type ImageFile, writeImageFile } from '../../images/image-file.ts';
 import { progressBar } from '../../images/progress.ts';
-import { formatOfName, imageFormats } from '../../images/qemu-img.ts';
+import { formatOfName, imageFormats } from '../../../platform/images/qemu-img.ts';
 import { withServedImage } from '../../images/served-image.ts';
 import { UsageError } from '../../shell/failure.ts';
 import { interruption } from '../../shell/process/signals.ts';

@@ -5,7 +5,7 @@ import { open, stat } from 'node:fs/promises';
 import { dirname, resolve } from 'node:path';
 import { roundSize } from '../../model/quantities.ts';
 import { archiveProblem, hasMagic, isIso, volumeOffset } from '../../model/vm/image-signature.ts';
-import { UsageError } from '../shell/failure.ts';
+import { UsageError } from '../../model/text/usage-error.ts';
 import { namedFiles } from './named-files.ts';
 import { compressedEnd } from './qcow2-end.ts';
 import { formatOfName, type ImageFormat, imageFormats, qemuImg } from './qemu-img.ts';

@@ -2,7 +2,7 @@
 
 import { spawn } from 'node:child_process';
 import { createInterface } from 'node:readline';
-import { UsageError } from '../shell/failure.ts';
+import { UsageError } from '../../model/text/usage-error.ts';
 
 export const imageFormats = ['raw', 'qcow2', 'vmdk', 'vhdx', 'vdi'] as const;
 export type ImageFormat = (typeof imageFormats)[number];
