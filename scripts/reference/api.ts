@@ -73,6 +73,11 @@ const exampleInputs: Partial<Record<RouteKey, object>> = {
   'PUT /v1/backup-repositories/:repository/key': { key: 'YW4gZXhhbXBsZSwgbm90IGEga2V5' },
   'POST /v1/backups/copy': { repository: 'nas', to: 'offsite' },
   'GET /v1/backups': { repository: '/mnt/backup' },
+  'GET /v1/backups/:backup/files': { repository: '/mnt/backup', path: '/disk0p1/etc' },
+  'GET /v1/backups/:backup/files/content': {
+    repository: '/mnt/backup',
+    path: '/disk0p1/etc/fstab',
+  },
   'POST /v1/backups/verify': { repository: '/mnt/backup', vm: 'web' },
   'POST /v1/backups/test': { repository: '/mnt/backup', vm: 'web' },
   'GET /v1/backups/:backup/screenshot': { repository: '/mnt/backup' },
