@@ -8,7 +8,7 @@ set -eu
 
 # To run: QEMU and its image tools; a C compiler with the static C library for the guest and the guard; `ip` for tap
 # devices; xorriso for cloud-init seeds; zstd for backups.
-demo='qemu-system-x86 qemu-utils gcc libc6-dev iproute2 xorriso libzstd1'
+demo='qemu-system-x86 qemu-utils gcc libc6-dev iproute2 xorriso libzstd1 xz-utils zstd'
 # To run Ceph in the lab, and guests on it. Its services are neither started nor enabled.
 ceph="$demo ceph-mon ceph-mgr ceph-osd ceph-common qemu-block-extra nftables"
 # To build the Debian image (file systems, partition table, boot loader) and to log in to its guests.

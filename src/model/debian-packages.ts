@@ -16,6 +16,7 @@ const debianPackages: Readonly<Record<string, string>> = {
   nsenter: 'util-linux',
   'ssh-keygen': 'openssh-client',
   xz: 'xz-utils',
+  zstd: 'zstd',
   'libzstd.so.1': 'libzstd1',
   'librbd.so.1': 'librbd1',
   'block-rbd.so': 'qemu-block-extra',

@@ -16,6 +16,14 @@ export const errorCatalogue = {
     meaning: 'No storage object, disk or policy has this name or id.',
     todo: 'Run `holdfast object list` or `holdfast policy list` to see what exists.',
   },
+  'unknown-image': {
+    meaning: 'The library has no image of this name.',
+    todo: 'Run `holdfast image list` to see the images.',
+  },
+  'download-failed': {
+    meaning: 'A web server could not be reached, or did not send the file.',
+    todo: '',
+  },
   'unknown-storage': {
     meaning: 'No storage has this name.',
     todo: 'Run `holdfast storage list` to see the storages.',

@@ -9,6 +9,8 @@ const statuses: Partial<Record<ErrorCode, number>> = {
   'unknown-host': 404,
   'unknown-object': 404,
   'unknown-storage': 404,
+  'unknown-image': 404,
+  'download-failed': 422,
   'unknown-task': 404,
   'unknown-backup': 404,
   'repository-unusable': 409,

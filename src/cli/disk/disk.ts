@@ -4,8 +4,8 @@ import { resolve } from 'node:path';
 import { Command, Option } from '@commander-js/extra-typings';
 import { ApiError } from '../../api/client/client.ts';
 import { policyText } from '../../model/policy.ts';
+import { exportFormats, formatOfName } from '../../platform/images/qemu-img.ts';
 import { exportDisk } from '../images/export.ts';
-import { formatOfName, imageFormats } from '../../platform/images/qemu-img.ts';
 import { UsageError } from '../shell/failure.ts';
 import { recordText } from '../shell/formats.ts';
 import { interruption } from '../shell/process/signals.ts';
@@ -68,7 +68,7 @@ function addExport(disk: Command, session: Session): void {
     .argument('<file>', 'the image to write')
     .addOption(
       new Option('--format <format>', 'image format (default: by extension, else raw)').choices(
-        imageFormats,
+        exportFormats,
       ),
     )
     .option('--force', 'replace the file if it exists')

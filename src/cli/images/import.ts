@@ -1,20 +1,25 @@
 // Creates a VM from a request that names image files. All images are examined first. Then the host creates the VM and
 // serves its disks, and `qemu-img` copies each image's data into its disk.
 
+import { resolve } from 'node:path';
 import { type ApiClient, ApiError } from '../../api/client/client.ts';
 import { importDisk, importVm, type WriteDisks } from '../../api/client/import.ts';
+import { defaultMaxImageBytes } from '../../model/images/image.ts';
 import { limits } from '../../model/limits.ts';
 import { formatSize, roundSize } from '../../model/quantities.ts';
 import { efivarsName, tpmName } from '../../model/vm/firmware.ts';
 import { type CdromName, cdromNames } from '../../model/vm/vm.ts';
+import { copyImage } from '../../platform/images/copy.ts';
+import { type Image, inspectDiskImage, inspectIso } from '../../platform/images/inspect.ts';
+import type { ImageFormat } from '../../platform/images/qemu-img.ts';
+import { inspectUnpacked } from '../../platform/images/unpack.ts';
 import type { VmReply } from '../../schema/vm/vm.ts';
 import type { VmRequestBody } from '../../schema/vm/vm-request.ts';
+import { defaultScratchFolder, type ScratchFolder } from '../import/scratch-folder.ts';
 import { UsageError } from '../shell/failure.ts';
 import type { Session } from '../shell/session.ts';
 import { inspectEfivars, inspectTpmState } from './firmware-state.ts';
-import { type Image, imageNode, inspectDiskImage, inspectIso } from '../../platform/images/inspect.ts';
 import { progressBar } from './progress.ts';
-import { convert, type ImageFormat, nbdImage } from '../../platform/images/qemu-img.ts';
 
 type DiskBody = VmRequestBody['disks'][number];
 
@@ -42,6 +47,8 @@ export interface ImportPlan {
   readonly body: VmRequestBody;
   /** By the name of the disk. */
   readonly images: ReadonlyMap<string, Image>;
+  /** It holds the images that were compressed, at most until the process ends. */
+  readonly scratch?: ScratchFolder;
 }
 
 export async function planImport({ efivars, tpmState, ...source }: VmSource): Promise<ImportPlan> {
@@ -50,8 +57,13 @@ export async function planImport({ efivars, tpmState, ...source }: VmSource): Pr
   }
   const variables = efivars === undefined ? null : await inspectEfivars(efivars);
   const state = tpmState === undefined ? null : await inspectTpmState(tpmState);
-  const { body, images } = await planDisks(source);
+  const scratch = defaultScratchFolder();
+  const { body, images } = await planDisks(source, scratch).catch(async (error: unknown) => {
+    await scratch.remove();
+    throw error;
+  });
   return {
+    scratch,
     body: {
       ...(variables && { firmware: 'uefi', efivars: { sizeBytes: variables.sizeBytes } }),
       ...(state && { tpm: true }),
@@ -65,12 +77,15 @@ export async function planImport({ efivars, tpmState, ...source }: VmSource): Pr
   };
 }
 
-async function planDisks({
-  disks,
-  cdrom,
-  cdrom2,
-  ...rest
-}: Omit<VmSource, 'efivars' | 'tpmState'>): Promise<ImportPlan> {
+async function planDisks(
+  { disks, cdrom, cdrom2, ...rest }: Omit<VmSource, 'efivars' | 'tpmState'>,
+  scratch: ScratchFolder,
+): Promise<ImportPlan> {
+  const unpacking = (file: string, diskBytes = 0) => ({
+    name: resolve(file),
+    maxBytes: Math.max(defaultMaxImageBytes, diskBytes),
+    folder: () => scratch.path(),
+  });
   const images = new Map<string, Image>();
   const sized: DiskBody[] = [];
   for (const [index, { from: source, ...disk }] of disks.entries()) {
@@ -79,31 +94,39 @@ async function planDisks({
         'A scratch disk is empty at each start, so nothing can be imported into it.',
       );
     }
-    const image =
-      source === undefined
-        ? null
-        : await inspectDiskImage(source.file, source.format, source.backingFiles);
-    if (image !== null) images.set(`disk${index}`, image);
-    sized.push(image === null ? disk : { ...disk, sizeBytes: diskSize(image, disk.sizeBytes) });
+    if (source === undefined) {
+      sized.push(disk);
+      continue;
+    }
+    const { file, format, backingFiles } = source;
+    const options = { ...unpacking(file, disk.sizeBytes), isRaw: format === 'raw' };
+    const image = await inspectUnpacked(file, options, (path) =>
+      inspectDiskImage(path, format, backingFiles),
+    );
+    images.set(`disk${index}`, image);
+    sized.push({ ...disk, sizeBytes: diskSize(image, disk.sizeBytes) });
   }
   const drives: Partial<Record<CdromName, { sizeBytes: number }>> = {};
   for (const drive of cdromNames) {
     const file = { cdrom, cdrom2 }[drive];
     if (file === undefined) continue;
-    const iso = await inspectIso(file);
+    const iso = await inspectUnpacked(file, unpacking(file), inspectIso);
     images.set(drive, iso);
     drives[drive] = { sizeBytes: iso.sizeBytes };
   }
   return { body: { ...rest, disks: sized, ...drives }, images };
 }
 
-function diskSize({ path, sizeBytes }: Image, wantedBytes: number | undefined): number {
+function diskSize(
+  { path, name = path, sizeBytes }: Image,
+  wantedBytes: number | undefined,
+): number {
   const blocks = Math.ceil(Math.max(sizeBytes, limits.minDiskBytes) / limits.blockBytes);
   if (wantedBytes === undefined) return blocks * limits.blockBytes;
   if (wantedBytes >= sizeBytes) return wantedBytes;
   const least = formatSize(Math.ceil(sizeBytes / 2 ** 20) * 2 ** 20);
   throw new UsageError(
-    `${path} holds a disk of ${roundSize(sizeBytes)}, which does not fit into size=${formatSize(wantedBytes)}.`,
+    `${name} holds a disk of ${roundSize(sizeBytes)}, which does not fit into size=${formatSize(wantedBytes)}.`,
     `Give a size of at least ${least}, or leave the size out.`,
   );
 }
@@ -112,7 +135,7 @@ function diskSize({ path, sizeBytes }: Image, wantedBytes: number | undefined): 
 export async function createWithImages(
   session: Session,
   client: ApiClient,
-  { body, images }: ImportPlan,
+  { body, images, scratch }: ImportPlan,
   signal: AbortSignal,
 ): Promise<VmReply> {
   const fill: WriteDisks = async (disks, stop) => {
@@ -127,7 +150,9 @@ export async function createWithImages(
       );
     }
   };
-  return importVm(await client.answeringSocket(), body, fill, signal);
+  return importVm(await client.answeringSocket(), body, fill, signal).finally(() =>
+    scratch?.remove(),
+  );
 }
 
 /** Adds a disk with the content of an image. Returns its name, and the VM. */
@@ -155,27 +180,16 @@ async function copy(
   stop: AbortSignal,
 ): Promise<void> {
   const bar = progressBar(session, `importing ${vm}/${name}`);
-  // A new disk reads as zeros, so holes are skipped. `writeback` makes qemu-img flush at the end.
-  const options = ['-n', '--target-is-zero', '-W', '-t', 'writeback'];
-  const args = [...options, ...(await sourceArguments(image)), nbdImage(socket, name)];
-  const { status, stderr } = await convert(args, bar.update, stop).finally(bar.end);
-  if (status !== 0) throw copyFailed(image, outcome, stderr || 'qemu-img was killed');
+  const why = await copyImage(image, { socket, name }, bar.update, stop).finally(bar.end);
+  if (why !== null) throw copyFailed(image, outcome, why);
 }
 
-async function sourceArguments(image: Image): Promise<string[]> {
-  const { path, format, sizeBytes, isCut, backing } = image;
-  if (backing !== undefined) return [`json:${JSON.stringify(await imageNode(image))}`];
-  if (isCut !== true) return ['-f', format, path];
-  const file = await imageNode(image);
-  return [`json:${JSON.stringify({ driver: 'raw', size: sizeBytes, file })}`];
-}
-
-function copyFailed({ path }: Image, outcome: string, why: string): ApiError {
+function copyFailed({ path, name = path }: Image, outcome: string, why: string): ApiError {
   if (/Failed to get .*lock/.test(why)) {
     const message = `${path} is in use by another program. ${outcome}.`;
     return new ApiError({ code: 'conflict', message, todo: 'Shut down the VM that uses it.' });
   }
-  const message = `Importing ${path} failed: ${why}. ${outcome}.`;
+  const message = `Importing ${name} failed: ${why}. ${outcome}.`;
   const todo = why.includes('while reading')
     ? 'The image is damaged. Download or copy it again.'
     : 'Check the hosts with `holdfast host list`, and run the command again.';

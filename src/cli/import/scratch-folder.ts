@@ -9,13 +9,14 @@ import { type Reaper, startReaper } from '../shell/process/reaper.ts';
 const removal = "require('node:fs').rmSync(process.argv[1], { recursive: true, force: true })";
 /** Stays free for the other users of the file system. */
 const spareBytes = 64 * 2 ** 20;
-const elsewhere = 'Name another folder with --temp-dir.';
 
 export class ScratchFolder {
   readonly #parent: string;
+  readonly #elsewhere: string;
   #made: { readonly path: string; readonly reaper: Reaper } | null = null;
 
-  constructor(parent: string) {
+  constructor(parent: string, setting = '--temp-dir') {
+    this.#elsewhere = `Name another folder with ${setting}.`;
     this.#parent = resolve(parent);
   }
 
@@ -25,7 +26,7 @@ export class ScratchFolder {
       (error: NodeJS.ErrnoException) => {
         throw new UsageError(
           `No folder can be made in ${this.#parent} (${error.code}).`,
-          elsewhere,
+          this.#elsewhere,
         );
       },
     );
@@ -40,7 +41,7 @@ export class ScratchFolder {
 
   tooSmall(name: string, freeBytes: number): UsageError {
     const text = `${name} does not fit into ${this.#parent}, which has ${roundSize(freeBytes)} free.`;
-    return new UsageError(text, elsewhere);
+    return new UsageError(text, this.#elsewhere);
   }
 
   async remove(): Promise<void> {
@@ -48,4 +49,9 @@ export class ScratchFolder {
     await rm(this.#made.path, { recursive: true, force: true });
     await this.#made.reaper.dismiss();
   }
+}
+
+/** For a command without `--temp-dir`. /tmp is often in memory. */
+export function defaultScratchFolder(): ScratchFolder {
+  return new ScratchFolder(process.env['TMPDIR'] || '/var/tmp', '$TMPDIR');
 }

@@ -46,6 +46,10 @@ export function imageOf(head: Uint8Array): string | undefined {
   return images.find(([offset, magic]) => hasMagic(head, offset, magic))?.[2];
 }
 
+export function archiveOf(head: Uint8Array): string | undefined {
+  return archives.find(([offset, magic]) => hasMagic(head, offset, magic))?.[2];
+}
+
 export interface FormatProblem {
   readonly text: string;
   readonly todo: string;

@@ -4,15 +4,24 @@
 import { open, stat } from 'node:fs/promises';
 import { dirname, resolve } from 'node:path';
 import { roundSize } from '../../model/quantities.ts';
-import { archiveProblem, hasMagic, isIso, volumeOffset } from '../../model/vm/image-signature.ts';
 import { UsageError } from '../../model/text/usage-error.ts';
+import {
+  archiveProblem,
+  hasMagic,
+  imageOf,
+  isIso,
+  volumeOffset,
+} from '../../model/vm/image-signature.ts';
 import { namedFiles } from './named-files.ts';
 import { compressedEnd } from './qcow2-end.ts';
 import { formatOfName, type ImageFormat, imageFormats, qemuImg } from './qemu-img.ts';
+import { readVhdFooter, type VhdFooter } from './vhd.ts';
 
 export interface Image {
   /** Absolute, so that `qemu-img` takes it for neither an option nor a protocol. */
   readonly path: string;
+  /** What the user calls it, if `path` is a temporary file. */
+  readonly name?: string;
   readonly format: ImageFormat;
   /** The size that a guest sees. */
   readonly sizeBytes: number;
@@ -57,6 +66,11 @@ export async function inspectDiskImage(
   const path = resolve(file);
   const head = await readHead(path);
   if (format === undefined) assertNoArchive(path, head);
+  const signature = imageOf(head);
+  if (format === 'vhd' || (format === undefined && (signature ?? 'VHD') === 'VHD')) {
+    const footer = await readVhdFooter(path);
+    if (footer || format || signature || /\.vhd$/i.test(path)) return inspectVhd(path, footer);
+  }
   const info = await readInfo(path, format);
   const found = imageFormats.find((one) => one === info.format);
   if (found === undefined) {
@@ -73,6 +87,22 @@ export async function inspectDiskImage(
   if (backing === null)
     throw new UsageError(`${path} has no backing file, but ${next} is given as one.`, '');
   return { ...image, backing: await inspectDiskImage(next, backing.format, further) };
+}
+
+async function inspectVhd(path: string, footer: VhdFooter | null): Promise<Image> {
+  if (footer === null)
+    throw new UsageError(`${path} is truncated, or no VHD: it has no footer.`, copyAgain);
+  const { type, sizeBytes, offset } = footer;
+  if (type === 'differencing') {
+    const todo = 'Merge it into its parent first, such as with `Merge-VHD` in Hyper-V.';
+    throw new UsageError(`${path} is a differencing VHD, which has only a part of its disk.`, todo);
+  }
+  if (type === 'dynamic') {
+    await readInfo(path, 'vhd'); // fails if a block lies beyond the file's end
+    return { path, format: 'vhd', sizeBytes };
+  }
+  if (sizeBytes > offset) throw truncated(path, offset, sizeBytes);
+  return { path, format: 'raw', sizeBytes, isCut: true };
 }
 
 interface Backing {
@@ -123,6 +153,8 @@ async function fileNode(filename: string): Promise<object> {
 
 /** Describes an image to `qemu-img`, which then opens no backing file but those that were examined. */
 export async function imageNode({ path, format, backing }: Image): Promise<object> {
+  if (format === 'vhd')
+    return { driver: 'vpc', force_size_calc: 'current_size', file: await fileNode(path) };
   const below = backing === undefined ? null : await imageNode(backing);
   const hasBacking = format === 'qcow2' || format === 'vmdk';
   return { driver: format, file: await fileNode(path), ...(hasBacking ? { backing: below } : {}) };
@@ -143,7 +175,7 @@ export async function inspectIso(file: string): Promise<Image> {
   return { path, format: 'raw', sizeBytes };
 }
 
-async function readHead(path: string): Promise<Buffer> {
+export async function readHead(path: string): Promise<Buffer> {
   const head = Buffer.alloc(headBytes);
   try {
     const kind = await stat(path);
@@ -163,7 +195,17 @@ async function readHead(path: string): Promise<Buffer> {
   return head;
 }
 
+export function assertNoWebPage(name: string, head: Buffer): void {
+  if (
+    !/^\s*<(!doctype html|html|head|body|!--|\?xml[^]*<html)/i.test(head.toString('utf8', 0, 1024))
+  )
+    return;
+  const todo = 'Use the address of the file itself, not that of a download or login page.';
+  throw new UsageError(`${name} is an HTML page, not an image.`, todo);
+}
+
 function assertNoArchive(path: string, head: Buffer): void {
+  assertNoWebPage(path, head);
   const problem = archiveProblem(path, head);
   if (problem !== null) throw new UsageError(`${problem.text}.`, problem.todo);
 }
@@ -175,7 +217,8 @@ async function readInfo(path: string, format?: ImageFormat): Promise<Info> {
   const other = dataFile ?? extents.find(isFar);
   if (other !== undefined) throw takesData(path, 'data file', other);
   let text = '';
-  const args = ['info', '--output=json', ...(format === undefined ? [] : ['-f', format]), path];
+  const driver = format === 'vhd' ? 'vpc' : format;
+  const args = ['info', '--output=json', ...(driver === undefined ? [] : ['-f', driver]), path];
   const { status, stderr } = await qemuImg(args, (line) => (text += line));
   if (status === 0) return JSON.parse(text) as Info;
   assertUnlocked(path, stderr);

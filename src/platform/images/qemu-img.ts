@@ -4,12 +4,13 @@ import { spawn } from 'node:child_process';
 import { createInterface } from 'node:readline';
 import { UsageError } from '../../model/text/usage-error.ts';
 
-export const imageFormats = ['raw', 'qcow2', 'vmdk', 'vhdx', 'vdi'] as const;
+export const exportFormats = ['raw', 'qcow2', 'vmdk', 'vhdx', 'vdi'] as const;
+export const imageFormats = [...exportFormats, 'vhd'] as const;
 export type ImageFormat = (typeof imageFormats)[number];
 
 /** Returns the format that a file's extension names; null if it names none. */
 export function formatOfName(file: string): ImageFormat | null {
-  return imageFormats.find((format) => file.toLowerCase().endsWith(`.${format}`)) ?? null;
+  return exportFormats.find((format) => file.toLowerCase().endsWith(`.${format}`)) ?? null;
 }
 
 export interface Outcome {

@@ -103,8 +103,9 @@ it('refuses a raw disk that ends before its last partition does', async () => {
 it.each([
   ['nothing.qcow2', null, 'there is no such file'],
   ['empty.img', '', 'it is empty'],
-  ['page.qcow2', '<html>404</html>', 'is named like a qcow2 image'],
-  ['page.img', '<html>404</html>', 'is not an image of a known format'],
+  ['page.qcow2', '<html>404</html>', 'is an HTML page'],
+  ['text.qcow2', 'Not found', 'is named like a qcow2 image'],
+  ['text.img', 'Not found', 'is not an image of a known format'],
   ['disk.img.gz', gzipSync('disk'), 'is an archive (gzip)'],
 ])('refuses %s', async (name, content, refusal) => {
   const path = content === null ? join(folder, name) : file(name, content);

@@ -13,9 +13,9 @@ import type { Losses } from '../../../model/backup/losses.ts';
 import { HoldfastError, isError } from '../../../model/errors.ts';
 import { diskNames } from '../../../model/vm/disk-list.ts';
 import { createBackupRepositories } from '../../../platform/backup/repositories.ts';
+import { exportFormats, formatOfName } from '../../../platform/images/qemu-img.ts';
 import { type ImageFile, writeImageFile } from '../../images/image-file.ts';
 import { progressBar } from '../../images/progress.ts';
-import { formatOfName, imageFormats } from '../../../platform/images/qemu-img.ts';
 import { withServedImage } from '../../images/served-image.ts';
 import { UsageError } from '../../shell/failure.ts';
 import { interruption } from '../../shell/process/signals.ts';
@@ -40,7 +40,7 @@ export function addExportCommand(group: Command, session: Session): void {
     .option('--disk <disk>', 'which disk, such as disk1 or efivars (default: the only hard disk)')
     .addOption(
       new Option('--format <format>', 'image format (default: by extension, else raw)').choices(
-        imageFormats,
+        exportFormats,
       ),
     )
     .option('--salvage', 'export around damage, and list the lost ranges')

@@ -1,0 +1,70 @@
+// Expands an image that is compressed with gzip, xz or zstd. `qemu-img` needs to seek, so the result is a file.
+
+import { spawn } from 'node:child_process';
+import { mkdtemp } from 'node:fs/promises';
+import { basename, join, resolve } from 'node:path';
+import { installHint } from '../../model/debian-packages.ts';
+import { UsageError } from '../../model/text/usage-error.ts';
+import { archiveOf } from '../../model/vm/image-signature.ts';
+import { type Image, readHead } from './inspect.ts';
+import { type SizeLimit, writeSparse } from './sparse-file.ts';
+
+/** By program. A header may ask for any amount of memory; zstd has a limit by default. */
+const programs: Readonly<Record<string, readonly string[]>> = {
+  gzip: ['-dc'],
+  xz: ['-dc', '--memlimit-decompress=512MiB'],
+  zstd: ['-dcf'],
+};
+const extension = /(?<=[^.])\.(gz|xz|zstd?)$/i;
+
+interface Unpacking extends SizeLimit {
+  /** Returns a folder that the caller removes. */
+  readonly folder: () => Promise<string>;
+  readonly signal?: AbortSignal;
+  /** The user says that it is a raw disk, whose guest may have written any header. */
+  readonly isRaw?: boolean;
+}
+
+/** Examines the file, or what it expands to. Errors call it `name`. */
+export async function inspectUnpacked<Found extends Image>(
+  file: string,
+  options: Unpacking,
+  inspect: (path: string) => Promise<Found>,
+): Promise<Found> {
+  const packed = resolve(file);
+  let path = packed;
+  try {
+    const program = archiveOf(await readHead(packed)) ?? '';
+    if (program in programs && (options.isRaw !== true || extension.test(packed))) {
+      const folder = await mkdtemp(join(await options.folder(), 'unpacked-'));
+      path = join(folder, basename(packed).replace(extension, ''));
+      const limit = { ...options, name: `The content of ${options.name}` };
+      await writeSparse(path, expanded(program, packed, options), limit);
+    }
+    return { ...(await inspect(path)), ...(path !== options.name && { name: options.name }) };
+  } catch (error) {
+    if (!(error instanceof UsageError)) throw error;
+    throw new UsageError(error.message.split(path).join(options.name), error.todo);
+  }
+}
+
+async function* expanded(program: string, path: string, { name, signal }: Unpacking) {
+  const args = [...(programs[program] ?? []), path];
+  const child = spawn(program, args, { stdio: ['ignore', 'pipe', 'pipe'], signal });
+  const outcome = { stderr: '', isMissing: false };
+  child.stderr.on('data', (text: Buffer) => (outcome.stderr ||= text.toString().trim()));
+  child.on('error', ({ code }: NodeJS.ErrnoException) => (outcome.isMissing = code === 'ENOENT'));
+  const ended = new Promise((done) => child.once('close', done));
+  try {
+    yield* child.stdout as AsyncIterable<Buffer>;
+    if ((await ended) === 0) return;
+    signal?.throwIfAborted();
+    if (outcome.isMissing)
+      throw new UsageError(`${program} is not installed.`, installHint([program]));
+    const why = outcome.stderr.split(': ').at(-1) ?? '';
+    throw new UsageError(`${name} cannot be unpacked: ${why}.`, 'Download or copy it again.');
+  } finally {
+    child.kill('SIGKILL');
+    await ended;
+  }
+}
