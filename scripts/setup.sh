@@ -16,6 +16,8 @@ debian="$demo mmdebstrap debian-archive-keyring e2fsprogs dosfstools mtools fdis
 # To test: independent NBD clients and servers, fincore for the page cache, nftables and ping for the lab, and Btrfs.
 # Prometheus checks the alert rules; its service is neither started nor enabled. Chromium drives the web UI.
 test="$debian $ceph ovmf swtpm libnbd-bin nbdkit fio util-linux-extra iputils-ping btrfs-progs prometheus chromium"
+# Imports are tested with lzop and an sshd of their own; its service is neither started nor enabled.
+test="$test lzop openssh-server"
 # To read files from backups. libguestfs boots an installed kernel, which a container lacks.
 files="$demo guestfish libguestfs-xfs"
 ls /boot/vmlinuz-* >/dev/null 2>&1 || files="$files linux-image-cloud-amd64"
@@ -77,6 +79,7 @@ own_policy=
 trap 'rm -f "$log"; [ -z "$own_policy" ] || $as_root rm -f $policy' EXIT
 trap 'exit 1' HUP INT TERM
 case " $missing " in *' prometheus '*) new_prometheus=yes ;; *) new_prometheus= ;; esac
+case " $missing " in *' openssh-server '*) new_sshd=yes ;; *) new_sshd= ;; esac
 ceph_units() {
     for unit in /lib/systemd/system/ceph*.target /lib/systemd/system/ceph-crash.service /lib/systemd/system/rbdmap.service; do
         [ ! -e "$unit" ] || printf '%s ' "${unit##*/}"
@@ -86,7 +89,7 @@ units_before=$(ceph_units)
 # Debian starts a service when it installs it, unless this script exits with 101.
 if [ ! -e $policy ]; then
     own_policy=yes
-    printf '#!/bin/sh\ncase "$*" in *prometheus* | *ceph* | *rbdmap*) exit 101 ;; esac\n' | $as_root tee $policy >/dev/null
+    printf '#!/bin/sh\ncase "$*" in *prometheus* | *ceph* | *rbdmap* | *ssh*) exit 101 ;; esac\n' | $as_root tee $policy >/dev/null
     $as_root chmod 755 $policy
 fi
 if ! $apt install -y --no-install-recommends $missing >"$log" 2>&1; then
@@ -94,7 +97,9 @@ if ! $apt install -y --no-install-recommends $missing >"$log" 2>&1; then
     exit 1
 fi
 [ -z "$new_prometheus" ] || $as_root /usr/sbin/update-rc.d prometheus disable
+[ -z "$new_sshd" ] || $as_root /usr/sbin/update-rc.d ssh disable
 command -v systemctl >/dev/null || exit 0
+[ -z "$new_sshd" ] || $as_root systemctl --quiet disable ssh.socket
 for unit in $(ceph_units); do
     case " $units_before" in *" $unit "*) ;; *) $as_root systemctl --quiet disable "$unit" ;; esac
 done

@@ -1,4 +1,4 @@
-// Converts the definition of a VM from libvirt, Proxmox or OVF into a Holdfast request. It opens no file, so the CLI
+// Converts the definition of a VM from libvirt, Proxmox, VMware or OVF into a request. It opens no file, so the CLI
 // and the API share it. See docs/operating/import.md.
 
 import { limits } from '../model/limits.ts';
@@ -31,12 +31,15 @@ import { readLibvirt } from './libvirt/domain.ts';
 import { type Attachment, Mapper, type Mapping } from './mappings.ts';
 import { readOvf } from './ovf/envelope.ts';
 import { readProxmox } from './proxmox/vm.ts';
+import { isVmx } from './vmware/dictionary.ts';
+import { readVmx } from './vmware/vmx.ts';
 import { parseXml } from './xml.ts';
 
 export const maxDefinitionBytes = 2 ** 20;
 
 export interface ConversionOptions extends DriveOptions {
   readonly name?: string | undefined;
+  readonly nicModel?: NicModel | undefined;
   readonly networks?: Mapping | undefined;
   readonly disks?: Mapping | undefined;
   readonly destination?: Destination | undefined;
@@ -120,14 +123,15 @@ export function convertDefinition(text: string, options: ConversionOptions = {})
     boot: 'disk',
     ...bootOrderOf(foreign.bootOrder, names),
     disks: drives.disks,
-    nics: cards.map(({ nic, attachment }) => nicOf(nic, attachment, omissions)),
+    nics: cards.map(({ nic, attachment }) => nicOf(nic, attachment, options.nicModel, omissions)),
   };
   const unusedMappings = [...networkMapper.unused, ...diskMapper.unused];
   return { format, vm, files: drives.files, networks, omissions: omissions.list, unusedMappings };
 }
 
 function readDefinition(text: string, omissions: Omissions): [DefinitionFormat, ForeignVm] {
-  const kinds = "libvirt's domain XML, a Proxmox VM configuration or an OVF descriptor";
+  const kinds =
+    "libvirt's domain XML, a Proxmox VM configuration, a VMware .vmx or an OVF descriptor";
   if (text.trimStart().startsWith('<')) {
     const root = parseXml(text);
     // libvirt keeps the state of a running domain in such a wrapper.
@@ -136,13 +140,11 @@ function readDefinition(text: string, omissions: Omissions): [DefinitionFormat, 
     if (root.name === 'Envelope') return ['ovf', readOvf(root, omissions)];
     throw invalid(`Expected ${kinds}, found XML with the root <${root.name}>`);
   }
+  if (isVmx(text)) return ['vmx', readVmx(text, omissions)];
   if (/^[ \t]*((ide|sata|scsi|virtio|net)\d+|ostype|smbios1|rootfs):/m.test(text)) {
     return ['proxmox', readProxmox(text, omissions)];
   }
-  const todo = /^virtualHW\.version/im.test(text)
-    ? 'Export a VMware VM first: `ovftool VM.vmx VM.ova`.'
-    : '';
-  throw invalid(`Expected ${kinds}`, todo);
+  throw invalid(`Expected ${kinds}`);
 }
 
 function nameOf({ name }: ForeignVm, omissions: Omissions): string {
@@ -213,11 +215,12 @@ function bootOrderOf(
 function nicOf(
   nic: ForeignNic,
   attachment: Attachment | undefined,
+  wantedModel: NicModel | undefined,
   omissions: Omissions,
 ): ConvertedNic {
   const { label, mtu } = nic;
   // A guest without virtio drivers has one for Intel's card.
-  const model = nicModels.find((one) => one === nic.model) ?? 'e1000e';
+  const model = wantedModel ?? nicModels.find((one) => one === nic.model) ?? 'e1000e';
   if (model !== nic.model) omissions.add(`${label}: model ${nic.model}`, `replaced by ${model}`);
   const mac = nic.mac?.toLowerCase().replace(/[:.-]/g, '');
   if (mac === undefined)

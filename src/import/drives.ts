@@ -59,7 +59,7 @@ export class Drives {
     this.#mapper = mapper;
     this.#options = options;
     this.#omissions = omissions;
-    for (const disk of vm.disks) this.#addDisk(disk, vm.os);
+    for (const disk of vm.disks) this.#addDisk(disk);
     const count = this.disks.length;
     if (count === 0) throw invalid('The VM has no disk, and Holdfast needs at least one');
     if (count > limits.maxDisks)
@@ -80,13 +80,13 @@ export class Drives {
     return this.#options.absent?.includes(label) === true;
   }
 
-  #addDisk(disk: ForeignDisk, os: ForeignVm['os']): void {
+  #addDisk(disk: ForeignDisk): void {
     const { label } = disk;
     const place = this.#mapper.place(disk);
     if (place.kind === 'none') return this.#omissions.add(`disk ${label}`, 'mapped to none');
     const name = `disk${this.disks.length}` as const;
     this.names.set(label, name);
-    const settings = diskSettingsOf({ bus: this.#busOf(disk, os), ...this.#settingsOf(disk) });
+    const settings = diskSettingsOf({ bus: this.#busOf(disk), ...this.#settingsOf(disk) });
     this.disks.push({ ...this.#storageOf(name, disk, place), ...settings });
   }
 
@@ -112,11 +112,10 @@ export class Drives {
     );
   }
 
-  /** Every system has a driver for SATA, except Linux's kernels for clouds. */
-  #busOf({ label, controller }: ForeignDisk, os: ForeignVm['os']): DiskBus {
+  /** A guest that has never seen virtio may lack its drivers, also in a Linux initramfs. Nearly all have one for SATA. */
+  #busOf({ label, controller }: ForeignDisk): DiskBus {
     const own = ownBuses.get(controller);
-    const bus =
-      this.#options.diskBus ?? own ?? (os === 'linux' && controller !== 'ide' ? 'scsi' : 'sata');
+    const bus = this.#options.diskBus ?? own ?? 'sata';
     if (bus !== own) {
       this.#omissions.add(
         `${label}: controller ${controller}`,

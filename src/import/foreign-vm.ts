@@ -1,4 +1,4 @@
-// A VM as another product defines it, in terms that the three readers share. A reader takes text and opens no file.
+// A VM as another product defines it, in terms that the readers share. A reader takes text and opens no file.
 
 import { HoldfastError } from '../model/errors.ts';
 import { printable } from '../model/text/printable.ts';
@@ -6,7 +6,7 @@ import type { DiskLimits } from '../model/vm/disk-settings.ts';
 import type { GuestSystem, Topology } from '../model/vm/machine-settings.ts';
 import type { Omission } from '../schema/vm/conversion.ts';
 
-export type DefinitionFormat = 'libvirt' | 'proxmox' | 'ovf';
+export type DefinitionFormat = 'libvirt' | 'proxmox' | 'ovf' | 'vmx';
 
 /** Where the definition says that some content is. */
 export type Location =

@@ -14,6 +14,8 @@ const debianPackages: Readonly<Record<string, string>> = {
   bridge: 'iproute2',
   nft: 'nftables',
   nsenter: 'util-linux',
+  lzop: 'lzop',
+  ssh: 'openssh-client',
   'ssh-keygen': 'openssh-client',
   xz: 'xz-utils',
   zstd: 'zstd',

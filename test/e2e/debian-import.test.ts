@@ -10,9 +10,11 @@ import { run } from '../../src/lab/program.ts';
 import { bridgedLab } from './support/bridged-lab.ts';
 import {
   address,
+  counterAt,
   image,
   MINUTE_MS,
   patiently,
+  serveDhcp,
   showConsolesOnFailure,
 } from './support/debian-guest.ts';
 
@@ -27,18 +29,6 @@ const domain = (disk: string): string => `<domain type='qemu'>
     <interface type='network'><mac address='${mac}'/><source network='default'/><model type='virtio'/></interface>
   </devices>
 </domain>`;
-
-/** A DHCP server with one reservation. It offers to a DISCOVER (1), and acknowledges a REQUEST. */
-const dhcpServer = `const socket = require('node:dgram').createSocket('udp4');
-  socket.on('message', (request) => {
-    if (request.toString('hex', 28, 34) !== '${mac.replaceAll(':', '')}') return;
-    const type = [53, 1, request[242] === 1 ? 2 : 5];
-    const options = [...type, 54, 4, 192, 0, 2, 1, 1, 4, 255, 255, 255, 0, 51, 4, 0, 1, 0, 0, 255];
-    const reply = Buffer.concat([request.subarray(0, 240), Buffer.from(options)]);
-    reply[0] = 2;
-    reply.set([${address.replaceAll('.', ',')}], 16);
-    socket.send(reply, 68, '255.255.255.255');
-  }).bind(67, () => socket.setBroadcast(true));`;
 
 test('a libvirt VM is refused while it runs, and then answers with its data at its old MAC address', {
   timeout: 20 * MINUTE_MS,
@@ -56,11 +46,7 @@ test('a libvirt VM is refused while it runs, and then answers with its data at i
       ...['vm', 'import', xml, '--allow-backing', dirname(image)],
       ...['--map-network', 'default=br0', '--policy', 'single'],
     );
-  const service = async (at: string) => {
-    const get = `fetch('http://${at}/', { signal: AbortSignal.timeout(10_000) })
-      .then((reply) => reply.text()).then(console.log)`;
-    return JSON.parse(await lab.onClient(process.execPath, '-e', get));
-  };
+  const service = (at: string) => counterAt(lab, at);
 
   const forwarded = '127.0.0.1:8080';
   const old = lab.spawnOnClient(
@@ -81,8 +67,7 @@ test('a libvirt VM is refused while it runs, and then answers with its data at i
   await lab.holdfast(host, 'disk', 'export', 'old/disk0', copy);
   expect(await run(['qemu-img', 'compare', top, copy])).toContain('identical');
 
-  await lab.onClient('ip', 'route', 'add', '255.255.255.255', 'dev', 'guests');
-  lab.spawnOnClient(process.execPath, '-e', dhcpServer);
+  await serveDhcp(lab, mac);
   onTestFinished(showConsolesOnFailure(lab, (await api.vm('old')).id));
   await api.call('POST /v1/vms/:vm/start', { vm: 'old' });
   await expect.poll(() => service(address), patiently).toMatchObject({ intact: true });

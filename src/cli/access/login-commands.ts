@@ -109,7 +109,7 @@ function urlOf(text: string): string {
   throw new UsageError(`Expected a URL such as https://h1:${defaultHttpsPort}, and nothing more.`);
 }
 
-function fingerprintDigits(text: string): string {
+export function fingerprintDigits(text: string): string {
   const digits = text.replace(/^sha256[:=]/i, '').replaceAll(':', '');
   if (/^[0-9a-f]{64}$/i.test(digits)) return digits.toUpperCase();
   throw new InvalidArgumentError('Expected 64 hexadecimal digits, with or without colons.');

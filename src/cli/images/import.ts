@@ -47,6 +47,8 @@ export interface ImportPlan {
   readonly body: VmRequestBody;
   /** By the name of the disk. */
   readonly images: ReadonlyMap<string, Image>;
+  /** Writes the disks whose content is no image file, after the images. */
+  readonly writeOthers?: WriteDisks;
   /** It holds the images that were compressed, at most until the process ends. */
   readonly scratch?: ScratchFolder;
 }
@@ -135,7 +137,7 @@ function diskSize(
 export async function createWithImages(
   session: Session,
   client: ApiClient,
-  { body, images, scratch }: ImportPlan,
+  { body, images, scratch, writeOthers }: ImportPlan,
   signal: AbortSignal,
 ): Promise<VmReply> {
   const fill: WriteDisks = async (disks, stop) => {
@@ -149,10 +151,13 @@ export async function createWithImages(
         stop,
       );
     }
+    await writeOthers?.(disks, stop);
   };
-  return importVm(await client.answeringSocket(), body, fill, signal).finally(() =>
-    scratch?.remove(),
-  );
+  try {
+    return await importVm(await client.answeringSocket(), body, fill, signal);
+  } finally {
+    await scratch?.remove();
+  }
 }
 
 /** Adds a disk with the content of an image. Returns its name, and the VM. */

@@ -1,28 +1,32 @@
-// `holdfast vm import`: creates a VM from its definition in libvirt, Proxmox or OVF.
+// `holdfast vm import`: creates VMs from their definitions in VMware, libvirt, Proxmox or OVF.
 
 import { resolve } from 'node:path';
 import { type Command, InvalidArgumentError, Option } from '@commander-js/extra-typings';
-import type { Destination } from '../../import/cpu.ts';
 import { isSpecialTarget, type Mapping } from '../../import/mappings.ts';
-import { OfflineCheck } from '../../manager/vm/offline-check.ts';
 import { diskBuses } from '../../model/vm/disk-settings.ts';
-import { vmRequestProblem } from '../../schema/vm/vm-request-check.ts';
-import type { ImportPlan, VmSource } from '../images/import.ts';
+import { nicModels } from '../../model/vm/nic.ts';
+import { fingerprintDigits } from '../access/login-commands.ts';
 import { plainName } from '../shell/arguments.ts';
-import { FileError, UsageError } from '../shell/failure.ts';
+import { UsageError } from '../shell/failure.ts';
 import { vmName } from '../shell/names.ts';
 import { interruption } from '../shell/process/signals.ts';
 import type { Session } from '../shell/session.ts';
 import { defined, withHome } from '../shell/settings.ts';
 import { each } from '../values/device-arguments.ts';
 import { machineOptions } from '../values/machine-options.ts';
-import { warnIfOneHost } from '../vm/failover-warning.ts';
-import { createPlanned, planCreation } from '../vm/vm-create.ts';
-import { ScratchFolder } from './scratch-folder.ts';
-import { assertStatedSizes, type ForeignSource, readSource } from './source.ts';
-import { omissionLines, vmFileOf, vmFileText } from './vm-file-text.ts';
+import { importOne, importSeveral } from './batch.ts';
+import { Datastores } from './datastore/datastores.ts';
+import { destinationOf, type ImportContext } from './importer.ts';
+import { inputsOf, kindOf } from './inputs.ts';
 
 const syntax = `
+Sources:
+  VM.vmx, FOLDER          a VMware VM, or all in a folder or its subfolders
+  ssh://USER@HOST/vmfs/volumes/DATASTORE/VM/VM.vmx
+                          a VM on an ESXi host; also with https://
+  FILE.vma[.zst|.gz|.lzo] a Proxmox backup
+  FILE, -                 domain XML, a Proxmox configuration, OVF or OVA
+
 Mappings of networks (FROM is a bridge, a network, or a card such as net0):
   FROM=BRIDGE[,vlan=N]    attach to this bridge; vlan=none removes a VLAN
   FROM=user, FROM=none    use user-mode networking, or leave the card out
@@ -35,10 +39,11 @@ Mappings of disks (FROM is a disk such as vda or scsi0, a storage, or a folder):
 
 type Pair = readonly [from: string, to: string];
 
-export function addImport(vm: Command, session: Session): void {
-  vm.command('import')
-    .description('Create a VM from libvirt, Proxmox, OVF or OVA, powered off')
-    .argument('<file>', 'domain XML, Proxmox VM configuration, OVF or OVA; - for standard input')
+function importCommand(vm: Command) {
+  return vm
+    .command('import')
+    .description('Create VMs from VMware, libvirt, Proxmox, OVF or OVA, powered off')
+    .argument('<file...>', 'the VMs to import; see below')
     .option('--name <name>', 'name of the new VM (default: its old name)', vmName)
     .option(
       '--map-network <mapping>',
@@ -57,6 +62,9 @@ export function addImport(vm: Command, session: Session): void {
         diskBuses,
       ),
     )
+    .addOption(
+      new Option('--nic-model <model>', 'give all network cards this model').choices(nicModels),
+    )
     .addOption(machineOptions.cpuModel)
     .addOption(machineOptions.cpuFlags)
     .option(
@@ -64,106 +72,98 @@ export function addImport(vm: Command, session: Session): void {
       'let disks take data from backing files in this folder (repeatable)',
       each(String),
     )
-    .option('--temp-dir <dir>', 'where an OVA is unpacked (default: $TMPDIR, or /var/tmp)')
+    .option(
+      '--warm',
+      'copy the snapshots of a running VMware VM, wait for its shutdown, then copy the rest',
+    )
+    .option('--ssh-config <file>', 'configuration file for ssh:// (default: ~/.ssh/config)')
+    .option(
+      '--password-file <file>',
+      'read the password for https:// from this file (default: ask)',
+    )
+    .option('--fingerprint <sha256>', 'trust this certificate for https://', fingerprintDigits)
+    .option('--temp-dir <dir>', 'where an OVA or VMA is unpacked (default: $TMPDIR, or /var/tmp)')
     .option('--allow-degraded', 'if hosts are down, create it with fewer replicas and voters')
-    .option('--dry-run', 'check the disks and print the VM file, without creating anything')
+    .option('--dry-run', 'check the disks and print the VM file, without creating anything');
+}
+
+type ImportOptions = ReturnType<ReturnType<typeof importCommand>['opts']>;
+
+export function addImport(vm: Command, session: Session): void {
+  importCommand(vm)
     .addHelpText('after', syntax)
     .examples(
       '# From libvirt',
       'holdfast vm import web.xml --map-network default=br0',
       '# From Proxmox, leaving the disks in its Ceph pool',
       'holdfast vm import 100.conf --map-network vmbr0=br0 --map-disk rbd=ceph:fast',
-      '# From VMware or VirtualBox',
+      '# From ESXi, while the VM runs on a snapshot',
+      'holdfast vm import ssh://root@esxi/vmfs/volumes/ds1/db/db.vmx --map-network br0 --warm',
+      '# From an export of VMware or VirtualBox',
       'holdfast vm import appliance.ova --map-network br0 --dry-run',
     )
-    .action(async (file, options) => {
-      const { name, adopt, diskBus, storage, policy, cpuModel, allowDegraded, dryRun } = options;
-      const mappings = {
-        networks: mappingOf(options.mapNetwork),
-        disks: mappingOf(options.mapDisk),
-      };
-      // Unpacking may take long, so a cluster that does not answer is noticed first.
-      if (dryRun !== true) await (await session.client()).answeringSocket();
-      const destination = dryRun === true ? undefined : await destinationOf(session);
-      const isRemote = dryRun !== true && (await session.isRemote());
-      const scratch = new ScratchFolder(
-        options.tempDir ?? (session.io.env['TMPDIR'] || '/var/tmp'),
-      );
-      const stop = interruption('The import', 'No VM was created.');
-      try {
-        const examine = async (): Promise<[ForeignSource, VmSource, ImportPlan]> => {
-          const source = await readSource(
-            file,
-            {
-              ...mappings,
-              name,
-              adopt,
-              diskBus,
-              storage,
-              isRemote,
-              destination,
-              backingFolders: options.allowBacking ?? [],
-            },
-            { session, scratch, signal: stop.signal },
-          );
-          const wanted = {
-            ...source.vm,
-            ...defined({ policy, cpuModel, cpuFlags: options.cpuFlags, allowDegraded }),
-          };
-          const plan = await planCreation(wanted);
-          assertStatedSizes(source, plan);
-          await assertAcceptable(plan);
-          return [source, wanted, plan];
-        };
-        // Reading standard input cannot be aborted.
-        const examined = file === '-' ? Promise.race([examine(), stop.promise]) : examine();
-        const [source, wanted, plan] = await examined.finally(() => stop.signal.throwIfAborted());
-        if (dryRun !== true) return await create(session, source, plan);
-        session.print(resultOf(source, vmFileOf(wanted, source)), (result) =>
-          vmFileText(result.vm, source),
-        );
-      } finally {
-        await scratch.remove();
-        stop.release();
-      }
-    });
+    .action((names, options) => importAll(session, names, options));
 }
 
-async function destinationOf(session: Session): Promise<Destination> {
-  const client = await session.client();
-  const [{ level }, hosts] = await Promise.all([
-    client.call('GET /v1/cluster/upgrade'),
-    client.hosts(),
-  ]);
-  return { level, hosts };
-}
-
-async function create(session: Session, source: ForeignSource, plan: ImportPlan): Promise<void> {
-  if (!session.json) for (const line of omissionLines(source)) session.io.err(`${line}\n`);
-  const client = await session.client();
-  const vm = await createPlanned(session, client, plan);
-  session.print(
-    resultOf(source, vm),
-    () =>
-      `Imported VM ${vm.name} (id ${vm.id}). It is powered off.\nMake sure that the old VM cannot start again, then run \`holdfast vm start ${vm.name}\`.\n`,
+async function importAll(
+  session: Session,
+  names: readonly string[],
+  flags: ImportOptions,
+): Promise<void> {
+  const { name, adopt, diskBus, nicModel, storage, policy, cpuModel, cpuFlags, allowDegraded } =
+    flags;
+  const files = await inputsOf(names);
+  assertFitting(files, flags);
+  const [networks, disks] = [mappingOf(flags.mapNetwork), mappingOf(flags.mapDisk)];
+  const isDryRun = flags.dryRun === true;
+  // Unpacking may take long, so a cluster that does not answer is noticed first.
+  if (!isDryRun) await (await session.client()).answeringSocket();
+  const destination = isDryRun ? undefined : await destinationOf(session);
+  const isRemote = !isDryRun && (await session.isRemote());
+  const only = files.length === 1 ? files[0] : undefined;
+  const stop = interruption(
+    'The import',
+    only === undefined ? 'The VMs that were complete are kept.' : 'No VM was created.',
   );
-  await warnIfOneHost(session, client, vm);
+  const context: ImportContext = {
+    session,
+    stop,
+    datastores: new Datastores(session.io, flags, stop.signal),
+    options: {
+      networks,
+      disks,
+      name,
+      adopt,
+      diskBus,
+      nicModel,
+      storage,
+      isRemote,
+      destination,
+      backingFolders: flags.allowBacking ?? [],
+    },
+    settings: defined({ policy, cpuModel, cpuFlags, allowDegraded }),
+    tempDir: flags.tempDir ?? (session.io.env['TMPDIR'] || '/var/tmp'),
+    isWarm: flags.warm === true,
+    isDryRun,
+  };
+  try {
+    await (only === undefined ? importSeveral(files, context) : importOne(only, context));
+  } finally {
+    context.datastores.close();
+    stop.release();
+  }
 }
 
-function resultOf({ format, omissions, unusedMappings }: ForeignSource, vm: object) {
-  return { format, vm, omissions, unusedMappings };
-}
-
-/** The checks of a host that need no cluster, so that a dry run has them too. */
-async function assertAcceptable({ body }: ImportPlan): Promise<void> {
-  const problem = vmRequestProblem(body);
-  if (problem !== null) throw new UsageError(`VM ${body.name}: ${problem}.`, '');
-  const refusals = await new OfflineCheck().problemsOf(body);
-  if (refusals.length === 0) return;
-  throw new FileError(
-    refusals.map(({ path, message }) => `VM ${body.name}: ${path.join('.')}: ${message}`),
-    '',
-  );
+function assertFitting(files: readonly string[], { name, warm, adopt }: ImportOptions): void {
+  if (name !== undefined && files.length > 1)
+    throw new UsageError(`--name fits one VM, and there are ${files.length}.`, '');
+  if (warm === true && files.some((file) => kindOf(file) !== 'vmx'))
+    throw new UsageError('--warm works only with the .vmx files of VMware.', '');
+  if (adopt === true && files.some((file) => kindOf(file) !== 'other'))
+    throw new UsageError(
+      'The disks of a .vmx or a .vma cannot be adopted.',
+      'Leave out --adopt to copy them.',
+    );
 }
 
 /** The name of a network may contain `=`, and that of a bridge cannot. */

@@ -2,6 +2,7 @@
 
 import { stat } from 'node:fs/promises';
 import { dirname, relative, resolve } from 'node:path';
+import type { WriteDisks } from '../../api/client/import.ts';
 import {
   type Conversion,
   type ConversionOptions,
@@ -9,16 +10,17 @@ import {
   maxDefinitionBytes,
 } from '../../import/convert.ts';
 import { Mapper } from '../../import/mappings.ts';
+import { isVmx } from '../../import/vmware/dictionary.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import { roundSize } from '../../model/quantities.ts';
 import { tpmName } from '../../model/vm/firmware.ts';
+import { assertNotInUse } from '../../platform/images/inspect.ts';
+import { imageFormats } from '../../platform/images/qemu-img.ts';
 import type { NeededFile } from '../../schema/vm/conversion.ts';
 import { fileLabel } from '../../yaml/problems.ts';
 import { readText } from '../../yaml/text-file.ts';
 import type { DiskSource, ImportPlan, VmSource } from '../images/import.ts';
-import { assertNotInUse } from '../../platform/images/inspect.ts';
 import { progressBar } from '../images/progress.ts';
-import { imageFormats } from '../../platform/images/qemu-img.ts';
 import { FileError, UsageError } from '../shell/failure.ts';
 import { defined } from '../shell/settings.ts';
 import { backingChain } from './backing-chain.ts';
@@ -38,6 +40,10 @@ export interface SourceOptions extends ConversionOptions {
 export interface ForeignSource
   extends Pick<Conversion, 'format' | 'files' | 'omissions' | 'unusedMappings'> {
   readonly vm: VmSource;
+  /** The disks that `qemu-img` does not copy: their sizes by name, and what writes them. */
+  readonly ownCopy?: { readonly sizes: ReadonlyMap<string, number>; readonly write: WriteDisks };
+  /** A VM file cannot name its disks. */
+  readonly needsImport?: boolean;
   /** For each temporary file, its name once the user has unpacked the package. */
   readonly unpacked: ReadonlyMap<string, string>;
 }
@@ -49,6 +55,11 @@ export async function readSource(
 ): Promise<ForeignSource> {
   const descriptor = await descriptorOf(file, options, context);
   const text = await readText(descriptor, definitionKind);
+  if (isVmx(text))
+    throw new UsageError(
+      `${fileLabel(file)} defines a VMware VM.`,
+      "Name the file that ends in .vmx, in the VM's folder.",
+    );
   const folder = descriptor === '-' ? '.' : dirname(descriptor);
   const conversion = await withoutAbsent(file, text, options, folder);
   const ovf = conversion.format === 'ovf' ? await OvfPackage.open(descriptor, text, context) : null;
@@ -134,7 +145,7 @@ async function descriptorOf(
   );
 }
 
-function converted(file: string, text: string, options: ConversionOptions): Conversion {
+export function converted(file: string, text: string, options: ConversionOptions): Conversion {
   try {
     const conversion = convertDefinition(text, options);
     if (conversion.format === 'ovf' || !/\.ov[af]$/i.test(file)) return conversion;
@@ -177,7 +188,7 @@ function isAbsent(path: string): Promise<boolean> {
   );
 }
 
-function assertMapped({ files, networks }: Conversion): void {
+export function assertMapped({ files, networks }: Conversion): void {
   const quoted = (text: string): string => (/^[\w./=:-]+$/.test(text) ? text : `'${text}'`);
   const lines = [
     ...networks

@@ -219,7 +219,7 @@ export async function createPlanned(
   plan: ImportPlan,
 ): Promise<VmReply> {
   const { body, images } = plan;
-  if (images.size === 0) {
+  if (images.size === 0 && plan.writeOthers === undefined) {
     const vm = await session.during(`creating ${body.name}`, client.call('POST /v1/vms', { body }));
     if (body.allowDegraded === true) await warnIfDegraded(session, client, vm);
     return vm;

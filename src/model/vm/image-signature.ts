@@ -29,6 +29,7 @@ const archives: readonly (readonly [...Signature, tool: string])[] = [
   [0, '\xfd7zXZ', 'xz', 'unxz'],
   [0, '\x1f\x8b\x08', 'gzip', 'gunzip'],
   [0, '\x28\xb5\x2f\xfd', 'zstd', 'unzstd'],
+  [0, '\x89LZO\0', 'lzop', 'lzop -d'],
   [0, 'BZh', 'bzip2', 'bunzip2'],
   [0, 'PK\x03\x04', 'zip', 'unzip'],
   [257, 'ustar', 'tar or OVA', 'tar xf'],

@@ -1,6 +1,7 @@
-// Expands an image that is compressed with gzip, xz or zstd. `qemu-img` needs to seek, so the result is a file.
+// Expands an image that is compressed with gzip, lzop, xz or zstd. `qemu-img` needs to seek, so the result is a file.
 
 import { spawn } from 'node:child_process';
+import { createReadStream } from 'node:fs';
 import { mkdtemp } from 'node:fs/promises';
 import { basename, join, resolve } from 'node:path';
 import { installHint } from '../../model/debian-packages.ts';
@@ -12,10 +13,11 @@ import { type SizeLimit, writeSparse } from './sparse-file.ts';
 /** By program. A header may ask for any amount of memory; zstd has a limit by default. */
 const programs: Readonly<Record<string, readonly string[]>> = {
   gzip: ['-dc'],
+  lzop: ['-dc'],
   xz: ['-dc', '--memlimit-decompress=512MiB'],
   zstd: ['-dcf'],
 };
-const extension = /(?<=[^.])\.(gz|xz|zstd?)$/i;
+const extension = /(?<=[^.])\.(gz|lzo|xz|zstd?)$/i;
 
 interface Unpacking extends SizeLimit {
   /** Returns a folder that the caller removes. */
@@ -48,7 +50,17 @@ export async function inspectUnpacked<Found extends Image>(
   }
 }
 
-async function* expanded(program: string, path: string, { name, signal }: Unpacking) {
+type Reading = Pick<Unpacking, 'name' | 'signal'>;
+
+/** Streams the file, or what it expands to. */
+export async function* contentOf(path: string, reading: Reading): AsyncGenerator<Buffer> {
+  const program = archiveOf(await readHead(path)) ?? '';
+  yield* program in programs
+    ? expanded(program, path, reading)
+    : createReadStream(path, { highWaterMark: 2 ** 20 });
+}
+
+async function* expanded(program: string, path: string, { name, signal }: Reading) {
   const args = [...(programs[program] ?? []), path];
   const child = spawn(program, args, { stdio: ['ignore', 'pipe', 'pipe'], signal });
   const outcome = { stderr: '', isMissing: false };

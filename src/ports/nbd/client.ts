@@ -104,6 +104,10 @@ export class NbdClient {
     await this.#request(command.write, { offset, length: data.length, data });
   }
 
+  async writeZeros(offset: number, length: number): Promise<void> {
+    await this.#request(command.writeZeroes, { offset, length });
+  }
+
   async flush(): Promise<void> {
     await this.#request(command.flush, { offset: 0, length: 0 });
   }

@@ -60,7 +60,7 @@ const NeededFile = closed({
 });
 
 export const ConversionSchema = closed({
-  format: field(Type.Enum(['libvirt', 'proxmox', 'ovf']), 'The kind of definition.'),
+  format: field(Type.Enum(['libvirt', 'proxmox', 'ovf', 'vmx']), 'The kind of definition.'),
   vm: field(
     Type.Unsafe<VmRequestBody>(Type.Object({})),
     'The body for `POST /v1/imports`. Add `sizeBytes` for each of `files` but `tpm`: to its entry in `disks`, or under the key `cdrom`, `cdrom2` or `efivars`.',

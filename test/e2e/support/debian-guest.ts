@@ -4,6 +4,7 @@ import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { onTestFailed } from 'vitest';
+import type { bridgedLab } from './bridged-lab.ts';
 
 export const image = fileURLToPath(new URL('../../../build/debian/debian.qcow2', import.meta.url));
 export const address = '192.0.2.50';
@@ -44,4 +45,32 @@ export function showConsolesOnFailure(lab, vm: string): () => void {
       .concat(events)
       .join('\n');
   };
+}
+
+type Lab = Awaited<ReturnType<typeof bridgedLab>>;
+
+/** A DHCP server with one reservation. It offers to a DISCOVER (1), and acknowledges a REQUEST. */
+const dhcpServer = (
+  mac: string,
+): string => `const socket = require('node:dgram').createSocket('udp4');
+  socket.on('message', (request) => {
+    if (request.toString('hex', 28, 34) !== '${mac.replaceAll(':', '')}') return;
+    const type = [53, 1, request[242] === 1 ? 2 : 5];
+    const options = [...type, 54, 4, 192, 0, 2, 1, 1, 4, 255, 255, 255, 0, 51, 4, 0, 1, 0, 0, 255];
+    const reply = Buffer.concat([request.subarray(0, 240), Buffer.from(options)]);
+    reply[0] = 2;
+    reply.set([${address.replaceAll('.', ',')}], 16);
+    socket.send(reply, 68, '255.255.255.255');
+  }).bind(67, () => socket.setBroadcast(true));`;
+
+export async function serveDhcp(lab: Lab, mac: string): Promise<void> {
+  await lab.onClient('ip', 'route', 'add', '255.255.255.255', 'dev', 'guests');
+  lab.spawnOnClient(process.execPath, '-e', dhcpServer(mac));
+}
+
+/** What the guest's service answers to the lab's client. */
+export async function counterAt(lab: Lab, at: string) {
+  const get = `fetch('http://${at}/', { signal: AbortSignal.timeout(10_000) })
+    .then((reply) => reply.text()).then(console.log)`;
+  return JSON.parse(await lab.onClient(process.execPath, '-e', get));
 }

@@ -150,7 +150,7 @@ it('reads the default size of an OVF from VMware, through the API too', async ()
     topology: { sockets: 2, cores: 2, threads: 1 },
     boot: 'disk',
     bootOrder: ['disk0'],
-    disks: [{ bus: 'scsi' }, { bus: 'scsi', sizeBytes: 2 ** 30 }],
+    disks: [{ bus: 'sata' }, { bus: 'sata', sizeBytes: 2 ** 30 }],
     nics: [{ bridge: 'br0', mac: '00:50:56:aa:bb:cc', model: 'e1000e' }],
   });
   expect(conversion.files).toMatchObject([

@@ -93,8 +93,8 @@ it('checks and unpacks a compressed OVA, and prints a VM file for its unpacked f
   expect(err).not.toContain('error');
   expect(out).toMatch(/^# .*tar xf.*decompress disk1.vmdk.gz/);
   expect((await planOf(out)).body.disks).toEqual([
-    { bus: 'scsi', sizeBytes: 4 * 2 ** 20 },
-    { bus: 'scsi', sizeBytes: 2 ** 30 },
+    { bus: 'sata', sizeBytes: 4 * 2 ** 20 },
+    { bus: 'sata', sizeBytes: 2 ** 30 },
   ]);
 });
 

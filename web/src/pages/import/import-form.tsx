@@ -27,7 +27,7 @@ import {
 } from './import-cards.tsx';
 import { type NeededFile, planImport } from './import-plan.ts';
 
-const formatNames = { libvirt: 'libvirt', proxmox: 'Proxmox VE', ovf: 'OVF' };
+const formatNames = { libvirt: 'libvirt', proxmox: 'Proxmox VE', ovf: 'OVF', vmx: 'VMware' };
 const buses = optionsFrom({ '': 'Nearest to the old one', ...busNames });
 
 export const convert = (body: PartOf<'POST /v1/conversions', 'body'>) =>

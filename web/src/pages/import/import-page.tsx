@@ -20,6 +20,7 @@ function CommandLineOnly() {
       <code>holdfast vm import</code> for:
       <ul class="import-limits">
         <li>an OVA, and VMDK, VHDX or VDI disks (or convert the disks to qcow2 first)</li>
+        <li>VMs on an ESXi host, Proxmox backups (.vma), and several VMs at once</li>
         <li>disks with backing files, and block devices such as LVM or ZFS volumes</li>
         <li>using files or Ceph images in place, without a copy</li>
         <li>checking an OVF's manifest, and that the old VM no longer has its disks open</li>
@@ -55,7 +56,7 @@ function Import() {
           <div class="stack">
             <Field
               label="Definition"
-              hint="libvirt's domain XML (virsh dumpxml), a Proxmox configuration (100.conf), or an OVF descriptor."
+              hint="libvirt's domain XML (virsh dumpxml), a Proxmox configuration (100.conf), a VMware .vmx, or an OVF descriptor."
             >
               {(control) => (
                 <input

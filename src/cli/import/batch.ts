@@ -1,0 +1,64 @@
+// Imports one VM or several. One that fails does not stop the others.
+
+import { printable } from '../../model/text/printable.ts';
+import { AlreadyReported, printVmFailure } from '../shell/failure.ts';
+import { complete, type Examined, examine, type ImportContext, type Imported } from './importer.ts';
+import { ScratchFolder } from './scratch-folder.ts';
+
+export async function importOne(file: string, context: ImportContext): Promise<void> {
+  const scratch = new ScratchFolder(context.tempDir);
+  try {
+    const { record, text } = await complete(await examine(file, scratch, context), context);
+    context.session.print(record, () => text);
+  } finally {
+    await scratch.remove();
+  }
+}
+
+/** One after the other, but warm imports side by side, so that their VMs can be shut down together. */
+export async function importSeveral(files: readonly string[], given: ImportContext): Promise<void> {
+  const { session, stop, isWarm, isDryRun } = given;
+  const { io, json, format } = session;
+  // Progress bars would overwrite each other.
+  const context = isWarm
+    ? { ...given, session: { ...session, io: { ...io, errIsTerminal: false } } }
+    : given;
+  // Each copy listens for signals.
+  process.setMaxListeners(process.getMaxListeners() + files.length);
+  const records: Imported['record'][] = [];
+  const unused: (readonly string[])[] = [];
+  const finish = async ({ source, wanted, plan }: Examined): Promise<void> => {
+    unused.push(source.unusedMappings);
+    if (!json && !isDryRun) io.err(`VM ${wanted.name}:\n`);
+    const { record, text } = await complete(
+      { source: { ...source, unusedMappings: [] }, wanted, plan },
+      context,
+    );
+    records.push({ ...record, unusedMappings: source.unusedMappings });
+    if (!json) io.out(isDryRun ? `---\n${text}` : text);
+  };
+  const running: Promise<void>[] = [];
+  for (const file of files) {
+    if (stop.signal.aborted) break;
+    const scratch = new ScratchFolder(context.tempDir);
+    const examined = examine(file, scratch, context);
+    const report = (error: unknown): void => {
+      if (!stop.signal.aborted) printVmFailure(io, printable(file), error, format);
+    };
+    const done = examined
+      .then(finish)
+      .catch(report)
+      .then(() => scratch.remove());
+    running.push(done);
+    await (isWarm ? examined.catch(() => null) : done);
+  }
+  await Promise.all(running);
+  session.print(records, () => '');
+  if (!json) {
+    for (const key of unused[0]?.filter((one) => unused.every((keys) => keys.includes(one))) ?? [])
+      io.err(`warning: the mapping of ${JSON.stringify(key)} was not used.\n`);
+    io.err(`${records.length} of ${files.length} VMs ${isDryRun ? 'can be' : 'were'} imported.\n`);
+  }
+  stop.signal.throwIfAborted();
+  if (records.length < files.length) throw new AlreadyReported();
+}

@@ -1,0 +1,37 @@
+// The files of this machine as a datastore: a copied VM folder, or a mounted NFS datastore.
+
+import { constants, open, realpath, stat } from 'node:fs/promises';
+import { type Datastore, SourceError } from './datastore.ts';
+
+function nullIfAbsent(error: NodeJS.ErrnoException): null {
+  if (error.code === 'ENOENT') return null;
+  throw new SourceError(`${error.path} cannot be read (${error.code})`);
+}
+
+export const localDatastore: Datastore = {
+  origin: '',
+  async status(path) {
+    const found = await stat(path).catch(nullIfAbsent);
+    return found && { sizeBytes: found.size, modified: String(found.mtimeMs) };
+  },
+  realPath: async (path) => (await realpath(path).catch(nullIfAbsent)) ?? path,
+  async read(path, offset, length) {
+    // Opening a FIFO would wait for a writer.
+    const file = await open(path, constants.O_RDONLY | constants.O_NONBLOCK).catch(nullIfAbsent);
+    if (file === null) throw new SourceError(`There is no file ${path}`);
+    try {
+      if (!(await file.stat()).isFile()) throw new SourceError(`${path} is not a regular file`);
+      const bytes = Buffer.allocUnsafe(length);
+      let filled = 0;
+      while (filled < length) {
+        const { bytesRead } = await file.read(bytes, filled, length - filled, offset + filled);
+        if (bytesRead === 0) break;
+        filled += bytesRead;
+      }
+      return bytes.subarray(0, filled);
+    } finally {
+      await file.close();
+    }
+  },
+  close() {},
+};

@@ -1,0 +1,156 @@
+// The steps of `vm import` for one VM: examine its source, then create it or print its VM file.
+
+import type { Destination } from '../../import/cpu.ts';
+import { OfflineCheck } from '../../manager/vm/offline-check.ts';
+import { limits } from '../../model/limits.ts';
+import { vmRequestProblem } from '../../schema/vm/vm-request-check.ts';
+import type { ImportPlan, VmSource } from '../images/import.ts';
+import { FileError, UsageError } from '../shell/failure.ts';
+import type { Interruption } from '../shell/process/signals.ts';
+import type { Session } from '../shell/session.ts';
+import { warnIfOneHost } from '../vm/failover-warning.ts';
+import { createPlanned, planCreation } from '../vm/vm-create.ts';
+import type { Datastores } from './datastore/datastores.ts';
+import { kindOf } from './inputs.ts';
+import type { ScratchFolder } from './scratch-folder.ts';
+import { assertStatedSizes, type ForeignSource, readSource, type SourceOptions } from './source.ts';
+import { omissionLines, vmFileOf, vmFileText } from './vm-file-text.ts';
+import { readVmaSource } from './vma/vma-source.ts';
+import { readVmxSource } from './vmware/vmx-source.ts';
+
+export interface ImportContext {
+  readonly session: Session;
+  readonly datastores: Datastores;
+  readonly stop: Interruption;
+  readonly options: SourceOptions;
+  /** What the user sets, whatever the definition says. */
+  readonly settings: Partial<VmSource>;
+  readonly tempDir: string;
+  readonly isWarm: boolean;
+  readonly isDryRun: boolean;
+}
+
+export interface Examined {
+  readonly source: ForeignSource;
+  readonly wanted: VmSource;
+  readonly plan: ImportPlan;
+}
+
+export interface Imported {
+  readonly record: Pick<ForeignSource, 'format' | 'omissions' | 'unusedMappings'> & {
+    readonly vm: object;
+  };
+  readonly text: string;
+}
+
+export async function destinationOf(session: Session): Promise<Destination> {
+  const client = await session.client();
+  const [{ level }, hosts] = await Promise.all([
+    client.call('GET /v1/cluster/upgrade'),
+    client.hosts(),
+  ]);
+  return { level, hosts };
+}
+
+export async function examine(
+  file: string,
+  scratch: ScratchFolder,
+  context: ImportContext,
+): Promise<Examined> {
+  const { stop } = context;
+  const reading = sourceOf(file, scratch, context);
+  // Reading standard input cannot be aborted.
+  const source = await (file === '-' ? Promise.race([reading, stop.promise]) : reading).finally(
+    () => stop.signal.throwIfAborted(),
+  );
+  const wanted = { ...source.vm, ...context.settings };
+  const plan = await planOf(wanted, source).finally(() => stop.signal.throwIfAborted());
+  assertStatedSizes(source, plan);
+  await assertAcceptable(plan);
+  return { source, wanted, plan };
+}
+
+async function sourceOf(
+  file: string,
+  scratch: ScratchFolder,
+  context: ImportContext,
+): Promise<ForeignSource> {
+  const { session, datastores, stop, options } = context;
+  if (kindOf(file) === 'vmx') return readVmxSource(await datastores.locate(file), options, context);
+  const read = kindOf(file) === 'vma' ? readVmaSource : readSource;
+  return read(file, options, { session, scratch, signal: stop.signal });
+}
+
+async function planOf(wanted: VmSource, { ownCopy }: ForeignSource): Promise<ImportPlan> {
+  if (ownCopy === undefined) return planCreation(wanted);
+  const disks = wanted.disks.map((disk, index) => {
+    const bytes = ownCopy.sizes.get(`disk${index}`);
+    if (bytes === undefined) return disk;
+    const { from: _, ...empty } = disk;
+    const blocks = Math.ceil(Math.max(bytes, limits.minDiskBytes) / limits.blockBytes);
+    return { ...empty, sizeBytes: blocks * limits.blockBytes };
+  });
+  return { ...(await planCreation({ ...wanted, disks })), writeOthers: ownCopy.write };
+}
+
+/** The checks of a host that need no cluster, so that a dry run has them too. */
+async function assertAcceptable({ body }: ImportPlan): Promise<void> {
+  const problem = vmRequestProblem(body);
+  if (problem !== null) throw new UsageError(`VM ${body.name}: ${problem}.`, '');
+  const refusals = await new OfflineCheck().problemsOf(body);
+  if (refusals.length === 0) return;
+  throw new FileError(
+    refusals.map(({ path, message }) => `VM ${body.name}: ${path.join('.')}: ${message}`),
+    '',
+  );
+}
+
+export async function complete(
+  { source, wanted, plan }: Examined,
+  { session, isDryRun }: ImportContext,
+): Promise<Imported> {
+  const { format, omissions, unusedMappings } = source;
+  if (isDryRun) {
+    const vm = vmFileOf(wanted, source);
+    const note =
+      source.needsImport === true ? '# Only `holdfast vm import` can copy these disks.\n' : '';
+    return {
+      record: { format, vm, omissions, unusedMappings },
+      text: note + vmFileText(vm, source),
+    };
+  }
+  if (!session.json) for (const line of omissionLines(source)) session.io.err(`${line}\n`);
+  const client = await session.client();
+  const vm = await createPlanned(session, client, plan);
+  await warnIfOneHost(session, client, vm);
+  const lines = [`Imported VM ${vm.name} (id ${vm.id}). It is powered off.`, ...nextSteps(wanted)];
+  return { record: { format, vm, omissions, unusedMappings }, text: `${lines.join('\n')}\n` };
+}
+
+function nextSteps({ name, template, disks, nics = [] }: VmSource): string[] {
+  if (template === true)
+    return [`It is a template. Create VMs from it with \`holdfast vm clone ${name} NAME\`.`];
+  const faster = [
+    ...disks.flatMap(({ bus }, index) =>
+      bus === 'sata' ? `  holdfast disk set ${name}/disk${index} --bus scsi` : [],
+    ),
+    ...nics.flatMap(({ model, bridge, vlan, mtu }, index) => {
+      const card = [
+        `nic${index}`,
+        bridge ? `bridge=${bridge}` : 'user',
+        vlan && `vlan=${vlan}`,
+        mtu && `mtu=${mtu}`,
+        'model=virtio',
+      ];
+      return model === 'e1000e'
+        ? `  holdfast vm set ${name} --nic ${card.filter(Boolean).join(',')}`
+        : [];
+    }),
+  ];
+  return [
+    `Make sure that the old VM cannot start again, then run \`holdfast vm start ${name}\`.`,
+    ...(faster.length === 0
+      ? []
+      : ['Once the guest has virtio drivers, give it faster devices and restart it:', ...faster]),
+  ];
+}

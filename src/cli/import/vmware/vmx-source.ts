@@ -1,0 +1,88 @@
+// Examines a VMware VM for `vm import`. Its VMDKs are not handed to `qemu-img`: see
+// docs/internals/decisions/0024-own-vmdk-reader.md.
+
+import type { Omission } from '../../../schema/vm/conversion.ts';
+import type { DiskSource } from '../../images/import.ts';
+import type { Session } from '../../shell/session.ts';
+import { defined } from '../../shell/settings.ts';
+import { type Datastore, SourceError } from '../datastore/datastore.ts';
+import type { ForeignSource, SourceOptions } from '../source.ts';
+import { DiskTransfer } from './disk-transfer.ts';
+import { type OldState, OldVm } from './old-vm.ts';
+import { VmFolders } from './vm-folders.ts';
+import { examineExtent } from './vmdk-extent.ts';
+
+export async function readVmxSource(
+  { store, path }: { readonly store: Datastore; readonly path: string },
+  options: SourceOptions,
+  { session, isWarm }: { readonly session: Session; readonly isWarm: boolean },
+): Promise<ForeignSource> {
+  const vmx = await store.realPath(path);
+  const folders = await VmFolders.of(store, vmx, options.backingFolders, options.disks);
+  const old = new OldVm(vmx, folders, options);
+  const planned = await old.state();
+  assertCopyable(planned, isWarm);
+  for (const { layers } of planned.disks) {
+    const readable = planned.signOfLife === null ? layers : layers.slice(0, -1);
+    for (const extent of readable.flatMap(({ extents }) => extents))
+      await examineExtent(store, extent);
+  }
+  const { format, vm, files, omissions, unusedMappings } = planned.conversion;
+  const paths = new Map(files.map((file) => [file.disk, old.pathOf(file)]));
+  const sizes = new Map(planned.disks.map(({ name, sizeBytes }) => [name, sizeBytes]));
+  const disks = vm.disks.map((disk, index): DiskSource => {
+    const file = paths.get(`disk${index}`);
+    if (file === undefined) return disk;
+    const origin = sizes.has(`disk${index}`) ? store.origin : '';
+    return { ...disk, from: { file: origin + file }, ...defined({ storage: options.storage }) };
+  });
+  return {
+    format,
+    files,
+    vm: { ...vm, disks, ...defined({ cdrom: paths.get('cdrom'), cdrom2: paths.get('cdrom2') }) },
+    unpacked: new Map(),
+    omissions: [...omissions, ...snapshotNotes(planned)],
+    unusedMappings: unusedMappings.filter(
+      (key) => options.disks?.[key] === undefined || folders.mapper.unused.includes(key),
+    ),
+    needsImport: store.origin !== '' || planned.disks.some(({ layers }) => layers.length > 1),
+    ownCopy: {
+      sizes,
+      write: (sockets, signal) =>
+        new DiskTransfer({ session, old, planned, isWarm, sockets, signal }).run(),
+    },
+  };
+}
+
+function assertCopyable({ conversion, disks, signOfLife }: OldState, isWarm: boolean): void {
+  if (signOfLife === null) return;
+  const { name } = conversion.vm;
+  if (!isWarm) {
+    throw new SourceError(
+      `VM ${name} still runs: ${signOfLife}`,
+      'Shut it down, or take a snapshot and add --warm. If it is off, close it in VMware, or remove the stale .lck or .vswp file.',
+    );
+  }
+  if (disks.some(({ layers }) => layers.length > 1)) return;
+  throw new SourceError(
+    `VM ${name} runs without a snapshot, so nothing can be copied yet`,
+    'Take a snapshot in VMware, without memory, and run the command again.',
+  );
+}
+
+function snapshotNotes({ disks, signOfLife }: OldState): Omission[] {
+  return disks.flatMap(({ label, layers }) => {
+    if (layers.length > 1)
+      return {
+        item: `${label}: snapshots`,
+        reason: 'only the current state is imported',
+        essential: false,
+      };
+    if (signOfLife === null) return [];
+    return {
+      item: `${label}: warm copy`,
+      reason: 'it has no snapshot, so all of it is copied after the shutdown',
+      essential: false,
+    };
+  });
+}

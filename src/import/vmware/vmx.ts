@@ -1,0 +1,184 @@
+// Reads the `.vmx` file of a VM on ESXi, Workstation or Fusion.
+
+import {
+  type BootEntry,
+  type Content,
+  type ForeignDisk,
+  type ForeignNic,
+  type ForeignVm,
+  invalid,
+  keyword,
+  type Omissions,
+  wholeNumber,
+} from '../foreign-vm.ts';
+import { Dictionary, posixPath } from './dictionary.ts';
+
+const buses = ['ide', 'scsi', 'sata', 'nvme'];
+const linux =
+  /linux|rhel|redhat|centos|debian|ubuntu|sles|suse|fedora|photon|coreos|asianux|mandr|flatcar/;
+const withoutAhci = /^win(31|95|98|me|nt|2000|xp|net)/;
+const bootKinds = new Map<string, BootEntry>([
+  ['hdd', 'disk'],
+  ['cdrom', 'cdrom'],
+]);
+/** Keys of devices, which are reported as a whole, and VMware's own bookkeeping. */
+const silentKey = new RegExp(
+  '^(ide|scsi|sata|nvme|ethernet|pci|usb|ehci|sound|serial|parallel|floppy|sharedfolder|nvdimm|vtpm|svga|vmci|hpet|' +
+    '\\.encoding|config\\.|virtualhw|nvram|uuid\\.|vc\\.|vm\\.|vmotion|migrate|tool|powertype|cleanshutdown|softpoweroff|' +
+    'extendedconfig|sched\\.swap|numa\\.autosize|monitor\\.|(host|guest|user)cpuid|guestos|gui\\.|checkpoint|evc)',
+);
+
+export function readVmx(text: string, omissions: Omissions): ForeignVm {
+  const keys = new Dictionary(text);
+  if (keys.get('encryption.keySafe') !== undefined && keys.get('memSize') === undefined)
+    throw invalid('The VM is encrypted', 'Decrypt it in VMware first.');
+  const system = keys.word('guestOS') ?? 'other';
+  if (system.startsWith('arm-'))
+    throw invalid(`The guest is ${system}; Holdfast runs only x86 guests`);
+  if (withoutAhci.test(system))
+    omissions.addEssential(
+      `hardware for ${system}`,
+      'this Windows has no driver for SATA or e1000e; install them first',
+    );
+  const memoryMiB = wholeNumber('memSize', keys.get('memSize'));
+  if (memoryMiB === undefined) throw invalid('memSize is missing');
+  const cpus = wholeNumber('numvcpus', keys.get('numvcpus')) ?? 1;
+  const cores = wholeNumber('cpuid.coresPerSocket', keys.get('cpuid.coresPerSocket'));
+  const vm: ForeignVm = {
+    name: nameOf(keys),
+    uuid: keys.get('uuid.bios'),
+    description: keys.get('annotation'),
+    os: /^(win|longhorn)/.test(system) ? 'windows' : linux.test(system) ? 'linux' : 'other',
+    cpus,
+    topology: cores ? { sockets: cpus / cores, cores, threads: 1 } : undefined,
+    memoryBytes: memoryMiB * 2 ** 20,
+    ...readFirmware(keys, omissions),
+    balloon: false,
+    watchdog: false,
+    ...readDrives(keys, omissions),
+    nics: keys.devices(/^ethernet\d+$/).map((label) => readNic(keys, label, omissions)),
+    bootOrder: bootOrderOf(keys),
+  };
+  reportOthers(keys, omissions);
+  return vm;
+}
+
+export function isSuspended(keys: Dictionary): boolean {
+  return keys.word('checkpoint.vmState')?.endsWith('.vmss') === true;
+}
+
+/** vSphere escapes `%`, `/` and `\` as in a URL. */
+function nameOf(keys: Dictionary): string {
+  return (keys.get('displayName') ?? '').replace(/%(25|2f|5c)/gi, (code) =>
+    decodeURIComponent(code),
+  );
+}
+
+function readFirmware(
+  keys: Dictionary,
+  omissions: Omissions,
+): Pick<ForeignVm, 'uefi' | 'secureBoot' | 'tpm'> {
+  const uefi = keyword('firmware', keys.word('firmware'), ['bios', 'efi']) === 'efi';
+  if (uefi)
+    omissions.add(
+      'nvram',
+      "VMware's UEFI variables do not fit OVMF; the guest must boot from EFI/BOOT/BOOTX64.EFI",
+    );
+  const tpm = keys.isOn('vtpm.present');
+  if (tpm)
+    omissions.addEssential('TPM state', 'the VM gets an empty TPM, which cannot unseal keys');
+  return { uefi, tpm, secureBoot: keys.isOn('uefi.secureBoot.enabled') && uefi };
+}
+
+function readDrives(keys: Dictionary, omissions: Omissions): Pick<ForeignVm, 'disks' | 'cdroms'> {
+  const disks: ForeignDisk[] = [];
+  const cdroms: Content[] = [];
+  for (const label of buses.flatMap((bus) => keys.devices(new RegExp(`^${bus}\\d+:\\d+$`)))) {
+    const adapter = label.replace(/:.*/, '');
+    const type = keys.word(`${label}.deviceType`) ?? 'disk';
+    const path = posixPath(keys.get(`${label}.fileName`) ?? '');
+    const location = { kind: 'path', path } as const;
+    const drive = `CD-ROM drive ${label}`;
+    if (!keys.isOn(`${adapter}.present`, true))
+      omissions.add(label, `its controller ${adapter} is not present`);
+    else if (type.includes('cdrom') || /\.iso$/i.test(path)) {
+      if (!/\.iso$/i.test(path)) omissions.add(drive, 'it has no ISO image');
+      else if (keys.isOn(`${label}.startConnected`, true)) cdroms.push({ label, location });
+      else omissions.add(drive, 'it is not connected');
+    } else if (!type.endsWith('disk')) omissions.addEssential(`${label}: device ${type}`);
+    else if (path === '') throw invalid(`${label}.fileName is missing`);
+    else
+      disks.push({
+        label,
+        location,
+        format: 'vmdk',
+        ...diskSettings(keys, label, adapter, omissions),
+      });
+  }
+  return { disks, cdroms };
+}
+
+function diskSettings(
+  keys: Dictionary,
+  label: string,
+  adapter: string,
+  omissions: Omissions,
+): Pick<ForeignDisk, 'controller' | 'limits'> {
+  if (keys.word(`${label}.mode`)?.includes('nonpersistent'))
+    omissions.addEssential(`${label}: nonpersistent mode`, "the guest's writes are kept");
+  if (
+    [`${label}.sharing`, `${adapter}.sharedBus`].some(
+      (key) => (keys.word(key) ?? 'none') !== 'none',
+    )
+  )
+    omissions.addEssential(`${label}: sharing with other VMs`, 'the VM gets a copy of its own');
+  const cap = keys.word(`sched.${label}.throughputCap`) ?? 'off';
+  const [, iops] = /^(\d+) ?(?:iops)?$/.exec(cap) ?? [];
+  if (iops === undefined && cap !== 'off') omissions.add(`${label}: limit ${cap}`);
+  const bus = adapter.replace(/\d+$/, '');
+  const model = keys.word(`${adapter}.virtualDev`);
+  return {
+    controller: bus !== 'scsi' ? bus : model === undefined ? 'SCSI' : `SCSI (${model})`,
+    limits: iops === undefined ? {} : { iops: Number(iops) },
+  };
+}
+
+function readNic(keys: Dictionary, label: string, omissions: Omissions): ForeignNic {
+  const get = (key: string): string | undefined => keys.get(`${label}.${key}`);
+  const connection = keys.word(`${label}.connectionType`) ?? 'bridged';
+  const named = get('dvs.portgroupId') ?? get('opaqueNetwork.id') ?? get('networkName');
+  const isGenerated = (keys.word(`${label}.addressType`) ?? 'static') !== 'static';
+  if (!keys.isOn(`${label}.startConnected`, true))
+    omissions.addEssential(`${label}: not connected at the start`, 'the card is connected');
+  return {
+    label,
+    network: named ?? (connection === 'custom' ? get('vnet') : undefined) ?? connection,
+    attachment: connection === 'nat' ? 'user' : undefined,
+    model: keys.word(`${label}.virtualDev`) ?? 'vlance',
+    mac: (isGenerated ? undefined : get('address')) ?? get('generatedAddress') ?? get('address'),
+  };
+}
+
+function bootOrderOf(keys: Dictionary): BootEntry[] {
+  const list = (key: string): string[] | undefined => keys.word(key)?.split(/[\s,]+/);
+  const disks = list('bios.hddOrder')?.map((label) => ({ label }));
+  return (list('bios.bootOrder') ?? ['hdd', 'cdrom']).flatMap((name): BootEntry[] =>
+    name === 'hdd' && disks !== undefined ? disks : [bootKinds.get(name) ?? { label: name }],
+  );
+}
+
+function reportOthers(keys: Dictionary, omissions: Omissions): void {
+  if (isSuspended(keys))
+    omissions.addEssential('memory of the suspended VM', 'the guest starts as after a power cut');
+  for (const device of keys.devices(/^(pcipassthru|sharedfolder|nvdimm)\d+$/))
+    omissions.addEssential(`device ${device}`);
+  for (const device of keys.devices(/^((serial|parallel|floppy)\d+|sound|usb|ehci|usb_xhci)$/))
+    omissions.add(`device ${device}`);
+  const unread = keys.unread.filter(([, value]) => !/^(false|0|normal|all|off|mhz|)$/i.test(value));
+  for (const [key] of unread)
+    if (/^usb[^.]*\.autoconnect\.device/.test(key)) omissions.addEssential(`USB device ${key}`);
+  // Only the keys: values may be passwords.
+  const others = unread.map(([key]) => key).filter((key) => !silentKey.test(key));
+  for (let at = 0; at < others.length; at += 6)
+    omissions.add(`VMware settings ${others.slice(at, at + 6).join(', ')}`);
+}
