@@ -110,6 +110,7 @@ export function statePaths(dataDir: string) {
     level: join(dataDir, 'level.json'),
     settings: join(dataDir, 'settings.json'),
     history: join(dataDir, 'history'),
+    stats: join(dataDir, 'stats'),
     usedTokens: join(dataDir, 'used-tokens.json'),
     runDir: join(dataDir, 'run-dir'),
     starts: join(dataDir, 'starts.json'),

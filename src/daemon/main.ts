@@ -14,6 +14,7 @@ import { openDeviceFolder, openLocalDisk } from '../platform/disk/disk.ts';
 import { smallFile } from '../platform/disk/durable-file.ts';
 import { historyFiles } from '../platform/disk/history-files.ts';
 import { reopenLogOnHangup } from '../platform/hangup.ts';
+import { loadCounters } from '../platform/linux/load-counters.ts';
 import { createLog, leaveProcess, type ReopenableLog } from '../platform/log.ts';
 import { openMembers } from '../platform/net/members.ts';
 import { createStreams } from '../platform/net/streams.ts';
@@ -138,6 +139,7 @@ async function runOnce(
       consoles: createGuestConsoles({ runDir: config.runDir, clock, log }),
       scratchFiles: createScratchFiles(config.dataDir),
       history: historyFiles(paths.history),
+      load: { counters: loadCounters, files: historyFiles(paths.stats) },
       repositories: createBackupRepositories({}, () => fileHelper(config, guests.accelerator)),
       webhookSender: createWebhookSender(),
       probe: probeLog(log.child('points')),

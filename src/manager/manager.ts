@@ -33,8 +33,8 @@ import type { ClusterHistory } from './history/history.ts';
 import { HostRemoval } from './host/removal.ts';
 import type { PlannedDowntime } from './maintenance/planned-downtime.ts';
 import { createMigrations } from './migration/migrations.ts';
+import { LoadStats } from './monitoring/load/stats.ts';
 import { HostMonitoring } from './monitoring/monitoring.ts';
-import { VmSampler } from './monitoring/vm-stats.ts';
 import { Webhooks } from './monitoring/webhooks.ts';
 import { createHaControl } from './settings/ha-control.ts';
 import { createSnapshots } from './snapshots/snapshots.ts';
@@ -57,7 +57,7 @@ interface HostedParts {
 export function createManager(context: ManagerContext, parts: HostedParts) {
   const { storage, runner, ha, events, forwarding } = context;
   const { routed } = forwarding;
-  const stats = new VmSampler(context);
+  const stats = new LoadStats(context);
   const capacity = createCapacity(context);
   const backups = createBackups(context);
   const removal = new HostRemoval(context);

@@ -9,6 +9,7 @@ import type { CephPort } from './disk-provider.ts';
 import type { GuestDriver } from './guests.ts';
 import type { HistoryFiles } from './history-files.ts';
 import type { GuestConsoles } from './hypervisor/consoles.ts';
+import type { LoadPort } from './hypervisor/load.ts';
 import type { Log } from './log.ts';
 import type { Probe } from './probe.ts';
 import type { Random } from './random.ts';
@@ -41,6 +42,8 @@ export interface HostPorts {
   readonly consoles?: GuestConsoles;
   /** Absent: the host keeps its events only in memory, and has them copied nowhere. */
   readonly history?: HistoryFiles;
+  /** Absent: the host measures only its guests, and keeps that only in memory. */
+  readonly load?: LoadPort;
   /** Absent if the host cannot make HTTP requests. */
   readonly webhookSender?: WebhookSender;
   /** Observes the protocols' probe points; a no-op in production. */

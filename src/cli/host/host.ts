@@ -17,6 +17,7 @@ const parts: Parts = {
   'rotate-certificate': async () => (await import('./rotate-certificate.ts')).addRotateCertificate,
   'list show': async () => addInspection,
   why: async () => (await import('../monitoring/why.ts')).addHostWhy,
+  stats: async () => (await import('../monitoring/stats-command.ts')).addHostStats,
   maintenance: async () => (await import('../maintenance/maintenance-commands.ts')).addMaintenance,
   shutdown: async () => (await import('../maintenance/shutdown-commands.ts')).addHostShutdown,
   'add-device': async () => addDeviceCommand,

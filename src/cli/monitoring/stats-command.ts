@@ -1,35 +1,75 @@
-// `holdfast vm stats`: the recent load of a VM.
+// `holdfast vm stats` and `holdfast host stats`: the load over time.
 
-import type { Command } from '@commander-js/extra-typings';
+import { type Command, Option } from '@commander-js/extra-typings';
+import { type LoadRange, loadRangeNames } from '../../model/monitoring/load-ranges.ts';
 import { roundSize } from '../../model/quantities.ts';
-import type { VmStatsReply } from '../../schema/monitoring/stats.ts';
+import type { LoadSample, VmStatsReply } from '../../schema/monitoring/stats.ts';
 import type { Session } from '../shell/session.ts';
 import { guestMemoryText } from '../tables/machine.ts';
 
 const shownSamples = 12;
 const heads = ['TIME (UTC)', 'CPU', 'DISK READ', 'DISK WRITE', 'NET IN', 'NET OUT'];
+const note = 'Without --range, the table has the last 2 minutes; JSON and YAML have the last 15.';
+
+const rangeOption = () =>
+  new Option('--range <range>', 'show the whole last hour, day or month').choices(loadRangeNames);
 
 export function addVmStats(vm: Command, session: Session): void {
   vm.command('stats')
     .description('Show the recent CPU, disk and network load of a VM')
     .argument('<name>', 'name or id of the VM')
-    .note('The table has the last 2 minutes; JSON and YAML have the last 15.')
-    .examples('holdfast vm stats web')
-    .action(async (name) => {
-      const stats = await session.call('GET /v1/vms/:vm/stats', { vm: name });
-      session.print(stats, () => statsText(stats));
+    .addOption(rangeOption())
+    .note(note)
+    .examples('holdfast vm stats web', 'holdfast vm stats web --range day')
+    .action(async (name, { range }) => {
+      const stats = await session.call('GET /v1/vms/:vm/stats', {
+        vm: name,
+        query: range ? { range } : {},
+      });
+      session.print(stats, () => vmText(stats, range) + gapText(stats));
     });
 }
 
-function statsText({ name, host, samples }: VmStatsReply): string {
+export function addHostStats(hosts: Command, session: Session): void {
+  hosts
+    .command('stats')
+    .description('Show the recent CPU, memory, disk and network load of a whole host')
+    .argument('<host>', 'name of the host')
+    .addOption(rangeOption())
+    .note(note)
+    .examples('holdfast host stats h1 --range month')
+    .action(async (host, { range }) => {
+      const stats = await session.call('GET /v1/hosts/:host/stats', {
+        host,
+        query: range ? { range } : {},
+      });
+      session.print(stats, () =>
+        stats.samples.length > 0
+          ? table(stats.samples, range)
+          : `Host ${host} has not been measured yet.\n`,
+      );
+    });
+}
+
+function vmText({ name, host, samples }: VmStatsReply, range?: LoadRange): string {
+  if (samples.length > 0) return table(samples, range);
   if (host === null) return `VM ${name} is not running.\n`;
-  if (samples.length === 0) return `VM ${name} has not been measured on ${host} yet.\n`;
+  return `VM ${name} has not been measured on ${host} yet.\n`;
+}
+
+function gapText({ unreachable = [] }: VmStatsReply): string {
+  if (unreachable.length === 0) return '';
+  return `No answer from ${unreachable.join(', ')}: any time that the VM ran there is missing.\n`;
+}
+
+function table(samples: readonly LoadSample[], range?: LoadRange): string {
+  const [from, to] = range === 'day' || range === 'month' ? [5, 16] : [11, 19];
   const rate = (bytes: number | null) =>
     bytes === null ? '-' : `${roundSize(Math.round(bytes))}/s`;
   const rows = samples
-    .slice(-shownSamples)
+    .slice(range ? 0 : -shownSamples)
     .map((sample) => [
-      new Date(sample.at).toISOString().slice(11, 19),
+      new Date(sample.at).toISOString().slice(from, to).replace('T', ' '),
       sample.cpuPercent === null ? '-' : `${sample.cpuPercent}%`,
       rate(sample.diskReadBytesPerSecond),
       rate(sample.diskWriteBytesPerSecond),

@@ -18,7 +18,15 @@ import type { Upgrade } from '../settings/upgrade.ts';
 
 type Ports = Pick<
   HostPorts,
-  'clock' | 'random' | 'log' | 'guests' | 'consoles' | 'ceph' | 'repositories' | 'webhookSender'
+  | 'clock'
+  | 'random'
+  | 'log'
+  | 'load'
+  | 'guests'
+  | 'consoles'
+  | 'ceph'
+  | 'repositories'
+  | 'webhookSender'
 >;
 
 export interface HostContext extends Ports {

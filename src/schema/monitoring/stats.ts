@@ -1,6 +1,7 @@
-// Schemas of `GET /v1/vms/:vm/stats`: the recent load of a VM, for charts.
+// Schemas of the load of VMs and hosts.
 
 import { Type } from 'typebox';
+import { loadRangeNames } from '../../model/monitoring/load-ranges.ts';
 import {
   closed,
   field,
@@ -14,7 +15,12 @@ import {
 
 const measured = (meaning: string) => field(nullable(Type.Number()), meaning);
 
-export const VmStatsQuerySchema = closed({
+export const StatsQuerySchema = closed({
+  range: optional(
+    Type.Enum([...loadRangeNames], { description: 'hour, day or month' }),
+    'The last hour in samples of 10 s, the last day in averages of 5 minutes, or the last 30 days in averages of 2 hours.',
+    'the last 15 minutes',
+  ),
   after: optional(
     Type.String({ pattern: '^\\d{1,15}$', description: 'a time in milliseconds since 1970' }),
     'Return only samples with a later `at`.',
@@ -36,15 +42,50 @@ const VmSampleSchema = closed({
   memoryTotalBytes: optional(Type.Integer(), 'Memory that the guest manages, if it reports that.'),
 });
 
+const HostSampleSchema = closed({
+  at: VmSampleSchema.properties.at,
+  cpuPercent: measured('CPU time of the whole machine; 100 if all its CPUs are busy.'),
+  diskReadBytesPerSecond: measured('Reads from its physical disks. Null: not measured.'),
+  diskWriteBytesPerSecond: measured('Writes to them.'),
+  networkReceiveBytesPerSecond: measured('Traffic to its physical network cards.'),
+  networkTransmitBytesPerSecond: measured('Traffic from them.'),
+  memoryUsedBytes: optional(Type.Integer(), 'Memory that the kernel cannot free.'),
+  memoryTotalBytes: optional(Type.Integer(), 'Memory of the machine.'),
+});
+
 export const VmStatsSchema = closed({
   vm: text('Id of the VM.'),
   name: text('Name of the VM.'),
-  host: textOrNull('Host that runs it; null if none does, and then there are no samples.'),
+  host: textOrNull('Host that runs it; null if none does.'),
   intervalMs: integer('Time between samples.'),
   samples: field(
     Type.Array(VmSampleSchema),
-    'Oldest first: at most 15 minutes, since the VM came to this host.',
+    'Oldest first. With `range` from all hosts that it ran on, otherwise only from `host`.',
+  ),
+  unreachable: optional(
+    Type.Array(Type.String()),
+    'With `range`: the hosts that did not answer. Samples that they have are missing.',
   ),
 });
 
+export const HostStatsSchema = closed({
+  host: text('Name of the host.'),
+  intervalMs: integer('Time between samples.'),
+  samples: field(Type.Array(HostSampleSchema), 'Oldest first.'),
+});
+
+export const ClusterLoadSchema = closed({
+  hosts: field(
+    Type.Array(closed({ host: text('Name of the host.'), ...HostSampleSchema.properties })),
+    'The latest sample of each host that answered.',
+  ),
+  vms: field(
+    Type.Array(closed({ vm: text('Id of the VM.'), ...VmSampleSchema.properties })),
+    'The latest sample of each VM that runs on them.',
+  ),
+});
+
+export type LoadSample = Infer<typeof VmSampleSchema>;
 export type VmStatsReply = Infer<typeof VmStatsSchema>;
+export type HostStatsReply = Infer<typeof HostStatsSchema>;
+export type ClusterLoadReply = Infer<typeof ClusterLoadSchema>;

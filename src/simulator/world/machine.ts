@@ -14,6 +14,7 @@ import type { Timings } from '../../model/limits.ts';
 import type { HostCapabilities } from '../../model/vm/capabilities.ts';
 import type { BackupRepositories } from '../../ports/backup-repositories.ts';
 import type { GuestLaunch } from '../../ports/guests.ts';
+import type { LoadPort } from '../../ports/hypervisor/load.ts';
 import type { Point } from '../../ports/probe.ts';
 import type { WebhookSender } from '../../ports/webhooks.ts';
 import type { VirtualCeph } from './ceph/ceph.ts';
@@ -149,6 +150,8 @@ export class Machine {
   build: Build = thisBuild;
   /** The history files of its next daemon; null: that keeps its events only in memory. */
   history: VirtualHistoryFiles | null = null;
+  /** What its next daemon measures the machine with, if a test has that. */
+  load: LoadPort | null = null;
   /** The backup repositories of its next daemon, if a test has its own. */
   repositories: BackupRepositories | null = null;
   /** Sends the webhooks of its next daemon, if a test has a receiver. */
@@ -471,6 +474,7 @@ export class Machine {
         ceph: { connect: (access) => new VirtualProvider(world.ceph, name, process, access) },
         repositories: this.repositories ?? virtualRepositories(world.copies, this.streams, process),
         ...(this.webhookSender && { webhookSender: this.webhookSender }),
+        ...(this.load && { load: this.load }),
         scratchFiles: virtualScratchFiles(this.disk),
         ...(this.history === null ? {} : { history: this.history.attach(process) }),
         restart: (reason) => {

@@ -1,7 +1,12 @@
-// Routes for monitoring systems and load balancers, a VM's load, and the API's own description.
+// Routes for monitoring systems and load balancers, the load of VMs and hosts, and the API's own description.
 // Metrics and probes have their conventional paths, outside `/v1`.
 
-import { VmStatsQuerySchema, VmStatsSchema } from '../../../schema/monitoring/stats.ts';
+import {
+  ClusterLoadSchema,
+  HostStatsSchema,
+  StatsQuerySchema,
+  VmStatsSchema,
+} from '../../../schema/monitoring/stats.ts';
 import type { RouteTable } from '../route.ts';
 
 export const monitoringRoutes = {
@@ -22,9 +27,20 @@ export const monitoringRoutes = {
   },
   'GET /v1/vms/:vm/stats': {
     role: 'viewer',
-    summary: 'Get the CPU, disk and network load of a VM in the last 15 minutes.',
-    query: VmStatsQuerySchema,
+    summary: 'Get the CPU, disk and network load of a VM over time.',
+    query: StatsQuerySchema,
     reply: VmStatsSchema,
+  },
+  'GET /v1/hosts/:host/stats': {
+    role: 'viewer',
+    summary: 'Get the CPU, memory, disk and network load of a whole host over time.',
+    query: StatsQuerySchema,
+    reply: HostStatsSchema,
+  },
+  'GET /v1/cluster/load': {
+    role: 'viewer',
+    summary: 'Get the present load of all hosts and VMs.',
+    reply: ClusterLoadSchema,
   },
   'GET /v1/openapi.json': {
     role: 'viewer',

@@ -1,4 +1,4 @@
-// Handlers for monitoring systems and load balancers, a VM's load, and the API's own description.
+// Handlers for monitoring systems and load balancers, the load of VMs and hosts, and the API's own description.
 
 import type { FastifyReply } from 'fastify';
 import { prometheusContentType } from 'prom-client';
@@ -34,7 +34,10 @@ export function monitoringHandlers(manager: Manager, app: App): Handlers<typeof 
     'GET /healthz': (_request, reply) => probeReply(reply, true),
     'GET /readyz': async (_request, reply) => probeReply(reply, await manager.monitoring.isReady()),
     'GET /v1/vms/:vm/stats': ({ params, query }) =>
-      manager.stats.of(params.vm, Number(query.after ?? -1)),
+      manager.stats.ofVm(params.vm, { ...query, after: Number(query.after ?? -1) }),
+    'GET /v1/hosts/:host/stats': ({ params, query }) =>
+      manager.stats.ofHost(params.host, { ...query, after: Number(query.after ?? -1) }),
+    'GET /v1/cluster/load': () => manager.stats.latest(),
     'GET /v1/openapi.json': async (_request, reply) => {
       description ??= describe(app);
       return reply.type('application/json; charset=utf-8').send(await description);

@@ -1,0 +1,149 @@
+// Samples the counters of this machine and of its guests into the archive. It sends nothing to other hosts.
+
+import { type LoadRange, loadRanges } from '../../../model/monitoring/load-ranges.ts';
+import { atTick, type Timer, within } from '../../../ports/clock.ts';
+import type { LoadCounters } from '../../../ports/hypervisor/load.ts';
+import type { RunningVm } from '../../../runner/api.ts';
+import type { LoadSample } from '../../../schema/monitoring/stats.ts';
+import type { HostContext } from '../../context/host.ts';
+import { LoadArchive } from './archive.ts';
+import { type Row, rowsAfter } from './series.ts';
+
+/** The id of the machine's own series. Those of guests have their VM's id. */
+export const machineSeries = 'host';
+
+const { intervalMs } = loadRanges.hour;
+const ticksPerSave = 6;
+/** Guests wait for the next daemon meanwhile. */
+const lastSaveMs = 250;
+
+interface Source {
+  readonly epoch: number;
+  last: { readonly atMs: number; readonly counters: LoadCounters } | null;
+  isReading: boolean;
+}
+
+export class LoadSampler {
+  readonly #context: HostContext;
+  readonly #archive: LoadArchive;
+  #sources = new Map<string, Source>();
+  #timer: Timer;
+  #ticks = 0;
+  #hasWarned = false;
+
+  constructor(context: HostContext) {
+    const { clock, load } = context;
+    this.#context = context;
+    this.#archive = new LoadArchive(load?.files);
+    this.#archive.open(clock.wallTime()).catch((error: unknown) => this.#warn(error));
+    this.#timer = atTick(clock, intervalMs, () => this.#tick());
+    context.onStop(async () => {
+      this.#timer.cancel();
+      if (load !== undefined) await within(clock, lastSaveMs, this.#save());
+    });
+  }
+
+  /** The samples that are later than `after`, a wall time. */
+  samples(id: string, range: LoadRange, after: number): LoadSample[] {
+    return rowsAfter(this.#archive.rows(id, range), after).map(sampleOf);
+  }
+
+  /** Null if there is no recent sample. */
+  latest(id: string): LoadSample | null {
+    return this.samples(id, 'hour', this.#context.clock.wallTime() - 3 * intervalMs).at(-1) ?? null;
+  }
+
+  #tick(): void {
+    const { clock, runner, load } = this.#context;
+    this.#timer = atTick(clock, intervalMs, () => this.#tick());
+    if (++this.#ticks % ticksPerSave === 0) void this.#save();
+    const before = this.#sources;
+    this.#sources = new Map();
+    const sample = (id: string, epoch: number, read: () => Promise<LoadCounters>): void => {
+      const known = before.get(id);
+      const source = known?.epoch === epoch ? known : { epoch, last: null, isReading: false };
+      this.#sources.set(id, source);
+      if (!source.isReading) void this.#sample(id, source, read);
+    };
+    if (load !== undefined) sample(machineSeries, 0, load.counters);
+    for (const guest of runner.running())
+      sample(guest.vm, guest.epoch, () => this.#countersOf(guest));
+  }
+
+  async #sample(id: string, source: Source, read: () => Promise<LoadCounters>): Promise<void> {
+    const { clock } = this.#context;
+    source.isReading = true;
+    const counters = await read();
+    source.isReading = false;
+    const { last } = source;
+    const atMs = clock.now();
+    source.last = { atMs, counters };
+    if (last === null || atMs <= last.atMs) return;
+    const at = Math.floor(clock.wallTime());
+    this.#archive.add(id, rowOf(at, last.counters, counters, atMs - last.atMs));
+  }
+
+  async #countersOf({ vm, cpus }: RunningVm): Promise<LoadCounters> {
+    const { runner } = this.#context;
+    const usage = await runner.usage(vm).catch(() => null); // the guest may just have exited
+    const disks = runner.diskIo(vm);
+    const total = (key: 'readBytes' | 'writtenBytes'): number | null =>
+      disks.length === 0 ? null : disks.reduce((sum, disk) => sum + disk[key], 0);
+    return {
+      cpuMs: usage === null ? null : usage.cpuMs / cpus,
+      readBytes: total('readBytes'),
+      writtenBytes: total('writtenBytes'),
+      receivedBytes: usage?.network?.receivedBytes ?? null,
+      transmittedBytes: usage?.network?.transmittedBytes ?? null,
+      memory: usage?.memory ?? null,
+    };
+  }
+
+  #save(): Promise<void> {
+    const now = this.#context.clock.wallTime();
+    return this.#archive.save(now).catch((error: unknown) => this.#warn(error));
+  }
+
+  #warn(error: unknown): void {
+    if (this.#hasWarned) return;
+    this.#hasWarned = true;
+    this.#context.log.warn('cannot use the files of load statistics', { error: String(error) });
+  }
+}
+
+function rowOf(at: number, from: LoadCounters, to: LoadCounters, elapsedMs: number): Row {
+  /** Per second. Null also if the counter has restarted. */
+  const rate = (key: Exclude<keyof LoadCounters, 'memory'>): number | null => {
+    const [first, last] = [from[key], to[key]];
+    if (first === null || last === null || last < first) return null;
+    return Math.round(((last - first) * 1000) / elapsedMs);
+  };
+  const cpuMs = rate('cpuMs');
+  const { memory } = to;
+  return [
+    at,
+    1,
+    // A guest's process has other threads besides its CPUs.
+    cpuMs === null ? null : Math.min(100, cpuMs / 10),
+    rate('readBytes'),
+    rate('writtenBytes'),
+    rate('receivedBytes'),
+    rate('transmittedBytes'),
+    memory && memory.totalBytes - memory.availableBytes,
+    memory?.totalBytes ?? null,
+  ];
+}
+
+function sampleOf([at, , cpu, read, written, received, sent, used, total]: Row): LoadSample {
+  return {
+    at,
+    cpuPercent: cpu ?? null,
+    diskReadBytesPerSecond: read ?? null,
+    diskWriteBytesPerSecond: written ?? null,
+    networkReceiveBytesPerSecond: received ?? null,
+    networkTransmitBytesPerSecond: sent ?? null,
+    ...(total
+      ? { memoryUsedBytes: Math.round(used ?? 0), memoryTotalBytes: Math.round(total) }
+      : {}),
+  };
+}

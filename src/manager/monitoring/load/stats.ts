@@ -1,0 +1,116 @@
+// The load of VMs and hosts, for charts and lists. Each host keeps what it has measured, and sends it only on request.
+// The series of a VM that has moved is put together from all hosts.
+
+import { HoldfastError } from '../../../model/errors.ts';
+import type { HostId, VmId } from '../../../model/ids.ts';
+import { type LoadRange, loadRanges } from '../../../model/monitoring/load-ranges.ts';
+import { isFromOlderRelease } from '../../../model/older-releases.ts';
+import { type Message, type TypedPeer, typedPeer } from '../../../peer/typed-peer.ts';
+import type {
+  ClusterLoadReply,
+  HostStatsReply,
+  LoadSample,
+  VmStatsReply,
+} from '../../../schema/monitoring/stats.ts';
+import type { VmContext } from '../../context/vm.ts';
+import { hostOf } from '../../vm/views.ts';
+import { LoadSampler, machineSeries } from './sampler.ts';
+
+const responseTimeoutMs = 3000;
+const defaultSpanMs = 15 * 60_000;
+
+interface Period {
+  /** A wall time. */
+  readonly after: number;
+  /** Absent: the last 15 minutes. That is also what 0.3.0 answers for any range. */
+  readonly range?: LoadRange;
+}
+
+interface StatsMessages {
+  'stats.vm': Message<Period & { readonly vm: VmId }, readonly LoadSample[]>;
+  'stats.host': Message<Period, readonly LoadSample[]>;
+  'stats.latest': Message<null, ClusterLoadReply>;
+}
+
+export class LoadStats {
+  readonly #context: VmContext;
+  readonly #peer: TypedPeer<StatsMessages>;
+  readonly #sampler: LoadSampler;
+
+  constructor(context: VmContext) {
+    this.#context = context;
+    this.#sampler = new LoadSampler(context);
+    this.#peer = typedPeer<StatsMessages>(context.peer);
+    this.#peer.serve('stats.vm', (request) => this.#own(request.vm, request));
+    this.#peer.serve('stats.host', (period) => this.#own(machineSeries, period));
+    this.#peer.serve('stats.latest', () => this.#ownLatest());
+  }
+
+  async ofVm(nameOrId: string, period: Period): Promise<VmStatsReply> {
+    const { views, upgrade, members, isWitness } = this.#context;
+    upgrade.require('Reading the statistics of a VM');
+    const view = views.find(nameOrId);
+    const { vm, name } = view;
+    const host = hostOf(views, view);
+    const asked = members().filter((member) =>
+      period.range ? !isWitness(member) : member === host,
+    );
+    const parts = await this.#askEach(asked, 'stats.vm', { vm, ...period });
+    const unreachable = asked.filter((_host, index) => parts[index] === null);
+    if (!period.range && unreachable.length > 0)
+      throw new HoldfastError('unreachable', `Host ${host}, which runs VM ${name}, is unreachable`);
+    const samples = parts.flatMap((part) => part ?? []).sort((a, b) => a.at - b.at);
+    const { intervalMs } = loadRanges[period.range ?? 'hour'];
+    return { vm, name, host, intervalMs, samples, ...(period.range && { unreachable }) };
+  }
+
+  async ofHost(name: string, period: Period): Promise<HostStatsReply> {
+    const host = this.#context.members().find((member) => member === name);
+    if (host === undefined)
+      throw new HoldfastError('unknown-host', `The cluster has no host ${name}`);
+    const samples = await this.#peer
+      .ask(host, 'stats.host', period, responseTimeoutMs)
+      .catch((cause: unknown) => {
+        if (isFromOlderRelease(cause)) return [];
+        throw new HoldfastError('unreachable', `Host ${host} is unreachable`, { cause });
+      });
+    return { host, intervalMs: loadRanges[period.range ?? 'hour'].intervalMs, samples };
+  }
+
+  async latest(): Promise<ClusterLoadReply> {
+    const parts = await this.#askEach(this.#context.members(), 'stats.latest', null);
+    return {
+      hosts: parts.flatMap((part) => part?.hosts ?? []),
+      vms: parts.flatMap((part) => part?.vms ?? []),
+    };
+  }
+
+  /** Null for a host that does not answer. */
+  #askEach<Name extends keyof StatsMessages>(
+    hosts: readonly HostId[],
+    type: Name,
+    request: StatsMessages[Name]['request'],
+  ): Promise<(StatsMessages[Name]['response'] | null)[]> {
+    return Promise.all(
+      hosts.map((host) => this.#peer.ask(host, type, request, responseTimeoutMs).catch(() => null)),
+    );
+  }
+
+  #own(id: string, { after, range }: Period): LoadSample[] {
+    const start =
+      this.#context.clock.wallTime() - (range ? loadRanges[range].spanMs : defaultSpanMs);
+    return this.#sampler.samples(id, range ?? 'hour', Math.max(after, start));
+  }
+
+  #ownLatest(): ClusterLoadReply {
+    const { self, runner } = this.#context;
+    const machine = this.#sampler.latest(machineSeries);
+    return {
+      hosts: machine === null ? [] : [{ host: self, ...machine }],
+      vms: runner.running().flatMap(({ vm }) => {
+        const sample = this.#sampler.latest(vm);
+        return sample === null ? [] : [{ vm, ...sample }];
+      }),
+    };
+  }
+}
