@@ -169,6 +169,50 @@ it('manages a VM through a migration, a failover and a partition', { timeout: 90
   await open('VMs');
   await page.getByRole('row', { name: /golden.*Template/ }).waitFor();
 
+  // An action on a selection has a result for each VM.
+  await page.getByLabel('Select all').check();
+  await button('Snapshot').click();
+  await page.getByLabel('Name', { exact: true }).fill('snap1');
+  await submit();
+  await see('Snapshot: 0 of 2 succeeded, 1 failed, 1 skipped');
+  await inspect('selection');
+  await button('Select the failed').click();
+  await button('Tag').click();
+  await page.getByLabel('Tags to add').fill('legacy');
+  await submit();
+  await see('Tag: 1 of 1 succeeded');
+  expect((await h1.client.vm('old')).spec.tags).toContain('legacy');
+  await button('Close').click();
+
+  // Change settings, and follow the advice of a warning.
+  await open('Settings');
+  await button('Disarm').click();
+  await submit();
+  await button('Arm').waitFor();
+  await open('Storage policies');
+  await button('Create policy').click();
+  await page.getByLabel('Name', { exact: true }).fill('gold');
+  await page.getByLabel('Replicas').fill('3');
+  await submit();
+  await page.getByRole('row', { name: /gold 1 failure 3/ }).waitFor();
+  await inspect('policies');
+  await open('Overview');
+  await button('Arm HA').click();
+  await submit();
+  await see('Arm HA: done');
+  expect((await h1.client.call('GET /v1/ha')).armed).toBe(true);
+
+  // Hosts without guests have a load too. A new host gets a command.
+  await open('Hosts');
+  await page.getByRole('progressbar', { name: 'CPU load of h2' }).waitFor();
+  await button('Add host').click();
+  await page.getByLabel('Site').fill('room 1');
+  await expect
+    .poll(() => page.getByLabel('Join command').inputValue(), { timeout })
+    .toMatch(/^holdfast host join --site 'room 1' --token \S{100,}$/);
+  await button('Close').click();
+  await open('VMs');
+
   // Create a VM from a disk image.
   await button('Create VM').click();
   await page.getByLabel('Name', { exact: true }).fill('web');

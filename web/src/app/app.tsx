@@ -7,8 +7,9 @@ import { startLive } from '../api/live.ts';
 import { session } from '../api/session.ts';
 import { Confirmations } from '../components/dialog.tsx';
 import { Page } from '../components/page.tsx';
-import { EmptyState } from '../components/states.tsx';
+import { CommandButtons, EmptyState } from '../components/states.tsx';
 import { Toasts } from '../components/toast.tsx';
+import { CommandButton } from '../suggestions/command-button.tsx';
 import { Layout } from './layout.tsx';
 import { LoginPage } from './login-page.tsx';
 import { pages } from './routes.ts';
@@ -45,9 +46,9 @@ function Pages() {
 export function App() {
   if (session.value === undefined) return null;
   return (
-    <>
+    <CommandButtons.Provider value={CommandButton}>
       {session.value === null ? <LoginPage /> : <Pages />}
       <Toasts />
-    </>
+    </CommandButtons.Provider>
   );
 }

@@ -1,7 +1,8 @@
 // What stands in for content that is loading, absent or refused, and notices within a page.
 
 import { CircleAlert, CircleCheck, Info, type LucideIcon, TriangleAlert } from 'lucide-preact';
-import type { ComponentChildren } from 'preact';
+import { type ComponentChildren, type ComponentType, createContext } from 'preact';
+import { useContext } from 'preact/hooks';
 import type { ApiError } from '../api/client.ts';
 import type { Resource } from '../api/resource.ts';
 import type { Tone } from './badge.tsx';
@@ -28,16 +29,37 @@ export function Notice(props: { tone?: Tone; title?: string; children?: Componen
   );
 }
 
+const quoted = /`([^`]+)`/;
+
 /** A sentence of the API, whose commands are between backticks. It stays text. */
 export function Sentence({ text }: { text: string }) {
-  return text.split(/`([^`]+)`/).map((part, index) => (index % 2 ? <code>{part}</code> : part));
+  return text.split(quoted).map((part, index) => (index % 2 ? <code>{part}</code> : part));
+}
+
+/** The application provides the button, which is itself made of these components. */
+export const CommandButtons = createContext<ComponentType<{ command: string }>>(() => null);
+
+/** A suggested command, with a button if the UI can run it. */
+export function Command({ text }: { text: string }) {
+  const CommandButton = useContext(CommandButtons);
+  return (
+    <>
+      <code>{text}</code>
+      <CommandButton command={text} />
+    </>
+  );
+}
+
+/** A `Sentence` that says what to do now. Past events and simulations get no buttons. */
+export function Advice({ text }: { text: string }) {
+  return text.split(quoted).map((part, index) => (index % 2 ? <Command text={part} /> : part));
 }
 
 export function ErrorState({ error }: { error: ApiError }) {
   return (
     <div role="alert">
       <Notice tone="danger" title={error.message}>
-        {error.todo !== '' && <Sentence text={error.todo} />}
+        {error.todo !== '' && <Advice text={error.todo} />}
       </Notice>
     </div>
   );

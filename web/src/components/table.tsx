@@ -6,6 +6,8 @@ import { useMemo, useState } from 'preact/hooks';
 
 export interface Column<Row> {
   readonly header: string;
+  /** Shown instead of the header, which only screen readers then get. */
+  readonly headerControl?: ComponentChildren;
   readonly cell: (row: Row) => ComponentChildren;
   /** Makes the column sortable. */
   readonly sortBy?: (row: Row) => string | number;
@@ -70,8 +72,9 @@ export function HeaderCells<Row>(props: {
             {isDescending !== null && <Arrow size={13} aria-hidden="true" />}
           </button>
         ) : (
-          header
+          <span class={column.headerControl ? 'visually-hidden' : undefined}>{header}</span>
         )}
+        {column.headerControl}
       </th>
     );
   });

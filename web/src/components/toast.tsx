@@ -4,7 +4,7 @@ import { signal } from '@preact/signals';
 import { X } from 'lucide-preact';
 import { asApiError } from '../api/client.ts';
 import type { Tone } from './badge.tsx';
-import { Notice, Sentence } from './states.tsx';
+import { Advice, Notice } from './states.tsx';
 
 const shownMs = 6000;
 const maxToasts = 4;
@@ -41,7 +41,7 @@ export function Toasts() {
       {toasts.value.map(({ id, text, tone, hint }) => (
         <div key={id} class="toast">
           <Notice tone={tone} title={text}>
-            {hint !== '' && <Sentence text={hint} />}
+            {hint !== '' && <Advice text={hint} />}
           </Notice>
           <button type="button" aria-label="Dismiss" onClick={() => dismiss(id)}>
             <X size={16} aria-hidden="true" />

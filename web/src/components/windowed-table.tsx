@@ -13,7 +13,10 @@ export function WindowedTable<Row>(props: {
   rowKey: (row: Row) => string;
 }) {
   const { columns, rows } = props;
-  const [sort, setSort] = useState<Sort>({ header: columns[0]?.header ?? '', isDescending: false });
+  const [sort, setSort] = useState<Sort>({
+    header: columns.find(({ sortBy }) => sortBy)?.header ?? '',
+    isDescending: false,
+  });
   const [topRow, setTopRow] = useState(0);
   const sorted = useMemo(() => sortRows(rows, columns, sort), [rows, columns, sort]);
   const count = Math.ceil(screen.height / rowPixels) + 2 * spareRows;

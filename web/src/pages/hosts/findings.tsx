@@ -1,7 +1,7 @@
 // The answer of `host why`: each finding with its evidence, what happens next, and what a person can do.
 
 import type { HostExplanationReply } from '../../../../src/schema/monitoring/why.ts';
-import { Notice, Sentence } from '../../components/states.tsx';
+import { Command, Notice, Sentence } from '../../components/states.tsx';
 import { formatTime } from '../../format.ts';
 
 export function Findings({ explanation }: { explanation: HostExplanationReply }) {
@@ -25,10 +25,10 @@ export function Findings({ explanation }: { explanation: HostExplanationReply })
           <ul>
             {actions.map((action) => (
               <li key={action.text}>
-                {action.text}
+                <Sentence text={action.text} />
                 {action.command !== null && (
                   <>
-                    : <code>{action.command}</code>
+                    : <Command text={action.command} />
                   </>
                 )}
               </li>

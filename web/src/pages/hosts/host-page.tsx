@@ -8,6 +8,7 @@ import type { HostExplanationReply } from '../../../../src/schema/monitoring/why
 import { path } from '../../api/client.ts';
 import { cluster } from '../../api/live.ts';
 import { useResource } from '../../api/resource.ts';
+import { HostCharts } from '../../charts/load-charts.tsx';
 import { Badge } from '../../components/badge.tsx';
 import { Card, Facts } from '../../components/card.tsx';
 import { Page } from '../../components/page.tsx';
@@ -82,7 +83,7 @@ function Details({ host }: { host: HostReply }) {
           <Facts
             items={[
               [
-                'Memory',
+                'Memory for VMs',
                 <Usage
                   label="Memory of its VMs"
                   usedBytes={memoryByHost(vms, [host]).get(name) ?? 0}
@@ -98,6 +99,7 @@ function Details({ host }: { host: HostReply }) {
           />
         </Card>
       </div>
+      {host.state !== 'hostDown' && <HostCharts host={name} />}
       <Card title={vms.length === 0 ? 'VMs' : plural(vms.length, 'VM')}>
         {vms.length === 0 && <p class="muted">No VM is known to run on this host.</p>}
         <div class="row">

@@ -7,13 +7,14 @@ import { cluster } from '../../api/live.ts';
 import { useResource } from '../../api/resource.ts';
 import { Card } from '../../components/card.tsx';
 import { Page, Tabs } from '../../components/page.tsx';
-import { Progress } from '../../components/progress.tsx';
 import { Loading } from '../../components/states.tsx';
 import { type Column, Table } from '../../components/table.tsx';
 import { Usage } from '../../components/usage.tsx';
 import { memoryByHost } from '../../picture/live-scene.ts';
+import { AddHostButton } from './add-host.tsx';
 import { Devices } from './devices.tsx';
 import { HostBadges, isConnected } from './host-state.tsx';
+import { useLoadColumns } from './load-columns.tsx';
 import { WhatIf } from './what-if.tsx';
 
 const views = { hosts: 'Hosts', devices: 'Devices', 'what-if': 'What if' };
@@ -23,7 +24,7 @@ function HostTable({ hosts }: { hosts: readonly HostReply[] }) {
     useResource('GET /v1/vms', {}).data ?? [],
     cluster.value?.hosts ?? [],
   );
-  const loads = useResource('GET /v1/hosts', { query: { load: true }, when: () => false }).data;
+  const loadColumns = useLoadColumns();
   const columns: Column<HostReply>[] = [
     {
       header: 'Name',
@@ -42,25 +43,10 @@ function HostTable({ hosts }: { hosts: readonly HostReply[] }) {
       cell: (host) => (isConnected(host) ? host.vms : '–'),
       sortBy: ({ vms }) => vms,
     },
+    ...loadColumns,
     {
-      header: 'CPU',
-      width: '17%',
-      secondary: true,
-      cell: ({ name, cpus }) => {
-        const load = loads?.find((host) => host.name === name)?.load;
-        if (!load || cpus === 0) return <span class="muted">–</span>;
-        return (
-          <Progress
-            label={`CPU load of ${name}`}
-            fraction={load.cpus / cpus}
-            text={`${load.cpus.toFixed(1)} of ${cpus} CPUs`}
-          />
-        );
-      },
-    },
-    {
-      header: 'Memory',
-      width: '17%',
+      header: 'Memory for VMs',
+      width: '16%',
       secondary: true,
       cell: (host) => (
         <Usage
@@ -73,7 +59,7 @@ function HostTable({ hosts }: { hosts: readonly HostReply[] }) {
     },
     {
       header: 'Devices',
-      width: '17%',
+      width: '16%',
       secondary: true,
       cell: ({ name, diskTotalBytes, diskFreeBytes }) => (
         <Usage
@@ -99,7 +85,7 @@ export function HostsPage() {
     isCurrent: key === view,
   }));
   return (
-    <Page title="Hosts">
+    <Page title="Hosts" actions={<AddHostButton />}>
       <Tabs label="View" tabs={tabs} />
       {status === undefined ? (
         <Loading />

@@ -9,8 +9,6 @@ import { Usage } from '../../components/usage.tsx';
 import { plural } from '../../format.ts';
 import { memoryByHost } from '../../picture/live-scene.ts';
 import { isConnected } from '../hosts/host-state.tsx';
-import { MigrationLimits } from './migration-limits.tsx';
-import { Timing } from './timing.tsx';
 
 const sum = <Item,>(items: readonly Item[], of: (item: Item) => number) =>
   items.reduce((total, item) => total + of(item), 0);
@@ -28,7 +26,7 @@ export function Capacity({ status, vms }: { status: ClusterReply; vms: readonly 
   const [vcpus, cpus] = [sum(placed, (vm) => vm.spec.cpus), sum(hosts, (host) => host.cpus)];
   const reserve = admission?.reserve;
   return (
-    <Card title="Capacity">
+    <Card title="Capacity" actions={<a href="/settings">Settings</a>}>
       <div class="capacity">
         <Facts
           items={[
@@ -65,8 +63,7 @@ export function Capacity({ status, vms }: { status: ClusterReply; vms: readonly 
                 {admission.problem !== null && <p class="muted">{admission.problem}</p>}
               </>,
             ],
-            ['HA timing', <Timing profile={status.timingProfile} />],
-            ['Migrations', <MigrationLimits />],
+            ['HA timing', status.timingProfile ?? 'default'],
           ]}
         />
       </div>

@@ -14,7 +14,7 @@ import type { ClusterReply, WarningReply } from '../../../../src/schema/cluster/
 import type { Tone } from '../../components/badge.tsx';
 import { Button } from '../../components/button.tsx';
 import { Card } from '../../components/card.tsx';
-import { Sentence } from '../../components/states.tsx';
+import { Advice, Sentence } from '../../components/states.tsx';
 import { plural } from '../../format.ts';
 import { isConnected } from '../hosts/host-state.tsx';
 import { withOtherPartitions } from './other-partitions.ts';
@@ -136,7 +136,7 @@ export function Warnings({ status }: { status: ClusterReply }) {
                   <Sentence text={warning.text} />
                 </p>
                 <small class="muted">
-                  <Sentence text={warning.fix} />
+                  <Advice text={warning.fix} />
                 </small>
               </div>
             </li>

@@ -1,11 +1,12 @@
-// The fields for the limits of one migration, or of all.
+// The fields for the target of a migration, and for the limits of one or of all.
 
 import {
   downtimeRange,
   type MigrationLimits,
   maxBandwidthBytesPerSecond,
 } from '../../../../src/model/ha/migration.ts';
-import { binder, TextField } from '../../components/fields.tsx';
+import { cluster } from '../../api/live.ts';
+import { binder, SelectField, TextField } from '../../components/fields.tsx';
 
 /** In ms and MiB/s; empty if not set. */
 interface LimitTexts {
@@ -50,5 +51,28 @@ export function MigrationFields(props: {
         {...bind('bandwidth')}
       />
     </>
+  );
+}
+
+export function TargetField({
+  from,
+  ...field
+}: {
+  from: string | null;
+  value: string;
+  onChange: (host: string) => void;
+}) {
+  const targets = (cluster.value?.hosts ?? [])
+    .filter(({ name, memoryBytes }) => name !== from && memoryBytes > 0)
+    .map(({ name, state, maintenance }) => {
+      const disabled = maintenance === true || !['master', 'connectedToMaster'].includes(state);
+      return { value: name, label: disabled ? `${name} (not available)` : name, disabled };
+    });
+  return (
+    <SelectField
+      label="Target host"
+      options={[{ value: '', label: 'The best other host' }, ...targets]}
+      {...field}
+    />
   );
 }

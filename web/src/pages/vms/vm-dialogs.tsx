@@ -5,15 +5,14 @@ import { useLocation } from 'preact-iso';
 import { requestOf } from '../../../../src/api/routes/call.ts';
 import type { VmReply } from '../../../../src/schema/vm/vm.ts';
 import { ApiError, call, path, send } from '../../api/client.ts';
-import { cluster } from '../../api/live.ts';
 import { Dialog } from '../../components/dialog.tsx';
-import { binder, CheckField, SelectField } from '../../components/fields.tsx';
+import { binder, CheckField } from '../../components/fields.tsx';
 import { toastError } from '../../components/toast.tsx';
 import { reportChange } from './change-report.ts';
 import { type Card, cardChanges, cardsOf, ruleChanges, rulesOf } from './form-values.ts';
 import { LabelFields, MachineFields } from './hardware/machine-fields.tsx';
 import { machineChanges, machineOf, replacesVariables } from './hardware/machine-values.ts';
-import { limitsRequest, MigrationFields } from './migration-fields.tsx';
+import { limitsRequest, MigrationFields, TargetField } from './migration-fields.tsx';
 import {
   CardFields,
   mebibyte,
@@ -150,12 +149,6 @@ export function MigrateDialog({ vm, onClose }: Props) {
   const [to, setTo] = useState('');
   const [moveReplicas, setMoveReplicas] = useState(false);
   const [limits, setLimits] = useState({ downtime: '', bandwidth: '' });
-  const targets = (cluster.value?.hosts ?? [])
-    .filter(({ name, memoryBytes }) => name !== vm.host && memoryBytes > 0)
-    .map(({ name, state, maintenance }) => {
-      const disabled = maintenance === true || !['master', 'connectedToMaster'].includes(state);
-      return { value: name, label: disabled ? `${name} (not available)` : name, disabled };
-    });
   const migrate = () =>
     call('POST /v1/vms/:vm/migrate', {
       vm: vm.id,
@@ -164,12 +157,7 @@ export function MigrateDialog({ vm, onClose }: Props) {
   return (
     <Dialog title={`Migrate ${vm.name}`} submitLabel="Migrate" onSubmit={migrate} onClose={onClose}>
       <p>The guest keeps running while its memory is copied from {vm.host}.</p>
-      <SelectField
-        label="Target host"
-        options={[{ value: '', label: 'The best other host' }, ...targets]}
-        value={to}
-        onChange={setTo}
-      />
+      <TargetField from={vm.host} value={to} onChange={setTo} />
       <MigrationFields value={limits} onChange={setLimits} />
       <CheckField
         label="Move a replica of each disk to the target"

@@ -40,6 +40,12 @@ export function storageOf({ accessible, redundancy: { state } }: VmReply): Word 
   return state === 'none' ? ['Not redundant', 'neutral'] : ['Healthy', 'good'];
 }
 
+/** Both in one word: the state of the storage unless that is healthy, and then that of HA. */
+export function safetyOf(vm: VmReply): Word {
+  const storage = storageOf(vm);
+  return storage[1] === 'good' ? protectionOf(vm) : storage;
+}
+
 export const badge = ([word, tone]: Word) => <Badge tone={tone}>{word}</Badge>;
 
 export function Tags({ vm }: { vm: VmReply }) {

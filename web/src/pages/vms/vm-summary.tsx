@@ -10,7 +10,7 @@ import { useResource } from '../../api/resource.ts';
 import { Button } from '../../components/button.tsx';
 import { Card, Facts } from '../../components/card.tsx';
 import { Progress } from '../../components/progress.tsx';
-import { Loaded, Notice, Sentence } from '../../components/states.tsx';
+import { Command, Loaded, Notice, Sentence } from '../../components/states.tsx';
 import { formatTime, plural } from '../../format.ts';
 import { LastBackup, LastTested } from '../backups/backup-ages.tsx';
 import { pendingText } from './change-report.ts';
@@ -20,7 +20,7 @@ import { firmwareText } from './hardware/machine-values.ts';
 import { badge, storageOf, Tags } from './vm-state.tsx';
 import { VmTasks } from './vm-tasks.tsx';
 
-const VmCharts = lazy(async () => (await import('./vm-charts.tsx')).VmCharts);
+const VmCharts = lazy(async () => (await import('../../charts/load-charts.tsx')).VmCharts);
 
 function Why({ why }: { why: VmExplanationReply }) {
   const isGood = why.state === 'running' && why.findings.length <= 1;
@@ -62,7 +62,7 @@ function Why({ why }: { why: VmExplanationReply }) {
                     {actions.map((action) => (
                       <li key={action.text}>
                         <Sentence text={action.text} />{' '}
-                        {action.command !== null && <code>{action.command}</code>}
+                        {action.command !== null && <Command text={action.command} />}
                       </li>
                     ))}
                   </ul>
@@ -128,7 +128,7 @@ export function VmSummary({ vm }: { vm: VmReply }) {
           <p class="vm-description">{spec.description}</p>
         </Card>
       )}
-      {vm.power !== 'off' && <VmCharts vm={vm.id} />}
+      {!spec.template && <VmCharts vm={vm.id} isOff={vm.power === 'off'} />}
       <div class="grid">
         <Card title="Status">
           <Facts

@@ -3,7 +3,7 @@
 import { call } from '../../api/client.ts';
 import { Button } from '../../components/button.tsx';
 import { confirm } from '../../components/dialog.tsx';
-import { toast } from '../../components/toast.tsx';
+import { toastSaved } from '../../components/saved.ts';
 
 const effects = {
   fast: 'HA restarts the VMs of a dead host more than 2 s sooner. The price: a host that stalls or loses its storage link for about a second has its guests paused, and soon restarted elsewhere.',
@@ -18,15 +18,15 @@ function askToSwitch(profile: keyof typeof effects): void {
     action: 'Switch',
     isDestructive: false,
     async run() {
-      const { pendingOn } = await call('PUT /v1/ha/timing', { body: { profile } });
-      const text = `The timing profile is ${profile}`;
-      if (pendingOn.length === 0) toast(text);
-      else toast(text, 'warning', `Not yet saved on ${pendingOn.join(', ')}.`);
+      toastSaved(
+        `The timing profile is ${profile}`,
+        await call('PUT /v1/ha/timing', { body: { profile } }),
+      );
     },
   });
 }
 
-export function Timing({ profile = 'default' }: { profile: string | undefined }) {
+export function Timing({ profile }: { profile: string }) {
   const other = profile === 'default' ? 'fast' : 'default';
   return (
     <div class="row">

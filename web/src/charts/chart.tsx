@@ -1,21 +1,18 @@
-// Charts of a VM's recent CPU, memory, disk and network load.
+// One chart of CPU, memory, disk or network load over time.
 
 import 'uplot/dist/uPlot.min.css';
 import { useEffect, useRef } from 'preact/hooks';
 import UPlot from 'uplot';
-import { roundSize } from '../../../../src/model/quantities.ts';
-import type { VmStatsReply } from '../../../../src/schema/monitoring/stats.ts';
-import { useResource } from '../../api/resource.ts';
-import { isDark } from '../../app/theme.ts';
-import { Card } from '../../components/card.tsx';
-import { Loaded } from '../../components/states.tsx';
-import { formatTime } from '../../format.ts';
-
-type Sample = VmStatsReply['samples'][number];
+import { type LoadRange, loadRanges } from '../../../src/model/monitoring/load-ranges.ts';
+import { roundSize } from '../../../src/model/quantities.ts';
+import type { LoadSample } from '../../../src/schema/monitoring/stats.ts';
+import { isDark } from '../app/theme.ts';
+import { Card } from '../components/card.tsx';
+import { formatTime } from '../format.ts';
 
 interface Kind {
   readonly title: string;
-  readonly series: readonly (readonly [label: string, key: keyof Sample])[];
+  readonly series: readonly (readonly [label: string, key: keyof LoadSample])[];
   readonly format: (value: number) => string;
   /** The axis reaches at least this, so that an idle guest draws no mountains. */
   readonly leastMax: number;
@@ -55,7 +52,7 @@ const kinds: readonly Kind[] = [
   },
 ];
 
-/** Only a guest with a balloon device reports this. */
+/** A guest reports this only through a balloon device. */
 const memory: Kind = {
   ...rate,
   title: 'Memory',
@@ -66,28 +63,70 @@ const memory: Kind = {
   format: roundSize,
 };
 
-function optionsOf({ series, format, leastMax, steps }: Kind, width: number): UPlot.Options {
+export function kindsFor(samples: readonly LoadSample[]): readonly Kind[] {
+  return samples.some(({ memoryUsedBytes }) => memoryUsedBytes !== undefined)
+    ? [...kinds, memory]
+    : kinds;
+}
+
+/** An empty sample breaks the line where nothing was measured. */
+function dataOf(
+  { series }: Kind,
+  range: LoadRange,
+  samples: readonly LoadSample[],
+): UPlot.AlignedData {
+  const points = samples.flatMap((sample, index): (Partial<LoadSample> & { at: number })[] => {
+    const isAfterGap =
+      sample.at - (samples[index - 1]?.at ?? sample.at) > 2 * loadRanges[range].intervalMs;
+    return isAfterGap ? [{ at: sample.at - 1 }, sample] : [sample];
+  });
+  return [
+    points.map(({ at }) => at),
+    ...series.map(([, key]) => points.map((point) => point[key] ?? null)),
+  ];
+}
+
+/** The points that no line would show: the last one, and those between two gaps. */
+function lonePoints(plot: UPlot, series: number): number[] {
+  const values = Array.from(plot.data[series] ?? [], (value) => value ?? null);
+  const has = (index: number) => (values[index] ?? null) !== null;
+  return [...values.keys()].filter(
+    (index) => has(index) && (index === values.length - 1 || !(has(index - 1) || has(index + 1))),
+  );
+}
+
+function optionsOf(
+  { series, format, leastMax, steps }: Kind,
+  range: LoadRange,
+  width: number,
+): UPlot.Options {
   const token = (name: string) => getComputedStyle(document.documentElement).getPropertyValue(name);
   const axis = {
     stroke: token('--text-muted'),
     ticks: { show: false },
     grid: { stroke: token('--border'), width: 1 },
   };
-  const clock = new Intl.DateTimeFormat(undefined, { timeStyle: 'short' });
+  const clock = new Intl.DateTimeFormat(
+    undefined,
+    range === 'month' ? { month: 'short', day: 'numeric' } : { timeStyle: 'short' },
+  );
+  const until = (end: number): [number, number] => [end - loadRanges[range].spanMs, end];
   return {
     width,
     height,
     ms: 1,
     cursor: { drag: { x: false }, y: false },
     scales: {
-      x: { range: (_plot, min, max) => [Math.min(min, max - 300_000), max] },
+      x: {
+        range: (plot) => until(Math.max(Date.now(), plot.data[0][plot.data[0].length - 1] ?? 0)),
+      },
       y: { range: (_plot, _min, max) => [0, Math.max(leastMax, max ?? 0)] },
     },
     axes: [
       {
         ...axis,
         size: 26,
-        space: 80,
+        space: 64,
         values: (_plot, ticks) => ticks.map((at) => clock.format(at)),
       },
       { ...axis, size: 78, incrs: steps, values: (_plot, ticks) => ticks.map(format) },
@@ -100,8 +139,8 @@ function optionsOf({ series, format, leastMax, steps }: Kind, width: number): UP
           label,
           stroke,
           fill: `${stroke}22`,
-          width: 2,
-          points: { size: 4, fill: stroke },
+          width: 1.5,
+          points: { show: false, filter: lonePoints, size: 4, fill: stroke },
           value: (_plot, value) => (value === null ? '–' : format(value)),
         };
       }),
@@ -109,13 +148,19 @@ function optionsOf({ series, format, leastMax, steps }: Kind, width: number): UP
   };
 }
 
-function Chart({ kind, samples }: { kind: Kind; samples: readonly Sample[] }) {
+export function Chart(props: {
+  kind: Kind;
+  range: LoadRange;
+  samples: readonly LoadSample[];
+  isOff: boolean;
+}) {
+  const { kind, range, samples } = props;
   const element = useRef<HTMLDivElement>(null);
   const plot = useRef<UPlot | null>(null);
   useEffect(() => {
     const box = element.current as HTMLElement;
     const own = new UPlot(
-      optionsOf(kind, box.clientWidth),
+      optionsOf(kind, range, box.clientWidth),
       [[], ...kind.series.map(() => [])],
       box,
     );
@@ -126,38 +171,20 @@ function Chart({ kind, samples }: { kind: Kind; samples: readonly Sample[] }) {
       observer.disconnect();
       own.destroy();
     };
-  }, [kind, isDark.value]);
+  }, [kind, range, isDark.value]);
   useEffect(() => {
-    plot.current?.setData([
-      samples.map(({ at }) => at),
-      ...kind.series.map(([, key]) => samples.map((sample) => sample[key] ?? null)),
-    ]);
-  }, [kind, samples, isDark.value]);
+    plot.current?.setData(dataOf(kind, range, samples));
+  }, [kind, range, samples, isDark.value]);
   const now = kind.series.flatMap(([label, key]) => {
     const value = samples.at(-1)?.[key] ?? null;
     return value === null ? [] : [`${label} ${kind.format(value)}`];
   });
   return (
-    <Card title={kind.title} actions={<span class="muted">{now.join(' · ') || 'No data'}</span>}>
+    <Card
+      title={kind.title}
+      actions={!props.isOff && <span class="muted">{now.join(' · ') || 'No data'}</span>}
+    >
       <div ref={element} class="chart" role="img" aria-label={`${kind.title} load over time`} />
     </Card>
-  );
-}
-
-export function VmCharts({ vm }: { vm: string }) {
-  const stats = useResource('GET /v1/vms/:vm/stats', { vm, everyMs: 5000, when: () => false });
-  return (
-    <Loaded resource={stats}>
-      {({ samples }) => (
-        <div class="grid charts">
-          {kinds.map((kind) => (
-            <Chart key={kind.title} kind={kind} samples={samples} />
-          ))}
-          {samples.some(({ memoryUsedBytes }) => memoryUsedBytes !== undefined) && (
-            <Chart kind={memory} samples={samples} />
-          )}
-        </div>
-      )}
-    </Loaded>
   );
 }

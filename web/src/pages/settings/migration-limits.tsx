@@ -5,8 +5,10 @@ import { roundSize } from '../../../../src/model/quantities.ts';
 import type { MigrationDefaults } from '../../../../src/schema/vm/migration.ts';
 import { call } from '../../api/client.ts';
 import { useResource } from '../../api/resource.ts';
-import { Button } from '../../components/button.tsx';
+import { Card, Facts } from '../../components/card.tsx';
 import { Dialog } from '../../components/dialog.tsx';
+import { DialogButton } from '../../components/dialog-button.tsx';
+import { Loaded } from '../../components/states.tsx';
 import { limitsRequest, MigrationFields } from '../vms/migration-fields.tsx';
 
 function LimitsDialog({ limits, onClose }: { limits: MigrationDefaults; onClose: () => void }) {
@@ -28,17 +30,25 @@ function LimitsDialog({ limits, onClose }: { limits: MigrationDefaults; onClose:
 }
 
 export function MigrationLimits() {
-  const limits = useResource('GET /v1/cluster/migration', {}).data;
-  const [isEditing, setEditing] = useState(false);
-  if (limits === undefined) return null;
-  const { maxDowntimeMs, bandwidthBytesPerSecond: bytes } = limits;
+  const limits = useResource('GET /v1/cluster/migration', {});
+  const { data } = limits;
+  const edit = data && (
+    <DialogButton needs="admin" dialog={(close) => <LimitsDialog limits={data} onClose={close} />}>
+      Set limits
+    </DialogButton>
+  );
   return (
-    <div class="row">
-      Downtime up to {maxDowntimeMs} ms{bytes !== null && `, ${roundSize(bytes)}/s`}
-      <Button needs="admin" onClick={() => setEditing(true)}>
-        Set limits
-      </Button>
-      {isEditing && <LimitsDialog limits={limits} onClose={() => setEditing(false)} />}
-    </div>
+    <Card title="Live migration" actions={edit}>
+      <Loaded resource={limits}>
+        {({ maxDowntimeMs, bandwidthBytesPerSecond: bytes }) => (
+          <Facts
+            items={[
+              ['Maximum downtime', `${maxDowntimeMs} ms`],
+              ['Bandwidth', bytes === null ? 'No limit' : `${roundSize(bytes)}/s`],
+            ]}
+          />
+        )}
+      </Loaded>
+    </Card>
   );
 }

@@ -1,0 +1,88 @@
+// Admission control: the memory that is kept free for failovers.
+
+import { useState } from 'preact/hooks';
+import type { AdmissionReply } from '../../../../src/schema/cluster/capacity.ts';
+import { call } from '../../api/client.ts';
+import { useResource } from '../../api/resource.ts';
+import { Card, Facts } from '../../components/card.tsx';
+import { Dialog } from '../../components/dialog.tsx';
+import { DialogButton } from '../../components/dialog-button.tsx';
+import { optionsFrom, SelectField, TextField } from '../../components/fields.tsx';
+import { Loaded, Notice } from '../../components/states.tsx';
+import { plural } from '../../format.ts';
+
+const actions = { warn: 'Gets a warning', refuse: 'Is refused' };
+const actionLabel = 'A start that would use the reserve';
+
+function ReserveDialog({
+  reserve,
+  onClose,
+}: Pick<AdmissionReply, 'reserve'> & { onClose: () => void }) {
+  const [failures, setFailures] = useState(`${reserve?.hostFailures ?? 1}`);
+  const [action, setAction] = useState(reserve?.action ?? 'warn');
+  const hostFailures = Number(failures);
+  const save = () =>
+    call('PATCH /v1/cluster/admission', {
+      body: { hostFailures, ...(hostFailures > 0 && { action }) },
+    });
+  return (
+    <Dialog title="Admission control" onSubmit={save} onClose={onClose}>
+      <TextField
+        label="Host failures to keep memory for"
+        hint="0 turns admission control off."
+        type="number"
+        min={0}
+        required
+        value={failures}
+        onChange={setFailures}
+      />
+      {hostFailures > 0 && (
+        <SelectField
+          label={actionLabel}
+          options={optionsFrom(actions)}
+          value={action}
+          onChange={setAction}
+        />
+      )}
+    </Dialog>
+  );
+}
+
+export function Admission() {
+  const admission = useResource('GET /v1/cluster/admission', {});
+  const { data } = admission;
+  const edit = data && (
+    <DialogButton
+      needs="admin"
+      dialog={(close) => <ReserveDialog reserve={data.reserve} onClose={close} />}
+    >
+      Set reserve
+    </DialogButton>
+  );
+  return (
+    <Card title="Admission control" actions={edit}>
+      <Loaded resource={admission}>
+        {({ reserve, problem }) => (
+          <div class="stack">
+            <Facts
+              items={[
+                [
+                  'Reserve',
+                  reserve
+                    ? `Memory for ${plural(reserve.hostFailures, 'host failure')}`
+                    : 'None: VMs may take the memory that a failover needs',
+                ],
+                reserve !== null && [actionLabel, actions[reserve.action]],
+              ]}
+            />
+            {problem !== null && (
+              <Notice tone="warning" title="The reserve is broken">
+                {problem}
+              </Notice>
+            )}
+          </div>
+        )}
+      </Loaded>
+    </Card>
+  );
+}

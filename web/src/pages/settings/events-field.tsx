@@ -1,0 +1,29 @@
+// The choice of the events that a receiver gets.
+
+import { eventTypes } from '../../../../src/model/events.ts';
+import { SelectField, TextField } from '../../components/fields.tsx';
+
+const known = new Set(
+  Object.keys(eventTypes)
+    .sort()
+    .flatMap((type) => [type.replace(/\..*/, '.*'), type]),
+);
+const options = ['', ...known].map((value) => ({ value, label: value || 'Choose…' }));
+
+export const selectorsIn = (text: string): string[] => [...new Set(text.match(/[^\s,]+/g))];
+
+export function EventsField(props: { value: string; onChange: (value: string) => void }) {
+  const add = (selector: string) =>
+    props.onChange(selectorsIn(`${props.value} ${selector}`).join(', '));
+  return (
+    <>
+      <TextField
+        label="Events"
+        hint="Types, groups such as failover.*, or * for all."
+        required
+        {...props}
+      />
+      <SelectField label="Add a type or group" options={options} value="" onChange={add} />
+    </>
+  );
+}

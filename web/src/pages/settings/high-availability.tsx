@@ -1,0 +1,94 @@
+// Whether HA is armed, and its timing profile.
+
+import { useState } from 'preact/hooks';
+import { call } from '../../api/client.ts';
+import { useResource } from '../../api/resource.ts';
+import { Badge } from '../../components/badge.tsx';
+import { Button } from '../../components/button.tsx';
+import { Card, Facts } from '../../components/card.tsx';
+import { confirm, Dialog } from '../../components/dialog.tsx';
+import { DialogButton } from '../../components/dialog-button.tsx';
+import { SelectField } from '../../components/fields.tsx';
+import { toastSaved } from '../../components/saved.ts';
+import { Loaded } from '../../components/states.tsx';
+import { formatDuration, formatTime } from '../../format.ts';
+import { fewNames } from '../../picture/scene-text.ts';
+import { Timing } from './timing.tsx';
+
+const hourMs = 3_600_000;
+const expiries = [0.25, 1, 4, 12, 24, 168].map((hours) => ({
+  value: `${hours}`,
+  label: `After ${formatDuration(hours * hourMs)}`,
+}));
+
+function DisarmDialog({ onClose }: { onClose: () => void }) {
+  const [hours, setHours] = useState('1');
+  const body = hours === '' ? {} : { forMs: Number(hours) * hourMs };
+  const disarm = async () => toastSaved('Disarmed HA', await call('POST /v1/ha/disarm', { body }));
+  return (
+    <Dialog
+      title="Disarm HA?"
+      submitLabel="Disarm"
+      isDestructive
+      onSubmit={disarm}
+      onClose={onClose}
+    >
+      <p>
+        HA then neither restarts nor moves VMs by itself. A host that loses its storage network
+        still pauses its guests.
+      </p>
+      <SelectField
+        label="Arm it again"
+        options={[...expiries, { value: '', label: 'By hand' }]}
+        value={hours}
+        onChange={setHours}
+      />
+    </Dialog>
+  );
+}
+
+function askToArm(): void {
+  confirm({
+    title: 'Arm HA?',
+    body: 'It restarts the protected VMs that have failed meanwhile.',
+    action: 'Arm',
+    isDestructive: false,
+    run: async () => toastSaved('Armed HA', await call('POST /v1/ha/arm')),
+  });
+}
+
+export function HighAvailability() {
+  const ha = useResource('GET /v1/ha', {});
+  const action = ha.data?.armed ? (
+    <DialogButton needs="admin" dialog={(close) => <DisarmDialog onClose={close} />}>
+      Disarm
+    </DialogButton>
+  ) : (
+    <Button variant="primary" needs="admin" onClick={askToArm}>
+      Arm
+    </Button>
+  );
+  return (
+    <Card title="High availability" actions={ha.data && action}>
+      <Loaded resource={ha}>
+        {({ armed, disarmedSince, disarmedUntil, waiting, timingProfile }) => (
+          <Facts
+            items={[
+              [
+                'State',
+                armed ? <Badge tone="good">Armed</Badge> : <Badge tone="warning">Disarmed</Badge>,
+              ],
+              disarmedSince !== null && ['Since', formatTime(disarmedSince)],
+              !armed && [
+                'Arms itself',
+                disarmedUntil === null ? 'Never' : formatTime(disarmedUntil),
+              ],
+              waiting.length > 0 && ['Waiting VMs', fewNames(waiting.map(({ name }) => name))],
+              ['Timing profile', <Timing profile={timingProfile} />],
+            ]}
+          />
+        )}
+      </Loaded>
+    </Card>
+  );
+}

@@ -1,0 +1,158 @@
+// The named storage policies.
+
+import { Plus, Trash2 } from 'lucide-preact';
+import { useState } from 'preact/hooks';
+import { limits } from '../../../../src/model/limits.ts';
+import { hostsNeeded } from '../../../../src/model/policy.ts';
+import type { PolicyReply } from '../../../../src/schema/storage/storage.ts';
+import { call } from '../../api/client.ts';
+import { cluster } from '../../api/live.ts';
+import { useResource } from '../../api/resource.ts';
+import { Badge } from '../../components/badge.tsx';
+import { Button } from '../../components/button.tsx';
+import { Card } from '../../components/card.tsx';
+import { confirm, Dialog } from '../../components/dialog.tsx';
+import { DialogButton } from '../../components/dialog-button.tsx';
+import {
+  binder,
+  CheckField,
+  optionsFrom,
+  SelectField,
+  TextField,
+} from '../../components/fields.tsx';
+import { Loaded } from '../../components/states.tsx';
+import { type Column, Table } from '../../components/table.tsx';
+import { plural } from '../../format.ts';
+
+const classes = { '': 'Any', fast: 'Fast', large: 'Large' };
+
+const needsText = (hosts: number) =>
+  `It needs ${plural(hosts, 'host')}; the cluster has ${cluster.value?.hosts.length}.`;
+
+function PolicyDialog({ onClose }: { onClose: () => void }) {
+  const [form, setForm] = useState({
+    name: '',
+    failures: '1',
+    replicas: '',
+    stripes: '1',
+    deviceClass: '' as keyof typeof classes,
+    thick: false,
+  });
+  const bind = binder(form, setForm);
+  const body = {
+    name: form.name.trim(),
+    failuresToTolerate: Number(form.failures),
+    stripes: Number(form.stripes),
+    ...(form.thick && { thick: true }),
+    ...(form.replicas !== '' && { replicas: Number(form.replicas) }),
+    ...(form.deviceClass !== '' && { deviceClass: form.deviceClass }),
+  };
+  const [fewest, hosts] = [body.failuresToTolerate + 1, hostsNeeded(body)];
+  return (
+    <Dialog
+      title="Create a storage policy"
+      submitLabel="Create"
+      onSubmit={() => call('POST /v1/policies', { body })}
+      onClose={onClose}
+    >
+      <TextField label="Name" required {...bind('name')} />
+      <TextField
+        label="Host failures to tolerate"
+        hint={needsText(hosts)}
+        type="number"
+        min={0}
+        max={limits.maxFailuresToTolerate}
+        required
+        {...bind('failures')}
+      />
+      <TextField
+        label="Replicas"
+        hint={`With more replicas the data survives more lost devices. A VM still needs ${fewest} of its ${plural(hosts, 'host')} to run.`}
+        type="number"
+        min={fewest}
+        max={hosts}
+        placeholder={`${fewest}`}
+        {...bind('replicas')}
+      />
+      <TextField
+        label="Stripes"
+        type="number"
+        min={1}
+        max={limits.maxStripes}
+        required
+        {...bind('stripes')}
+      />
+      <SelectField label="Device class" options={optionsFrom(classes)} {...bind('deviceClass')} />
+      <CheckField
+        label="Thick"
+        hint="Allocates all space when a disk is created."
+        {...bind('thick')}
+      />
+    </Dialog>
+  );
+}
+
+function Actions({ policy }: { policy: PolicyReply }) {
+  const { name } = policy;
+  const makeDefault = () =>
+    confirm({
+      title: `Make ${name} the default policy?`,
+      body: `It applies where no policy is named. Existing disks keep theirs. ${needsText(policy.hostsNeeded)}`,
+      action: 'Make default',
+      isDestructive: false,
+      run: () => call('POST /v1/policies/:policy/default', { policy: name }),
+    });
+  const remove = () =>
+    confirm({
+      title: `Remove policy ${name}?`,
+      body: 'Existing disks keep its settings.',
+      action: 'Remove',
+      run: () => call('DELETE /v1/policies/:policy', { policy: name }),
+    });
+  if (policy.isDefault) return <Badge tone="info">Default</Badge>;
+  return (
+    <div class="row">
+      <Button needs="admin" label={`Make default: ${name}`} onClick={makeDefault}>
+        Make default
+      </Button>
+      {!policy.isBuiltIn && (
+        <Button
+          variant="quiet"
+          icon={Trash2}
+          needs="admin"
+          label={`Remove ${name}`}
+          onClick={remove}
+        />
+      )}
+    </div>
+  );
+}
+
+const columns: readonly Column<PolicyReply>[] = [
+  { header: 'Name', cell: ({ name }) => <strong>{name}</strong> },
+  { header: 'Tolerates', cell: (policy) => plural(policy.failuresToTolerate, 'failure') },
+  { header: 'Replicas', cell: (policy) => policy.replicas },
+  { header: 'Hosts needed', secondary: true, cell: (policy) => policy.hostsNeeded },
+  { header: 'Stripes', secondary: true, cell: (policy) => policy.stripes },
+  { header: 'Devices', secondary: true, cell: (policy) => classes[policy.deviceClass ?? ''] },
+  { header: 'Space', secondary: true, cell: (policy) => (policy.thick ? 'Thick' : 'Thin') },
+  { header: 'Actions', cell: (policy) => <Actions policy={policy} /> },
+];
+
+export function Policies() {
+  const policies = useResource('GET /v1/policies', {});
+  const create = (
+    <DialogButton icon={Plus} needs="admin" dialog={(close) => <PolicyDialog onClose={close} />}>
+      Create policy
+    </DialogButton>
+  );
+  return (
+    <Card flush title="Storage policies" actions={create}>
+      <Loaded resource={policies}>
+        {(rows) => (
+          <Table label="Policies" columns={columns} rows={rows} rowKey={({ name }) => name} />
+        )}
+      </Loaded>
+    </Card>
+  );
+}

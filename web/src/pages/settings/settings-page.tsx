@@ -1,0 +1,37 @@
+// The settings of the cluster, a tab for each subject.
+
+import { useRoute } from 'preact-iso';
+import { Page, Tabs } from '../../components/page.tsx';
+import { Admission } from './admission.tsx';
+import { DiskBalancing, VmBalancing } from './balancing.tsx';
+import { HighAvailability } from './high-availability.tsx';
+import { MigrationLimits } from './migration-limits.tsx';
+import { Notifications } from './notifications.tsx';
+import { Policies } from './policies.tsx';
+
+const tabs = [
+  { key: 'ha', label: 'Availability', cards: [HighAvailability, Admission, MigrationLimits] },
+  { key: 'policies', label: 'Storage policies', cards: [Policies] },
+  { key: 'balancing', label: 'Balancing', cards: [VmBalancing, DiskBalancing] },
+  { key: 'notifications', label: 'Notifications', cards: [Notifications] },
+] as const;
+
+export function SettingsPage() {
+  const { tab } = useRoute().params;
+  const current = tabs.find(({ key }) => key === tab) ?? tabs[0];
+  return (
+    <Page title="Settings">
+      <Tabs
+        label="Settings"
+        tabs={tabs.map(({ key, label }) => ({
+          label,
+          href: `/settings/${key}`,
+          isCurrent: key === current.key,
+        }))}
+      />
+      {current.cards.map((Content) => (
+        <Content key={Content} />
+      ))}
+    </Page>
+  );
+}

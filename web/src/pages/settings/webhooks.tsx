@@ -1,0 +1,115 @@
+// The webhooks, with what the page's host has delivered to each.
+
+import { Plus, Trash2, Webhook } from 'lucide-preact';
+import { useState } from 'preact/hooks';
+import type { WebhookReply } from '../../../../src/schema/monitoring/webhooks.ts';
+import { call } from '../../api/client.ts';
+import { useResource } from '../../api/resource.ts';
+import { Badge } from '../../components/badge.tsx';
+import { Button } from '../../components/button.tsx';
+import { Card } from '../../components/card.tsx';
+import { confirm, Dialog } from '../../components/dialog.tsx';
+import { DialogButton } from '../../components/dialog-button.tsx';
+import { binder, TextField } from '../../components/fields.tsx';
+import { toastSaved } from '../../components/saved.ts';
+import { EmptyState, Loaded } from '../../components/states.tsx';
+import { type Column, Table } from '../../components/table.tsx';
+import { toast } from '../../components/toast.tsx';
+import { EventsField, selectorsIn } from './events-field.tsx';
+
+function WebhookDialog({ onClose }: { onClose: () => void }) {
+  const [form, setForm] = useState({ name: '', url: '', events: 'host.failed, failover.*' });
+  const bind = binder(form, setForm);
+  async function create(): Promise<void> {
+    const body = { name: form.name.trim(), url: form.url.trim(), events: selectorsIn(form.events) };
+    toastSaved(`Added webhook ${body.name}`, await call('POST /v1/webhooks', { body }));
+  }
+  return (
+    <Dialog title="Add a webhook" submitLabel="Add" onSubmit={create} onClose={onClose}>
+      <TextField label="Name" required {...bind('name')} />
+      <TextField
+        label="URL"
+        hint="Every host must reach it. It is never shown again."
+        required
+        {...bind('url')}
+      />
+      <EventsField {...bind('events')} />
+    </Dialog>
+  );
+}
+
+function Actions({ webhook }: { webhook: string }) {
+  async function test(): Promise<void> {
+    const { from, delivered, error } = await call('POST /v1/webhooks/:webhook/test', { webhook });
+    if (delivered) toast(`Webhook ${webhook} accepted a test message from ${from}`);
+    else toast(`The test of webhook ${webhook} from ${from} failed`, 'danger', error ?? '');
+  }
+  const remove = () =>
+    confirm({
+      title: `Remove webhook ${webhook}?`,
+      body: 'Its queued events are discarded.',
+      action: 'Remove',
+      run: async () =>
+        toastSaved(
+          `Removed webhook ${webhook}`,
+          await call('DELETE /v1/webhooks/:webhook', { webhook }),
+        ),
+    });
+  return (
+    <div class="row">
+      <Button label={`Test ${webhook}`} onClick={test}>
+        Test
+      </Button>
+      <Button variant="quiet" icon={Trash2} label={`Remove ${webhook}`} onClick={remove} />
+    </div>
+  );
+}
+
+const columns: readonly Column<WebhookReply>[] = [
+  { header: 'Name', cell: ({ name }) => <strong>{name}</strong> },
+  { header: 'Receiver', secondary: true, cell: ({ origin }) => origin },
+  { header: 'Events', secondary: true, cell: ({ events }) => events.join(', ') },
+  {
+    header: 'From this host',
+    cell: ({ delivered, queued, failed, dropped, lastError }) => (
+      <>
+        {delivered} delivered, {queued} queued, {failed + dropped} lost
+        {lastError !== null && (
+          <p>
+            <Badge tone="danger">Failing</Badge> <small>{lastError}</small>
+          </p>
+        )}
+      </>
+    ),
+  },
+  { header: 'Actions', width: '130px', cell: ({ name }) => <Actions webhook={name} /> },
+];
+
+export function Webhooks() {
+  const webhooks = useResource('GET /v1/webhooks', {});
+  const add = (
+    <DialogButton icon={Plus} dialog={(close) => <WebhookDialog onClose={close} />}>
+      Add webhook
+    </DialogButton>
+  );
+  const empty = (
+    <EmptyState icon={Webhook} title="No webhooks">
+      A webhook posts events as JSON to a URL.
+    </EmptyState>
+  );
+  return (
+    <Card flush title="Webhooks" actions={add}>
+      <Loaded resource={webhooks}>
+        {(rows) => (
+          <Table
+            label="Webhooks"
+            columns={columns}
+            rows={rows}
+            rowKey={({ name }) => name}
+            empty={empty}
+          />
+        )}
+      </Loaded>
+    </Card>
+  );
+}

@@ -1,0 +1,130 @@
+// The columns of the list of VMs.
+
+import { roundSize } from '../../../../../src/model/quantities.ts';
+import type { ClusterLoadReply } from '../../../../../src/schema/monitoring/stats.ts';
+import type { VmReply } from '../../../../../src/schema/vm/vm.ts';
+import { path } from '../../../api/client.ts';
+import { Progress } from '../../../components/progress.tsx';
+import type { Column } from '../../../components/table.tsx';
+import { plural } from '../../../format.ts';
+import { LastBackup } from '../../backups/backup-ages.tsx';
+import { badge, safetyOf, stateOf, Tags } from '../vm-state.tsx';
+
+const leading: readonly Column<VmReply>[] = [
+  {
+    header: 'Name',
+    cell: (vm) => (
+      <>
+        <a href={path`/vms/${vm.name}`} title={vm.name}>
+          {vm.name}
+        </a>
+        <Tags vm={vm} />
+      </>
+    ),
+    sortBy: (vm) => vm.name,
+  },
+  {
+    header: 'State',
+    cell: (vm) => badge(stateOf(vm)),
+    sortBy: (vm) => stateOf(vm)[0],
+    width: '136px',
+  },
+  {
+    header: 'Host',
+    cell: (vm) => vm.host ?? '–',
+    sortBy: (vm) => vm.host ?? '',
+    secondary: true,
+    width: '8%',
+  },
+  {
+    header: 'Address',
+    cell: ({ addresses }) => (
+      <span title={addresses.join('\n')}>
+        {addresses[0] ?? '–'}
+        {addresses.length > 1 && <small class="muted"> +{addresses.length - 1}</small>}
+      </span>
+    ),
+    sortBy: (vm) => vm.addresses[0] ?? '',
+    secondary: true,
+    width: '14%',
+  },
+];
+
+const trailing: readonly Column<VmReply>[] = [
+  {
+    header: 'Protection',
+    cell: (vm) => badge(safetyOf(vm)),
+    sortBy: (vm) => safetyOf(vm)[0],
+    secondary: true,
+    width: '136px',
+  },
+  {
+    header: 'Last backup',
+    cell: (vm) => <LastBackup vm={vm} />,
+    sortBy: (vm) => vm.backups?.lastGoodAt ?? 0,
+    secondary: true,
+    width: '128px',
+  },
+];
+
+export function vmColumns(load: ClusterLoadReply | undefined): Column<VmReply>[] {
+  const samples = new Map(load?.vms.map((sample) => [sample.vm, sample]));
+  const sampleOf = (vm: VmReply) => (vm.power === 'off' ? undefined : samples.get(vm.id));
+  const cpu: Column<VmReply> = {
+    header: 'CPU',
+    cell(vm) {
+      const percent = sampleOf(vm)?.cpuPercent ?? null;
+      if (percent === null) return <small class="muted">{plural(vm.spec.cpus, 'vCPU')}</small>;
+      const text = `${Math.round(percent)}% of ${vm.spec.cpus}`;
+      return <Progress label={`CPU load of ${vm.name}`} fraction={percent / 100} text={text} />;
+    },
+    sortBy: (vm) => sampleOf(vm)?.cpuPercent ?? -1,
+    secondary: true,
+    width: '96px',
+  };
+  const memory: Column<VmReply> = {
+    header: 'Memory',
+    cell(vm) {
+      const { memoryUsedBytes: used = 0, memoryTotalBytes: total } = sampleOf(vm) ?? {};
+      const size = roundSize(vm.spec.memoryBytes);
+      if (total === undefined) return <small class="muted">{size}</small>;
+      return <Progress label={`Used memory of ${vm.name}`} fraction={used / total} text={size} />;
+    },
+    sortBy: (vm) => vm.spec.memoryBytes,
+    secondary: true,
+    width: '84px',
+  };
+  return [...leading, cpu, memory, ...trailing];
+}
+
+/** "Select all" means `shown`, the VMs that match the search. */
+export function selectionColumn(
+  shown: readonly VmReply[],
+  ids: ReadonlySet<string>,
+  onChange: (ids: ReadonlySet<string>) => void,
+): Column<VmReply> {
+  const checkbox = (label: string, vms: readonly VmReply[]) => {
+    const count = vms.filter(({ id }) => ids.has(id)).length;
+    const isAll = count === vms.length;
+    function toggle(): void {
+      const changed = new Set(ids);
+      for (const { id } of vms) changed[isAll ? 'delete' : 'add'](id);
+      onChange(changed);
+    }
+    return (
+      <input
+        type="checkbox"
+        aria-label={label}
+        checked={isAll}
+        indeterminate={count > 0 && !isAll}
+        onChange={toggle}
+      />
+    );
+  };
+  return {
+    header: 'Selected',
+    headerControl: checkbox('Select all', shown),
+    cell: (vm) => checkbox(`Select ${vm.name}`, [vm]),
+    width: '40px',
+  };
+}
