@@ -11,6 +11,7 @@ const loaders = new Map<string, (word: string) => Promise<CommandGroup>>([
   ['ha', async () => (await import('./cluster/ha.ts')).haCommands],
   ['apply', async () => (await import('./apply/apply-command.ts')).applyCommand],
   ['disk', async () => (await import('./disk/disk.ts')).diskCommands],
+  ['image', async () => (await import('./images/image-commands.ts')).imageCommands],
   ['snapshot', async () => (await import('./snapshots/snapshot-commands.ts')).snapshotCommands],
   ['backup', async () => (await import('./backup/backup-commands.ts')).backupCommands],
   ['object', async () => (await import('./disk/object.ts')).objectCommands],

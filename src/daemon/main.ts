@@ -14,6 +14,7 @@ import { openDeviceFolder, openLocalDisk } from '../platform/disk/disk.ts';
 import { smallFile } from '../platform/disk/durable-file.ts';
 import { historyFiles } from '../platform/disk/history-files.ts';
 import { reopenLogOnHangup } from '../platform/hangup.ts';
+import { createImageDownloads } from '../platform/images/image-downloads.ts';
 import { loadCounters } from '../platform/linux/load-counters.ts';
 import { createLog, leaveProcess, type ReopenableLog } from '../platform/log.ts';
 import { openMembers } from '../platform/net/members.ts';
@@ -138,6 +139,7 @@ async function runOnce(
       ceph,
       consoles: createGuestConsoles({ runDir: config.runDir, clock, log }),
       scratchFiles: createScratchFiles(config.dataDir),
+      imageDownloads: createImageDownloads(`${config.dataDir}/.image-downloads`),
       history: historyFiles(paths.history),
       load: { counters: loadCounters, files: historyFiles(paths.stats) },
       repositories: createBackupRepositories({}, () => fileHelper(config, guests.accelerator)),

@@ -31,6 +31,8 @@ import { routedMetadata } from './forward/metadata.ts';
 import { GuestAgents } from './guest-agent/guest-agents.ts';
 import type { ClusterHistory } from './history/history.ts';
 import { HostRemoval } from './host/removal.ts';
+import { createDriveChanges } from './images/drives.ts';
+import { ImageLibrary } from './images/library.ts';
 import type { PlannedDowntime } from './maintenance/planned-downtime.ts';
 import { createMigrations } from './migration/migrations.ts';
 import { LoadStats } from './monitoring/load/stats.ts';
@@ -92,6 +94,8 @@ export function createManager(context: ManagerContext, parts: HostedParts) {
 
     // Disks and storage
     ...createDiskChanges(context),
+    ...createDriveChanges(context),
+    images: new ImageLibrary(context),
     serveDisk: forwarding.onlyHere(serveDisk.bind(null, context)),
     moveDisk: routed('moveDisk', createDiskMoving(context)),
     resizeDisk: routed('resizeDisk', createDiskResizing(context)),

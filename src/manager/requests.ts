@@ -29,7 +29,12 @@ export interface DiskRequest extends DiskSettings {
   readonly storage?: string;
   /** An image of `storage`, which is adopted in place. */
   readonly image?: string;
+  /** The content of a new disk: `image:NAME` or a URL. */
+  readonly from?: string;
 }
+
+/** The size of an ISO image that the caller writes, or where the host gets one. */
+export type IsoRequest = Pick<DiskRequest, 'sizeBytes' | 'from'>;
 
 /** The VM that a user asks for, and where to place its objects. Names of policies are resolved against the cluster's
  * policies. */
@@ -50,9 +55,8 @@ export interface VmRequest
   readonly protected?: boolean;
   readonly template?: boolean;
   readonly nics?: readonly NicRequest[];
-  /** Adds a disk object for an ISO image of this size. */
-  readonly cdrom?: { readonly sizeBytes: number };
-  readonly cdrom2?: { readonly sizeBytes: number };
+  readonly cdrom?: IsoRequest;
+  readonly cdrom2?: IsoRequest;
   readonly bootOrder?: readonly BootDevice[];
   readonly cloudInit?: CloudInit;
   /** Accept placement rules that contradict those of other VMs. */

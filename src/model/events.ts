@@ -39,6 +39,8 @@ export const eventTypes = {
   'backup.damaged': '`backup verify` found corrupt or missing data.',
   'backup.restored': 'A VM was created from a backup, or has got its disks.',
   'vm.created': 'A VM was created.',
+  'image.added': 'An image was added to the library.',
+  'image.removed': 'An image was removed from the library.',
   'vm.cloned': 'A clone of a VM is complete.',
   'vm.changed': "A VM's settings were changed.",
   'vm.recovered': 'A VM was rebuilt from the metadata of its RBD images.',

@@ -165,6 +165,8 @@ export interface Guest {
    * in that state already. An image that is still absent is inserted by `attachDisk`, unless it is ejected by then. For a
    * paused guest the change is recorded, and applied when it resumes. */
   setCdromEjected(ejected: boolean, drive?: CdromName): Promise<void>;
+  /** Empties the drive and closes its image, so that `attachDisk` can insert another. Absent: the guest has no drives. */
+  closeIso?(drive: CdromName): Promise<void>;
   /** Plugs a disk in while the guest runs; does nothing if the guest has the disk already. Rejects with `guest-failed`
    * if this guest cannot get the disk; after any other error it may be tried again. */
   attachDisk(disk: ServedDisk): Promise<void>;

@@ -10,6 +10,7 @@ import type { GuestDriver } from './guests.ts';
 import type { HistoryFiles } from './history-files.ts';
 import type { GuestConsoles } from './hypervisor/consoles.ts';
 import type { LoadPort } from './hypervisor/load.ts';
+import type { ImageDownloads } from './image-downloads.ts';
 import type { Log } from './log.ts';
 import type { Probe } from './probe.ts';
 import type { Random } from './random.ts';
@@ -46,6 +47,8 @@ export interface HostPorts {
   readonly load?: LoadPort;
   /** Absent if the host cannot make HTTP requests. */
   readonly webhookSender?: WebhookSender;
+  /** Absent if the host cannot download images. */
+  readonly imageDownloads?: ImageDownloads;
   /** Observes the protocols' probe points; a no-op in production. */
   readonly probe: Probe;
   /** Ends this host and starts it again, as if its daemon had been restarted. Returns at once. */

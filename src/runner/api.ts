@@ -14,7 +14,15 @@ import type { SnapshotRequest } from '../model/snapshots/edits.ts';
 import type { MoveDestination } from '../model/storage/disk-move.ts';
 import type { SizeChange } from '../model/storage/disk-resize.ts';
 import type { Offer } from '../model/vm/capabilities.ts';
-import type { Boot, DiskSpec, GuestState, ObjectDisk, VmSnapshot, VmSpec } from '../model/vm/vm.ts';
+import type {
+  Boot,
+  CdromName,
+  DiskSpec,
+  GuestState,
+  ObjectDisk,
+  VmSnapshot,
+  VmSpec,
+} from '../model/vm/vm.ts';
 import type { Guest, ServedDisk } from '../ports/guests.ts';
 import type { GuestUsage } from '../ports/hypervisor/migration.ts';
 import type { RestartPreparationReply } from '../schema/cluster/restart.ts';
@@ -108,6 +116,15 @@ export interface DiskChanger {
   ): Promise<AddedDisk>;
   /** For a VM that is off. `fill` is called for one new disk after another, and one commit swaps them all. */
   replace(vm: VmId, replacement: Replacement, control: Control, fill: FillDisk): Promise<void>;
+  /** Returns whether a guest has the image. A running guest loses its former one first, also if this rejects. */
+  insert(
+    vm: VmId,
+    iso: DiskSpec & { name: CdromName },
+    control: Control,
+    fill: FillDisk,
+  ): Promise<boolean>;
+  /** Deletes the drive's image, if it has one. */
+  eject(vm: VmId, drive: CdromName, control: Control): Promise<void>;
   /** Deletes the disk, unless it is a file or an adopted image. */
   remove(vm: VmId, disk: string, control: Control, check: () => void): Promise<void>;
 }

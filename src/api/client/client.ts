@@ -14,6 +14,7 @@ import type { ErrorReply } from '../../schema/common.ts';
 import type { ServeRequestBody } from '../../schema/storage/disk.ts';
 import type { TaskReply } from '../../schema/tasks.ts';
 import type { VmDetailReply, VmReply } from '../../schema/vm/vm.ts';
+import type { VmRequestBody } from '../../schema/vm/vm-request.ts';
 import { type ApiRequest, type CallArguments, type ReplyOf, requestOf } from '../routes/call.ts';
 import type { RouteKey } from '../routes/table.ts';
 import { ApiError, explainOldDaemon } from './errors.ts';
@@ -87,6 +88,12 @@ export class ApiClient {
 
   vm(nameOrId: string): Promise<VmDetailReply> {
     return this.call('GET /v1/vms/:vm', { vm: nameOrId });
+  }
+
+  /** Returns the task at once, for a creation that copies images. */
+  async beginCreation(body: VmRequestBody): Promise<TaskReply<{ vm: string }>> {
+    const sent = { ...requestOf('POST /v1/vms', { body }), isAsync: true };
+    return (await this.#command(sent, undefined)) as TaskReply<{ vm: string }>;
   }
 
   /** The present state of a task. It keeps the type of result that its route declares. */

@@ -14,8 +14,12 @@ export interface Precondition {
 }
 
 /** The caller ends it with the body. */
-export function begin(socketPath: string, { method, path, body }: ApiRequest): ClientRequest {
-  const headers = body === undefined ? {} : { 'content-type': 'application/json' };
+export function begin(socketPath: string, sent: ApiRequest): ClientRequest {
+  const { method, path, body } = sent;
+  const headers = {
+    ...(sent.isAsync && { prefer: 'respond-async' }),
+    ...(body !== undefined && { 'content-type': 'application/json' }),
+  };
   return request({ socketPath, method, path, headers, agent: false });
 }
 

@@ -2,6 +2,7 @@
 
 import type { IncomingMessage } from 'node:http';
 import type { ErrorReply } from '../../schema/common.ts';
+import type { ImageReply, ImageUploadBody } from '../../schema/storage/images.ts';
 import type { VmReply } from '../../schema/vm/vm.ts';
 import type { ImportBegun, ImportEnded } from '../../schema/vm/vm-change.ts';
 import type { VmRequestBody } from '../../schema/vm/vm-request.ts';
@@ -50,6 +51,22 @@ export function importDisk(
   return runImport(socketPath, target, fill, signal);
 }
 
+/** Like `importVm`, for an image of the library. */
+export function importImage(
+  socketPath: string,
+  body: ImageUploadBody,
+  fill: WriteDisks,
+  signal: AbortSignal,
+): Promise<ImageReply> {
+  const target = {
+    request: requestOf('POST /v1/image-imports', { body }),
+    unfinished: 'image',
+    what: `image ${body.name}`,
+    check: `Run \`holdfast image list\` in a minute: if ${body.name} is listed, it is complete.`,
+  };
+  return runImport(socketPath, target, fill, signal);
+}
+
 /** The request that begins an import, and the words for its errors. */
 interface Target {
   readonly request: ApiRequest;
@@ -58,12 +75,12 @@ interface Target {
   readonly check: string;
 }
 
-async function runImport(
+async function runImport<Created>(
   socketPath: string,
   target: Target,
   fill: WriteDisks,
   signal: AbortSignal,
-): Promise<VmReply> {
+): Promise<Created> {
   const response = await post(socketPath, target, signal);
   const lines = valuesOf(response, hostGone(socketPath, target));
   try {
@@ -71,7 +88,7 @@ async function runImport(
     if (response.statusCode !== 200) throw new ApiError(first as ErrorReply);
     const { id, disks } = first as ImportBegun;
     const over = new AbortController();
-    const last = lines.next().then(({ value }) => value as ImportEnded);
+    const last = lines.next().then(({ value }) => value as ImportEnded<Created>);
     const stop = (): void => over.abort();
     void last.then(stop, stop);
     signal.addEventListener('abort', stop, { once: true });

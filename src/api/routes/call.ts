@@ -64,6 +64,8 @@ export interface ApiRequest {
   /** With the query. */
   readonly path: string;
   readonly body?: unknown;
+  /** It asks for its task at once, instead of the result. */
+  readonly isAsync?: boolean;
 }
 
 export function requestOf<Key extends RouteKey>(

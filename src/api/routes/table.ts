@@ -17,6 +17,7 @@ import { backupFileRoutes } from './storage/backup-files.ts';
 import { backupRoutes } from './storage/backups.ts';
 import { cephRoutes } from './storage/ceph.ts';
 import { diskRoutes } from './storage/disks.ts';
+import { imageRoutes } from './storage/images.ts';
 import { repositoryRoutes } from './storage/repositories.ts';
 import { restoreRoutes } from './storage/restores.ts';
 import { storageRoutes } from './storage/storage.ts';
@@ -44,6 +45,7 @@ export const generalRoutes = {
   ...migrationRoutes,
   ...snapshotRoutes,
   ...importRoutes,
+  ...imageRoutes,
   ...consoleRoutes,
   ...guestAgentRoutes,
   ...diskRoutes,

@@ -27,6 +27,7 @@ import { backupFileHandlers } from './storage/backup-file-handlers.ts';
 import { backupHandlers } from './storage/backup-handlers.ts';
 import { cephHandlers } from './storage/ceph-handlers.ts';
 import { diskHandlers } from './storage/disk-handlers.ts';
+import { imageHandlers } from './storage/image-handlers.ts';
 import { repositoryHandlers } from './storage/repository-handlers.ts';
 import { restoreHandlers } from './storage/restore-handlers.ts';
 import { ServedDisks } from './storage/served-disks.ts';
@@ -122,6 +123,7 @@ export function addRoutes(
     ...guestAgentHandlers(manager),
     ...migrationHandlers(manager),
     ...snapshotHandlers(manager),
+    ...imageHandlers(manager, imports),
     ...importHandlers(manager, imports),
     ...consoleHandlers(manager, consoles),
     ...diskHandlers(manager, disks),

@@ -1,5 +1,6 @@
 // The plan of `apply` as text, with the keys and values of the VM file.
 
+import { hostSourcesOf, publicSource } from '../../model/images/image.ts';
 import { policyText, type StoragePolicy } from '../../model/policy.ts';
 import { formatSize } from '../../model/quantities.ts';
 import { cpusOf } from '../../model/vm/machine-settings.ts';
@@ -42,12 +43,14 @@ export function summaryText(steps: readonly Step[], dryRun: boolean): string {
 function creationLines({ body, images }: ImportPlan): string[] {
   const from = (disk: string): string => {
     const image = images.get(disk);
-    return image === undefined ? '' : ` from ${image.path}`;
+    const source = image?.name ?? image?.path ?? publicSource(hostSourcesOf(body).get(disk) ?? '');
+    return source && ` from ${source}`;
   };
   return [
     `cpus: ${body.cpus ?? cpusOf(body.topology)}, memory: ${formatSize(body.memoryBytes)}, boot: ${body.boot}`,
-    ...body.disks.map(({ path, image, storage, sizeBytes = 0 }, index) => {
-      const what = path ?? (image === undefined ? formatSize(sizeBytes) : `image ${image}`);
+    ...body.disks.map(({ path, image, storage, sizeBytes }, index) => {
+      const size = sizeBytes === undefined ? 'a copy' : formatSize(sizeBytes);
+      const what = path ?? (image === undefined ? size : `image ${image}`);
       const where = storage === undefined ? '' : ` on storage ${storage}`;
       return `disk${index}: ${what}${where}${from(`disk${index}`)}`;
     }),

@@ -9,6 +9,7 @@ export type NameKind =
   | 'host'
   | 'disk'
   | 'object'
+  | 'image'
   | 'policy'
   | 'storage'
   | 'snapshot'
@@ -43,6 +44,7 @@ const argumentKinds: Readonly<Record<string, NameKind>> = {
 /** Groups whose `<name>` is one of their own. */
 const groupKinds: Readonly<Record<string, NameKind>> = {
   vm: 'vm',
+  image: 'image',
   storage: 'storage',
   webhook: 'webhook',
   policy: 'policy',

@@ -9,7 +9,7 @@ import { confirm, isInteractive } from '../shell/confirm.ts';
 import { Interrupted } from '../shell/failure.ts';
 import { interruption } from '../shell/process/signals.ts';
 import type { Session } from '../shell/session.ts';
-import { resultOf } from '../tasks/wait-for-task.ts';
+import { resultOf, resultOrCancel } from '../tasks/wait-for-task.ts';
 import { diskArguments } from '../values/disk-argument.ts';
 import { parseDiskName } from '../values/disk-name.ts';
 
@@ -22,11 +22,11 @@ export function addDiskChanges(disk: Command, session: Session): void {
     .argument('<vm>', 'name or id of the VM')
     .argument(
       '<definition>',
-      'SIZE, from=FILE, path=PATH or image=NAME, with the options of `vm create --disk`',
+      'SIZE, from=FILE|URL|image:NAME, path=PATH or image=NAME, with the options of `vm create --disk`',
       (text) => diskArguments(text)[0] as DiskSource,
     )
     .note(
-      "A running guest gets a virtio disk at once, and a SCSI disk if it was started with one. Otherwise the VM must be off. With from= and a running VM, run the command on the VM's host.",
+      "A running guest gets a virtio disk at once, and a SCSI disk if it was started with one. Otherwise the VM must be off. With from=FILE and a running VM, run the command on the VM's host.",
     )
     .examples(
       'holdfast disk add db 100GiB,policy=mirror-3',
@@ -67,7 +67,7 @@ async function add(session: Session, vm: string, source: DiskSource): Promise<Ad
   const [image] = plan.images.values();
   if (image === undefined) {
     const begun = await client.call('POST /v1/vms/:vm/disks', { vm, body: disk });
-    return resultOf(session, client, begun);
+    return (disk.from === undefined ? resultOf : resultOrCancel)(session, client, begun);
   }
   const stop = interruption('The import', 'The disk was not added.');
   const added = await addWithImage(session, client, { vm, disk, image }, stop.signal).finally(

@@ -4,7 +4,7 @@
 import { resolve } from 'node:path';
 import { type ApiClient, ApiError } from '../../api/client/client.ts';
 import { importDisk, importVm, type WriteDisks } from '../../api/client/import.ts';
-import { defaultMaxImageBytes } from '../../model/images/image.ts';
+import { defaultMaxImageBytes, isHostSource } from '../../model/images/image.ts';
 import { limits } from '../../model/limits.ts';
 import { formatSize, roundSize } from '../../model/quantities.ts';
 import { efivarsName, tpmName } from '../../model/vm/firmware.ts';
@@ -23,8 +23,8 @@ import { progressBar } from './progress.ts';
 
 type DiskBody = VmRequestBody['disks'][number];
 
-/** A disk as the user describes it. `from` is the file that a new disk gets its content from. */
-export type DiskSource = DiskBody & {
+/** A disk as the user describes it. `from` is the file, URL or `image:NAME` that a new disk gets its content from. */
+export type DiskSource = Omit<DiskBody, 'from'> & {
   readonly from?: {
     readonly file: string;
     readonly format?: ImageFormat;
@@ -101,6 +101,12 @@ async function planDisks(
       continue;
     }
     const { file, format, backingFiles } = source;
+    if (isHostSource(file)) {
+      if (format ?? backingFiles)
+        throw new UsageError('A format or backing files can be given only for a file.');
+      sized.push({ ...disk, from: file });
+      continue;
+    }
     const options = { ...unpacking(file, disk.sizeBytes), isRaw: format === 'raw' };
     const image = await inspectUnpacked(file, options, (path) =>
       inspectDiskImage(path, format, backingFiles),
@@ -108,10 +114,14 @@ async function planDisks(
     images.set(`disk${index}`, image);
     sized.push({ ...disk, sizeBytes: diskSize(image, disk.sizeBytes) });
   }
-  const drives: Partial<Record<CdromName, { sizeBytes: number }>> = {};
+  const drives: Partial<Record<CdromName, { sizeBytes: number } | { from: string }>> = {};
   for (const drive of cdromNames) {
     const file = { cdrom, cdrom2 }[drive];
     if (file === undefined) continue;
+    if (isHostSource(file)) {
+      drives[drive] = { from: file };
+      continue;
+    }
     const iso = await inspectUnpacked(file, unpacking(file), inspectIso);
     images.set(drive, iso);
     drives[drive] = { sizeBytes: iso.sizeBytes };
@@ -144,10 +154,10 @@ export async function createWithImages(
     for (const { name, socket } of disks) {
       const image = images.get(name);
       if (image === undefined) continue;
-      await copy(
+      await copyWithProgress(
         session,
         image,
-        { vm: body.name, name, socket, outcome: `VM ${body.name} was not created` },
+        { label: `${body.name}/${name}`, name, socket, outcome: `VM ${body.name} was not created` },
         stop,
       );
     }
@@ -171,20 +181,30 @@ export async function addWithImage(
   const fill: WriteDisks = async (disks, stop) => {
     for (const { name, socket } of disks) {
       added = name;
-      await copy(session, image, { vm, name, socket, outcome: 'The disk was not added' }, stop);
+      await copyWithProgress(
+        session,
+        image,
+        { label: `${vm}/${name}`, name, socket, outcome: 'The disk was not added' },
+        stop,
+      );
     }
   };
   const reply = await importDisk(await client.answeringSocket(), { vm, disk }, fill, signal);
   return { disk: added, vm: reply };
 }
 
-async function copy(
+export async function copyWithProgress(
   session: Session,
   image: Image,
-  { vm, name, socket, outcome }: Readonly<Record<'vm' | 'name' | 'socket' | 'outcome', string>>,
+  {
+    label,
+    name,
+    socket,
+    outcome,
+  }: Readonly<Record<'label' | 'name' | 'socket' | 'outcome', string>>,
   stop: AbortSignal,
 ): Promise<void> {
-  const bar = progressBar(session, `importing ${vm}/${name}`);
+  const bar = progressBar(session, `importing ${label}`);
   const why = await copyImage(image, { socket, name }, bar.update, stop).finally(bar.end);
   if (why !== null) throw copyFailed(image, outcome, why);
 }

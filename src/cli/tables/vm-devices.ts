@@ -46,7 +46,9 @@ export function deviceRows(vm: AnyVm): Row[] {
   const { hardware, bootOrder, nics = [], cloudInit } = spec;
   const drive = (name: string): string | undefined => {
     const cdrom = spec.disks.find((disk) => disk.name === name);
-    return cdrom && ('ejected' in cdrom && cdrom.ejected ? 'ejected' : 'inserted');
+    if (cdrom === undefined) return undefined;
+    const state = 'ejected' in cdrom && cdrom.ejected ? 'ejected' : 'inserted';
+    return 'source' in cdrom ? `${state}, from ${String(cdrom.source)}` : state;
   };
   const rows: (readonly [string, string | undefined])[] = [
     ['Boot order', bootOrder?.join(', ')],

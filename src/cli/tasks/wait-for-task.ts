@@ -5,6 +5,7 @@ import { type ApiClient, ApiError } from '../../api/client/client.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import { hasTaskEnded, taskLimits } from '../../model/operations/task.ts';
 import type { TaskReply } from '../../schema/tasks.ts';
+import { interruption } from '../shell/process/signals.ts';
 import type { Session } from '../shell/session.ts';
 import { eraseToEnd, inline, lineStart } from '../shell/terminal.ts';
 import { progressText } from './task-text.ts';
@@ -22,6 +23,20 @@ export async function resultOf<Result>(
   const { error, result } = await waitForTask(session, client, begun);
   if (error !== null) throw new ApiError(error);
   return result as Result;
+}
+
+/** Like `resultOf`, but Ctrl-C cancels the task. A second one ends the wait. */
+export async function resultOrCancel<Result>(
+  session: Session,
+  client: ApiClient,
+  begun: TaskReply<Result>,
+): Promise<Result> {
+  const stop = interruption('The command');
+  stop.signal.addEventListener('abort', () => {
+    stop.release();
+    client.call('POST /v1/tasks/:id/cancel', { id: begun.id }).catch(() => undefined);
+  });
+  return resultOf(session, client, begun).finally(stop.release);
 }
 
 /** Resolves with the task when it has ended, in whatever state. */

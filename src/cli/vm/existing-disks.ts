@@ -14,7 +14,9 @@ import { UsageError } from '../shell/failure.ts';
  * disk. Also throws for a qcow2 image that names other files: QEMU would open them as root, and the guest could read or
  * write them.
  */
-export async function assertFormats(disks: VmRequestBody['disks']): Promise<void> {
+export async function assertFormats(
+  disks: readonly Omit<VmRequestBody['disks'][number], 'from'>[],
+): Promise<void> {
   for (const { path, format } of disks) {
     if (path === undefined || format === 'raw') continue;
     const header = await headerOf(path);

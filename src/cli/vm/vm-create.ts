@@ -2,6 +2,7 @@
 
 import { type Command, Option } from '@commander-js/extra-typings';
 import type { ApiClient } from '../../api/client/client.ts';
+import { hostSourcesOf } from '../../model/images/image.ts';
 import { limits } from '../../model/limits.ts';
 import { type RestartPriority, restartPriorities } from '../../model/vm/vm.ts';
 import type { CloudInitBody } from '../../schema/vm/devices.ts';
@@ -14,6 +15,7 @@ import { vmName } from '../shell/names.ts';
 import { interruption } from '../shell/process/signals.ts';
 import type { Session } from '../shell/session.ts';
 import { defined, withHome } from '../shell/settings.ts';
+import { resultOrCancel } from '../tasks/wait-for-task.ts';
 import {
   bootArgument,
   bootOrderArgument,
@@ -36,10 +38,13 @@ import { readVmFiles } from './vm-file.ts';
 const syntax = `
 Disks:
   SIZE[,policy=NAME][,required=no]        an empty disk
-  from=FILE[,size=SIZE][,format=FORMAT]   import a raw, qcow2, vmdk, vhdx or vdi
-                                          image; also takes policy= and required=
+  from=image:NAME[,size=SIZE]             copy an image of the library
+  from=URL[,size=SIZE]                    have a host download an image
+  from=FILE[,size=SIZE][,format=FORMAT]   import a raw, qcow2, vmdk, vhd, vhdx
+                                          or vdi image, also compressed
   path=PATH[,format=raw|qcow2]            a file or device on shared storage
   image=NAME,storage=NAME                 adopt an existing RBD image in place
+  With from=, a disk also takes policy= and required=.
   With storage=NAME, a new disk is created on that Ceph storage, or \`builtin\`.
   With scratch=yes, it is unreplicated, and empty again at each start.
   With required=no, the VM starts even if the disk is inaccessible.
@@ -76,12 +81,12 @@ function createCommand(vm: Command) {
     )
     .option('--cpus <number>', 'number of vCPUs (default: 1)', wholeNumber(1, limits.maxCpus))
     .option('--nic <card>', 'a network card; see below (repeatable)', each(nicArgument))
-    .option('--cdrom <file>', 'import this ISO image into the CD-ROM drive', withHome)
     .option(
-      '--cdrom2 <file>',
-      'import this ISO image into a second drive, such as one with drivers',
+      '--cdrom <file>',
+      'ISO image for the CD-ROM drive: a file, image:NAME or a URL',
       withHome,
     )
+    .option('--cdrom2 <file>', 'the same for a second drive, such as one with drivers', withHome)
     .option(
       '--ssh-key <file>',
       'public SSH keys for the default user, set by cloud-init (repeatable)',
@@ -174,7 +179,7 @@ export function addCreate(vm: Command, session: Session): void {
     .addHelpText('after', syntax)
     .examples(
       '# From a cloud image',
-      'holdfast vm create web --memory 1GiB --cpus 2 --disk from=debian.qcow2,size=20GiB \\',
+      'holdfast vm create web --memory 1GiB --cpus 2 --disk from=image:debian-13,size=20GiB \\',
       '    --nic bridge=br0 --ssh-key ~/.ssh/id_ed25519.pub --ip 192.0.2.50/24,gateway=192.0.2.1',
       '# To install from an ISO image',
       'holdfast vm create new --memory 2GiB --disk 20GiB --cdrom installer.iso --nic bridge=br0',
@@ -220,8 +225,13 @@ export async function createPlanned(
 ): Promise<VmReply> {
   const { body, images } = plan;
   if (images.size === 0 && plan.writeOthers === undefined) {
-    const vm = await session.during(`creating ${body.name}`, client.call('POST /v1/vms', { body }));
-    if (body.allowDegraded === true) await warnIfDegraded(session, client, vm);
+    const hostCopies = hostSourcesOf(body).size > 0;
+    const vm = hostCopies
+      ? await client.vm(
+          (await resultOrCancel(session, client, await client.beginCreation(body))).vm,
+        )
+      : await session.during(`creating ${body.name}`, client.call('POST /v1/vms', { body }));
+    if (hostCopies || body.allowDegraded === true) await warnIfDegraded(session, client, vm);
     return vm;
   }
   const stop = interruption('The import', `VM ${body.name} was not created.`);

@@ -4,6 +4,7 @@ import { type Static, Type } from 'typebox';
 import { limits } from '../../model/limits.ts';
 import { defaultPolicy } from '../../model/policy.ts';
 import { sizeSyntax } from '../../model/quantities.ts';
+import { imageFormats } from '../../platform/images/qemu-img.ts';
 import { closed, field, formerName, type KeyNotes, optional } from '../../schema/common.ts';
 import { cloudInit } from '../../schema/vm/devices.ts';
 import {
@@ -20,7 +21,6 @@ import {
   policyKeys,
   VmRequestSchema,
 } from '../../schema/vm/vm-request.ts';
-import { imageFormats } from '../../platform/images/qemu-img.ts';
 
 const notesOf = (schema: object): KeyNotes => schema;
 
@@ -53,7 +53,10 @@ const DiskKeys = closed({
     'Size of a new disk: 1 MiB to 62 TiB, a multiple of 4 KiB. With `from`, it makes the disk larger than the image.',
     'with `from`, the size of the image',
   ),
-  from: optional(File, 'Image to import. The command reads it, with the permissions of its user.'),
+  from: optional(
+    File,
+    'Image to import: `image:NAME` of the library, a URL or a file. The command reads a file, with the permissions of its user.',
+  ),
   backingFiles: optional(
     Type.Array(File, { description: 'a list of files' }),
     'The backing chain of `from`, the nearest file first. It is flattened into the new disk.',
@@ -111,7 +114,7 @@ export const VmFileSchema = closed({
   objectHosts: api.objectHosts,
   cdrom: optional(
     File,
-    'ISO image to import as the disk object `cdrom`. The VM starts without it if it is inaccessible.',
+    'ISO image to import as the disk object `cdrom`: a file, `image:NAME` or a URL. The VM starts without it if it is inaccessible.',
   ),
   cdrom2: optional(File, 'ISO image for a second drive, such as one with drivers.'),
   boot: optional(

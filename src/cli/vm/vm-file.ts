@@ -4,6 +4,7 @@
 import { existsSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { OfflineCheck } from '../../manager/vm/offline-check.ts';
+import { isHostSource } from '../../model/images/image.ts';
 import { limits } from '../../model/limits.ts';
 import { foldName } from '../../model/names.ts';
 import { defaultPolicy } from '../../model/policy.ts';
@@ -96,6 +97,7 @@ async function readVm(place: Place, file: string, batch: Batch): Promise<VmSourc
   const spec: VmFile = readBySchema(place, schema);
   const near = (path: string): string => resolvePath(dirname(file), path);
   const image = (at: Place, path: string): string => {
+    if (isHostSource(path)) return path;
     if (batch.needsImages && !existsSync(near(path))) at.report(`there is no file ${near(path)}`);
     return near(path);
   };

@@ -1,9 +1,8 @@
 // `holdfast vm ...`: the group, and its commands that show, reboot and remove VMs.
 
-import { Command, Option } from '@commander-js/extra-typings';
+import { Command } from '@commander-js/extra-typings';
 import type { ApiClient } from '../../api/client/client.ts';
 import { roundSize } from '../../model/quantities.ts';
-import { cdromNames } from '../../model/vm/vm.ts';
 import type { VmReply } from '../../schema/vm/vm.ts';
 import { type CommandGroup, loadParts, type Parts } from '../loading/parts.ts';
 import { confirm, isInteractive } from '../shell/confirm.ts';
@@ -28,7 +27,7 @@ const parts: Parts = {
   why: async () => (await import('../monitoring/why.ts')).addVmWhy,
   stats: async () => (await import('../monitoring/stats-command.ts')).addVmStats,
   set: async () => (await import('./vm-set.ts')).addSet,
-  cdrom: async () => (vm, session) => vm.addCommand(cdromCommands(session)),
+  cdrom: async () => (await import('../images/cdrom-commands.ts')).addCdrom,
   'console logs screenshot vnc': async () =>
     (await import('../console/console.ts')).addConsoleCommands,
   agent: async () => (await import('./vm-agent.ts')).addAgent,
@@ -153,32 +152,4 @@ function addRestarts(vm: Command, session: Session): void {
       const info = await session.call('POST /v1/vms/:vm/reset', { vm: name });
       session.print(info, () => `Reset VM ${info.name}.\n`);
     });
-}
-
-function cdromCommands(session: Session): Command {
-  const cdrom = new Command('cdrom')
-    .description("Eject or insert a VM's CD-ROM")
-    .examples('holdfast vm cdrom eject web');
-  const actions = [
-    ['eject', 'Eject the ISO image, also for later starts', true],
-    ['insert', "Insert the VM's ISO image again", false],
-  ] as const;
-  for (const [action, description, ejected] of actions) {
-    cdrom
-      .command(action)
-      .description(description)
-      .argument('<name>', 'name or id of the VM')
-      .addOption(
-        new Option('--drive <drive>', 'the drive; without it, the first').choices(cdromNames),
-      )
-      .examples(`holdfast vm cdrom ${action} web`)
-      .action(async (name, { drive }) => {
-        const info = await session.call('POST /v1/vms/:vm/cdrom', {
-          vm: name,
-          body: { ejected, drive },
-        });
-        session.print(info, () => `The CD-ROM of ${info.name} is ${action}ed.\n`);
-      });
-  }
-  return cdrom;
 }

@@ -84,7 +84,10 @@ export async function diffDisks(
     const cdrom = cdromOf(spec, drive);
     if (cdrom !== null) compare(cdrom, common || undefined, cdrom.required !== false);
     else if (request[drive] !== undefined) {
-      diff.immutable.push(`${drive} is new, and a CD-ROM cannot be added to an existing VM`);
+      // An installer that was ejected must not come back with each `apply`.
+      diff.notes.push(
+        `${drive} is empty, and is filled only at creation or by \`holdfast vm cdrom insert\``,
+      );
     }
   }
   diff.immutable.push(...seedMismatches(spec, request));

@@ -26,6 +26,7 @@ type Ports = Pick<
   | 'consoles'
   | 'ceph'
   | 'repositories'
+  | 'imageDownloads'
   | 'webhookSender'
 >;
 

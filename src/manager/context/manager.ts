@@ -3,6 +3,7 @@
 import { AdmissionControl } from '../capacity/admission.ts';
 import { createCaptures } from '../capture/captures.ts';
 import { Forwarding } from '../forward/forwarding.ts';
+import { ImageSources } from '../images/sources.ts';
 import { createStatus } from '../status.ts';
 import { TaskDispatcher } from '../tasks/dispatcher.ts';
 import { createVmChanges } from '../vm/change.ts';
@@ -24,6 +25,7 @@ export function createManagerContext(host: HostContext) {
     creation: createVmCreation(context),
     changes: createVmChanges(context),
     captures: createCaptures(context),
+    imageSources: new ImageSources(context),
     dispatcher: new TaskDispatcher(context),
     forwarding: new Forwarding(context),
   };

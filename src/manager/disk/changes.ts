@@ -25,6 +25,7 @@ import {
 } from '../ceph/rbd-disks.ts';
 import type { ManagerContext } from '../context/manager.ts';
 import { externalDisksOf } from '../identity/identity.ts';
+import { knownFacts, sizedDisk } from '../images/lookup.ts';
 import type { DiskRequest } from '../requests.ts';
 import { assertMayLock } from '../tasks/placement.ts';
 import { withChangedHardware } from '../vm/hardware.ts';
@@ -80,11 +81,14 @@ export function createDiskChanges(context: ManagerContext) {
       return { disk: change.remove };
     },
   });
+  const copy = defineCopy(context);
   return {
     addDisk: forwarding.routed('addDisk', (vm, request: DiskRequest, user: string | null) =>
-      add.request(vm, user, async (view) => ({
-        change: { add: await define(context, view, request) },
-      })),
+      request.from !== undefined
+        ? copy(vm, request, request.from, user)
+        : add.request(vm, user, async (view) => ({
+            change: { add: await define(context, view, request) },
+          })),
     ),
     /** Like `addDisk`, with content from the caller. The VM must not run on another host. */
     importDisk: forwarding.onlyHere(async (vm, request: DiskRequest, user: string | null) =>
@@ -99,6 +103,35 @@ export function createDiskChanges(context: ManagerContext) {
       }),
     ),
   };
+}
+
+/** Adds a disk with the content of a library image or a URL, which the VM's host reads. */
+function defineCopy(context: ManagerContext) {
+  const { dispatcher, runner, imageSources } = context;
+  const copy = dispatcher.define<{ request: DiskRequest; from: string }, AddedDisk>({
+    kind: 'disk.add',
+    feature: 'An image from the library or a URL',
+    message: 'manager.addDiskFrom',
+    whileOff: 'lockHolder',
+    addsObjectsTo: ({ vm }) => vm,
+    describe: ({ name }) => ({ title: `Add a disk to VM ${name}` }),
+    work: (view, { request, from }, task) =>
+      imageSources.using(task, async (open) => {
+        const { facts, copyTo } = await open(from);
+        const disk = await define(
+          context,
+          view,
+          sizedDisk(request, () => facts),
+        );
+        const fill: FillDisk = (served, flush) => copyTo(served).then(flush);
+        return runner.diskChanges.add(view.vm, disk, task.control, () => {}, fill);
+      }),
+  });
+  return (vm: string, request: DiskRequest, from: string, user: string | null) =>
+    copy.request(vm, user, async (view) => {
+      await define(context, view, sizedDisk(request, knownFacts(context)));
+      return { request, from };
+    });
 }
 
 /** Null if this host does not know the disk's object. */
@@ -140,7 +173,7 @@ async function importDisk(
   request: DiskRequest,
   user: string | null,
 ) {
-  for (const key of ['path', 'image', 'scratch'] as const) {
+  for (const key of ['path', 'image', 'scratch', 'from'] as const) {
     if (request[key]) throw refused(key, 'not allowed for a disk whose content is imported');
   }
   const disk = await define(context, view, request);
@@ -155,7 +188,7 @@ async function importDisk(
 }
 
 /** That of the VM's most tolerant hard disk, so that a new one does not weaken its failover. */
-function policyOf({ disks }: VmSpec): StoragePolicy | undefined {
+export function policyOf({ disks }: VmSpec): StoragePolicy | undefined {
   return objectDisks(hardDisks(disks).filter((disk) => !isScratch(disk)))
     .map(({ policy }) => policy)
     .sort(strongestFirst)[0];

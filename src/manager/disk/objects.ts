@@ -16,7 +16,8 @@ export function listObjects(
   context: VmContext,
   which: { readonly vm?: string; readonly problems?: boolean },
 ): ObjectInfo[] {
-  const views = which.vm === undefined ? context.storage.vms() : [context.views.find(which.vm)];
+  const views =
+    which.vm === undefined ? context.storage.vms() : [context.views.findOwner(which.vm)];
   return sortedByName(views)
     .flatMap((view) => objectsOf(context, view))
     .filter((object) => which.problems !== true || object.problems.length > 0);
@@ -33,7 +34,7 @@ export function findObject(context: VmContext, name: string): ObjectInfo {
       todo: 'Name an object as VM/DISK or by its id. `holdfast object list` shows them.',
     });
   }
-  const vm = context.views.find(name.slice(0, slash));
+  const vm = context.views.findOwner(name.slice(0, slash));
   const all = objectsOf(context, vm);
   const label = name.slice(slash + 1);
   const found = all.find((one) => one.label === label);

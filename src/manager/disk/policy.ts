@@ -32,7 +32,7 @@ export function createPolicySetting(context: VmContext) {
   }
 
   return async (nameOrId: string, disk: string, wanted: string | StoragePolicy) => {
-    const view = views.find(nameOrId);
+    const view = views.findOwner(nameOrId);
     assertObjectDisk(view, disk);
     assertNotScratch(view, disk);
     assertOwnPolicy(view, disk);

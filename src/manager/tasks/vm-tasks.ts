@@ -1,6 +1,8 @@
 // The tasks about one VM that stay on the host that was asked. dispatcher.ts has those that run where the VM is.
 
 import { HoldfastError } from '../../model/errors.ts';
+import { hostSourcesOf } from '../../model/images/image.ts';
+import { Control } from '../../model/operations/control.ts';
 import { policyText } from '../../model/policy.ts';
 import { roundSize } from '../../model/quantities.ts';
 import type { RecoveryRequestBody } from '../../schema/vm/recover.ts';
@@ -61,10 +63,13 @@ export function createVmTask(
   request: VmRequest,
 ): StartedTask<VmInfo> {
   const { name } = request;
-  const finalStep = 'the disks are being created';
+  const cancelling =
+    hostSourcesOf(request).size > 0
+      ? { cancelRole: 'operator' as const }
+      : { finalStep: 'the disks are being created' };
   return manager.tasks.start(
-    { kind: 'vm.create', title: `Create VM ${name}`, vm: { vm: null, name }, user, finalStep },
-    async (task) => created(task, await manager.createVm(request)),
+    { kind: 'vm.create', title: `Create VM ${name}`, vm: { vm: null, name }, user, ...cancelling },
+    async (task) => created(task, await manager.createVm(request, task)),
     ({ id }) => ({ vm: id }),
   );
 }
@@ -90,11 +95,20 @@ export function importVmTask(
   request: VmRequest,
 ): { readonly id: string; readonly begun: Promise<VmImport> } {
   const { name } = request;
-  const begun = manager.importVm(request);
+  const control = new Control();
+  let started: TaskControl | undefined;
+  const begun = manager.importVm(request, {
+    control,
+    progress: (...now) => started?.progress(...now),
+  });
   const reason = new HoldfastError('stopped', 'The import was cancelled');
-  const cancel = (): void => void begun.then((work) => work.abort(reason)).catch(() => undefined);
+  function cancel(): void {
+    control.cancel(reason.message);
+    begun.then((work) => work.abort(reason)).catch(() => undefined);
+  }
   const spec = { kind: 'vm.import', title: `Import VM ${name}`, vm: { vm: null, name }, user };
   const { id } = manager.tasks.start({ ...spec, cancel, cancelRole: 'operator' }, async (task) => {
+    started = task;
     task.progress('Creating the disks');
     const work = await begun;
     task.setVm({ vm: work.vm, name });

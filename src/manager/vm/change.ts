@@ -83,7 +83,9 @@ export function createVmChanges(context: VmContext): VmChanges {
       const cdrom = cdromOf(spec, drive);
       const what = drive === cdromName ? 'CD-ROM' : 'second CD-ROM';
       if (cdrom === null) {
-        const todo = `A VM gets one when it is created: \`holdfast vm create --${drive} FILE\`.`;
+        const todo = upgrade.has('Replacing or deleting an ISO image')
+          ? `Name an ISO image: \`holdfast vm cdrom insert ${name} FILE --drive ${drive}\`.`
+          : `A VM gets one when it is created: \`holdfast vm create --${drive} FILE\`.`;
         throw new HoldfastError('bad-request', `VM ${name} has no ${what}`, { todo });
       }
       const edit: SpecEditor = (current) => ({

@@ -9,6 +9,7 @@ import { assertUnowned, withDefaultStorage, withImages } from '../ceph/rbd-disks
 import { withDiskLayout, withDiskPlaces } from '../clone/layout.ts';
 import type { VmContext } from '../context/vm.ts';
 import { externalDisksOf, identityOf, ownersAmong } from '../identity/identity.ts';
+import { knownFacts, sizedVm } from '../images/lookup.ts';
 import type { VmRequest } from '../requests.ts';
 import { marking } from '../temporary/mark.ts';
 import { assertCloudInit } from './cloud-init.ts';
@@ -94,7 +95,10 @@ async function define(
   origin: Origin = {},
 ): Promise<{ spec: VmSpec; id: VmId | undefined }> {
   const { storage, ha, runner, policies, upgrade } = context;
-  const request = withDefaultStorage(asked, runner.cephPools.defaultStorage());
+  const request = withDefaultStorage(
+    sizedVm(asked, knownFacts(context)),
+    runner.cephPools.defaultStorage(),
+  );
   const hasNics = (request.nics?.length ?? 0) > 0;
   for (const [key, feature] of Object.entries(fieldFeatures)) {
     const isUsed = key === 'nics' ? hasNics : request[key as keyof VmRequest] !== undefined;
@@ -157,5 +161,6 @@ function withDevices(
   assertBootOrder(spec);
   assertMachineLevel(spec, upgrade);
   assertSomeHostCanRun(spec, hosts);
-  return withNicQueues(spec, upgrade.level);
+  const hasDrive = spec.hardware !== undefined && upgrade.has('An empty CD-ROM drive');
+  return withNicQueues(hasDrive ? { ...spec, drives: ['cdrom'] } : spec, upgrade.level);
 }

@@ -4,12 +4,15 @@ import { collect, inSlices } from '../../ha/capacity/slices.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import { readRestartReason, restartKey } from '../../model/ha/restart.ts';
 import type { VmId } from '../../model/ids.ts';
+import { hostSourcesOf } from '../../model/images/image.ts';
 import { isDisarmed } from '../../model/settings/settings.ts';
 import { type Boot, runnerService } from '../../model/vm/vm.ts';
 import type { VmView } from '../../storage/api/storage.ts';
 import type { ManagerContext } from '../context/manager.ts';
 import { runThere } from '../forward/forwarding.ts';
 import { routedRemove, routedShow, routedStop } from '../forward/special-cases.ts';
+import { beginWithImages, complete } from '../images/new-vm.ts';
+import type { ImageTask } from '../images/sources.ts';
 import { sortedByName } from '../name-order.ts';
 import type { VmDetail } from '../replies.ts';
 import type { VmRequest } from '../requests.ts';
@@ -66,26 +69,33 @@ export function createVmRequests(context: ManagerContext) {
   };
 }
 
-function creationRequests({ storage, views, creation, imports, forwarding }: ManagerContext) {
+function creationRequests(context: ManagerContext) {
+  const { storage, views, creation, forwarding } = context;
   const keys = new IdempotentCreation(storage);
   const again = (vm: VmId) => views.again(vm);
   const create = (request: VmRequest) =>
     keys.once(request.idempotency, async () => again(await creation.create(request)), again);
   const createOn = forwarding.offer('createVm', create);
+  const importVm = (request: VmRequest, task?: ImageTask) =>
+    keys
+      .once(request.idempotency, () => beginWithImages(context, request, task), finishedImport)
+      .catch(async (error: HoldfastError) => {
+        throw runThere(error, await forwarding.creatorAfter(error, request));
+      });
+  async function createWithImages(request: VmRequest, task?: ImageTask): Promise<VmInfo> {
+    const work = await importVm(request, task);
+    await complete(work, task);
+    return again(work.vm);
+  }
   return {
-    createVm: (request: VmRequest) =>
-      create(request).catch(async (error: unknown) =>
+    createVm(request: VmRequest, task?: ImageTask) {
+      if (hostSourcesOf(request).size > 0) return createWithImages(request, task);
+      return create(request).catch(async (error: unknown) =>
         createOn(await forwarding.creatorAfter(error, request), request),
-      ),
-    /** Begins to create a VM whose disks the caller fills, on this machine. Resolves when they can be written. */
-    importVm(request: VmRequest) {
-      const begin = () => imports.begin((fill) => creation.create(request, fill));
-      return keys
-        .once(request.idempotency, begin, finishedImport)
-        .catch(async (error: HoldfastError) => {
-          throw runThere(error, await forwarding.creatorAfter(error, request));
-        });
+      );
     },
+    /** Begins to create a VM whose disks the caller fills, on this machine. Resolves when they can be written. */
+    importVm,
   };
 }
 

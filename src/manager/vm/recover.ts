@@ -124,7 +124,9 @@ function requestLike(
   const cdrom = cdromOf(spec);
   const disks = objectDisks(hardDisks(spec.disks));
   const efivars = objectDisks(spec.disks).find((disk) => disk.name === efivarsName);
-  const bootOrder = renumberedBootOrder(spec, disks);
+  const bootOrder = renumberedBootOrder(spec, disks).filter(
+    (device) => !device.startsWith('cdrom') || spec.disks.some(({ name }) => name === device),
+  );
   return {
     name,
     cpus,

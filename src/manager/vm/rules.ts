@@ -1,8 +1,9 @@
 // Checks of a VM's definition that creating and changing a VM share.
 
 import type { HaHostView } from '../../ha/api.ts';
+import { hasDrive } from '../../model/images/drives.ts';
 import { formatProblem } from '../../model/vm/image-signature.ts';
-import { type Boot, cdromOf, type VmSpec } from '../../model/vm/vm.ts';
+import { type Boot, type VmSpec } from '../../model/vm/vm.ts';
 import type { Runner } from '../../runner/api.ts';
 import type { DiskRequest } from '../requests.ts';
 import { refused } from './refused.ts';
@@ -32,13 +33,17 @@ export function assertBootOrder(spec: VmSpec): void {
   if (new Set(bootOrder).size < bootOrder.length) {
     throw refused('bootOrder', 'it names a device twice');
   }
-  if (bootOrder.includes('cdrom') && cdromOf(spec) === null) {
-    throw refused('bootOrder', 'the VM has no CD-ROM', 'Create it with `--cdrom FILE`.');
+  if (bootOrder.includes('cdrom') && !hasDrive(spec, 'cdrom')) {
+    throw refused(
+      'bootOrder',
+      'the VM has no CD-ROM',
+      'Give it an ISO image with `vm create --cdrom` or `vm cdrom insert`.',
+    );
   }
   if (bootOrder.includes('net') && nics.length === 0) {
     throw refused('bootOrder', 'the VM has no network card', 'Add one with `--nic`.');
   }
-  const names = [...spec.disks, ...nics].map(({ name }) => name);
+  const names = [...spec.disks, ...nics].map(({ name }) => name).concat(spec.drives ?? []);
   const missing = bootOrder.find((device) => /\d$/.test(device) && !names.includes(device));
   if (missing !== undefined) throw refused('bootOrder', `the VM has no ${missing}`);
 }

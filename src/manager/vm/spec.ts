@@ -2,6 +2,7 @@
 // `bad-request`, naming its key.
 
 import { HoldfastError } from '../../model/errors.ts';
+import { hostSourcesOf, publicSource } from '../../model/images/image.ts';
 import { limits } from '../../model/limits.ts';
 import { vmNameRule } from '../../model/names.ts';
 import type { StoragePolicy } from '../../model/policy.ts';
@@ -29,7 +30,7 @@ import type { VmView } from '../../storage/api/storage.ts';
 import { asScratchRequest } from '../disk/scratch.ts';
 import { assertFirmware, firmwareObjects } from '../firmware/request.ts';
 import type { Policies } from '../policy/api.ts';
-import type { DiskRequest, VmRequest } from '../requests.ts';
+import type { DiskRequest, IsoRequest, VmRequest } from '../requests.ts';
 import { assertApicIds } from './devices/cpu.ts';
 import { assertDiskSettings, assertTopology } from './devices/machine.ts';
 import { refused } from './refused.ts';
@@ -51,7 +52,7 @@ export async function toSpec(request: VmRequest, policies: PolicyResolver): Prom
   );
   for (const drive of cdromNames) {
     const iso = request[drive];
-    if (iso !== undefined) disks.push(toCdrom(drive, iso.sizeBytes, common));
+    if (iso !== undefined) disks.push(toCdrom(drive, iso, common));
   }
   disks.push(...firmwareObjects(request, disks, common));
   if (request.policy !== undefined && objectDisks(disks).length === 0) {
@@ -64,8 +65,9 @@ export async function toSpec(request: VmRequest, policies: PolicyResolver): Prom
     throw refused('disks[0].required', 'the VM boots from this disk, so it must be required');
   }
   const firmware = firmwareSettingsOf(request);
-  const boot =
-    request.boot ?? ((request.cdrom ?? request.cdrom2 ?? firmware.secureBoot) ? 'disk' : 'counter');
+  const bringsSystem =
+    hostSourcesOf(request).size > 0 || (request.cdrom ?? request.cdrom2 ?? firmware.secureBoot);
+  const boot = request.boot ?? (bringsSystem ? 'disk' : 'counter');
   assertFirmware(firmware, boot);
   return {
     name: request.name,
@@ -89,11 +91,23 @@ export function assertName(name: string): void {
 }
 
 /** The guest does not wait for its CD-ROM: a VM must restart even if its installer is lost. */
-function toCdrom(name: string, imageBytes: number, policy: StoragePolicy): DiskSpec {
+export function toCdrom(
+  name: string,
+  { sizeBytes: imageBytes, from }: IsoRequest,
+  policy: StoragePolicy,
+): DiskSpec {
+  if (imageBytes === undefined) throw refused(name, 'expected `sizeBytes` or `from`');
   withinSize(`${name}.sizeBytes`, imageBytes, 1, limits.maxDiskBytes);
   const blocks = Math.ceil(Math.max(imageBytes, limits.minDiskBytes) / limits.blockBytes);
   const sizeBytes = blocks * limits.blockBytes;
-  return { name, sizeBytes, policy, required: false, media: 'cdrom' };
+  return {
+    name,
+    sizeBytes,
+    policy,
+    required: false,
+    media: 'cdrom',
+    ...(from && { source: publicSource(from) }),
+  };
 }
 
 export async function toDisk(

@@ -6,6 +6,7 @@ import { HoldfastError } from '../../model/errors.ts';
 import type { Migration } from '../../model/ha/migration.ts';
 import type { ProtectionStatus } from '../../model/ha/protection.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
+import { isImageName } from '../../model/images/image.ts';
 import { type JsonValue, sameJson } from '../../model/json.ts';
 import type { Timings } from '../../model/limits.ts';
 import { savedMemoryOf } from '../../model/snapshots/saved-memory.ts';
@@ -34,6 +35,8 @@ interface HaSnapshot {
 export interface VmViews {
   /** Throws `unknown-vm`, or `conflict` where several have the name. */
   find(nameOrId: string): VmView;
+  /** The owner of objects: a VM, or an image of the library, whose content must never change. */
+  findOwner(nameOrId: string): VmView;
   /** Returns where the VM runs, according to the reports of the hosts. */
   running(view: VmView): Place | null;
   info(view: VmView): VmInfo;
@@ -136,11 +139,16 @@ export function createVmViews(context: HostContext, diskServices: DiskServices):
   }
 
   return {
-    find: (nameOrId) => find(context, nameOrId),
+    find: (nameOrId) => asVm(find(context, nameOrId)),
+    findOwner: (nameOrId) => find(context, nameOrId),
     running,
     info,
     again,
-    infos: () => storage.vms().map(infoOfMany()),
+    infos: () =>
+      storage
+        .vms()
+        .filter(({ name }) => !isImageName(name))
+        .map(infoOfMany()),
     eachInfo,
     powerWhenNotRunning: (view) => powerOf(view, null),
     servedBy,
@@ -203,6 +211,14 @@ export function hostOf(views: VmViews, view: VmView): HostId | null {
   const place = views.running(view);
   if (place !== null) return place.host;
   return view.lock.use === undefined ? views.info(view).host : null;
+}
+
+function asVm(view: VmView): VmView {
+  if (!isImageName(view.name)) return view;
+  const todo = `\`holdfast image show ${view.name}\` shows it.`;
+  throw new HoldfastError('unknown-vm', `${view.name} is an image of the library, not a VM`, {
+    todo,
+  });
 }
 
 function find(context: HostContext, nameOrId: string): VmView {
@@ -278,7 +294,11 @@ function noteOf(
   if (at?.guest.hung === true) return 'its guest is hung: no heartbeat and no disk I/O';
   const accessible: Accessibility = view.accessible;
   if (at !== null && view.detached.length > 0 && accessible.accessible) {
-    return `it is running without ${view.detached.join(', ')}, which will be attached when accessible`;
+    const needsDrive = view.detached.some(
+      (name) => name.startsWith('cdrom') && !view.spec.drives?.some((it) => it === name),
+    );
+    const when = needsDrive ? 'when accessible, or at its next start' : 'when accessible';
+    return `it is running without ${view.detached.join(', ')}, which will be attached ${when}`;
   }
   return accessible.accessible ? null : accessible.text;
 }

@@ -37,6 +37,25 @@ export function isHostSource(source: string): boolean {
   return isImageName(source) || isUrl(source);
 }
 
+type WithSource = { readonly from?: string | undefined; readonly sizeBytes?: number | undefined };
+
+/** The `from` of each disk and drive in the request for a new VM, by the name of the disk. */
+export function hostSourcesOf({
+  disks,
+  cdrom,
+  cdrom2,
+}: {
+  readonly disks: readonly WithSource[];
+  readonly cdrom?: WithSource;
+  readonly cdrom2?: WithSource;
+}): Map<string, string> {
+  const all = [
+    ...disks.map((disk, index) => [`disk${index}`, disk] as const),
+    ...Object.entries({ cdrom, cdrom2 }),
+  ];
+  return new Map(all.flatMap(([name, one]) => (one?.from === undefined ? [] : [[name, one.from]])));
+}
+
 /** Without the password and the query of a URL, which may be a signature. */
 export function publicSource(source: string): string {
   return source.replace(/\/\/[^/]*@/, '//').replace(/[?#].*/s, '');

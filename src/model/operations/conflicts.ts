@@ -180,6 +180,24 @@ const rules = {
     drains: 'ceph',
     finalStep: 'the disk is being detached',
   },
+  cdromInsert: {
+    title: 'CD-ROM insert',
+    busy: 'an ISO image is being inserted',
+    power: 'any',
+    duration: 'long',
+    content: 'changes',
+    drains: 'ceph',
+    finalStep: 'the ISO image has been copied',
+  },
+  cdromEject: {
+    title: 'CD-ROM eject',
+    busy: 'an ISO image is being ejected',
+    power: 'any',
+    duration: 'short',
+    content: 'keeps', // a suspended guest resumes with an empty drive
+    drains: 'ceph',
+    finalStep: 'the ISO image is being deleted',
+  },
   restore: {
     title: 'restore over its disks',
     busy: 'its disks are being restored from a backup',

@@ -2,6 +2,7 @@
 
 import { guestCpuOf } from '../cpu/cpu.ts';
 import type { ObjectId } from '../ids.ts';
+import type { ImageMark } from '../images/image.ts';
 import { limits } from '../limits.ts';
 import type { StoragePolicy } from '../policy.ts';
 import type { NamespaceRecord } from '../record.ts';
@@ -37,6 +38,8 @@ export interface ObjectDisk extends DiskSettings, SnapshotPart {
   readonly scratch?: true;
   /** The drive is empty. The image stays in the store. */
   readonly ejected?: boolean;
+  /** The library image or URL that an ISO image was copied from. */
+  readonly source?: string;
   /** The VM is suspended, and its next start continues from the memory in this object. */
   readonly checkpoint?: SavedMemory;
 }
@@ -211,6 +214,7 @@ export interface VmSpec
     MachineSettings,
     VmLabels,
     TemplateMark,
+    ImageMark,
     FirmwareSettings,
     FreezeSetting,
     Generation {
@@ -227,6 +231,8 @@ export interface VmSpec
   readonly cloudInit?: CloudInit;
   /** What the firmware tries, if `boot` is `disk`; absent: the disks, then the CD-ROM. */
   readonly bootOrder?: readonly BootDevice[];
+  /** The CD-ROM drives that it has even without an image. From feature level 3 on. */
+  readonly drives?: readonly CdromName[];
   /** Counts the changes that HA must know of; absent: 0. */
   readonly version?: number;
   /** From feature level 2 on, if the VM was created with an idempotency key. */

@@ -50,6 +50,12 @@ export async function addImage(qmp: QmpClient, image: ServedDisk): Promise<void>
   if (!(await blockNodes(qmp)).has(image.name)) await qmp.execute('blockdev-add', imageNode(image));
 }
 
+export async function closeImage(qmp: QmpClient, drive: Drive): Promise<void> {
+  await updateDrive(qmp, { ...drive, ejected: true });
+  if ((await blockNodes(qmp)).has(drive.disk))
+    await qmp.execute('blockdev-del', { 'node-name': drive.disk });
+}
+
 /** Brings the drive into the given state, from any state that an interrupted call may have left. */
 export async function updateDrive(qmp: QmpClient, { id, disk, ejected }: Drive): Promise<void> {
   const drives = (await qmp.execute('query-blockstats')) as readonly QmpObject[];

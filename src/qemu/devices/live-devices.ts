@@ -5,7 +5,7 @@
 import { HoldfastError, isError } from '../../model/errors.ts';
 import type { DiskLimits } from '../../model/vm/disk-settings.ts';
 import type { Nic } from '../../model/vm/nic.ts';
-import type { CdromName } from '../../model/vm/vm.ts';
+import { type CdromName, cdromNames } from '../../model/vm/vm.ts';
 import type { Timer } from '../../ports/clock.ts';
 import type { ServedDisk } from '../../ports/guests.ts';
 import type { GuestDevices } from '../../ports/hypervisor/guest-devices.ts';
@@ -14,7 +14,7 @@ import { importDisk } from '../jail/sockets.ts';
 import { plugIn } from '../qmp/hotplug.ts';
 import { throttle } from '../qmp/throttle.ts';
 import { guestFailed } from '../run-files.ts';
-import { addImage, drivesOf, isInDrive, updateDrive } from './cdrom.ts';
+import { addImage, closeImage, drivesOf, isInDrive, updateDrive } from './cdrom.ts';
 import { LiveNics } from './live/live-nics.ts';
 import { nicUnusable } from './nic-problems.ts';
 import { attachTap } from './taps.ts';
@@ -70,10 +70,16 @@ export class LiveDevices implements GuestDevices {
       const { record, save } = this.#options;
       const qmp = this.#options.qmp();
       this.#refuseWhileMigrating();
+      const isIso = cdromNames.some((name) => name === served.name);
+      if (isIso && !isInDrive(record(), served.name))
+        throw guestFailed('its guest was started without this drive');
       const jail = record()?.jail;
       const disk = jail === undefined ? served : await importDisk(jail, served);
       const before = record()?.disks ?? [];
-      await save({ disks: [...new Set([...before, disk.name])] });
+      await save({
+        disks: [...new Set([...before, disk.name])],
+        ...(isIso && this.#unconfirmed(disk.name)),
+      });
       try {
         if (isInDrive(record(), disk.name)) await addImage(qmp, disk);
         else
@@ -107,6 +113,26 @@ export class LiveDevices implements GuestDevices {
         if (!isError(error, 'not-running') && !isError(error, 'unreachable')) throw error;
       });
     });
+  }
+
+  closeIso(id: CdromName): Promise<void> {
+    return this.#serially(async () => {
+      const { qmp, record, save } = this.#options;
+      const drive = record()?.[id];
+      if (drive === undefined) return;
+      this.#refuseWhileMigrating();
+      await save(this.#unconfirmed(drive.disk));
+      await closeImage(qmp(), { ...drive, id });
+      const disks = (record()?.disks ?? []).filter((name) => name !== drive.disk);
+      await save({ disks, [id]: { ...drive, ejected: false } });
+    });
+  }
+
+  /** Counts the disk among those that the guest was started without, so that a migration asks QEMU about it. */
+  #unconfirmed(disk: string) {
+    const machine = this.#options.record()?.machine;
+    if (machine === undefined || machine.absentDisks.includes(disk)) return {};
+    return { machine: { ...machine, absentDisks: [...machine.absentDisks, disk] } };
   }
 
   setDiskLimits(limits: Readonly<Record<string, DiskLimits>>): Promise<boolean> {

@@ -325,6 +325,10 @@ export class QemuGuest implements Guest {
     return this.#devices.setCdromEjected(ejected, drive);
   }
 
+  closeIso(drive: CdromName): Promise<void> {
+    return this.#devices.closeIso(drive);
+  }
+
   attachDisk(disk: ServedDisk): Promise<void> {
     return this.#devices.attachDisk(disk);
   }

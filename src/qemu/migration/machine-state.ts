@@ -145,9 +145,11 @@ export function incomingLaunch(
 ): MachineLaunch {
   const { vm, name, epoch, deadlineMs } = launch;
   const { accelerator: _, hasSparePorts: spare, ...started } = machine.started;
-  const disks = machine.disks.map((wanted) => {
+  const disks = machine.disks.flatMap((wanted) => {
     const disk = launch.disks.find((one) => one.name === wanted);
-    if (disk !== undefined) return disk;
+    if (disk !== undefined) return [disk];
+    // The ISO image was ejected since the memory was saved.
+    if (isInDrive(machine, wanted) && !launch.absentDisks.includes(wanted)) return [];
     throw cannotReceive(name, host, `its disk ${wanted} is not available there`);
   });
   const { layers = {} } = launch;

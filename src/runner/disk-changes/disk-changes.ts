@@ -10,7 +10,13 @@ import { chainOf } from '../../model/snapshots/chain.ts';
 import { locationOf } from '../../model/storage/disk-move.ts';
 import { freeDiskNames, withAddedDisk, withRemovedDisk } from '../../model/vm/disk-list.ts';
 import { imageNameOf } from '../../model/vm/rbd-disk.ts';
-import { type DiskSpec, isPathDisk, isRemovedDisk, isScratch } from '../../model/vm/vm.ts';
+import {
+  type CdromName,
+  type DiskSpec,
+  isPathDisk,
+  isRemovedDisk,
+  isScratch,
+} from '../../model/vm/vm.ts';
 import { pause } from '../../ports/clock.ts';
 import type { DiskHotplug } from '../../ports/hypervisor/disk-hotplug.ts';
 import type { AddedDisk } from '../../schema/storage/disk.ts';
@@ -26,6 +32,7 @@ import type { Operations } from '../operations/operations.ts';
 import { closeRelays } from '../teardown.ts';
 import { type DiskSets, isNewImage } from './disk-set.ts';
 import { fillTarget } from './fill.ts';
+import { IsoChanges } from './iso-changes.ts';
 
 const pollMs = 100;
 /** A guest that is booting misses the request to release a disk. */
@@ -122,6 +129,24 @@ export class DiskChanges implements DiskChanger {
     });
   }
 
+  insert(
+    vm: VmId,
+    iso: DiskSpec & { name: CdromName },
+    control: Control,
+    fill: FillDisk,
+  ): Promise<boolean> {
+    return this.#run(vm, 'cdromInsert', control, 'Cannot insert the ISO image into VM ', (held) =>
+      new IsoChanges(this.#context, this.#parts, held).insert(iso, fill),
+    );
+  }
+
+  eject(vm: VmId, drive: CdromName, control: Control): Promise<void> {
+    return this.#run(vm, 'cdromEject', control, 'Cannot eject the ISO image of VM ', (held) => {
+      held.commit();
+      return new IsoChanges(this.#context, this.#parts, held).eject(drive);
+    });
+  }
+
   #view(vm: VmId): VmView {
     const view = this.#context.storage.vm(vm);
     if (view === null) throw new HoldfastError('unknown-vm', `VM ${vm} is not known on this host`);
@@ -130,7 +155,7 @@ export class DiskChanges implements DiskChanger {
 
   async #run<T>(
     vm: VmId,
-    kind: 'diskAdd' | 'diskRemove' | 'restore',
+    kind: 'diskAdd' | 'diskRemove' | 'restore' | 'cdromInsert' | 'cdromEject',
     control: Control,
     what: string,
     work: (held: Held) => Promise<T>,

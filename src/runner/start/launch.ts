@@ -1,11 +1,19 @@
 // Turns a VM's specification and its open disks into what the guest driver starts.
 
 import { HoldfastError } from '../../model/errors.ts';
+import { hasDrive } from '../../model/images/drives.ts';
 import { chainOf, deviceDisks, layersOf } from '../../model/snapshots/chain.ts';
 import { attachmentsByDisk, limitsByDisk } from '../../model/vm/disk-settings.ts';
 import { uefiBuildOf } from '../../model/vm/firmware.ts';
 import { machineSettingsOf } from '../../model/vm/machine-settings.ts';
-import { cdromOf, hardDisks, isPathDisk, isRbdDisk, type VmSpec } from '../../model/vm/vm.ts';
+import {
+  cdromNames,
+  cdromOf,
+  hardDisks,
+  isPathDisk,
+  isRbdDisk,
+  type VmSpec,
+} from '../../model/vm/vm.ts';
 import type { GuestDisk, GuestLaunch } from '../../ports/guests.ts';
 import type { OpenDisks } from '../../storage/api/storage.ts';
 import type { CephPools } from '../ceph/ceph-pools.ts';
@@ -29,7 +37,6 @@ export function launchOf(
 ): Omit<GuestLaunch, 'vm' | 'epoch' | 'deadlineMs'> {
   const { name, cpus, memoryBytes, boot, hardware, nics, cloudInit, bootOrder } = spec;
   const absentDisks = missingDisks(spec, opened).map((one) => one.name);
-  const cdrom = cdromOf(spec);
   const uefi = uefiBuildOf(spec);
   return {
     name,
@@ -46,7 +53,7 @@ export function launchOf(
     ...servedLayers(spec, opened, absentDisks),
     absentDisks,
     diskOrder: hardDisks(spec.disks).map((disk) => disk.name),
-    ...(cdrom === null ? {} : { cdrom: { disk: cdrom.name, ejected: cdrom.ejected === true } }),
+    ...drivesOf(spec),
     ...(hardware === undefined ? {} : { hardware }),
     ...(spec.generation === undefined ? {} : { generation: spec.generation }),
     ...(uefi === undefined ? {} : { uefi }),
@@ -56,6 +63,13 @@ export function launchOf(
     ...(bootOrder === undefined ? {} : { bootOrder }),
     ...settingsOf(spec),
   };
+}
+
+function drivesOf(spec: VmSpec): Pick<GuestLaunch, 'cdrom' | 'cdrom2'> {
+  const drives = cdromNames
+    .filter((disk) => hasDrive(spec, disk))
+    .map((disk) => [disk, { disk, ejected: cdromOf(spec, disk)?.ejected === true }]);
+  return Object.fromEntries(drives);
 }
 
 function servedLayers(
@@ -76,15 +90,11 @@ function servedLayers(
 }
 
 /** Leaves out what is empty. */
-function settingsOf(
-  spec: VmSpec,
-): Pick<GuestLaunch, 'settings' | 'attachments' | 'diskLimits' | 'cdrom2'> {
-  const cdrom2 = cdromOf(spec, 'cdrom2');
+function settingsOf(spec: VmSpec): Pick<GuestLaunch, 'settings' | 'attachments' | 'diskLimits'> {
   const all = {
     settings: machineSettingsOf(spec),
     attachments: attachmentsByDisk(spec.disks),
     diskLimits: limitsByDisk(spec.disks),
-    cdrom2: cdrom2 === null ? {} : { disk: cdrom2.name, ejected: cdrom2.ejected === true },
   };
   return Object.fromEntries(Object.entries(all).filter(([, one]) => Object.keys(one).length > 0));
 }

@@ -90,7 +90,10 @@ export const VmChangeSchema = closed({
 export type VmChangeBody = Infer<typeof VmChangeSchema>;
 
 export const CdromRequestSchema = closed({
-  ejected: field(Flag, 'True empties the drive; false inserts the image again.'),
+  ejected: field(
+    Flag,
+    'True empties the drive, and keeps the image; false inserts the image again.',
+  ),
   drive: optional(
     Type.Enum([...cdromNames], { description: cdromNames.join(' or ') }),
     'The drive.',
@@ -114,4 +117,6 @@ export const ImportBegunSchema = closed({
 export type ImportBegun = Infer<typeof ImportBegunSchema>;
 
 /** Its last line. */
-export type ImportEnded = { readonly created: VmReply } | { readonly ended: ErrorReply };
+export type ImportEnded<Created = VmReply> =
+  | { readonly created: Created }
+  | { readonly ended: ErrorReply };

@@ -158,8 +158,19 @@ const DiskPath = Type.String({
 
 export const DiskFormat = Type.Enum([...diskFormats], { description: diskFormats.join(' or ') });
 
+export const HostSource = Type.String({
+  pattern: '^(image:|[Hh][Tt][Tt][Pp][Ss]?://)\\S+$',
+  maxLength: 4096,
+  description: '`image:NAME`, or an HTTP or HTTPS URL',
+});
+const from = optional(
+  HostSource,
+  'The host copies this image of the library, or downloads this URL, which needs the role admin.',
+);
+
 export const diskKeys = {
-  sizeBytes: optional(DiskBytes, 'Size of a new disk. Give this, `path` or `image`.'),
+  sizeBytes: optional(DiskBytes, 'Size of a new disk. Give this, `from`, `path` or `image`.'),
+  from,
   policy: optional(Policy, 'Storage policy of this disk.', "the VM's `policy`"),
   required: optional(
     Flag,
@@ -193,9 +204,10 @@ export const diskKeys = {
 };
 
 const Iso = closed({
-  sizeBytes: field(
+  from,
+  sizeBytes: optional(
     Type.Integer({ minimum: 1, description: 'a number of bytes' }),
-    'Size of the ISO image.',
+    'Without `from`: size of the ISO image, which the client imports.',
   ),
 });
 
@@ -229,7 +241,7 @@ export const VmRequestSchema = closed({
     "Storage policy of the VM's disks. It is copied into each object.",
     "the cluster's default policy",
   ),
-  boot: optional(Boot, bootMeaning, '`disk` with `cdrom` or `secureBoot`, else `counter`'),
+  boot: optional(Boot, bootMeaning, '`disk` with `from`, `cdrom` or `secureBoot`, else `counter`'),
   protected: optional(Flag, 'Whether HA restarts the VM after a failure.', '`true`'),
   nics: optional(NicRequests, 'The network cards, named `nic0`, `nic1` and so on.'),
   cdrom: optional(Iso, 'Adds the disk object `cdrom` for an ISO image.'),

@@ -72,6 +72,7 @@ const DiskSpec = Type.Union([
       }),
       'The VM is suspended, and this object has its memory.',
     ),
+    source: optional(Type.String(), 'The library image or URL that an ISO image was copied from.'),
     ejected: optional(Type.Boolean(), 'The CD-ROM drive is empty.'),
     ...diskSettings,
   }),
@@ -112,6 +113,10 @@ export const VmSpecSchema = closed({
   ...firmwareReply,
   ...machineSettings,
   ...vmLabels,
+  drives: optional(
+    Type.Array(Type.Enum(['cdrom', 'cdrom2'])),
+    'The CD-ROM drives that it has even without an image.',
+  ),
   template: optional(Type.Literal(true), 'The VM is a template, and cannot be started.'),
   snapshots: optional(Type.Array(SnapshotSchema), 'Its snapshots, the oldest first.'),
   generation: optional(

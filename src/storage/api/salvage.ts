@@ -52,6 +52,8 @@ export interface VmSurvey {
 export type ReadChain = readonly { readonly name: string; readonly reader: DiskReader }[];
 
 export interface StorageSalvage {
+  /** Reads a library image that is ready, from in-sync replicas. It needs the disk's quorum, but no lock. */
+  readImage(image: VmId): Promise<DiskReader>;
   /** Examines the components of the VM's disk objects, in the order of the disks, and then those of their layers. */
   surveyDisks(vm: VmId): Promise<VmSurvey>;
   /** Copies what survives of each disk of `from` to the disk in the same position of `to`, whose disks are empty and open

@@ -2,7 +2,7 @@
 // and after the copy: if the VM has come back and used them, the copy would be of no single moment, and is refused.
 
 import { HoldfastError } from '../../model/errors.ts';
-import type { HostId, VmId } from '../../model/ids.ts';
+import type { HostId, ObjectId, VmId } from '../../model/ids.ts';
 import { compareFences, type DiskRecord } from '../../model/record.ts';
 import { deviceDisks, layersOf } from '../../model/snapshots/chain.ts';
 import { type ObjectDisk, objectDisks, specOf } from '../../model/vm/vm.ts';
@@ -10,8 +10,11 @@ import type { Peer } from '../../peer/peer.ts';
 import { type TypedPeer, typedPeer } from '../../peer/typed-peer.ts';
 import type { SalvagedDisk, StorageSalvage, SurvivingDisk } from '../api/salvage.ts';
 import type { BlockDevice } from '../block/block-device.ts';
+import type { StoreReachable } from '../directory/accessibility.ts';
 import { type Directory, requireVm } from '../directory/directory.ts';
 import { assertSupportedWithDisks } from '../directory/needs.ts';
+import type { Records } from '../directory/records.ts';
+import { openImageReader } from './image-reader.ts';
 import type { SalvageMessages } from './messages.ts';
 import { describe, inspect, outdatedHosts, setback, survey } from './survey.ts';
 import { type Source, SurvivorReader } from './survivor-reader.ts';
@@ -20,6 +23,8 @@ interface Options {
   readonly self: HostId;
   readonly peer: Peer;
   readonly directory: Directory;
+  readonly records: Records;
+  readonly isReachable: StoreReachable;
   readonly openDisk: (record: DiskRecord) => BlockDevice | null;
 }
 
@@ -62,6 +67,7 @@ export function createSalvage({ self, directory, openDisk, ...options }: Options
   }
 
   return {
+    readImage: (image) => readImage({ self, directory, ...options }, image),
     async surveyDisks(vm) {
       const sources = await sourcesOf(vm);
       return {
@@ -93,6 +99,15 @@ export function createSalvage({ self, directory, openDisk, ...options }: Options
       return salvaged;
     },
   };
+}
+
+async function readImage(
+  { self, peer, directory, records, isReachable }: Omit<Options, 'openDisk'>,
+  image: VmId,
+) {
+  const object = requireVm(directory, image, self).disks[0] as ObjectId;
+  const readRecord = () => records.changeDisk(object, (current) => current);
+  return openImageReader({ peer: typedPeer<SalvageMessages>(peer), isReachable, readRecord });
 }
 
 /** The layers below the first that is missing show the disk at one instant. With those above it they would not. */

@@ -38,13 +38,20 @@ export class SurvivorReader implements DiskReader {
   readonly sizeBytes: number;
   readonly #peer: TypedPeer<SalvageMessages>;
   readonly #source: Source;
+  readonly #timeoutMs: number;
   readonly #isCancelled: () => boolean;
   /** For each stripe, the last hole that was found, and the data behind it. */
   readonly #holes = new Map<number, { from: number; dataFrom: number; dataEnd: number }>();
   #unreadableBytes = 0;
   #unverifiedBytes = 0;
 
-  constructor(peer: TypedPeer<SalvageMessages>, source: Source, isCancelled: () => boolean) {
+  constructor(
+    peer: TypedPeer<SalvageMessages>,
+    source: Source,
+    isCancelled: () => boolean,
+    timeoutMs = readTimeoutMs,
+  ) {
+    this.#timeoutMs = timeoutMs;
     this.name = source.view.name;
     this.sizeBytes = source.view.sizeBytes;
     this.#peer = peer;
@@ -71,16 +78,18 @@ export class SurvivorReader implements DiskReader {
 
   async read(from: number, length: number): Promise<Uint8Array> {
     const lead = from % blockBytes;
-    const bytes = new Uint8Array(Math.ceil((lead + length) / blockBytes) * blockBytes);
-    for (let at = 0; at < bytes.length; ) {
-      const extent = this.#extentAt(from - lead + at, bytes.length - at);
+    const wholeBytes = Math.ceil((lead + length) / blockBytes) * blockBytes;
+    let bytes: Uint8Array | undefined;
+    for (let at = 0; at < wholeBytes; ) {
+      const extent = this.#extentAt(from - lead + at, wholeBytes - at);
       const { stripe, offset } = extent;
       for await (const piece of this.#pieces(stripe, offset, offset + extent.length)) {
-        bytes.set(piece.bytes, at + piece.offset - offset);
+        if (piece.bytes.length === wholeBytes) bytes = piece.bytes;
+        else (bytes ??= new Uint8Array(wholeBytes)).set(piece.bytes, at + piece.offset - offset);
       }
       at += extent.length;
     }
-    return bytes.subarray(lead, lead + length);
+    return bytes?.subarray(lead, lead + length) ?? new Uint8Array(length);
   }
 
   async zeroBytes(from: number, length: number): Promise<number> {
@@ -153,7 +162,7 @@ export class SurvivorReader implements DiskReader {
         'salvage.read',
         request,
         new Uint8Array(0),
-        readTimeoutMs,
+        this.#timeoutMs,
         (error, piece, bytes) => (error === null ? resolve({ ...piece, bytes }) : reject(error)),
       );
     });

@@ -2,6 +2,7 @@
 
 import {
   Archive,
+  Disc3,
   FlaskConical,
   HardDrive,
   LayoutDashboard,
@@ -11,6 +12,7 @@ import {
   Monitor,
   ScrollText,
   Server,
+  Settings,
   Users,
 } from 'lucide-preact';
 import type { ComponentType } from 'preact';
@@ -26,6 +28,7 @@ const failovers = lazy(
 export const pages: Readonly<Record<string, ComponentType>> = {
   '/vms': lazy(async () => (await import('../pages/vms/vm-list-page.tsx')).VmListPage),
   '/vms/:vm/:tab?': lazy(async () => (await import('../pages/vms/vm-page.tsx')).VmPage),
+  '/images': lazy(async () => (await import('../pages/images/images-page.tsx')).ImagesPage),
   '/import': lazy(async () => (await import('../pages/import/import-page.tsx')).ImportPage),
   '/': lazy(async () => (await import('../pages/overview/overview-page.tsx')).OverviewPage),
   '/hosts': hosts,
@@ -39,6 +42,9 @@ export const pages: Readonly<Record<string, ComponentType>> = {
   '/failovers/migrations': failovers,
   '/events': lazy(async () => (await import('../pages/history/events-page.tsx')).EventsPage),
   '/tasks': lazy(async () => (await import('../pages/history/tasks-page.tsx')).TasksPage),
+  '/settings/:tab?': lazy(
+    async () => (await import('../pages/settings/settings-page.tsx')).SettingsPage,
+  ),
   '/users': lazy(async () => (await import('../pages/users/users-page.tsx')).UsersPage),
   '/simulator': lazy(
     async () => (await import('../pages/simulator/simulator-page.tsx')).SimulatorPage,
@@ -48,6 +54,7 @@ export const pages: Readonly<Record<string, ComponentType>> = {
 export const navigation: readonly { label: string; href: string; icon: LucideIcon }[] = [
   { label: 'Overview', href: '/', icon: LayoutDashboard },
   { label: 'VMs', href: '/vms', icon: Monitor },
+  { label: 'Images', href: '/images', icon: Disc3 },
   { label: 'Hosts', href: '/hosts', icon: Server },
   { label: 'Storage', href: '/storage', icon: HardDrive },
   { label: 'Backups', href: '/backups', icon: Archive },
@@ -55,5 +62,6 @@ export const navigation: readonly { label: string; href: string; icon: LucideIco
   { label: 'Events', href: '/events', icon: ScrollText },
   { label: 'Tasks', href: '/tasks', icon: ListChecks },
   { label: 'Users', href: '/users', icon: Users },
+  { label: 'Settings', href: '/settings', icon: Settings },
   { label: 'Simulator', href: '/simulator', icon: FlaskConical },
 ];

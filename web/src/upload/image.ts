@@ -11,6 +11,7 @@ export interface Part {
 
 export interface Image {
   readonly format: 'raw' | 'qcow2' | 'iso';
+  readonly fileName?: string;
   /** The size that a guest sees. */
   readonly sizeBytes: number;
   /** The content in order, at most `maxPartBytes` at a time. What is left out is zeros. */
@@ -31,6 +32,10 @@ async function readAll(file: Blob, offset: number, length: number) {
 
 /** Rejects, with a sentence for the user, if the file cannot be imported. */
 export async function openImage(file: File): Promise<Image> {
+  return { ...(await openContent(file)), fileName: file.name };
+}
+
+async function openContent(file: File): Promise<Image> {
   const head = await read(file, 0, volumeOffset + 6);
   const found = imageOf(head);
   if (found === 'qcow2') return openQcow2(file);

@@ -1,6 +1,7 @@
-// Creates a VM with images on its disks. The host removes the VM if the import's connection closes early.
+// Uploads images into a new VM or the library. The host removes what is unfinished if the import's connection closes early.
 
-import { requestOf } from '../../../src/api/routes/call.ts';
+import { type ApiRequest, requestOf } from '../../../src/api/routes/call.ts';
+import { imageDisk } from '../../../src/model/images/image.ts';
 import type { ImportBegun, ImportEnded } from '../../../src/schema/vm/vm-change.ts';
 import type { VmRequestBody } from '../../../src/schema/vm/vm-request.ts';
 import { ApiError, call, send } from '../api/client.ts';
@@ -42,8 +43,32 @@ async function* partsOf(
 }
 
 /** `images` are by the names of the disks. */
-export async function importVm(
+export function importVm(
   body: VmRequestBody,
+  images: ReadonlyMap<string, Image>,
+  ...rest: Following
+): Promise<void> {
+  return runImport(requestOf('POST /v1/imports', { body }), images, ...rest);
+}
+
+export function importImage(
+  wanted: { name: string; policy?: string | undefined },
+  image: Image,
+  ...rest: Following
+): Promise<void> {
+  const { format, sizeBytes, fileName: source = '' } = image;
+  const body = { ...wanted, kind: format === 'iso' ? 'iso' : 'disk', sizeBytes, source } as const;
+  return runImport(
+    requestOf('POST /v1/image-imports', { body }),
+    new Map([[imageDisk, image]]),
+    ...rest,
+  );
+}
+
+type Following = [onProgress: (uploaded: Uploaded) => void, cancelled: AbortSignal];
+
+async function runImport(
+  begin: ApiRequest,
   images: ReadonlyMap<string, Image>,
   onProgress: (uploaded: Uploaded) => void,
   cancelled: AbortSignal,
@@ -53,7 +78,7 @@ export async function importVm(
   const warn = (event: Event) => event.preventDefault();
   addEventListener('beforeunload', warn);
   try {
-    const lines = jsonLines(await send(requestOf('POST /v1/imports', { body }), { signal }));
+    const lines = jsonLines(await send(begin, { signal }));
     const { id } = (await lines.next()).value as ImportBegun;
     const outcome = lines.next().then(({ value }) => {
       const last = value as ImportEnded | undefined;

@@ -1,11 +1,14 @@
 // Finds what in a request's body reaches a host itself rather than a VM. That needs `admin`, whatever the route needs.
 
+import { isUrl } from '../../../model/images/image.ts';
 import type { NicRequestBody } from '../../../schema/vm/devices.ts';
 
 /** The keys of VM requests, changes, plans and disk moves that matter here. */
 interface Body {
   readonly boot?: string;
   readonly disks?: unknown;
+  readonly cdrom?: unknown;
+  readonly cdrom2?: unknown;
   readonly nics?: readonly NicRequestBody[] | Readonly<Record<string, NicRequestBody | null>>;
   readonly addNics?: readonly NicRequestBody[];
   readonly vms?: unknown;
@@ -20,10 +23,12 @@ const objectsIn = (list: unknown): object[] =>
 
 /** Returns the subject of "... needs the role admin", or null. The body must have passed its route's schema. */
 export function hostReach(body: unknown): string | null {
-  const { boot, disks, nics = [], addNics = [], vms, to } = (body ?? {}) as Body;
-  const allDisks = [...objectsIn(disks), ...objectsIn([body])]; // the body may be one disk
+  const { boot, disks, cdrom, cdrom2, nics = [], addNics = [], vms, to } = (body ?? {}) as Body;
+  const allDisks = [...objectsIn(disks), ...objectsIn([body, cdrom, cdrom2])]; // the body may be one disk
   if (allDisks.some((disk) => 'path' in disk)) return 'A disk at a path';
   if (typeof to === 'string' && to.includes('/')) return 'A disk at a path';
+  // A host reaches servers that the caller may not.
+  if (allDisks.some((disk) => 'from' in disk && isUrl(String(disk.from)))) return 'A download';
   // The pool may hold the data of others.
   if (allDisks.some((disk) => 'image' in disk)) return 'Adopting an RBD image';
   if (boot !== undefined && !openBoots.includes(boot)) return 'A boot image';

@@ -27,8 +27,12 @@ export class OpenImports {
     throw new HoldfastError('unknown-vm', `This host is not importing a VM with the id ${id}`);
   }
 
-  async follow(work: Import, response: ServerResponse): Promise<void> {
-    const send = (line: ImportBegun | ImportEnded): void =>
+  async follow(
+    work: Import,
+    response: ServerResponse,
+    show = (id: string): object => this.#manager.vm(id),
+  ): Promise<void> {
+    const send = (line: ImportBegun | ImportEnded<object>): void =>
       void response.write(`${JSON.stringify(line)}\n`);
     this.#open.set(work.vm, work);
     response.once('close', () => work.abort(cancelled()));
@@ -38,7 +42,7 @@ export class OpenImports {
     const keepAlive = setInterval(() => response.write('\n'), keepAliveMs);
     try {
       await work.done;
-      send({ created: this.#manager.vm(work.vm) });
+      send({ created: show(work.vm) });
     } catch (error) {
       const { code, message, todo } = asHoldfastError(error, 'internal');
       send({ ended: { code, message, todo } });

@@ -1,4 +1,4 @@
-// Creates a VM, with an uploaded disk image or installer.
+// Creates a VM, with a disk image or an installer from the library or a file.
 
 import { useEffect, useMemo, useState } from 'preact/hooks';
 import { useLocation } from 'preact-iso';
@@ -14,10 +14,11 @@ import {
   TextField,
 } from '../../components/fields.tsx';
 import { toast, toastError } from '../../components/toast.tsx';
-import { type Image, openImage, openIso } from '../../upload/image.ts';
-import { type ChosenImage, ImageField, usable } from '../../upload/image-field.tsx';
+import { type Image } from '../../upload/image.ts';
 import { importVm, type Uploaded } from '../../upload/import.ts';
 import { UploadProgress } from '../../upload/upload-progress.tsx';
+import { ActiveTasks } from '../images/active-tasks.tsx';
+import { contentOf, type Source, SourceField } from '../images/source-field.tsx';
 import {
   type Card,
   cardRequests,
@@ -55,8 +56,8 @@ const boots = [
 
 const emptyForm = {
   settings: defaults,
-  chosen: null as ChosenImage,
-  chosenDrivers: null as ChosenImage,
+  chosen: null as Source,
+  chosenDrivers: null as Source,
   machine: machineOf({}),
   bus: 'virtio' as Bus,
   scratchGiB: '',
@@ -70,13 +71,13 @@ const emptyForm = {
   shouldStart: true,
 };
 
-const leastBytesFor = (image: Image | null): number =>
-  image === null || image.format === 'iso' ? 0 : image.sizeBytes;
+const leastBytesFor = (image: ReturnType<typeof contentOf>): number =>
+  image?.kind === 'disk' ? image.sizeBytes : 0;
 
 function planCreation(form: typeof emptyForm) {
   const { sizeGiB, bus, boot } = form;
   const { storage, policy } = form.placement;
-  const [image, drivers] = [usable(form.chosen), usable(form.chosenDrivers)];
+  const [image, drivers] = [contentOf(form.chosen), contentOf(form.chosenDrivers)];
   const leastBytes = leastBytesFor(image);
   const wantedBytes = sizeGiB === '' ? leastBytes : Number(sizeGiB) * 2 ** 30;
   if (wantedBytes < leastBytes)
@@ -86,15 +87,16 @@ function planCreation(form: typeof emptyForm) {
     ...(bus === 'virtio' ? {} : { bus }),
   });
   const disks = [
-    ...[wantedBytes, ...sizesOf(form.moreGiB)].map((bytes) => ({
+    ...[wantedBytes, ...sizesOf(form.moreGiB)].map((bytes, index) => ({
+      ...(index === 0 && image?.kind === 'disk' && image.request),
       ...sized(bytes),
       ...(storage === '' ? {} : { storage }),
     })),
     ...sizesOf(form.scratchGiB).map((bytes) => ({ ...sized(bytes), scratch: true })),
   ];
   const images = new Map<string, Image>();
-  if (image !== null) images.set(image.format === 'iso' ? 'cdrom' : 'disk0', image);
-  if (drivers !== null) images.set('cdrom2', drivers);
+  if (image?.upload) images.set(image.kind === 'iso' ? 'cdrom' : 'disk0', image.upload);
+  if (drivers?.upload) images.set('cdrom2', drivers.upload);
   const body: VmRequestBody = {
     ...settingsRequest(form.settings),
     ...machineRequest(form.machine),
@@ -104,27 +106,33 @@ function planCreation(form: typeof emptyForm) {
     ...cardRequests(form.cards),
     ...cloudInitRequest(form.cloudInit),
     ...ruleRequests(form.rules),
-    ...(image?.format === 'iso' ? { cdrom: { sizeBytes: image.sizeBytes } } : {}),
-    ...(drivers === null ? {} : { cdrom2: { sizeBytes: drivers.sizeBytes } }),
+    ...(image?.kind === 'iso' ? { cdrom: image.request } : {}),
+    ...(drivers === null ? {} : { cdrom2: drivers.request }),
   };
   return { body, images };
 }
 
-export function CreateDialog({ onClose }: { onClose: () => void }) {
+export function CreateDialog({
+  image: chosen = null,
+  onClose,
+}: {
+  image?: Source;
+  onClose: () => void;
+}) {
   const { route } = useLocation();
-  const [form, setForm] = useState(emptyForm);
+  const [form, setForm] = useState({ ...emptyForm, chosen });
   const bind = binder(form, setForm);
   // An image takes time to examine, and other fields may change meanwhile.
   const bindImage = (key: 'chosen' | 'chosenDrivers') => ({
     value: form[key],
-    onChange: (image: ChosenImage) => setForm((last) => ({ ...last, [key]: image })),
+    onChange: (image: Source) => setForm((last) => ({ ...last, [key]: image })),
   });
   const [uploaded, setUploaded] = useState<Uploaded | null>(null);
   const closed = useMemo(() => new AbortController(), []);
   useEffect(() => () => closed.abort(), [closed]);
 
   const hasBadImage = form.chosen instanceof Error || form.chosenDrivers instanceof Error;
-  const leastBytes = leastBytesFor(usable(form.chosen));
+  const leastBytes = leastBytesFor(contentOf(form.chosen));
 
   async function create(): Promise<void> {
     const { body, images } = planCreation(form);
@@ -151,13 +159,16 @@ export function CreateDialog({ onClose }: { onClose: () => void }) {
       onSubmit={create}
       onClose={onClose}
     >
+      {contentOf(form.chosen)?.upload === null && (
+        <ActiveTasks kind="vm.create" vmName={form.settings.name} />
+      )}
       {uploaded && <UploadProgress uploaded={uploaded} />}
       <div class="stack" style={{ display: uploaded === null ? undefined : 'none' }}>
         <SettingsFields {...bind('settings')} />
-        <ImageField
+        <SourceField
           label="Image"
           hint="A raw or qcow2 disk image, or an ISO installer. Without one, the disk is empty."
-          open={openImage}
+          libraryLabel="From the library"
           {...bindImage('chosen')}
         />
         <div class="grid vm-fields">
@@ -190,10 +201,11 @@ export function CreateDialog({ onClose }: { onClose: () => void }) {
               {...bind('scratchGiB')}
             />
           </div>
-          <ImageField
+          <SourceField
             label="Second CD-ROM"
             hint="An ISO image, such as one with drivers."
-            open={openIso}
+            libraryLabel="Second drive from the library"
+            onlyIso
             {...bindImage('chosenDrivers')}
           />
         </MachineFields>

@@ -1,15 +1,15 @@
 // A VM's disks and CD-ROM drives.
 
-import { ArrowRightLeft, Maximize2, Pencil, Plus, Trash2 } from 'lucide-preact';
+import { ArrowRightLeft, Disc3, Maximize2, Pencil, Plus, Trash2 } from 'lucide-preact';
 import type { ComponentType } from 'preact';
 import { useState } from 'preact/hooks';
 import { roundSize } from '../../../../../src/model/quantities.ts';
 import type { VmReply } from '../../../../../src/schema/vm/vm.ts';
-import { call } from '../../../api/client.ts';
 import { Badge } from '../../../components/badge.tsx';
 import { Button } from '../../../components/button.tsx';
 import { Card } from '../../../components/card.tsx';
 import { type Column, Table } from '../../../components/table.tsx';
+import { DriveButton, InsertDialog } from '../../images/insert-dialog.tsx';
 import {
   AddDiskDialog,
   askToRemoveDisk,
@@ -24,17 +24,7 @@ type DiskDialog = ComponentType<DiskDialogProps>;
 
 function Actions(props: { vm: VmReply; disk: Disk; open: (dialog: DiskDialog) => void }) {
   const { vm, disk, open } = props;
-  if (mediaOf(disk) === 'cdrom') {
-    const ejected = !('ejected' in disk && disk.ejected);
-    const verb = ejected ? 'Eject' : 'Insert';
-    const drive = disk.name === 'cdrom2' ? 'cdrom2' : 'cdrom';
-    const toggle = () => call('POST /v1/vms/:vm/cdrom', { vm: vm.id, body: { ejected, drive } });
-    return (
-      <Button needs="operator" label={`${verb} ${disk.name}`} onClick={toggle}>
-        {verb}
-      </Button>
-    );
-  }
+  if (mediaOf(disk) === 'cdrom') return <DriveButton vm={vm} disk={disk} />;
   const common = (verb: string) =>
     ({ variant: 'quiet', needs: 'operator', label: `${verb} ${disk.name}` }) as const;
   return (
@@ -57,6 +47,7 @@ function Actions(props: { vm: VmReply; disk: Disk; open: (dialog: DiskDialog) =>
 
 export function Disks({ vm }: { vm: VmReply }) {
   const [isAdding, setAdding] = useState(false);
+  const [isInserting, setInserting] = useState(false);
   const [opened, setOpened] = useState<{ Dialog: DiskDialog; disk: Disk } | null>(null);
   const columns: readonly Column<Disk>[] = [
     {
@@ -64,6 +55,7 @@ export function Disks({ vm }: { vm: VmReply }) {
       cell: (disk) => (
         <>
           <span class="nowrap">{disk.name}</span>{' '}
+          {'source' in disk && <span class="muted">{disk.source?.split('/').at(-1)} </span>}
           {vm.detached.includes(disk.name) && <Badge tone="warning">Detached</Badge>}
           {'ejected' in disk && disk.ejected && <Badge>Ejected</Badge>}
         </>
@@ -91,14 +83,20 @@ export function Disks({ vm }: { vm: VmReply }) {
     },
   ];
   const add = (
-    <Button icon={Plus} needs="operator" onClick={() => setAdding(true)}>
-      Add disk
-    </Button>
+    <div class="row">
+      <Button icon={Disc3} needs="operator" onClick={() => setInserting(true)}>
+        Insert ISO
+      </Button>
+      <Button icon={Plus} needs="operator" onClick={() => setAdding(true)}>
+        Add disk
+      </Button>
+    </div>
   );
   const rows = vm.spec.disks.filter(isDrive);
   return (
     <Card flush title="Disks" actions={add}>
       <Table label="Disks" columns={columns} rows={rows} rowKey={({ name }) => name} />
+      {isInserting && <InsertDialog vm={vm} onClose={() => setInserting(false)} />}
       {isAdding && <AddDiskDialog vm={vm} onClose={() => setAdding(false)} />}
       {opened && <opened.Dialog vm={vm} disk={opened.disk} onClose={() => setOpened(null)} />}
     </Card>

@@ -71,7 +71,7 @@ export function HardwareTab({ vm }: { vm: VmReply }) {
   return (
     <>
       {pending !== '' && <Notice>Changes to {pending} wait for the next start or reboot.</Notice>}
-      <VmTasks vm={vm} kinds={/^disk\./} />
+      <VmTasks vm={vm} kinds={/^(disk|cdrom)\./} />
       <Disks vm={vm} />
       <NetworkCards vm={vm} />
       <Machine vm={vm} />

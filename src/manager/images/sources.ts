@@ -1,0 +1,87 @@
+// Opens what a host can copy into a new disk: an image of the library, or a URL.
+
+import { HoldfastError, reworded } from '../../model/errors.ts';
+import { defaultMaxImageBytes, isUrl, publicSource } from '../../model/images/image.ts';
+import type { ServedDisk } from '../../ports/guests.ts';
+import type { DownloadJob, OpenImage } from '../../ports/image-downloads.ts';
+import type { HostContext } from '../context/host.ts';
+import type { TaskControl } from '../tasks/registry.ts';
+import { readyImage } from './lookup.ts';
+
+export type ImageTask = Pick<TaskControl, 'control' | 'progress'>;
+
+export interface Source extends Pick<OpenImage, 'facts'> {
+  /** The disk must read as zeros. It is not flushed. */
+  readonly copyTo: (disk: ServedDisk) => Promise<void>;
+}
+
+type Limits = Partial<Pick<DownloadJob, 'checksum' | 'maxBytes'>>;
+type Open = (from: string, limits?: Limits) => Promise<Source>;
+
+export class ImageSources {
+  readonly #context: HostContext;
+  readonly #cancels = new Set<(reason: HoldfastError) => void>();
+
+  constructor(context: HostContext) {
+    this.#context = context;
+    context.onStop(() => {
+      const reason = new HoldfastError('stopped', `The daemon of ${context.self} is stopping`);
+      for (const cancel of this.#cancels) cancel(reason);
+    });
+  }
+
+  /** What `work` opens is closed when it ends. */
+  async using<Result>(task: ImageTask, work: (open: Open) => Promise<Result>): Promise<Result> {
+    let cancel = (_reason: HoldfastError): void => {};
+    const cancelled = new Promise<HoldfastError>((resolve) => {
+      cancel = resolve;
+    });
+    task.control.onCancel(cancel);
+    this.#cancels.add(cancel);
+    const opened: OpenImage[] = [];
+    const open: Open = async (from, { checksum, maxBytes = defaultMaxImageBytes } = {}) => {
+      const onProgress = task.progress.bind(task);
+      const image = isUrl(from)
+        ? await this.#download({ url: from, checksum, maxBytes, onProgress, cancelled })
+        : await this.#fromLibrary(from, cancelled);
+      opened.push(image);
+      const onPart = (part: number) => task.progress(`Copying ${publicSource(from)}`, 100 * part);
+      const copyTo = (disk: ServedDisk) =>
+        image.copyTo(disk, onPart).finally(() => task.control.assertWanted());
+      return { facts: image.facts, copyTo };
+    };
+    try {
+      return await work(open);
+    } finally {
+      this.#cancels.delete(cancel);
+      cancel(new HoldfastError('stopped', 'The copy was ended'));
+      for (const image of opened) await image.close();
+    }
+  }
+
+  #download(job: DownloadJob): Promise<OpenImage> {
+    const { imageDownloads, self } = this.#context;
+    if (imageDownloads !== undefined) return imageDownloads.open(job);
+    throw new HoldfastError('download-failed', `${self} cannot download images`);
+  }
+
+  async #fromLibrary(name: string, until: Promise<unknown>): Promise<OpenImage> {
+    const { storage, copyExport } = this.#context;
+    await storage.caughtUp();
+    const { vm, spec } = readyImage(storage, name);
+    function fail(error: unknown): never {
+      if (storage.vm(vm)?.lifecycle === 'ready')
+        throw reworded(error, (why) => `Cannot copy ${name}: ${why}`);
+      throw new HoldfastError('unknown-image', `${name} was removed while it was being copied`);
+    }
+    const from = await storage.readImage(vm).catch(fail);
+    return {
+      facts: spec.libraryImage,
+      copyTo({ socket, name: exportName }, onPart) {
+        const onProgress = (doneBytes: number) => onPart(doneBytes / from.sizeBytes);
+        return copyExport({ from, to: { socket, exportName }, onProgress, until }).catch(fail);
+      },
+      async close() {},
+    };
+  }
+}

@@ -1,0 +1,19 @@
+// Edits of a VM's CD-ROM drives. A drive stays when its image goes, because a guest cannot get one while it runs.
+
+import { type CdromName, cdromNames, cdromOf, type DiskSpec, type VmSpec } from '../vm/vm.ts';
+
+export function hasDrive(spec: Pick<VmSpec, 'disks' | 'drives'>, drive: CdromName): boolean {
+  return spec.drives?.includes(drive) === true || cdromOf(spec, drive) !== null;
+}
+
+export function withEmptyDrive(spec: VmSpec, drive: CdromName): VmSpec {
+  return {
+    ...spec,
+    disks: spec.disks.filter(({ name }) => name !== drive),
+    drives: cdromNames.filter((one) => hasDrive(spec, one)),
+  };
+}
+
+export function withIso(spec: VmSpec, iso: DiskSpec): VmSpec {
+  return { ...spec, disks: [...spec.disks.filter(({ name }) => name !== iso.name), iso] };
+}

@@ -1,0 +1,90 @@
+// Puts an ISO image into a drive, or deletes the one that it has, under the VM's lock. As with a disk, a running guest gets
+// the image after the commit, and loses it before.
+
+import { HoldfastError } from '../../model/errors.ts';
+import { withEmptyDrive, withIso } from '../../model/images/drives.ts';
+import { type CdromName, cdromOf, type DiskSpec } from '../../model/vm/vm.ts';
+import type { FillDisk } from '../api.ts';
+import type { BackendOf } from '../backends/backend.ts';
+import type { RunnerContext } from '../context.ts';
+import type { GuestDisks } from '../guest-disks.ts';
+import { changeHardware } from '../local-vms.ts';
+import type { Operation, RunningGuest } from '../operations/held.ts';
+import type { DiskSets } from './disk-set.ts';
+import { fillTarget } from './fill.ts';
+
+interface Parts {
+  readonly backendOf: BackendOf;
+  readonly disks: GuestDisks;
+  readonly diskSets: DiskSets;
+}
+
+export class IsoChanges {
+  readonly #context: RunnerContext;
+  readonly #parts: Parts;
+  readonly #held: Operation;
+
+  constructor(context: RunnerContext, parts: Parts, held: Operation) {
+    this.#context = context;
+    this.#parts = parts;
+    this.#held = held;
+  }
+
+  async insert(iso: DiskSpec & { name: CdromName }, fill: FillDisk): Promise<boolean> {
+    const { storage, emit } = this.#context;
+    const { backendOf, disks, diskSets } = this.#parts;
+    const held = this.#held;
+    const { running } = held;
+    // Both images have the drive's name, and only one disk of a name can be open.
+    if (running !== null) {
+      await this.eject(iso.name);
+      await this.#takeFromGuest(running, iso.name); // a resumed guest may remember its drive as ejected
+    }
+    const namespace = storage.objects(held.vm).find(({ kind }) => kind === 'namespace');
+    await diskSets.change(held, {
+      create: iso,
+      edit: (spec) => withIso(spec, iso),
+      placement: { preferred: namespace?.voters ?? [], isCopy: true },
+      prepare: async (target) => {
+        await fillTarget(
+          this.#context,
+          { backendOf, disks: running?.disks ?? null },
+          held,
+          target,
+          fill,
+        );
+        held.commit();
+      },
+    });
+    await diskSets.collect(held);
+    emit('vm.changed', `Inserted an ISO image into ${held.name}/${iso.name}`, held);
+    // A guest without the drive gets it at its next start, and any other failure is retried.
+    return running !== null && disks.attach(running.entry, iso.name).catch(() => false);
+  }
+
+  async eject(drive: CdromName): Promise<void> {
+    const { storage, emit } = this.#context;
+    const { diskSets } = this.#parts;
+    const held = this.#held;
+    if (cdromOf(storage.vm(held.vm)?.spec ?? { disks: [] }, drive) === null) return;
+    if (held.running !== null) await this.#takeFromGuest(held.running, drive);
+    await diskSets.change(held, { edit: (spec) => withEmptyDrive(spec, drive) });
+    await held.running?.disks.closeDisk(drive);
+    await diskSets.collect(held);
+    emit('vm.changed', `Ejected and deleted the ISO image in ${held.name}/${drive}`, held);
+  }
+
+  async #takeFromGuest({ entry, guest }: RunningGuest, drive: CdromName): Promise<void> {
+    const object = this.#context.storage.objects(entry.vm).find(({ name }) => name === drive);
+    const refuse = (why: string) =>
+      new HoldfastError('conflict', why, {
+        todo: `Stop the VM first: \`holdfast vm stop ${entry.name}\`.`,
+      });
+    if (guest.closeIso === undefined) throw refuse('its guest has no drives');
+    // QEMU would stall until the guest's requests to it are answered.
+    if (object?.accessible.accessible === false && guest.disks?.includes(drive) !== false) {
+      throw refuse('the image in the drive is inaccessible, and the guest may be waiting for it');
+    }
+    await changeHardware(entry, guest.closeIso(drive));
+  }
+}

@@ -1,0 +1,94 @@
+// The dialog that adds an image to the library. For a download it closes once the task has begun.
+
+import { useState } from 'preact/hooks';
+import { catalogue, catalogueEntry } from '../../../../src/model/images/catalogue.ts';
+import { call } from '../../api/client.ts';
+import { refusal } from '../../api/session.ts';
+import { Dialog } from '../../components/dialog.tsx';
+import { binder, SelectField, TextField } from '../../components/fields.tsx';
+import { toast } from '../../components/toast.tsx';
+import { openImage } from '../../upload/image.ts';
+import { type ChosenImage, ImageField, usable } from '../../upload/image-field.tsx';
+import { reportTask } from '../vms/change-report.ts';
+import { PolicyField } from '../vms/storage-fields.tsx';
+import { useUpload } from './use-upload.tsx';
+
+const downloads = [
+  { value: 'url', label: 'Download from a URL' },
+  ...catalogue.map(({ name, title }) => ({ value: name, label: `${title} cloud image` })),
+];
+
+export function AddImageDialog({ onClose }: { onClose: () => void }) {
+  const disabled = refusal('admin') !== null;
+  const [form, setForm] = useState({
+    source: disabled ? 'file' : 'url',
+    name: '',
+    url: '',
+    checksum: '',
+    policy: '',
+  });
+  const [file, setFile] = useState<ChosenImage>(null);
+  const { upload, progress } = useUpload();
+  const bind = binder(form, setForm);
+  const entry = catalogueEntry(form.source);
+  const image = form.source === 'file' ? usable(file) : null;
+
+  async function add(): Promise<void> {
+    const wanted = { name: form.name || form.source, policy: form.policy || undefined };
+    const done = `Added image ${wanted.name}`;
+    if (image === null) {
+      const source = entry
+        ? { from: entry.name }
+        : { from: form.url.trim(), checksum: form.checksum.trim() || undefined };
+      reportTask(await call('POST /v1/images', { body: { ...wanted, ...source } }), () => done);
+    } else if (await upload(wanted, image)) toast(done);
+  }
+  return (
+    <Dialog
+      title="Add an image"
+      submitLabel="Add"
+      disabledReason={form.source === 'file' && image === null ? 'Choose a file.' : null}
+      onSubmit={add}
+      onClose={onClose}
+    >
+      {progress}
+      <SelectField
+        label="Source"
+        hint={
+          disabled ? 'A download needs the role admin.' : entry && `Its login is ${entry.user}.`
+        }
+        options={[
+          { value: 'file', label: 'Upload a file' },
+          ...downloads.map((one) => ({ ...one, disabled })),
+        ]}
+        {...bind('source')}
+      />
+      <TextField label="Name" required={!entry} placeholder={entry?.name ?? ''} {...bind('name')} />
+      {form.source === 'url' && (
+        <>
+          <TextField
+            label="URL"
+            hint="An ISO or a disk image, also compressed with gzip, xz or zstd. A host downloads it."
+            required
+            {...bind('url')}
+          />
+          <TextField
+            label="Checksum"
+            hint="Optional: SHA-256 or SHA-512, or the URL of a list such as SHA256SUMS."
+            {...bind('checksum')}
+          />
+        </>
+      )}
+      {form.source === 'file' && (
+        <ImageField
+          label="File"
+          hint="An ISO, or a raw or qcow2 disk image."
+          open={openImage}
+          value={file}
+          onChange={setFile}
+        />
+      )}
+      <PolicyField {...bind('policy')} />
+    </Dialog>
+  );
+}

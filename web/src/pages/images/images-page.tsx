@@ -1,0 +1,133 @@
+// The library of disk images and ISO images.
+
+import { Disc3, Plus, Trash2 } from 'lucide-preact';
+import { useState } from 'preact/hooks';
+import { roundSize } from '../../../../src/model/quantities.ts';
+import type { ImageReply } from '../../../../src/schema/storage/images.ts';
+import { call } from '../../api/client.ts';
+import { Badge } from '../../components/badge.tsx';
+import { Button } from '../../components/button.tsx';
+import { Card } from '../../components/card.tsx';
+import { confirm } from '../../components/dialog.tsx';
+import { Page } from '../../components/page.tsx';
+import { EmptyState, Loaded } from '../../components/states.tsx';
+import { type Column, Table } from '../../components/table.tsx';
+import { toast } from '../../components/toast.tsx';
+import { formatTime } from '../../format.ts';
+import { CreateDialog } from '../vms/create-dialog.tsx';
+import { ActiveTasks } from './active-tasks.tsx';
+import { AddImageDialog } from './add-dialog.tsx';
+import { kindNames, useImages } from './source-field.tsx';
+
+const states = {
+  adding: { tone: 'info', text: 'Being added' },
+  ready: { tone: 'good', text: 'Ready' },
+  degraded: { tone: 'warning', text: 'Degraded' },
+  inaccessible: { tone: 'danger', text: 'Inaccessible' },
+  removing: { tone: 'info', text: 'Being removed' },
+} as const;
+
+function askToRemove({ id, name }: ImageReply): void {
+  confirm({
+    title: `Remove image ${name}?`,
+    body: 'VMs have their own copies, and are not affected.',
+    action: 'Remove',
+    run: () =>
+      call('DELETE /v1/images/:image', { image: id }).then(() => toast(`Removed image ${name}`)),
+  });
+}
+
+const columns: readonly Column<ImageReply>[] = [
+  { header: 'Name', cell: ({ name }) => <strong>{name}</strong>, sortBy: ({ name }) => name },
+  {
+    header: 'Kind',
+    secondary: true,
+    cell: ({ kind }) => kindNames[kind],
+    sortBy: ({ kind }) => kind,
+  },
+  {
+    header: 'Size',
+    secondary: true,
+    cell: ({ sizeBytes }) => <span class="nowrap">{roundSize(sizeBytes)}</span>,
+    sortBy: ({ sizeBytes }) => sizeBytes,
+  },
+  {
+    header: 'State',
+    cell: ({ state, problems }) => (
+      <>
+        <Badge tone={states[state].tone}>{states[state].text}</Badge>{' '}
+        <small class="muted">{problems[0]}</small>
+      </>
+    ),
+  },
+  {
+    header: 'Source',
+    secondary: true,
+    cell: ({ source, checksum }) => (
+      <span title={checksum ?? undefined} style={{ overflowWrap: 'anywhere' }}>
+        {source}
+      </span>
+    ),
+  },
+  {
+    header: 'Added',
+    secondary: true,
+    cell: ({ addedAt }) => formatTime(addedAt),
+    sortBy: ({ addedAt }) => addedAt,
+  },
+];
+
+export function ImagesPage() {
+  const images = useImages();
+  const [isAdding, setAdding] = useState(false);
+  const [chosen, setChosen] = useState<ImageReply | null>(null);
+  const actions: Column<ImageReply> = {
+    header: 'Actions',
+    align: 'end',
+    cell: (image) => (
+      <span style={{ display: 'inline-flex' }}>
+        <Button
+          variant="quiet"
+          needs="operator"
+          icon={Plus}
+          label={`Create VM from ${image.name}`}
+          onClick={() => setChosen(image)}
+        >
+          Create VM
+        </Button>
+        <Button
+          variant="quiet"
+          needs="operator"
+          icon={Trash2}
+          label={`Remove ${image.name}`}
+          onClick={() => askToRemove(image)}
+        />
+      </span>
+    ),
+  };
+  const add = (
+    <Button variant="primary" icon={Plus} needs="operator" onClick={() => setAdding(true)}>
+      Add image
+    </Button>
+  );
+  return (
+    <Page title="Images" actions={add}>
+      <ActiveTasks kind="image.add" />
+      <Card flush>
+        <Loaded resource={images}>
+          {(rows) => (
+            <Table
+              label="Images"
+              columns={[...columns, actions]}
+              rows={rows}
+              rowKey={({ id }) => id}
+              empty={<EmptyState icon={Disc3} title="No images yet" />}
+            />
+          )}
+        </Loaded>
+      </Card>
+      {isAdding && <AddImageDialog onClose={() => setAdding(false)} />}
+      {chosen && <CreateDialog image={chosen} onClose={() => setChosen(null)} />}
+    </Page>
+  );
+}

@@ -1,0 +1,104 @@
+// Inserts an ISO image into a VM, and ejects one.
+
+import { useState } from 'preact/hooks';
+import { imagePrefix, uploadName } from '../../../../src/model/images/image.ts';
+import { featureLevels } from '../../../../src/model/older-releases.ts';
+import type { CdromName } from '../../../../src/model/vm/vm.ts';
+import type { VmReply } from '../../../../src/schema/vm/vm.ts';
+import { call } from '../../api/client.ts';
+import { resultOf } from '../../api/task.ts';
+import { Button } from '../../components/button.tsx';
+import { confirm, Dialog } from '../../components/dialog.tsx';
+import { optionsFrom, SelectField } from '../../components/fields.tsx';
+import { toast, toastError } from '../../components/toast.tsx';
+import { reportTask } from '../vms/change-report.ts';
+import type { Disk } from '../vms/hardware/disk-values.ts';
+import { contentOf, type Source, SourceField } from './source-field.tsx';
+import { useUpload } from './use-upload.tsx';
+
+const drives = optionsFrom({ cdrom: 'First drive', cdrom2: 'Second drive' });
+
+export function InsertDialog({ vm, onClose }: { vm: VmReply; onClose: () => void }) {
+  const [source, setSource] = useState<Source>(null);
+  const [drive, setDrive] = useState<CdromName>('cdrom');
+  const { upload, progress } = useUpload();
+  const content = contentOf(source);
+
+  async function copy(from: string): Promise<void> {
+    const task = await call('PUT /v1/vms/:vm/drives/:drive', { vm: vm.id, drive, body: { from } });
+    const isLate = !(await resultOf(task)).isAttached && vm.power !== 'off';
+    toast(
+      `Inserted the ISO into ${vm.name}`,
+      'good',
+      isLate ? 'Its guest gets it at its next start.' : '',
+    );
+  }
+  async function insert(): Promise<void> {
+    if (content === null) return;
+    if (content.upload === null) return void copy(content.request.from).catch(toastError);
+    // The file passes through the library, because the VM may run on another host.
+    const name = uploadName(content.upload.fileName ?? '', crypto.randomUUID().slice(0, 6));
+    if (!(await upload({ name }, content.upload))) return;
+    await copy(imagePrefix + name).finally(() =>
+      call('DELETE /v1/images/:image', { image: name }).catch(toastError),
+    );
+  }
+  const isLoaded = vm.spec.disks.some(({ name }) => name === drive);
+  return (
+    <Dialog
+      title={`Insert an ISO into ${vm.name}`}
+      submitLabel="Insert"
+      disabledReason={content === null ? 'Choose an ISO image.' : null}
+      onSubmit={insert}
+      onClose={onClose}
+    >
+      {progress}
+      <SourceField
+        libraryLabel="From the library"
+        label="File"
+        hint="An ISO image for this VM alone."
+        onlyIso
+        value={source}
+        onChange={setSource}
+      />
+      <SelectField
+        label="Drive"
+        hint={isLoaded && 'The image that is in this drive is deleted.'}
+        options={drives}
+        value={drive}
+        onChange={setDrive}
+      />
+    </Dialog>
+  );
+}
+
+export function DriveButton({ vm, disk }: { vm: VmReply; disk: Disk }) {
+  const drive = disk.name as CdromName;
+  const setEjected = (ejected: boolean) =>
+    call('POST /v1/vms/:vm/cdrom', { vm: vm.id, body: { ejected, drive } });
+  async function eject(): Promise<unknown> {
+    const { level } = await call('GET /v1/cluster/upgrade');
+    if (level < featureLevels['Replacing or deleting an ISO image']) return setEjected(true);
+    return confirm({
+      title: `Eject ${vm.name}/${drive}?`,
+      body: "The VM's copy of the ISO image is deleted. The library is not affected.",
+      action: 'Eject',
+      run: async () =>
+        reportTask(
+          await call('DELETE /v1/vms/:vm/drives/:drive', { vm: vm.id, drive }),
+          () => `Ejected ${vm.name}/${drive}`,
+        ),
+    });
+  }
+  const isKept = 'ejected' in disk && disk.ejected;
+  const verb = isKept ? 'Insert' : 'Eject';
+  return (
+    <Button
+      needs="operator"
+      label={`${verb} ${drive}`}
+      onClick={isKept ? () => setEjected(false) : eject}
+    >
+      {verb}
+    </Button>
+  );
+}
