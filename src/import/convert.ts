@@ -15,12 +15,14 @@ import {
   type VmLabels,
 } from '../model/vm/machine-settings.ts';
 import { maxNics, type NicModel, nicModels } from '../model/vm/nic.ts';
+import { type TemplateMark, templateMarkOf } from '../model/vm/template.ts';
 import type { BootDevice } from '../model/vm/vm.ts';
 import type { NeededFile, NetworkUse, Omission } from '../schema/vm/conversion.ts';
 import { cpuOf, type Destination } from './cpu.ts';
 import { type ConvertedDisk, type DriveOptions, Drives } from './drives.ts';
 import {
   type BootEntry,
+  chooseVm,
   type DefinitionFormat,
   type ForeignNic,
   type ForeignVm,
@@ -33,13 +35,17 @@ import { readOvf } from './ovf/envelope.ts';
 import { readProxmox } from './proxmox/vm.ts';
 import { isVmx } from './vmware/dictionary.ts';
 import { readVmx } from './vmware/vmx.ts';
-import { parseXml } from './xml.ts';
+import { parseXmlDocuments } from './xml.ts';
 
 export const maxDefinitionBytes = 2 ** 20;
 
 export interface ConversionOptions extends DriveOptions {
   readonly name?: string | undefined;
   readonly nicModel?: NicModel | undefined;
+  /** Chooses among several VMs. */
+  readonly vm?: string | undefined;
+  /** Decides between the places where a volume may be. */
+  readonly exists?: (path: string) => boolean;
   readonly networks?: Mapping | undefined;
   readonly disks?: Mapping | undefined;
   readonly destination?: Destination | undefined;
@@ -55,7 +61,7 @@ type ConvertedNic = Partial<{
 }>;
 
 /** A request to create a VM, without the sizes that only its files tell. */
-export interface ConvertedVm extends MachineSettings, VmLabels, FirmwareSettings {
+export interface ConvertedVm extends MachineSettings, VmLabels, FirmwareSettings, TemplateMark {
   readonly name: string;
   readonly cpus: number;
   readonly cpuModel?: string;
@@ -83,8 +89,13 @@ export function convertDefinition(text: string, options: ConversionOptions = {})
   const [format, foreign] = readDefinition(
     text.replace(/^\ufeff/, '').replace(/\r\n?/g, '\n'),
     omissions,
+    options.vm,
   );
-  const [networkMapper, diskMapper] = [new Mapper(options.networks), new Mapper(options.disks)];
+  if (format !== 'ovf' && format !== 'libvirt') chooseVm([foreign], options.vm, omissions);
+  const [networkMapper, diskMapper] = [
+    new Mapper(options.networks),
+    new Mapper(options.disks, options.exists),
+  ];
   const drives = new Drives(foreign, diskMapper, options, omissions);
   const cards = foreign.nics.flatMap((nic) => {
     const attachment = networkMapper.attachment(nic);
@@ -117,6 +128,7 @@ export function convertDefinition(text: string, options: ConversionOptions = {})
   const vm: ConvertedVm = {
     name: options.name ?? nameOf(foreign, omissions),
     ...labelsFor(foreign, omissions),
+    ...templateMarkOf(foreign),
     ...machineOf(foreign, omissions),
     ...cpuOf(foreign, options.destination, omissions),
     ...firmwareSettingsOf({ firmware: uefi ? 'uefi' : 'bios', secureBoot, tpm }),
@@ -129,16 +141,24 @@ export function convertDefinition(text: string, options: ConversionOptions = {})
   return { format, vm, files: drives.files, networks, omissions: omissions.list, unusedMappings };
 }
 
-function readDefinition(text: string, omissions: Omissions): [DefinitionFormat, ForeignVm] {
+function readDefinition(
+  text: string,
+  omissions: Omissions,
+  wanted: string | undefined,
+): [DefinitionFormat, ForeignVm] {
   const kinds =
     "libvirt's domain XML, a Proxmox VM configuration, a VMware .vmx or an OVF descriptor";
   if (text.trimStart().startsWith('<')) {
-    const root = parseXml(text);
+    const roots = parseXmlDocuments(text);
+    const [first, second] = roots;
+    if (first?.name === 'Envelope' && !second) return ['ovf', readOvf(first, omissions, wanted)];
     // libvirt keeps the state of a running domain in such a wrapper.
-    const domain = root.name === 'domstatus' ? root.one('domain') : root;
-    if (domain?.name === 'domain') return ['libvirt', readLibvirt(domain, omissions)];
-    if (root.name === 'Envelope') return ['ovf', readOvf(root, omissions)];
-    throw invalid(`Expected ${kinds}, found XML with the root <${root.name}>`);
+    const domains = roots.map((root) => (root.name === 'domstatus' && root.one('domain')) || root);
+    if (first && domains.every(({ name }) => name === 'domain'))
+      return ['libvirt', readLibvirt(domains, omissions, wanted)];
+    throw invalid(
+      `Expected ${kinds}, found XML with the root ${roots.map(({ name }) => `<${name}>`).join(' and ')}`,
+    );
   }
   if (isVmx(text)) return ['vmx', readVmx(text, omissions)];
   if (/^[ \t]*((ide|sata|scsi|virtio|net)\d+|ostype|smbios1|rootfs):/m.test(text)) {
@@ -185,6 +205,7 @@ function machineOf(vm: ForeignVm, omissions: Omissions) {
   const fits = cpusOf(vm.topology) === cpus && Number.isInteger(vm.topology?.sockets);
   if (vm.topology !== undefined && !fits)
     omissions.add('CPU topology', `it does not match the ${cpus} vCPUs in use`);
+  if (vm.memoryBytes % 2 ** 20 !== 0) omissions.add('memory size', 'rounded up to a whole MiB');
   return {
     cpus,
     memoryBytes: Math.ceil(vm.memoryBytes / 2 ** 20) * 2 ** 20,
@@ -219,6 +240,13 @@ function nicOf(
   omissions: Omissions,
 ): ConvertedNic {
   const { label, mtu } = nic;
+  if (nic.isDisconnected === true)
+    omissions.addEssential(
+      `${label}: disconnected`,
+      'the card is now connected; map it to none to leave it out',
+    );
+  if (nic.vlan !== undefined && attachment !== undefined && 'user' in attachment)
+    omissions.add(`${label}: VLAN ${nic.vlan}`, 'user networking has none');
   // A guest without virtio drivers has one for Intel's card.
   const model = wantedModel ?? nicModels.find((one) => one === nic.model) ?? 'e1000e';
   if (model !== nic.model) omissions.add(`${label}: model ${nic.model}`, `replaced by ${model}`);

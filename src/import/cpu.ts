@@ -19,7 +19,6 @@ export interface Destination {
 
 /** Defaults, modes and private models of the other products. The default here is at least as good. */
 const replacedModels = /^(kvm64|kvm32|qemu32|max|maximum|host-model|custom-.*)$/;
-/** These follow from the operating system. */
 const enlightenments = /^.hv-/;
 
 /** Without a destination, all that a cluster might offer is kept. */
@@ -42,9 +41,12 @@ export function cpuOf(
     omissions.add(`CPU model ${cpuModel}`, 'replaced by one that every host can run');
   const flags: string[] = [];
   for (const flag of canonicalFlags(cpuFlags)) {
-    const isValid = new RegExp(cpuFlagPattern).test(flag) && !enlightenments.test(flag);
-    if (isValid && isOffered({ cpuFlags: [flag] })) flags.push(flag);
-    else omissions.add(`CPU flag ${flag}`, 'not every host offers it');
+    const item = `CPU flag ${flag}`;
+    if (enlightenments.test(flag))
+      omissions.add(item, 'Hyper-V flags follow from the operating system');
+    else if (!new RegExp(cpuFlagPattern).test(flag)) omissions.add(item, 'not a valid flag here');
+    else if (isOffered({ cpuFlags: [flag] })) flags.push(flag);
+    else omissions.add(item, 'not every host offers it');
   }
   return { ...(model && { cpuModel: model }), ...(flags.length > 0 && { cpuFlags: flags }) };
 }

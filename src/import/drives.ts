@@ -125,7 +125,10 @@ export class Drives {
     return bus;
   }
 
-  #settingsOf({ label, serial, limits: stated = {} }: ForeignDisk): DiskSettings {
+  #settingsOf(disk: ForeignDisk): DiskSettings {
+    const { label, limits: stated = {} } = disk;
+    // virtio-blk has shown the guest only this much.
+    const serial = disk.controller === 'virtio' ? disk.serial?.slice(0, 20) : disk.serial;
     const isKept = serial !== undefined && new RegExp(serialPattern).test(serial);
     if (serial !== undefined && !isKept)
       this.#omissions.add(`${label}: serial ${serial}`, 'not a valid serial number here');
@@ -177,17 +180,22 @@ export class Drives {
   }
 
   #need(disk: string, content: Content, place: Place, optional: boolean): void {
-    const backing = (content.backing ?? []).map((location) => this.#mapper.locate(location));
+    const backing = (content.backing ?? []).flatMap(({ location, format = null }) => {
+      const found = this.#mapper.locate(location);
+      const path = found.kind === place.kind ? pathOf(found) : null;
+      return path === null ? [] : { path, format };
+    });
     this.files.push({
       disk,
       label: content.label,
       source: sourceText(content.location),
-      path: place.kind === 'file' ? place.path : place.kind === 'member' ? place.name : null,
+      path: pathOf(place),
       inPackage: place.kind === 'member',
       gzip: place.kind === 'member' && place.gzip,
       format: formatOf(content, place) ?? null,
       sizeBytes: content.sizeBytes ?? null,
-      backingFiles: backing.flatMap((one) => (one.kind === 'file' ? one.path : [])),
+      backingFiles: backing.map(({ path }) => path),
+      backingFormats: backing.map(({ format }) => format),
       optional,
     });
   }
@@ -196,7 +204,11 @@ export class Drives {
 /** A file that replaces a disk may have been converted, and then its name says so. */
 function formatOf({ format }: Content, place: Place): string | undefined {
   if (place.kind !== 'file' || place.isReplaced !== true) return format;
-  return /\.(raw|qcow2|vmdk|vhdx|vdi)$/.exec(place.path)?.[1] ?? format;
+  return /\.(raw|qcow2|vmdk|vhdx?|vdi)$/.exec(place.path)?.[1] ?? format;
+}
+
+function pathOf(place: Place): string | null {
+  return place.kind === 'file' ? place.path : place.kind === 'member' ? place.name : null;
 }
 
 function sourceText(location: Location): string {

@@ -17,6 +17,8 @@ export type Location =
       readonly storage: string;
       readonly volume: string;
       readonly file: string;
+      /** Its path on another type of storage. */
+      readonly otherFile?: string;
       /** Where a default installation keeps that storage. */
       readonly usualFolder?: string | undefined;
     }
@@ -25,6 +27,8 @@ export type Location =
   /** Something that only a mapping can replace, such as an iSCSI target. */
   | { readonly kind: 'elsewhere'; readonly text: string }
   | { readonly kind: 'empty' };
+
+export type Layer = Pick<Content, 'location' | 'format'>;
 
 export interface Content {
   /** Its name in the definition, such as `vda` or `scsi0`. */
@@ -35,7 +39,7 @@ export interface Content {
   /** The size that the guest sees. */
   readonly sizeBytes?: number | undefined;
   /** The backing files that the definition names. */
-  readonly backing?: readonly Location[];
+  readonly backing?: readonly Layer[];
   /** The definition does not name it: this is where its product would keep it. */
   readonly isImplied?: boolean;
 }
@@ -57,6 +61,7 @@ export interface ForeignNic {
   readonly mac?: string | undefined;
   readonly vlan?: number | undefined;
   readonly mtu?: number | undefined;
+  readonly isDisconnected?: boolean;
 }
 
 /** A kind of device, or one device. */
@@ -66,6 +71,7 @@ export interface ForeignVm {
   readonly name: string;
   readonly uuid?: string | undefined;
   readonly description?: string | undefined;
+  readonly template?: boolean;
   readonly tags?: readonly string[];
   readonly os?: GuestSystem | undefined;
   readonly cpus: number;
@@ -94,13 +100,39 @@ export class Omissions {
     return [...this.#all.values()].sort((a, b) => Number(b.essential) - Number(a.essential));
   }
 
-  add(item: string, reason = 'not supported', essential = false): void {
+  add(item: string, reason = 'not imported', essential = false): void {
     this.#all.set(`${item}\n${reason}`, { item: shown(item), reason: shown(reason), essential });
   }
 
-  addEssential(item: string, reason = 'not supported'): void {
+  addEssential(item: string, reason = 'not imported'): void {
     this.add(item, reason, true);
   }
+
+  /** A few on each line, because a long line is cut. */
+  addNames(title: string, names: readonly string[], reason?: string, essential = false): void {
+    for (let at = 0; at < names.length; at += 6)
+      this.add(`${title} ${names.slice(at, at + 6).join(', ')}`, reason, essential);
+  }
+}
+
+/** Picks from the VMs of one file, by name or by position from 1. */
+export function chooseVm<Vm extends { readonly name: string }>(
+  vms: readonly Vm[],
+  wanted: string | undefined,
+  omissions: Omissions,
+): Vm {
+  const named = vms.filter(({ name }) => wanted === undefined || name === wanted);
+  const chosen = named.length === 1 ? named[0] : vms[Number(wanted) - 1];
+  if (chosen === undefined) {
+    const found = named.length === 0 ? `no VM ${wanted}, only` : 'several VMs:';
+    throw invalid(
+      `The definition has ${found} ${vms.map(({ name }) => name).join(', ')}`,
+      'Choose one with `holdfast vm import FILE --vm NAME`, or by position: `--vm 1`.',
+    );
+  }
+  for (const other of vms)
+    if (other !== chosen) omissions.add(`VM ${other.name}`, 'import it separately');
+  return chosen;
 }
 
 /** Texts quote the definition, which may hold anything. */

@@ -19,8 +19,10 @@ export type Place =
 export class Mapper {
   readonly #entries: ReadonlyMap<string, string>;
   readonly #used = new Set<string>();
+  readonly #exists: (path: string) => boolean;
 
-  constructor(mapping: Mapping = {}) {
+  constructor(mapping: Mapping = {}, exists: (path: string) => boolean = () => false) {
+    this.#exists = exists;
     this.#entries = new Map(Object.entries(mapping));
   }
 
@@ -58,7 +60,13 @@ export class Mapper {
     if (location.kind === 'elsewhere') return { kind: 'unmapped' };
     if (location.kind === 'path') return this.#atPath(location.path);
     if (location.kind !== 'volume') return location;
-    const { storage, volume, file, usualFolder } = location;
+    const usual = this.#inStorage(location, location.file);
+    if (location.otherFile === undefined) return usual;
+    const places = [usual, this.#inStorage(location, location.otherFile)];
+    return places.find((one) => one.kind === 'file' && this.#exists(one.path)) ?? usual;
+  }
+
+  #inStorage({ storage, volume, usualFolder }: Location & { kind: 'volume' }, file: string): Place {
     const to = this.#get(storage);
     if (to !== undefined)
       return special(storage, to, volume) ?? { kind: 'file', path: joined(to, file) };

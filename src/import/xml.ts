@@ -24,7 +24,6 @@ export class XmlNode {
     const texts = nodes.filter((node) =>
       [node.TEXT_NODE, node.CDATA_SECTION_NODE].includes(node.nodeType as 3),
     );
-    this.name = element.localName ?? element.tagName;
     this.text = texts
       .map((node) => node.nodeValue)
       .join('')
@@ -39,6 +38,10 @@ export class XmlNode {
         .sort((a, b) => Number(a.prefix === 'ovf') - Number(b.prefix === 'ovf'))
         .map((one) => [one.localName ?? one.name, one.value]),
     );
+    const name = element.localName ?? element.tagName;
+    // OVF 0.9 and oVirt write <DiskSection> as <Section xsi:type="ovf:DiskSection_Type">.
+    const type = ['Section', 'Content'].includes(name) ? this.attribute('type') : undefined;
+    this.name = type?.replace(/^\w+:|_Type$/g, '') ?? name;
   }
 
   attribute(name: string): string | undefined {
@@ -65,6 +68,16 @@ export class XmlNode {
     const [elements = '', attribute] = path.split('@');
     const node = elements === '' ? this : this.one(elements);
     return (attribute === undefined ? node?.text : node?.attribute(attribute)) || undefined;
+  }
+}
+
+/** Also reads documents that follow each other, as `virt-install --print-xml` or a loop of `virsh dumpxml` prints them. */
+export function parseXmlDocuments(text: string): readonly XmlNode[] {
+  try {
+    return [parseXml(text)];
+  } catch (error) {
+    if (!/Only one element|xml declaration/i.test((error as Error).message)) throw error;
+    return parseXml(`<documents>${text.replace(/<\?xml\s[^<>]*>/g, '')}</documents>`).children;
   }
 }
 

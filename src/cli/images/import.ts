@@ -29,6 +29,7 @@ export type DiskSource = Omit<DiskBody, 'from'> & {
     readonly file: string;
     readonly format?: ImageFormat;
     readonly backingFiles?: readonly string[];
+    readonly backingFormats?: readonly ImageFormat[];
   };
 };
 
@@ -109,7 +110,7 @@ async function planDisks(
     }
     const options = { ...unpacking(file, disk.sizeBytes), isRaw: format === 'raw' };
     const image = await inspectUnpacked(file, options, (path) =>
-      inspectDiskImage(path, format, backingFiles),
+      inspectDiskImage(path, format, backingFiles, source.backingFormats),
     );
     images.set(`disk${index}`, image);
     sized.push({ ...disk, sizeBytes: diskSize(image, disk.sizeBytes) });

@@ -1,40 +1,72 @@
 // Decides which backing files a disk may take data from. An image can name any file of this machine, and what it names
 // ends up in the guest. So a backing file must lie beside the image that names it, be named by the VM's definition too,
-// or lie in a folder that the user allows.
+// or lie in a folder that the user allows. In a package, it must be a file of the package that the descriptor names.
 
 import { existsSync } from 'node:fs';
-import { dirname, isAbsolute, resolve } from 'node:path';
+import { basename, dirname, isAbsolute, resolve } from 'node:path';
 import type { Mapper } from '../../import/mappings.ts';
 import { backingOf } from '../../platform/images/inspect.ts';
-import type { ImageFormat } from '../../platform/images/qemu-img.ts';
+import { type ImageFormat, imageFormats } from '../../platform/images/qemu-img.ts';
+import type { NeededFile } from '../../schema/vm/conversion.ts';
 import { UsageError } from '../shell/failure.ts';
 
 export interface ChainRules {
-  /** The backing files that the definition names. */
-  readonly stated: readonly string[];
+  readonly needed: NeededFile;
   readonly folders: readonly string[];
   readonly mapper: Mapper;
+  /** Checks a file that the definition names, and returns its path. */
+  readonly take: (name: string) => Promise<string>;
 }
 
-/** Returns the backing files of an image, the nearest first. */
+/** The nearest first. */
+interface Chain {
+  readonly backingFiles?: string[];
+  readonly backingFormats?: ImageFormat[];
+}
+
 export async function backingChain(
   top: string,
   topFormat: ImageFormat,
   rules: ChainRules,
-): Promise<string[]> {
-  const chain = [top];
+): Promise<Chain> {
+  const { needed } = rules;
+  const stated = needed.backingFiles.map((one) => (needed.inPackage ? one : resolve(one)));
+  const backingFiles: string[] = [];
+  const backingFormats: ImageFormat[] = [];
   for (let [path, format] = [top, topFormat]; ; ) {
     const backing = await backingOf(path, format);
-    if (backing === null) return chain.slice(1);
-    const next = allowedPath(path, backing.name, rules);
-    if (chain.includes(next))
+    if (backing === null) return path === top ? {} : { backingFiles, backingFormats };
+    const name = needed.inPackage
+      ? allowedMember(path, backing.name, stated)
+      : allowedPath(path, backing.name, rules);
+    const next = await rules.take(name);
+    if ([top, ...backingFiles].includes(next))
       throw new UsageError(`The backing files of ${top} form a loop at ${next}.`, '');
-    chain.push(next);
-    [path, format] = [next, backing.format];
+    // As in libvirt, the definition overrides the image's header.
+    const wanted = needed.backingFormats[stated.indexOf(name)] ?? backing.format;
+    const below = imageFormats.find((one) => one === wanted);
+    if (below === undefined) {
+      throw new UsageError(
+        `Neither ${path} nor the definition gives the backing file ${JSON.stringify(backing.name)} a known format.`,
+        `If you trust it, make a flat copy with \`qemu-img convert -O qcow2 FILE NEW.qcow2\`, and add \`--map-disk ${needed.label}=NEW.qcow2\`.`,
+      );
+    }
+    backingFiles.push(next);
+    backingFormats.push(below);
+    [path, format] = [next, below];
   }
 }
 
-function allowedPath(image: string, name: string, { stated, folders, mapper }: ChainRules): string {
+function allowedMember(image: string, name: string, stated: readonly string[]): string {
+  const member = stated.find((one) => basename(one) === basename(name));
+  if (member !== undefined) return member;
+  throw new UsageError(
+    `${image} takes data from the backing file ${JSON.stringify(name)}, which the descriptor does not name.`,
+    'Export the VM with its snapshots collapsed.',
+  );
+}
+
+function allowedPath(image: string, name: string, { needed, folders, mapper }: ChainRules): string {
   const takes = `${image} takes data from the backing file ${JSON.stringify(name)}`;
   if (/^[^/]*:/.test(name)) {
     throw new UsageError(
@@ -52,7 +84,7 @@ function allowedPath(image: string, name: string, { stated, folders, mapper }: C
   }
   const isAllowed =
     dirname(path) === dirname(image) ||
-    stated.some((one) => resolve(one) === path) ||
+    needed.backingFiles.some((one) => resolve(one) === path) ||
     folders.some((folder) => path.startsWith(resolve(folder).replace(/\/?$/, '/')));
   if (isAllowed) return path;
   throw new UsageError(

@@ -45,6 +45,7 @@ function importCommand(vm: Command) {
     .description('Create VMs from VMware, libvirt, Proxmox, OVF or OVA, powered off')
     .argument('<file...>', 'the VMs to import; see below')
     .option('--name <name>', 'name of the new VM (default: its old name)', vmName)
+    .option('--vm <old-name>', 'which VM of a file with several, such as a vApp; or its position')
     .option(
       '--map-network <mapping>',
       'where a network is; see below (repeatable)',
@@ -133,6 +134,7 @@ async function importAll(
       networks,
       disks,
       name,
+      vm: flags.vm,
       adopt,
       diskBus,
       nicModel,
@@ -154,7 +156,9 @@ async function importAll(
   }
 }
 
-function assertFitting(files: readonly string[], { name, warm, adopt }: ImportOptions): void {
+function assertFitting(files: readonly string[], { name, vm, warm, adopt }: ImportOptions): void {
+  if (vm !== undefined && files.length > 1)
+    throw new UsageError(`--vm chooses within one file, and there are ${files.length}.`, '');
   if (name !== undefined && files.length > 1)
     throw new UsageError(`--name fits one VM, and there are ${files.length}.`, '');
   if (warm === true && files.some((file) => kindOf(file) !== 'vmx'))

@@ -8,10 +8,11 @@ import { basename, dirname, join, resolve } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import { createGunzip } from 'node:zlib';
 import { memberName, type PackageFile, packageFiles } from '../../import/ovf/references.ts';
-import { parseXml } from '../../import/xml.ts';
+import { parseXmlDocuments } from '../../import/xml.ts';
 import { roundSize } from '../../model/quantities.ts';
-import { readText } from '../../yaml/text-file.ts';
 import { namedFiles } from '../../platform/images/named-files.ts';
+import type { NeededFile } from '../../schema/vm/conversion.ts';
+import { readText } from '../../yaml/text-file.ts';
 import { progressBar } from '../images/progress.ts';
 import { UsageError } from '../shell/failure.ts';
 import type { Session } from '../shell/session.ts';
@@ -45,8 +46,10 @@ export class OvfPackage {
     digests: Map<string, Digest> | null,
     context: PackageContext,
   ) {
-    this.#folder = dirname(descriptor);
-    this.#files = packageFiles(parseXml(text));
+    this.#files = parseXmlDocuments(text).flatMap(packageFiles);
+    // An export domain of oVirt, which has no manifest, keeps descriptors and disks apart.
+    const images = dirname(descriptor).replace(/\/master\/vms\/[^/]+$/, '/images');
+    this.#folder = digests === null && existsSync(images) ? images : dirname(descriptor);
     this.#digests = digests;
     this.#context = context;
     this.isSigned = existsSync(sibling(descriptor, 'cert'));
@@ -68,31 +71,34 @@ export class OvfPackage {
     return opened;
   }
 
-  /** Returns the path of a file's plain content. `diskBytes` is the stated size of the disk in it. */
-  async take(name: string, diskBytes: number | null): Promise<string> {
+  /** Where a file is stored. */
+  pathOf(name: string): string {
+    return join(this.#folder, name);
+  }
+
+  /** Returns the path of a file's plain content. */
+  async take(name: string, { label, format, sizeBytes: diskBytes }: NeededFile): Promise<string> {
     const stored = await this.#checked(name);
     const isCompressed = this.#files.some((file) => file.name === name && file.gzip);
     const path = isCompressed ? await this.#decompressed(name, diskBytes) : stored;
-    for (const extent of (await namedFiles(path)).extents) {
+    for (const extent of (await namedFiles(path, format === 'raw' ? format : undefined)).extents) {
       const other = join(dirname(name), extent);
-      if (
-        !isCompressed &&
-        !extent.includes('/') &&
-        this.#files.some((file) => file.name === other)
-      ) {
-        await this.#checked(other);
-      } else {
+      // Some exporters list only the descriptor of a flat or split VMDK.
+      const isOwn = other.replace(/-(flat|[sf]\d{3,})(?=\.vmdk$)/i, '') === name;
+      const isListed = this.#files.some((file) => file.name === other);
+      if (isCompressed || extent.includes('/') || !(isOwn || isListed)) {
         throw new UsageError(
           `${name} takes data from ${JSON.stringify(extent)}, which is not a file of the package.`,
-          '',
+          `If you trust it, convert it with \`qemu-img convert -O qcow2 FILE NEW.qcow2\`, and add \`--map-disk ${label}=NEW.qcow2\`.`,
         );
       }
+      await this.#checked(other);
     }
     return path;
   }
 
   async #checked(name: string): Promise<string> {
-    const path = join(this.#folder, name);
+    const path = this.pathOf(name);
     const real = await realpath(path).catch(() => null);
     if (real === null) throw new UsageError(`The package lacks its file ${name}.`, copyAgain);
     const status = await stat(real);
@@ -167,7 +173,7 @@ export class OvfPackage {
     use: (input: AsyncIterable<Buffer>) => Promise<void>,
   ): Promise<void> {
     const { session, signal } = this.#context;
-    const path = join(this.#folder, name);
+    const path = this.pathOf(name);
     const { size } = await stat(path);
     const bar = size > 2 ** 26 ? progressBar(session, `${verb} ${name}`) : null;
     const input = createReadStream(path, { signal, highWaterMark: 2 ** 20 });

@@ -1,5 +1,6 @@
 // Turns the file that `vm import` is given into a VM whose images are files on this machine, and examines them all.
 
+import { existsSync } from 'node:fs';
 import { stat } from 'node:fs/promises';
 import { dirname, relative, resolve } from 'node:path';
 import type { WriteDisks } from '../../api/client/import.ts';
@@ -12,9 +13,10 @@ import {
 import { Mapper } from '../../import/mappings.ts';
 import { isVmx } from '../../import/vmware/dictionary.ts';
 import { HoldfastError } from '../../model/errors.ts';
+import { limits } from '../../model/limits.ts';
 import { roundSize } from '../../model/quantities.ts';
 import { tpmName } from '../../model/vm/firmware.ts';
-import { assertNotInUse } from '../../platform/images/inspect.ts';
+import { assertNotInUse, virtualSize } from '../../platform/images/inspect.ts';
 import { imageFormats } from '../../platform/images/qemu-img.ts';
 import type { NeededFile } from '../../schema/vm/conversion.ts';
 import { fileLabel } from '../../yaml/problems.ts';
@@ -23,11 +25,22 @@ import type { DiskSource, ImportPlan, VmSource } from '../images/import.ts';
 import { progressBar } from '../images/progress.ts';
 import { FileError, UsageError } from '../shell/failure.ts';
 import { defined } from '../shell/settings.ts';
-import { backingChain } from './backing-chain.ts';
+import { backingChain, type ChainRules } from './backing-chain.ts';
 import { archiveKind, unpackOva } from './ova.ts';
 import { OvfPackage, type PackageContext, plainName } from './ovf-package.ts';
+import { assertMayBeDefinition } from './wrong-file.ts';
 
 const definitionKind = { what: 'the definition of a VM', maxBytes: maxDefinitionBytes };
+const unverifiedSignature = {
+  item: 'signature of the package',
+  reason: 'it is not verified',
+  essential: false,
+};
+const uncheckedAdoption = {
+  item: 'check that the adopted files are unused',
+  reason: 'it runs only on a host; make sure that the old VM is off',
+  essential: true,
+};
 
 export interface SourceOptions extends ConversionOptions {
   readonly backingFolders: readonly string[];
@@ -66,22 +79,17 @@ export async function readSource(
   const mapper = new Mapper(options.disks);
   const paths = new Map<string, string>();
   const unpacked = new Map<string, string>();
+  const take = async (needed: NeededFile, name: string): Promise<string> => {
+    if (!needed.inPackage || ovf === null) return resolve(folder, name);
+    const path = await ovf.take(name, needed);
+    const lasting = ovf.pathOf(needed.gzip ? plainName(name) : name);
+    if (descriptor !== file)
+      unpacked.set(path, relative(`${await context.scratch.path()}/package`, lasting));
+    else if (needed.gzip) unpacked.set(path, lasting);
+    return path;
+  };
   for (const needed of conversion.files) {
-    const name = needed.path ?? '';
-    const path =
-      needed.inPackage && ovf !== null
-        ? await ovf.take(name, needed.sizeBytes)
-        : resolve(folder, name);
-    if (needed.inPackage && (needed.gzip || descriptor !== file)) {
-      const inArchive =
-        descriptor === file
-          ? resolve(folder)
-          : relative(`${await context.scratch.path()}/package`, folder);
-      unpacked.set(
-        path,
-        [inArchive, needed.gzip ? plainName(name) : name].filter(Boolean).join('/'),
-      );
-    }
+    const path = await take(needed, needed.path ?? '');
     if (!needed.inPackage) await assertReadable(needed, path);
     paths.set(needed.disk, path);
   }
@@ -91,26 +99,23 @@ export async function readSource(
     const path = paths.get(`disk${index}`);
     if (disk.path !== undefined && !options.isRemote) await assertNotInUse(disk.path);
     const isNew = (disk.path ?? disk.image) === undefined;
+    const folders = options.backingFolders;
     const from =
-      needed && path !== undefined ? await imageOf(needed, path, options, mapper) : undefined;
-    disks.push({ ...disk, ...defined({ from, storage: isNew ? options.storage : undefined }) });
+      needed && path !== undefined
+        ? await imageOf(path, { needed, folders, mapper, take: (name) => take(needed, name) })
+        : undefined;
+    const sizeBytes = needed && from && (await largerCapacity(needed, from));
+    disks.push({
+      ...disk,
+      ...defined({ from, sizeBytes, storage: isNew ? options.storage : undefined }),
+    });
   }
   const [cdrom, cdrom2, efivars, tpmState] = ['cdrom', 'cdrom2', 'efivars', tpmName].map((name) =>
     paths.get(name),
   );
   const notes = [
-    ...(ovf?.isSigned
-      ? [{ item: 'signature of the package', reason: 'it is not verified', essential: false }]
-      : []),
-    ...(options.isRemote && disks.some(({ path }) => path)
-      ? [
-          {
-            item: 'check that the adopted files are unused',
-            reason: 'it runs only on a host; make sure that the old VM is off',
-            essential: true,
-          },
-        ]
-      : []),
+    ...(ovf?.isSigned ? [unverifiedSignature] : []),
+    ...(options.isRemote && disks.some(({ path }) => path) ? [uncheckedAdoption] : []),
   ];
   const usedByChains = Object.keys(options.disks ?? {}).filter(
     (key) => !mapper.unused.includes(key),
@@ -130,6 +135,7 @@ async function descriptorOf(
   options: SourceOptions,
   context: PackageContext,
 ): Promise<string> {
+  await assertMayBeDefinition(file);
   const kind = await archiveKind(file);
   if (kind === null) return file;
   const bar = progressBar(context.session, `unpacking ${file}`);
@@ -168,7 +174,7 @@ async function withoutAbsent(
 ): Promise<Conversion> {
   const absent: string[] = [];
   for (;;) {
-    const conversion = converted(file, text, { ...options, absent });
+    const conversion = converted(file, text, { ...options, absent, exists: existsSync });
     const known = absent.length;
     for (const { optional, label, path } of conversion.files) {
       if (optional && (path === null || (await isAbsent(resolve(folder, path)))))
@@ -219,13 +225,9 @@ async function assertReadable({ label, disk }: NeededFile, path: string): Promis
     await assertNotInUse(path);
 }
 
-/** An image of a package may name no other file, and neither may one whose format nobody has stated. */
-async function imageOf(
-  needed: NeededFile,
-  file: string,
-  options: SourceOptions,
-  mapper: Mapper,
-): Promise<DiskSource['from']> {
+/** An image whose format nobody has stated may name no other file. */
+async function imageOf(file: string, rules: ChainRules): Promise<DiskSource['from']> {
+  const { needed } = rules;
   if (needed.format === null) return { file };
   const format = imageFormats.find((one) => one === needed.format);
   if (format === undefined) {
@@ -235,9 +237,19 @@ async function imageOf(
       todo,
     );
   }
-  const rules = { stated: needed.backingFiles, folders: options.backingFolders, mapper };
-  const backingFiles = await backingChain(file, format, rules);
-  return { file, format, ...(backingFiles.length === 0 ? {} : { backingFiles }) };
+  return { file, format, ...(await backingChain(file, format, rules)) };
+}
+
+/** A package's disk has its stated capacity, of which the image may fill only the start. */
+async function largerCapacity(
+  { inPackage, sizeBytes }: NeededFile,
+  { file, format }: NonNullable<DiskSource['from']>,
+): Promise<number | undefined> {
+  if (!inPackage || sizeBytes === null || sizeBytes <= (await virtualSize(file, format)))
+    return undefined;
+  return (
+    Math.ceil(Math.max(sizeBytes, limits.minDiskBytes) / limits.blockBytes) * limits.blockBytes
+  );
 }
 
 /** A package's disk must not exceed its stated capacity. A volume may be rounded up, but one that is smaller was cut. */

@@ -26,7 +26,8 @@ export function vmFileOf(vm: VmSource, { unpacked }: ForeignSource): object {
     ...defined({
       from: lasting(from?.file),
       format: from?.format,
-      backingFiles: from?.backingFiles,
+      backingFiles: from?.backingFiles?.map(lasting),
+      backingFormats: from?.backingFormats,
     }),
     ...(sizeBytes === undefined ? {} : { size: formatSize(sizeBytes) }),
     ...disk,

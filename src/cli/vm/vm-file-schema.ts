@@ -62,6 +62,13 @@ const DiskKeys = closed({
     'The backing chain of `from`, the nearest file first. It is flattened into the new disk.',
     'an image with a backing file is refused',
   ),
+  backingFormats: optional(
+    Type.Array(Type.Enum([...imageFormats], { description: `one of ${imageFormats.join(', ')}` }), {
+      description: 'a list of formats',
+    }),
+    'The formats of `backingFiles`.',
+    'as the images record them',
+  ),
   path: diskKeys.path,
   storage: diskKeys.storage,
   image: diskKeys.image,

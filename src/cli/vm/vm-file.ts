@@ -183,13 +183,19 @@ function readDisk(
     ...defined({ bus: disk.bus, serial: disk.serial }),
     ...(disk.limits && { limits: readLimits(place.child('limits'), disk.limits) }),
   };
+  const { backingFormats } = disk;
+  if (backingFormats !== undefined && backingFormats.length !== disk.backingFiles?.length)
+    place.child('backingFormats').report('expected one format for each of `backingFiles`');
   const backingFiles = disk.backingFiles?.map((file, index) =>
     image(place.at(['backingFiles', index]), file),
   );
   if (from !== undefined) {
     return {
       ...common,
-      from: { file: image(place.child('from'), from), ...defined({ format, backingFiles }) },
+      from: {
+        file: image(place.child('from'), from),
+        ...defined({ format, backingFiles, backingFormats }),
+      },
     };
   }
   if (backingFiles !== undefined) place.child('backingFiles').report('needs `from`');

@@ -13,11 +13,12 @@ const knownNicElements = new Set([
   'boot',
   'mtu',
   'vlan',
+  'link',
 ]);
 /** Devices that are read elsewhere, or that every Holdfast guest has. */
 const knownDevices = new Set([
-  ...['emulator', 'disk', 'interface', 'controller', 'tpm', 'memballoon', 'watchdog', 'rng'],
-  ...['panic', 'console', 'audio'],
+  ...['emulator', 'disk', 'interface', 'controller', 'tpm', 'memballoon', 'rng'],
+  ...['panic', 'audio'],
 ]);
 const essentialDevices = new Map([
   ['hostdev', 'a VM with a device of its host could not fail over'],
@@ -34,10 +35,7 @@ export function readNics(domain: XmlNode, omissions: Omissions): ForeignNic[] {
     const bridge = node.value('source@bridge');
     const tags = node.all('vlan/tag');
     for (const child of node.children.filter(({ name }) => !knownNicElements.has(name))) {
-      if (child.name === 'link' && child.attribute('state') !== 'down') continue;
-      if (child.name === 'link')
-        omissions.addEssential(`${label}: link down`, 'the card is connected');
-      else omissions.add(`${label}: <${child.name}>`, undefined, child.name === 'filterref');
+      omissions.add(`${label}: <${child.name}>`, undefined, child.name === 'filterref');
     }
     const isTrunk = tags.length > 1 || node.value('vlan@trunk') === 'yes';
     if (isTrunk) omissions.addEssential(`${label}: VLAN trunk`);
@@ -47,6 +45,7 @@ export function readNics(domain: XmlNode, omissions: Omissions): ForeignNic[] {
     return {
       label,
       network,
+      isDisconnected: node.value('link@state') === 'down',
       mac: node.value('mac@address'),
       attachment: type === 'user' ? 'user' : network === bridge ? 'bridge' : undefined,
       model: node.value('model@type')?.replace(/^virtio.*/, 'virtio') ?? 'rtl8139',
@@ -64,7 +63,15 @@ export function reportOtherDevices(domain: XmlNode, omissions: Omissions): void 
     if (knownDevices.has(name)) continue;
     if (name === 'input' && type !== 'passthrough' && type !== 'evdev') continue;
     if (node === firstSerial && type === 'pty') continue;
-    if (name === 'graphics') {
+    if (name === 'console') {
+      const target = node.value('target@type') ?? 'serial';
+      if (target !== 'serial') omissions.add(`console ${target}`);
+    } else if (name === 'watchdog') {
+      const [model, action = 'reset'] = [node.value('@model'), node.value('@action')];
+      if (model !== 'i6300esb' && model !== 'itco')
+        omissions.add(`watchdog ${model}`, 'replaced by i6300esb');
+      if (action !== 'reset') omissions.add(`watchdog action ${action}`);
+    } else if (name === 'graphics') {
       if (type !== 'vnc') omissions.add(`graphics ${type}`, 'replaced by VNC');
     } else if (name === 'video') {
       const model = node.value('model@type') ?? 'vga';

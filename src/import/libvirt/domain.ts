@@ -3,6 +3,7 @@
 import {
   assertAtMost,
   type BootEntry,
+  chooseVm,
   type ForeignVm,
   invalid,
   type Omissions,
@@ -17,7 +18,7 @@ import { readFirmware } from './firmware.ts';
 const knownElements = new Set([
   ...['name', 'uuid', 'title', 'description', 'metadata', 'memory', 'currentMemory', 'vcpu', 'os'],
   ...['features', 'cpu', 'clock', 'pm', 'devices', 'seclabel', 'resource'],
-  ...['on_poweroff', 'on_reboot', 'on_crash', 'genid'],
+  ...['on_poweroff', 'on_reboot', 'on_crash'],
 ]);
 const knownFeatures = new Set(['acpi', 'apic', 'pae', 'smm', 'vmport', 'hyperv']);
 const essentialElements = new Map([
@@ -32,7 +33,21 @@ const bootNames = new Map<string | undefined, BootEntry>([
   ['network', 'net'],
 ]);
 
-export function readLibvirt(domain: XmlNode, omissions: Omissions): ForeignVm {
+/** `wanted` is the name of one of several VMs. `virt-install` prints a domain twice: to install it, and to keep. */
+export function readLibvirt(
+  domains: readonly XmlNode[],
+  omissions: Omissions,
+  wanted?: string,
+): ForeignVm {
+  const all = domains.map((node) => ({ name: node.value('name') ?? '', node }));
+  const latest = new Map(all.map((one) => [one.name, one]));
+  const { name, node } = chooseVm([...latest.values()], wanted, omissions);
+  const count = all.filter((one) => one.name === name).length;
+  if (count > 1) omissions.add(`${count} definitions of ${name}`, 'only the last is imported');
+  return readDomain(node, omissions);
+}
+
+function readDomain(domain: XmlNode, omissions: Omissions): ForeignVm {
   assertPc(domain);
   assertAtMost(domain.all('devices').flatMap(({ children }) => children).length, 500, 'devices');
   const name = domain.value('name');
@@ -106,10 +121,14 @@ function processorOf(domain: XmlNode, omissions: Omissions) {
   for (const { name } of domain.one('cpu')?.children ?? []) {
     if (!['model', 'topology', 'vendor', 'feature'].includes(name)) omissions.add(`<cpu><${name}>`);
   }
+  if (domain.value('vcpu@cpuset') !== undefined) omissions.add('<vcpu cpuset>');
+  const most = count('vcpu') ?? 1;
+  const cpus = count('vcpu@current') ?? most;
+  if (cpus < most) omissions.add(`maximum of ${most} vCPUs`, `the guest gets the ${cpus} in use`);
   const mode = domain.value('cpu@mode') ?? 'custom';
   const model = mode === 'custom' ? domain.value('cpu/model') : mode;
   return {
-    cpus: count('vcpu@current') ?? count('vcpu') ?? 1,
+    cpus,
     topology,
     cpuModel: model === 'host-passthrough' ? 'host' : model,
     cpuFlags: domain.all('cpu/feature').map((feature) => {

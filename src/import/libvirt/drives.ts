@@ -6,6 +6,7 @@ import {
   type ForeignDisk,
   type ForeignVm,
   invalid,
+  type Layer,
   type Location,
   type Omissions,
   wholeNumber,
@@ -37,7 +38,7 @@ export function readDrives(
 ): Pick<ForeignVm, 'disks' | 'cdroms'> {
   const disks: ForeignDisk[] = [];
   const cdroms: Content[] = [];
-  for (const node of domain.all('devices/disk')) {
+  for (const node of inLibvirtOrder(domain.all('devices/disk'))) {
     const label = node.value('target@dev');
     if (label === undefined) throw invalid('A <disk> has no <target dev>');
     const device = node.attribute('device') ?? 'disk';
@@ -47,9 +48,36 @@ export function readDrives(
     else if (location === null) omissions.add(`CD-ROM drive ${label}`, 'it is empty');
     else if (node.attribute('type') === 'block')
       omissions.add(`CD-ROM drive ${label}`, "it is the host's drive");
+    else if (node.value('target@tray') === 'open')
+      omissions.add(`CD-ROM drive ${label}`, 'its tray is open');
     else cdroms.push({ label, location });
   }
   return { disks, cdroms };
+}
+
+/** As `virsh define` sorts them: by target within a bus, and the buses as they first appear. The first disk boots. */
+function inLibvirtOrder(drives: readonly XmlNode[]): XmlNode[] {
+  const buses = drives.map(busOf);
+  return drives
+    .map((node) => ({
+      node,
+      bus: buses.indexOf(busOf(node)),
+      letters: /^(?:xvd|ubd|[fhsv]d)([a-z]+)/.exec(node.value('target@dev') ?? '')?.[1] ?? '',
+    }))
+    .sort(
+      (a, b) =>
+        a.bus - b.bus ||
+        a.letters.length - b.letters.length ||
+        a.letters.localeCompare(b.letters, 'en'),
+    )
+    .map(({ node }) => node);
+}
+
+function busOf(node: XmlNode): string {
+  const prefix = node.value('target@dev')?.slice(0, 2) ?? '';
+  return (
+    node.value('target@bus') ?? { vd: 'virtio', sd: 'scsi', xv: 'xen', fd: 'fdc' }[prefix] ?? 'ide'
+  );
 }
 
 function readDisk(
@@ -65,14 +93,14 @@ function readDisk(
     const reason = essentialElements.get(name);
     omissions.add(`${label}: <${name}>`, reason, reason !== undefined);
   }
-  const backing: Location[] = [];
+  const backing: Layer[] = [];
   for (
     let layer = node.one('backingStore');
     layer !== undefined;
     layer = layer.one('backingStore')
   ) {
     const location = locationOf(layer);
-    if (location !== null) backing.push(location);
+    if (location !== null) backing.push({ location, format: formatOf(layer.value('format@type')) });
   }
   const location = locationOf(node);
   if (location === null) throw invalid(`Disk ${label} has no <source>`);
@@ -82,11 +110,13 @@ function readDisk(
     backing,
     serial: node.value('serial'),
     // As in libvirt, which stopped probing for the same reason.
-    format: node.value('driver@type') ?? 'raw',
-    controller: controllerOf(domain, node, label),
+    format: formatOf(node.value('driver@type')) ?? 'raw',
+    controller: controllerOf(domain, node),
     limits: limitsOf(node, label, omissions),
   };
 }
+
+const formatOf = (type: string | undefined): string | undefined => (type === 'vpc' ? 'vhd' : type);
 
 function locationOf(node: XmlNode): Location | null {
   const source = node.one('source');
@@ -96,6 +126,10 @@ function locationOf(node: XmlNode): Location | null {
   if ((node.one('encryption') ?? source.one('encryption')) !== undefined) {
     return { kind: 'elsewhere', text: `the encrypted volume ${path ?? name ?? ''}` };
   }
+  // The guest does not see what the whole volume holds now.
+  const part = source.one('slices/slice') ?? source.one('snapshot');
+  if (part !== undefined)
+    return { kind: 'elsewhere', text: `a ${part.name} of ${path ?? name ?? 'a volume'}` };
   if (path !== undefined) return { kind: 'path', path };
   const [storage, volume] = [source.value('@pool'), source.value('@volume')];
   if (storage !== undefined && volume !== undefined) {
@@ -114,9 +148,8 @@ function locationOf(node: XmlNode): Location | null {
   };
 }
 
-function controllerOf(domain: XmlNode, node: XmlNode, label: string): string {
-  const byName = label.startsWith('vd') ? 'virtio' : label.startsWith('sd') ? 'scsi' : 'ide';
-  const bus = node.value('target@bus') ?? byName;
+function controllerOf(domain: XmlNode, node: XmlNode): string {
+  const bus = busOf(node);
   if (bus !== 'scsi') return bus;
   const index = node.value('address@controller') ?? '0';
   const controller = domain

@@ -1,9 +1,8 @@
-// Reads an OVF descriptor (DMTF DSP0243, versions 1 and 2). Devices are items with a CIM resource type.
+// Reads an OVF descriptor (DMTF DSP0243, versions 0.9 to 2).
 
 import {
   assertAtMost,
   type Content,
-  type ForeignDisk,
   type ForeignNic,
   type ForeignVm,
   invalid,
@@ -11,125 +10,97 @@ import {
   wholeNumber,
 } from '../foreign-vm.ts';
 import type { XmlNode } from '../xml.ts';
-import { contentAt, packageFiles, unitBytes } from './references.ts';
+import { byAddress, controllerOf, idOf, isFalse, ofType, titleOf, typeOf, types } from './items.ts';
+import { isOvirt, readOvirt } from './ovirt.ts';
+import { unitBytes } from './references.ts';
+import { type OvfSystem, systemOf } from './system.ts';
 import { type VendorSettings, vendorSettings } from './vendors.ts';
 
-const types = {
-  cpu: 3,
-  memory: 4,
-  ide: 5,
-  scsi: 6,
-  nic: 10,
-  cd: 15,
-  dvd: 16,
-  disk: 17,
-  otherStorage: 20,
-  logicalDisk: 31,
-};
 const knownSections = new Set([
   ...['Info', 'Name', 'OperatingSystemSection', 'VirtualHardwareSection', 'AnnotationSection'],
   ...['BootOrderSection', 'Machine', 'ProductSection'],
 ]);
+/** Values of CIM_OperatingSystem.OSType, from Windows 2000 on. */
+const windowsIds = /^(58|67|69|7[0-7]|103|105|11[1-7]|12[0-2])$/;
 
-const typeOf = (item: XmlNode | undefined): number => Number(item?.value('ResourceType'));
-const titleOf = (item: XmlNode): string =>
-  item.value('ElementName') ?? item.value('Caption') ?? `item ${item.value('InstanceID')}`;
+const graphicsType = 24;
+
 const isTpm = (item: XmlNode): boolean => item.value('ResourceSubType') === 'vmware.vtpm';
 
-export function readOvf(envelope: XmlNode, omissions: Omissions): ForeignVm {
-  const system = systemOf(envelope);
-  const hardware = system.one('VirtualHardwareSection');
-  if (hardware === undefined) throw invalid('The OVF has no VirtualHardwareSection');
-  const items = itemsOf(envelope, hardware, omissions);
-  const ofType = (...wanted: number[]): XmlNode[] =>
-    items.filter((item) => wanted.includes(typeOf(item)));
-  const { adapters, bootOrder, ...vendor } = vendorSettings(system, hardware, omissions);
-  const tpm = vendor.tpm || items.some(isTpm);
-  if (tpm)
-    omissions.addEssential(
-      'TPM state',
-      'an OVF has none, so the TPM is empty and cannot unseal keys',
-    );
-  reportOthers(system, items, omissions);
-  assertAtMost(bootOrder.length, 50, 'boot devices');
-  const files = packageFiles(envelope);
-  const content = (item: XmlNode): Content =>
-    contentAt(envelope, files, item.value('HostResource') ?? '');
-  const diskItems = ofType(types.disk, types.logicalDisk);
-  const cdroms = ofType(types.cd, types.dvd).flatMap((item) => {
-    if (/\/(disk|file)\//.test(item.value('HostResource') ?? '')) return [content(item)];
-    omissions.add(`CD-ROM drive ${titleOf(item)}`, 'it is empty');
-    return [];
-  });
-  const labelOf = (id: string): string => {
-    const item = items.find((one) => one.value('InstanceID') === id);
-    if (item === undefined) return '';
-    return item.value('HostResource') === undefined ? titleOf(item) : content(item).label;
+/** `wanted` is the name of one of several VMs. */
+export function readOvf(envelope: XmlNode, omissions: Omissions, wanted?: string): ForeignVm {
+  const system = systemOf(envelope, wanted, omissions);
+  const vm: ForeignVm = {
+    name: system.name,
+    os: osOf(system.node),
+    memoryBytes: memoryOf(ofType(system.items, types.memory)[0]),
+    ...(isOvirt(system) ? readOvirt(system, omissions) : readStandard(system, omissions)),
   };
-  const nics = ofType(types.nic).map((item, index) => readNic(item, adapters[index]));
+  if (vm.tpm)
+    omissions.addEssential('TPM state', 'not imported, so the TPM is empty and cannot unseal keys');
+  for (const disk of system.isAlone ? system.references.unusedDisks : []) {
+    const item = `disk ${disk.attribute('diskId')}`;
+    // oVirt lists a direct LUN without an item.
+    if (disk.value('@disk-interface') === undefined) omissions.add(item, 'it is not attached');
+    else omissions.addEssential(item, 'it is not among the exported drives');
+  }
+  return vm;
+}
+
+function readStandard({ node, hardware, items, references }: OvfSystem, omissions: Omissions) {
+  const { adapters, bootOrder, ...vendor } = vendorSettings(node, hardware, omissions);
+  reportOthers(node, items, omissions);
+  assertAtMost(bootOrder.length, 50, 'boot devices');
+  const labels = new Map<string, string>();
+  const labelled = <Device extends { label: string }>(item: XmlNode, device: Device): Device => {
+    labels.set(idOf(item), device.label);
+    return device;
+  };
+  const disks = byAddress(ofType(items, types.disk, types.logicalDisk), items).map((item) =>
+    labelled(item, { ...references.contentOf(item), controller: controllerOf(item, items) }),
+  );
+  const cdroms = byAddress(ofType(items, types.cd, types.dvd), items).flatMap((item): Content[] => {
+    const content = references.contentOf(item);
+    const drive = `CD-ROM drive ${titleOf(item)}`;
+    if (content.location.kind !== 'member') {
+      omissions.add(
+        drive,
+        item.value('HostResource') ? 'its medium is not in the package' : 'it is empty',
+      );
+      return [];
+    }
+    if (isFalse(item.value('AutomaticAllocation')))
+      omissions.add(`${drive}: disconnected`, 'a drive is always connected');
+    return [labelled(item, content)];
+  });
+  const nics = ofType(items, types.nic).map((item, index, cards) => {
+    const isUnique = cards.every((one) => one === item || titleOf(one) !== titleOf(item));
+    return labelled(item, readNic(item, isUnique ? titleOf(item) : `net${index}`, adapters[index]));
+  });
   return {
     ...vendor,
-    tpm,
+    tpm: vendor.tpm || items.some(isTpm),
+    disks,
     cdroms,
     nics,
     balloon: false,
     watchdog: false,
-    os: osOf(system),
-    name: system.value('Name') ?? system.attribute('id') ?? '',
-    description: system.value('AnnotationSection/Annotation'),
-    ...processorOf(ofType(types.cpu)[0]),
-    memoryBytes: memoryOf(ofType(types.memory)[0]),
-    disks: diskItems.map(
-      (item): ForeignDisk => ({ ...content(item), controller: controllerOf(item, items) }),
-    ),
+    description: node.value('AnnotationSection/Annotation'),
+    ...processorOf(ofType(items, types.cpu)[0]),
     bootOrder: bootOrder.map((entry) =>
-      typeof entry === 'string' ? entry : { label: labelOf(entry.label) },
+      typeof entry === 'string' ? entry : { label: labels.get(entry.label) ?? '' },
     ),
   };
-}
-
-function systemOf(envelope: XmlNode): XmlNode {
-  const [system, ...others] = [
-    ...envelope.all('VirtualSystem'),
-    ...envelope.all('VirtualSystemCollection/VirtualSystem'),
-  ];
-  if (system === undefined)
-    throw invalid('The OVF has no VirtualSystem', 'Export the VM as OVF 1.0 or 2.0.');
-  if (others.length === 0) return system;
-  const names = [system, ...others].map((one) => one.attribute('id')).join(', ');
-  throw invalid(`The OVF has several VMs: ${names}`, 'Export each VM by itself.');
-}
-
-/** An appliance may offer several sizes. The default one is taken. */
-function itemsOf(envelope: XmlNode, hardware: XmlNode, omissions: Omissions): XmlNode[] {
-  const sizes = envelope.all('DeploymentOptionSection/Configuration');
-  const chosen =
-    (sizes.find((one) => one.attribute('default') === 'true') ?? sizes[0])?.attribute('id') ?? '';
-  for (const id of sizes.map((one) => one.attribute('id'))) {
-    if (id !== chosen)
-      omissions.add(`deployment option ${id}`, `the default, ${chosen}, is imported`);
-  }
-  const items = hardware.children.filter(
-    (item) =>
-      ['Item', 'StorageItem', 'EthernetPortItem'].includes(item.name) &&
-      (item.value('@bound') ?? 'normal') === 'normal' &&
-      (item.value('@configuration')?.split(/\s+/).includes(chosen) ?? true),
-  );
-  assertAtMost(items.length, 200, 'devices');
-  const keyOf = (item: XmlNode): string => `${typeOf(item)} ${item.value('InstanceID')}`;
-  const specific = new Set(items.filter((item) => item.value('@configuration')).map(keyOf));
-  return items.filter(
-    (item) => item.value('@configuration') !== undefined || !specific.has(keyOf(item)),
-  );
 }
 
 function osOf(system: XmlNode): ForeignVm['os'] {
   const paths = ['@osType', '/OSType', '/Description'];
   const text = paths.map((path) => system.value(`OperatingSystemSection${path}`) ?? '').join(' ');
   if (/\bwin/i.test(text)) return 'windows';
-  if (/linux|ubuntu|debian|centos|rhel|red ?hat|sles|suse|fedora|photon|coreos/i.test(text))
+  if (/linux|ubuntu|debian|centos|rhel|red ?hat|sles|suse|fedora|photon|coreos|rhcos/i.test(text))
     return 'linux';
-  return text.trim() === '' ? undefined : 'other';
+  if (text.trim() !== '') return 'other';
+  return windowsIds.test(system.value('OperatingSystemSection@id') ?? '') ? 'windows' : undefined;
 }
 
 function processorOf(item: XmlNode | undefined): Pick<ForeignVm, 'cpus' | 'topology'> {
@@ -144,44 +115,32 @@ function memoryOf(item: XmlNode | undefined): number {
   return quantity * unitBytes(item?.value('AllocationUnits') ?? 'byte * 2^20');
 }
 
-function controllerOf(disk: XmlNode, items: readonly XmlNode[]): string {
-  const parent = items.find((item) => item.value('InstanceID') === disk.value('Parent'));
-  const model = parent?.value('ResourceSubType') ?? 'unknown';
-  if (/virtio/i.test(model)) return /scsi/i.test(model) ? 'virtio-scsi' : 'virtio';
-  if (typeOf(parent) === types.scsi || /sas/i.test(model)) return `SCSI (${model})`;
-  if (/nvme/i.test(model)) return 'nvme';
-  return typeOf(parent) === types.otherStorage ? 'sata' : 'ide';
-}
-
 function readNic(
   item: XmlNode,
+  label: string,
   adapter: VendorSettings['adapters'][number] | undefined,
 ): ForeignNic {
   return {
-    label: titleOf(item),
-    network: item.value('Connection') ?? titleOf(item),
-    model: (item.value('ResourceSubType') ?? adapter?.model ?? 'e1000')
+    label,
+    network: item.value('Connection') ?? label,
+    model: (adapter?.model ?? item.value('ResourceSubType') ?? 'unspecified')
       .toLowerCase()
       .replace(/^virtio.*/, 'virtio'),
-    mac: item.value('Address') ?? adapter?.mac,
+    mac: item.value('Address') ?? item.value('MACAddress') ?? adapter?.mac,
+    isDisconnected: isFalse(item.value('AutomaticAllocation')) || adapter?.isDisconnected === true,
   };
 }
 
 function reportOthers(system: XmlNode, items: readonly XmlNode[], omissions: Omissions): void {
   for (const { name } of system.children) if (!knownSections.has(name)) omissions.add(name);
-  const keys = system.all('ProductSection/Property').map((one) => one.attribute('key'));
-  if (keys.length > 0) {
-    omissions.addEssential(
-      `OVF properties ${keys.join(', ')}`,
-      'the guest gets no OVF environment',
-    );
-  }
   for (const item of items) {
+    for (const key of ['Reservation', 'Limit'])
+      if (Number(item.value(key)) > 0) omissions.add(`${titleOf(item)}: ${key}`);
     if (Object.values(types).includes(typeOf(item)) || isTpm(item)) continue;
     const model = item.value('ResourceSubType');
     omissions.add(
       `${titleOf(item)}${model ? ` (${model})` : ''}`,
-      undefined,
+      typeOf(item) === graphicsType ? 'replaced by standard VGA' : undefined,
       /passthrough/i.test(model ?? ''),
     );
   }

@@ -1,8 +1,9 @@
 // The files and disks of an OVF package (DMTF DSP0243, sections 7.1 and 9.1). A package is often a download, so it may
 // name only files of its own.
 
-import { type Content, invalid, wholeNumber } from '../foreign-vm.ts';
+import { assertAtMost, type Content, invalid, wholeNumber } from '../foreign-vm.ts';
 import type { XmlNode } from '../xml.ts';
+import { titleOf } from './items.ts';
 
 export interface PackageFile {
   readonly id: string;
@@ -21,6 +22,8 @@ export function memberName(path: string): string | null {
 }
 
 export function packageFiles(envelope: XmlNode): PackageFile[] {
+  // oVirt states what a volume occupies, or its capacity.
+  const hasSizes = envelope.value('DiskSection/Disk@volume-format') === undefined;
   return envelope.all('References/File').map((file) => {
     const href = file.attribute('href') ?? '';
     const name = memberName(withoutEscapes(href));
@@ -36,8 +39,8 @@ export function packageFiles(envelope: XmlNode): PackageFile[] {
     if (!['gzip', 'identity'].includes(compression))
       throw invalid(`${name} has the unknown compression ${compression}`);
     // Exporters that do not know the size write 0 or -1.
-    const sizeBytes =
-      wholeNumber(`The size of ${name}`, file.value('@size')?.replace(/^-1$/, '0')) || undefined;
+    const size = hasSizes ? file.value('@size')?.replace(/^-1$/, '0') : undefined;
+    const sizeBytes = wholeNumber(`The size of ${name}`, size) || undefined;
     return { id: file.attribute('id') ?? '', name, sizeBytes, gzip: compression === 'gzip' };
   });
 }
@@ -61,41 +64,85 @@ export function unitBytes(unit: string): number {
   return 1024 ** ('kmgt'.indexOf(prefix) + 1);
 }
 
-/** Follows a HostResource such as `ovf:/disk/vmdisk1` or `ovf:/file/file2`. */
-export function contentAt(
-  envelope: XmlNode,
-  files: readonly PackageFile[],
-  resource: string,
-): Content {
-  const [, kind, id = ''] = /^(?:ovf:)?\/(disk|file)\/(.+)$/.exec(resource) ?? [];
-  const located = (fileId: string): Content['location'] => {
-    const { name, gzip } = only(
-      files.filter((file) => file.id === fileId),
-      `file ${fileId}`,
-    );
-    return { kind: 'member', name, gzip };
-  };
-  if (kind === undefined)
-    return { label: resource, location: { kind: 'elsewhere', text: resource } };
-  if (kind === 'file') return { label: id, location: located(id) };
-  const disks = envelope.all('DiskSection/Disk');
-  const disk = only(
-    disks.filter((one) => one.attribute('diskId') === id),
-    `disk ${id}`,
-  );
-  if (disk.value('@parentRef') !== undefined) {
-    throw invalid(
-      `Disk ${id} holds only the changes to another disk`,
-      'Export the VM without snapshots or linked clones.',
-    );
+/** Follows the HostResource of an item: `ovf:/disk/ID` or `ovf:/file/ID`, also without the scheme or the first slash,
+ * or the bare id of a disk or of its file. */
+export class References {
+  readonly #files: readonly PackageFile[];
+  readonly #disks: readonly XmlNode[];
+  readonly #properties: ReadonlyMap<string, string>;
+  readonly #used = new Set<XmlNode>();
+
+  constructor(envelope: XmlNode, properties: ReadonlyMap<string, string>) {
+    this.#files = packageFiles(envelope);
+    this.#disks = envelope.all('DiskSection/Disk');
+    this.#properties = properties;
+    assertAtMost(this.#disks.length, 500, 'disks');
   }
-  const capacity = wholeNumber(`The capacity of disk ${id}`, disk.value('@capacity') ?? '');
-  const file = disk.value('@fileRef');
-  return {
-    label: id,
-    location: file === undefined ? { kind: 'empty' } : located(file),
-    sizeBytes: capacity * unitBytes(disk.value('@capacityAllocationUnits') ?? 'byte'),
-  };
+
+  get unusedDisks(): XmlNode[] {
+    return this.#disks.filter((disk) => !this.#used.has(disk));
+  }
+
+  diskOf(item: XmlNode): XmlNode | undefined {
+    const { kind, id } = resourceOf(item);
+    if (id === '') return undefined;
+    const having = (key: string) => this.#disks.filter((disk) => disk.attribute(key) === id);
+    const byId = kind === 'file' ? [] : having('diskId');
+    const found = byId.length > 0 ? byId : having('fileRef');
+    if (kind !== 'disk' && found.length === 0) return undefined;
+    const disk = only(found, `disk ${id}`);
+    this.#used.add(disk);
+    return disk;
+  }
+
+  contentOf(item: XmlNode, { mayHaveParent = false } = {}): Content {
+    const { kind, id } = resourceOf(item);
+    const disk = this.diskOf(item);
+    if (kind === 'file') return { label: id, location: this.#locate(id) };
+    if (disk === undefined) {
+      const text = id || 'a place that the OVF does not name';
+      return { label: id || titleOf(item), location: { kind: 'elsewhere', text } };
+    }
+    const label = disk.value('@diskId') ?? id;
+    if (disk.value('@parentRef') !== undefined && !mayHaveParent) {
+      throw invalid(
+        `Disk ${label} holds only the changes to another disk`,
+        'Export the VM without snapshots or linked clones.',
+      );
+    }
+    const file = disk.value('@fileRef');
+    const sizeBytes = this.#capacityOf(disk, `The capacity of disk ${label}`);
+    if (file !== undefined) return { label, location: this.#locate(file), sizeBytes };
+    if (sizeBytes === undefined) throw invalid(`Disk ${label} has neither a file nor a capacity`);
+    return { label, location: { kind: 'empty' }, sizeBytes };
+  }
+
+  #capacityOf(disk: XmlNode, what: string): number | undefined {
+    const text = disk.value('@capacity')?.replace(/^\$\{(.+)\}$/, (_, key: string) => {
+      const value = this.#properties.get(key);
+      if (value) return value;
+      throw invalid(
+        `${what} is the property ${key}, which has no default`,
+        'Write a number into its ovf:capacity.',
+      );
+    });
+    if (text === undefined) return undefined;
+    return wholeNumber(what, text) * unitBytes(disk.value('@capacityAllocationUnits') ?? 'byte');
+  }
+
+  /** oVirt refers to a file by its name. */
+  #locate(id: string): Content['location'] {
+    const byId = this.#files.filter((file) => file.id === id);
+    const found = byId.length > 0 ? byId : this.#files.filter((file) => file.name === id);
+    const { name, gzip } = only(found, `file ${id}`);
+    return { kind: 'member', name, gzip };
+  }
+}
+
+function resourceOf(item: XmlNode): { kind: string | undefined; id: string } {
+  const text = item.value('HostResource') ?? '';
+  const [, kind, id = text] = /^(?:ovf:)?\/?(disk|file)\/(.+)$/.exec(text) ?? [];
+  return { kind, id };
 }
 
 function only<Item>([first, second]: readonly Item[], what: string): Item {

@@ -10,6 +10,7 @@ export interface VendorSettings
   readonly adapters: readonly {
     readonly mac: string | undefined;
     readonly model: string | undefined;
+    readonly isDisconnected: boolean;
   }[];
 }
 
@@ -56,7 +57,7 @@ function vmware(system: XmlNode, hardware: XmlNode, omissions: Omissions): Vendo
   const others = [...config]
     .filter(([, value]) => value.toLowerCase() !== 'false')
     .map(([key]) => key);
-  if (others.length > 0) omissions.add(`VMware settings ${others.join(', ')}`);
+  omissions.addNames('VMware settings', others);
   const order = system.all('BootOrderSection');
   return {
     uefi,
@@ -90,6 +91,10 @@ function virtualBox(machine: XmlNode, omissions: Omissions): VendorSettings {
     secureBoot: false,
     tpm: (machine.value('Hardware/TrustedPlatformModule@type') ?? 'None') !== 'None',
     bootOrder: order.flatMap((one) => bootKind(one.attribute('device'))),
-    adapters: adapters.map((one) => ({ mac: one.value('@MACAddress'), model: one.value('@type') })),
+    adapters: adapters.map((one) => ({
+      mac: one.value('@MACAddress'),
+      model: one.value('@type'),
+      isDisconnected: one.attribute('cable') === 'false',
+    })),
   };
 }

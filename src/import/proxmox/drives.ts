@@ -6,6 +6,7 @@ import {
   type ForeignDisk,
   type ForeignVm,
   invalid,
+  type Layer,
   type Location,
   type Omissions,
 } from '../foreign-vm.ts';
@@ -15,6 +16,7 @@ export const driveKey = /^(ide|sata|scsi|virtio)\d+$/;
 
 const usualFolders = new Map([
   ['local', '/var/lib/vz'],
+  ['local-btrfs', '/var/lib/pve/local-btrfs'],
   ['local-lvm', '/dev/pve'],
   ['local-zfs', '/dev/zvol/rpool/data'],
 ]);
@@ -32,7 +34,7 @@ const limitNames = new Map<string, readonly [LimitKey, number]>([
 /** Options that are read, or that concern only the old host. */
 const knownOptions = new Set([
   ...['file', 'volume', 'size', 'format', 'serial', 'media', 'cache', 'aio', 'iothread', 'discard'],
-  ...['backup', 'replicate', 'shared', 'detect_zeroes'],
+  ...['replicate', 'shared', 'detect_zeroes'],
 ]);
 
 export function readDrives(
@@ -76,6 +78,8 @@ function readDisk(
     } else if (key === 'ro' || key === 'snapshot') {
       if (isOn(value))
         omissions.addEssential(`${label}: ${key}=${value}`, "the guest's writes are kept");
+    } else if (key === 'backup') {
+      if (!isOn(value)) omissions.add(`${label}: backup=${value}`);
     } else if (!knownOptions.has(key)) omissions.add(`${label}: ${key}=${value}`);
   }
   const bus = label.replace(/\d+$/, '');
@@ -89,9 +93,11 @@ function readDisk(
 export function readVolume(config: ReadonlyMap<string, string>, label: string): Content {
   const options = properties(config.get(label), 'file');
   const volume = options.get('file') ?? options.get('volume') ?? '';
-  const format = options.get('format') ?? /\.(qcow2|vmdk)$/.exec(volume)?.[1] ?? 'raw';
+  const format = options.get('format') ?? formatOf(volume);
   return { label, format, sizeBytes: sizeOf(label, options.get('size')), ...locate(label, volume) };
 }
+
+const formatOf = (volume: string): string => /\.(qcow2|vmdk)$/.exec(volume)?.[1] ?? 'raw';
 
 function sizeOf(label: string, text: string | undefined): number | undefined {
   if (text === undefined) return undefined;
@@ -104,7 +110,7 @@ function sizeOf(label: string, text: string | undefined): number | undefined {
 }
 
 /** The volume of a linked clone begins with that of its template. */
-function locate(label: string, id: string): { location: Location; backing?: Location[] } {
+function locate(label: string, id: string): { location: Location; backing?: Layer[] } {
   if (id.startsWith('/')) return { location: { kind: 'path', path: id } };
   const [, storage, name = ''] = /^([a-z][\w.-]*):(.+)$/i.exec(id) ?? [];
   const steps = name.split('/');
@@ -117,11 +123,22 @@ function locate(label: string, id: string): { location: Location; backing?: Loca
     kind: 'volume',
     storage,
     volume,
-    file: `${folder}${volume}`,
+    ...filesOf(storage, `${folder}${volume}`),
     usualFolder: usualFolders.get(storage) ?? (folder === '' ? undefined : `/mnt/pve/${storage}`),
   });
   if (steps[0] === 'iso') return { location: at('template/', name) };
   if (!/^\d+\//.test(name)) return { location: at('', steps.at(-1) ?? name) };
-  const backing = steps.length === 4 ? [at('images/', steps.slice(0, 2).join('/'))] : [];
+  const base = steps.slice(0, 2).join('/');
+  const backing =
+    steps.length === 4 ? [{ location: at('images/', base), format: formatOf(base) }] : [];
   return { location: at('images/', steps.slice(-2).join('/')), backing };
+}
+
+/** On btrfs, a raw volume is a subvolume with one file. The configuration does not tell a storage's type. */
+function filesOf(storage: string, file: string): { file: string; otherFile?: string } {
+  if (!/^images\/.*\.raw$/.test(file)) return { file };
+  const inSubvolume = file.replace(/\.raw$/, '/disk.raw');
+  return storage.includes('btrfs')
+    ? { file: inSubvolume, otherFile: file }
+    : { file, otherFile: inSubvolume };
 }

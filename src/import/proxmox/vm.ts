@@ -22,7 +22,7 @@ const knownKeys = new Set([
     'tags',
     'ostype',
     'smbios1',
-    'vmgenid',
+    'localtime',
     'sockets',
     'cores',
     'vcpus',
@@ -54,6 +54,8 @@ const knownKeys = new Set([
   ],
 ]);
 const offByDefault = new Set(['numa', 'onboot', 'protection', 'freeze']);
+/** What every Holdfast guest has. */
+const keptSettings = new Set(['acpi: 1', 'kvm: 1', 'reboot: 1', 'serial0: socket', 'vga: std']);
 const reasons: readonly (readonly [RegExp, string, essential: boolean])[] = [
   [
     /^(hostpci|usb|virtiofs|parallel)\d+$/,
@@ -82,6 +84,7 @@ export function readProxmox(text: string, omissions: Omissions): ForeignVm {
   if (arch !== 'x86_64')
     throw invalid(`The VM's architecture is ${arch}; Holdfast runs x86 guests only`);
   reportSections(sections, omissions);
+  reportMachine(keys, omissions);
   reportOtherKeys(keys, omissions);
   const memory = properties(keys.get('memory'), 'current').get('current');
   const smbios = properties(keys.get('smbios1'), 'uuid');
@@ -90,7 +93,7 @@ export function readProxmox(text: string, omissions: Omissions): ForeignVm {
   const id = /\b(?:vm|base)-(\d+)-disk/.exec([...keys.values()].join())?.[1];
   return {
     name: keys.get('name') ?? `vm${id ?? ''}`,
-
+    template: isOn(keys.get('template')),
     uuid: smbios.get('uuid'),
     description: description || undefined,
     os: osOf(keys.get('ostype')),
@@ -135,6 +138,7 @@ function processorOf(keys: Keys, omissions: Omissions) {
 function firmwareOf(keys: Keys, omissions: Omissions) {
   const uefi = keyword('bios', keys.get('bios'), ['seabios', 'ovmf']) === 'ovmf';
   const hasVariables = uefi && keys.has('efidisk0');
+  if (!uefi && keys.has('efidisk0')) omissions.add('efidisk0', 'the VM boots with BIOS');
   const efi = properties(keys.get('efidisk0'), 'file');
   const tpm = keys.has('tpmstate0');
   const version = properties(keys.get('tpmstate0'), 'file').get('version');
@@ -171,12 +175,13 @@ function readNic(label: string, text: string | undefined, omissions: Omissions):
   if (model === undefined)
     throw invalid(`${label}: expected a model such as virtio=MAC, found ${JSON.stringify(text)}`);
   for (const [key, value] of options) {
-    if (['model', model, 'macaddr', 'bridge', 'tag', 'mtu'].includes(key) || value === '0')
+    if (
+      ['model', model, 'macaddr', 'bridge', 'tag', 'mtu', 'link_down'].includes(key) ||
+      value === '0'
+    )
       continue;
     if (key === 'firewall')
       omissions.add(`${label}: firewall`, "the rules of Proxmox's firewall no longer apply");
-    else if (key === 'link_down')
-      omissions.addEssential(`${label}: link_down`, 'the card is connected');
     else omissions.add(`${label}: ${key}=${value}`, undefined, key === 'trunks');
   }
   const bridge = options.get('bridge');
@@ -186,6 +191,7 @@ function readNic(label: string, text: string | undefined, omissions: Omissions):
     label,
     model,
     mac: options.get('macaddr') ?? options.get(model),
+    isDisconnected: isOn(options.get('link_down')),
     network: bridge ?? 'user',
     attachment: bridge === undefined ? 'user' : 'bridge',
     vlan: wholeNumber(`${label}: tag`, options.get('tag')),
@@ -207,15 +213,25 @@ function reportSections(sections: ProxmoxConfig['sections'], omissions: Omission
   }
 }
 
-function reportOtherKeys(keys: Keys, omissions: Omissions): void {
+function reportMachine(keys: Keys, omissions: Omissions): void {
   const machine = properties(keys.get('machine'), 'type').get('type') ?? 'i440fx';
   if (!machine.includes('q35')) omissions.add(`machine type ${machine}`, 'replaced by q35');
   if (Number(keys.get('balloon')) > 0)
     omissions.add('balloon', 'the guest keeps all of its memory');
+  for (const [key, value] of properties(keys.get('machine'), 'type'))
+    if (key !== 'type') omissions.add(`machine: ${key}=${value}`);
+  for (const [key, value] of properties(keys.get('watchdog'), 'model'))
+    if (value !== 'i6300esb' && value !== 'reset') omissions.add(`watchdog: ${key}=${value}`);
+  const isWindows = osOf(keys.get('ostype')) === 'windows';
+  const localtime = keys.get('localtime');
+  if (localtime !== undefined && isOn(localtime) !== isWindows)
+    omissions.add(`localtime: ${localtime}`, `the clock has ${isWindows ? 'local time' : 'UTC'}`);
+}
+
+function reportOtherKeys(keys: Keys, omissions: Omissions): void {
   for (const [key, value] of keys) {
     if (knownKeys.has(key) || driveKey.test(key) || nicKey.test(key)) continue;
-    if ((offByDefault.has(key) && !isOn(value)) || (key === 'serial0' && value === 'socket'))
-      continue;
+    if ((offByDefault.has(key) && !isOn(value)) || keptSettings.has(`${key}: ${value}`)) continue;
     // Their values hold passwords.
     if (cloudInitKey.test(key)) omissions.add(key, 'cloud-init settings are not imported');
     else if (key.startsWith('usb') && value.includes('spice')) omissions.add(`${key}: ${value}`);

@@ -57,11 +57,12 @@ const headBytes = volumeOffset + isoBlockBytes;
 const copyAgain = 'Download or copy it again.';
 
 /** `format`: what the user says that it is. `backingFiles` replace the names in the images, the nearest first; an image
- * that needs more of them is refused. */
+ * that needs more of them is refused. `backingFormats` replace the formats in the images. */
 export async function inspectDiskImage(
   file: string,
   format?: ImageFormat,
   backingFiles: readonly string[] = [],
+  backingFormats: readonly ImageFormat[] = [],
 ): Promise<Image> {
   const path = resolve(file);
   const head = await readHead(path);
@@ -83,10 +84,15 @@ export async function inspectDiskImage(
   assertSelfContained(path, info, next !== undefined);
   if (found !== 'raw') await assertComplete(image, info);
   if (next === undefined) return image;
-  const backing = backingIn(path, info);
+  const backing = backingIn(info);
   if (backing === null)
     throw new UsageError(`${path} has no backing file, but ${next} is given as one.`, '');
-  return { ...image, backing: await inspectDiskImage(next, backing.format, further) };
+  const [below = backing.format, ...formats] = backingFormats;
+  if (below === undefined) {
+    const text = `${path} does not give its backing file ${JSON.stringify(backing.name)} a known format.`;
+    throw new UsageError(text, 'State it with `backingFormats`.');
+  }
+  return { ...image, backing: await inspectDiskImage(next, below, further, formats) };
 }
 
 async function inspectVhd(path: string, footer: VhdFooter | null): Promise<Image> {
@@ -108,26 +114,27 @@ async function inspectVhd(path: string, footer: VhdFooter | null): Promise<Image
 interface Backing {
   /** As the image spells it. */
   readonly name: string;
-  readonly format: ImageFormat;
+  /** Older releases of `qemu-img` did not record it. */
+  readonly format: ImageFormat | undefined;
 }
 
 /** Returns the backing file that an image names, without opening that. */
 export async function backingOf(path: string, format: ImageFormat): Promise<Backing | null> {
   await readHead(path);
-  return backingIn(path, await readInfo(path, format));
+  return backingIn(await readInfo(path, format));
+}
+
+/** The size that an image's header states, without a check of its content. */
+export async function virtualSize(path: string, format?: ImageFormat): Promise<number> {
+  return (await readInfo(path, format))['virtual-size'];
 }
 
 /** The format is never guessed: a guest may have written any header into a raw backing file. */
-function backingIn(path: string, info: Info): Backing | null {
+function backingIn(info: Info): Backing | null {
   const name = info['backing-filename'];
   if (name === undefined) return null;
   const stated = info.format === 'vmdk' ? 'vmdk' : info['backing-filename-format'];
-  const format = imageFormats.find((one) => one === stated);
-  if (format !== undefined) return { name, format };
-  throw new UsageError(
-    `${path} does not give its backing file ${JSON.stringify(name)} a known format.`,
-    'Record it: `qemu-img rebase -u -b BACKING -F FORMAT FILE`.',
-  );
+  return { name, format: imageFormats.find((one) => one === stated) };
 }
 
 /** Throws if a QEMU program has the file open for writing. Reading a raw file asks for no lock, so `blkdebug` adds one. */

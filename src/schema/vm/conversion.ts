@@ -28,6 +28,10 @@ export const ConversionRequestSchema = closed({
     "libvirt's domain XML, a Proxmox VM configuration or an OVF descriptor.",
   ),
   name: optional(VmName, 'Name of the new VM.', 'the name in the definition'),
+  vm: optional(
+    Type.String({ minLength: 1, description: 'a name or a position' }),
+    'Which VM of a definition with several: its name, or its position from 1.',
+  ),
   networks: optional(
     Mapping,
     'From a bridge, a network, the label of a card or `*`, to `BRIDGE[,vlan=N]`, `user` or `none`.',
@@ -56,6 +60,10 @@ const NeededFile = closed({
   format: textOrNull('The image format that the definition states.'),
   sizeBytes: field(nullable(Type.Number()), 'The size of the disk that the definition states.'),
   backingFiles: texts('The backing files that the definition names.'),
+  backingFormats: field(
+    Type.Array(nullable(Type.String())),
+    'Their formats; null where it states none.',
+  ),
   optional: boolean('The file need not exist. To do without it, map its label to `none`.'),
 });
 

@@ -220,3 +220,63 @@ it('asks for all missing mappings at once, then carries over UEFI variables and 
     ],
   });
 });
+
+it('takes the format of a backing file from the definition if the image has none', async () => {
+  create('-f', 'qcow2', 'images/debian-base.qcow2', '4M');
+  create('-f', 'qcow2', '-b', 'debian-base.qcow2', '-F', 'qcow2', 'images/deb.qcow2');
+  const image = readFileSync(join(folder, 'images/deb.qcow2'));
+  // Ends the header's extensions before the one with the format.
+  const extension = image.indexOf('e2792aca', 0, 'hex');
+  file('images/deb.qcow2', image.fill(0, extension, extension + 8));
+  const xml = fixture('libvirt-debian-running.xml');
+  const run = (text: string) =>
+    dryRun(file('deb.xml', text), '--map-disk', `/var/lib/libvirt/images=${folder}/images`);
+  expect((await planOf((await run(xml)).out)).images.get('disk0')?.backing?.format).toBe('qcow2');
+  expect((await run(xml.replace(/<format .*/, ''))).err).toContain('--map-disk vda=NEW.qcow2');
+});
+
+it.each(['twoGbMaxExtentSparse', 'monolithicFlat'])(
+  'gives a %s VMDK its unlisted extents and its stated capacity',
+  async (kind) => {
+    create('-f', 'vmdk', '-o', `subformat=${kind}`, 'split.vmdk', '2M');
+    const { out } = await dryRun(file('split.ovf', ovf.replace('disk1.vmdk', 'split.vmdk')));
+    const { body, images } = await planOf(out);
+    expect([images.get('disk0')?.sizeBytes, body.disks[0]?.sizeBytes]).toEqual([2 ** 21, 2 ** 22]);
+  },
+);
+
+it("flattens the snapshots in oVirt's export domain, and follows no other backing file", async () => {
+  for (const name of ['master/vms/1', 'images/system', 'images/data'])
+    mkdirSync(join(folder, name), { recursive: true });
+  const path = file('master/vms/1/1.ovf', fixture('ovirt.ovf'));
+  create('-f', 'raw', 'images/data/only', '4M');
+  create('-f', 'raw', 'images/system/base', '4M');
+  create('-f', 'qcow2', '-b', '../system/base', '-F', 'raw', 'images/system/top');
+  expect([...(await planOf((await dryRun(path)).out)).images.values()]).toMatchObject([
+    {
+      path: `${folder}/images/system/top`,
+      backing: { path: `${folder}/images/system/base`, format: 'raw' },
+    },
+    { path: `${folder}/images/data/only`, format: 'raw' },
+  ]);
+  create('-f', 'qcow2', '-b', '../data/only', '-F', 'raw', 'images/system/top');
+  expect((await dryRun(path)).err).toContain('which the descriptor does not name');
+});
+
+it('finds the volume of a Proxmox template on btrfs', async () => {
+  mkdirSync(join(folder, 'images/7/base-7-disk-0'), { recursive: true });
+  const disk = file('images/7/base-7-disk-0/disk.raw', Buffer.alloc(2 ** 20));
+  const config = file('7.conf', 'virtio0: pool:7/base-7-disk-0.raw\ntemplate: 1\n');
+  const { body, images } = await planOf((await dryRun(config, '--map-disk', `pool=${folder}`)).out);
+  expect([body.template, images.get('disk0')?.path]).toEqual([true, disk]);
+});
+
+it.each([
+  ['a disk image', vmdk],
+  ['a compressed disk image', gzipSync(vmdk)],
+  ['an archive (gzip)', gzipSync(ovf)],
+])('says what to do with %s', async (what, content) => {
+  const { err } = await dryRun(file('download', content));
+  expect(err).toContain(`is ${what}, not the definition`);
+  expect(err).toContain('--disk from=FILE');
+});

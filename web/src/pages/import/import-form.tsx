@@ -159,7 +159,13 @@ export function ImportForm(props: {
       const reply = await convert({ definition, name, ...JSON.parse(mappings) });
       const { body, images } = planImport(reply, chosen, placement);
       await importVm(body, images, setUploaded, own.signal);
-      toast(`Imported VM ${name}`, 'good', 'Start it once the old VM cannot start again.');
+      toast(
+        `Imported VM ${name}`,
+        'good',
+        body.template === true
+          ? 'It is a template: clone it to get a VM.'
+          : 'Start it once the old VM cannot start again.',
+      );
       if (!own.signal.aborted) route(path`/vms/${name}`);
     } catch (thrown) {
       if (own.signal.aborted) toast('The import was cancelled.', 'info');

@@ -52,7 +52,8 @@ export function planImport(
   }
   const disks = vm.disks.map((disk, index) => {
     const bytes = images.get(`disk${index}`)?.sizeBytes ?? disk.sizeBytes ?? 0;
-    const sizeBytes = Math.ceil(Math.max(bytes, mebibyte) / blockBytes) * blockBytes;
+    const capacity = files.find((one) => one.disk === `disk${index}` && one.inPackage)?.sizeBytes;
+    const sizeBytes = Math.ceil(Math.max(bytes, capacity ?? 0, mebibyte) / blockBytes) * blockBytes;
     return { ...disk, sizeBytes, ...(storage === '' ? {} : { storage }) };
   });
   const sizes = ['cdrom', 'cdrom2', 'efivars'].flatMap((name) => {

@@ -1,0 +1,139 @@
+// The many ways in which products write one thing: each is read to the same VM, and the notes say what has changed.
+
+import { readFileSync } from 'node:fs';
+import { expect, it } from 'vitest';
+import { convertDefinition } from '../../../../src/import/convert.ts';
+
+const fixture = (name: string): string =>
+  readFileSync(new URL(`fixtures/${name}`, import.meta.url), 'utf8');
+const [ovirt, vmware] = [fixture('ovirt.ovf'), fixture('vmware.ovf')];
+
+const notes = (text: string, vm?: string): string[] =>
+  convertDefinition(text, { vm }).omissions.map(({ item }) => item);
+const disk = (target: string): string =>
+  `<disk><source file='/${target}'/><target dev='${target}'/></disk>`;
+const domain = (name: string, devices = disk('vda')): string =>
+  `<domain><name>${name}</name><memory>524288</memory><devices>${devices}</devices></domain>\n`;
+
+it("reads oVirt's settings, with the boot disk first", () => {
+  expect(convertDefinition(ovirt).vm).toEqual({
+    name: 'books',
+    description: 'Accounting',
+    uuid: '0b1c6f0e-52c7-4f0a-9d55-3f6a1f6f7a10',
+    cpus: 6,
+    topology: { sockets: 2, cores: 3, threads: 1 },
+    memoryBytes: 2 ** 30,
+    balloon: true,
+    firmware: 'uefi',
+    secureBoot: true,
+    boot: 'disk',
+    bootOrder: ['net', 'disk'],
+    disks: [{ bus: 'scsi' }, {}],
+    nics: [{ mac: '56:6f:00:00:00:01', model: 'virtio' }],
+  });
+  expect(notes(ovirt)).toEqual([
+    'VmInit',
+    'only: read-only',
+    'nvram',
+    'oVirt settings DeleteProtected',
+    'video qxl',
+    'PCI addresses',
+  ]);
+  expect(() => convertDefinition(ovirt.replace('Type>3</Bios', 'Type>9</Bios'))).toThrow(
+    'BiosType',
+  );
+});
+
+it.each(['ovf:disk/vmdisk1', '/disk/vmdisk1', 'vmdisk1', 'file1'])('finds a disk at %s', (name) => {
+  expect(convertDefinition(vmware.replace('ovf:/disk/vmdisk1', name))).toEqual(
+    convertDefinition(vmware),
+  );
+});
+
+it.each([
+  [
+    'OVF',
+    vmware.replace('<rasd:Connection>', '<rasd:AutomaticAllocation>0</rasd:AutomaticAllocation>$&'),
+  ],
+  ['oVirt', ovirt.replace('Linked>true', 'Linked>false')],
+  ['libvirt', domain('a', `${disk('vda')}<interface><link state='down'/></interface>`)],
+  ['Proxmox', 'virtio0: /a\nnet0: virtio,link_down=1'],
+])('warns of a card that was disconnected in %s', (_, text) => {
+  expect(
+    convertDefinition(text).omissions.filter(({ item }) => item.endsWith('disconnected')),
+  ).toMatchObject([{ essential: true }]);
+});
+
+it('takes a capacity from a property, in the chosen size', () => {
+  const sized = (values: string) =>
+    convertDefinition(
+      vmware
+        .replace('capacity="1"', `capacity="\${app.size.1}"`)
+        .replace(
+          '<Name>',
+          `<ProductSection class="app" instance="1"><Property key="size">${values}</Property></ProductSection>$&`,
+        ),
+    );
+  const values = '<Value configuration="large" value="9"/><Value configuration="small" value="2"/>';
+  expect(sized(values).vm.disks[1]?.sizeBytes).toBe(2 ** 31);
+  expect(() => sized('')).toThrow('app.size.1, which has no default');
+});
+
+const collection = (content: string): string =>
+  `<VirtualSystemCollection>${content}</VirtualSystemCollection>`;
+const vApp = vmware.replace(/<VirtualSystem .*<\/VirtualSystem>/s, (system) => {
+  const named = (name: string): string => system.replace('Büro (Mail)', name);
+  return collection(named('web') + collection(named('db')));
+});
+
+it.each([
+  ['a nested vApp', vApp],
+  ['concatenated domains', `${domain('web')}<?xml version="1.0"?>${domain('db')}`],
+])('takes one VM of %s only if it is chosen', (_, text) => {
+  expect(() => convertDefinition(text)).toThrow('several VMs: web, db');
+  expect(() => convertDefinition(text, { vm: 'mail' })).toThrow('no VM mail, only web, db');
+  for (const vm of ['db', '2']) expect(convertDefinition(text, { vm }).vm.name).toBe('db');
+  expect(notes(text, 'db')).toContain('VM web');
+});
+
+it('reads the last of the domains that virt-install prints', () => {
+  const text = domain('web') + domain('web', disk('vdb'));
+  expect(convertDefinition(text).files).toMatchObject([{ label: 'vdb' }]);
+  expect(notes(text)).toContain('2 definitions of web');
+});
+
+it('sorts disks as libvirt does', () => {
+  const { files } = convertDefinition(
+    domain('a', ['vdaa', 'hdc', 'vdb', 'hda', 'vda'].map(disk).join('')),
+  );
+  expect(files.map(({ label }) => label)).toEqual(['vda', 'vdb', 'vdaa', 'hda', 'hdc']);
+});
+
+it.each([
+  ['unit', '<Parent>3</Parent><AddressOnParent>1</AddressOnParent>'],
+  ['controller', '<Parent>9</Parent>'],
+])("sorts an OVF's disks by %s, and keeps the one that boots", (_, address) => {
+  const second =
+    '<Item><Address>1</Address><InstanceID>9</InstanceID><ResourceType>6</ResourceType></Item>';
+  const { vm, files } = convertDefinition(
+    vmware.replace('<rasd:Parent>3</rasd:Parent>', address).replace('<Item>', `${second}$&`),
+  );
+  expect([files[0]?.disk, vm.bootOrder]).toEqual(['disk1', ['disk1']]);
+});
+
+it('names what is dropped, and nothing that is kept', () => {
+  const config = 'virtio0: /a\nmachine: q35\nlocaltime: 1\nkvm: 1\nvga: std\nostype: ';
+  expect(notes(`${config}win11`)).toEqual([]);
+  expect(notes(`${config}l26\nefidisk0: /b`)).toEqual(['localtime: 1', 'efidisk0']);
+  expect(notes(vmware.replace('<Disk ', '<Disk diskId="spare"/>$&'))).toContain('disk spare');
+  expect(notes(vmware.replace('<rasd:Parent>3</rasd:Parent>', ''))).toContain(
+    'vmdisk1: controller unspecified',
+  );
+});
+
+it('does not take a whole file for a slice of it', () => {
+  const sliced = disk('vda').replace('/>', "><slices><slice offset='512'/></slices></source>");
+  expect(convertDefinition(domain('a', sliced)).files).toMatchObject([
+    { path: null, source: 'a slice of /vda' },
+  ]);
+});
