@@ -3,7 +3,7 @@
 import type { JsonValue } from '../model/json.ts';
 import type { StoragePolicy } from '../model/policy.ts';
 import type { FreezeSetting } from '../model/snapshots/consistency.ts';
-import type { CloudInit } from '../model/vm/cloud-init.ts';
+import type { CloudInit, CloudInitChange } from '../model/vm/cloud-init.ts';
 import type { DiskSettings } from '../model/vm/disk-settings.ts';
 import type { MachineRequest, VmLabels } from '../model/vm/machine-settings.ts';
 import type { DiskFormat } from '../model/vm/path-disk.ts';
@@ -72,7 +72,7 @@ export interface VmRequest
 type Settable = Pick<VmSpec, 'name' | 'cpus' | 'memoryBytes' | 'boot' | 'protected' | 'priority'>;
 type Removable = Omit<HaRules, 'priority'> &
   Pick<VmSpec, 'bootOrder'> &
-  Pick<MachineRequest, 'uuid' | 'topology'>;
+  Pick<MachineRequest, 'uuid' | 'topology' | 'maxCpus' | 'maxMemoryBytes'>;
 
 /** Absent fields stay as they are; null removes a setting. */
 export type VmChange = Partial<Settable> & {
@@ -80,8 +80,9 @@ export type VmChange = Partial<Settable> & {
 } & Pick<VmRequest, 'skipRuleCheck' | 'template' | 'freeze'> &
   NicChanges &
   FirmwareChange &
-  Omit<MachineRequest, 'uuid' | 'topology'> &
+  Omit<MachineRequest, keyof Removable> &
   VmLabels & {
+    readonly cloudInit?: CloudInitChange;
     readonly newGeneration?: boolean;
     readonly addTags?: readonly string[];
     readonly removeTags?: readonly string[];

@@ -74,6 +74,7 @@ export const eventTypes = {
   'vm.fenced': "The Ceph clients of a VM's former guest were blocklisted.",
   'vm.protected': 'HA has recorded that it must restart the VM after a failure.',
   'vm.diskDetached': 'A VM was started without an optional disk that is inaccessible.',
+  'vm.grown': 'vCPUs or memory were added to a running guest.',
   'vm.nicAttached': 'A network card was hot-plugged.',
   'vm.nicDetached': 'A running guest has released a network card.',
   'vm.diskAttached': 'A disk that the guest lacked, such as an optional one, was hot-plugged.',

@@ -7,13 +7,14 @@
 
 import { basename, dirname } from 'node:path';
 import { type VmId, vmId } from '../model/ids.ts';
-import { uuidOf } from '../model/vm/machine-settings.ts';
+import { memorySlots, uuidOf } from '../model/vm/machine-settings.ts';
 import { type BootIndexes, bootIndexesOf } from './devices/boot-order.ts';
 import { cdromArguments } from './devices/cdrom.ts';
 import { type Accelerator, cpuOption } from './devices/cpu.ts';
 import { controllerArguments, controllersOf, ioThreadId } from './devices/disk-buses.ts';
 import { diskArguments, diskPortCount, type ImageLayer } from './devices/disks.ts';
 import { firmwareArguments } from './devices/firmware.ts';
+import { addedArguments } from './devices/live/live-size.ts';
 import {
   cpuFlags,
   generationDevice,
@@ -63,10 +64,17 @@ function acceleratorOption(accelerator: Accelerator, memoryBytes: number): strin
 
 /** Under TCG the guest gets 8 KiB more. If the size is a multiple of 256 KiB, QEMU 7.2 collects dirty pages by a fast
  * path that does not reset TCG's TLBs. It then misses later writes, and a migration corrupts the guest's memory. */
-function memoryOption({ memoryBytes, incoming }: MachineLaunch, accelerator: Accelerator): string {
+function memoryOption(
+  { memoryBytes, incoming, settings }: MachineLaunch,
+  accelerator: Accelerator,
+): string {
   const wholeBytes = Math.ceil(memoryBytes / mebibyte) * mebibyte;
   const bytes = incoming?.ramBytes ?? wholeBytes + (accelerator === 'tcg' ? 8192 : 0);
-  return bytes % mebibyte === 0 ? `${bytes / mebibyte}M` : `${bytes / 1024}K`;
+  const size = bytes % mebibyte === 0 ? `${bytes / mebibyte}M` : `${bytes / 1024}K`;
+  const spareBytes = (settings?.maxMemoryBytes ?? 0) - memoryBytes;
+  if (spareBytes <= 0) return size;
+  const maxmem = `${Math.ceil((bytes + spareBytes) / mebibyte)}M`;
+  return optionValue(size, { slots: memorySlots, maxmem });
 }
 
 /** The argument that names this guest's QMP socket. Only the guest and its guard have it in their command lines. */
@@ -151,6 +159,7 @@ export function commandLine(
   const bootIndexes: BootIndexes = image === null ? bootIndexesOf(launch) : new Map();
   return [
     ...machineArguments(launch, accelerator),
+    ...addedArguments(launch),
     ...firmwareArguments(launch),
     ...['-chardev', qmpChardev(files), '-qmp', 'chardev:qmp'],
     ...consoleArguments(files),

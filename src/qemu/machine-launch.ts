@@ -1,5 +1,6 @@
 // A launch as the driver's machines see it: the host's request, and what a migration adds to it.
 
+import type { VmSize } from '../model/vm/machine-settings.ts';
 import type { GuestLaunch, ServedDisk } from '../ports/guests.ts';
 
 /** How many controllers of each kind a guest has. They stay when its disks are removed. */
@@ -26,7 +27,16 @@ export interface DiskLayout {
   readonly placeholders: readonly string[];
 }
 
+export interface AddedDevices {
+  /** The QEMU device type of each vCPU. */
+  readonly cpus: readonly string[];
+  /** The size of each in bytes. */
+  readonly dimms: readonly number[];
+}
+
 export interface MachineLaunch extends GuestLaunch {
+  /** What it got while it ran. `cpus` and `memoryBytes` stay as it booted: queues and the memory map depend on them. */
+  readonly added?: AddedDevices;
   /** Absent: they follow from the disks and the cards. */
   readonly controllers?: DiskControllers;
   readonly nicLayout?: NicLayout;
@@ -40,6 +50,17 @@ export interface MachineLaunch extends GuestLaunch {
     /** The exact size of the RAM; undefined for a process guest. */
     readonly ramBytes: number | undefined;
     readonly hasSparePorts: boolean;
+  };
+}
+
+export function presentSize({
+  cpus,
+  memoryBytes,
+  added,
+}: VmSize & Pick<MachineLaunch, 'added'>): VmSize {
+  return {
+    cpus: cpus + (added?.cpus.length ?? 0),
+    memoryBytes: (added?.dimms ?? []).reduce((sum, bytes) => sum + bytes, memoryBytes),
   };
 }
 
@@ -72,7 +93,10 @@ export type StartedMachine = Pick<
   | 'uefi'
   | 'tpm'
 > &
-  Pick<MachineLaunch, 'settings' | 'attachments' | 'controllers' | 'nicLayout' | 'diskLayout'> & {
+  Pick<
+    MachineLaunch,
+    'settings' | 'attachments' | 'controllers' | 'nicLayout' | 'diskLayout' | 'added'
+  > & {
     readonly accelerator: string;
     readonly diskOrder: readonly string[];
     readonly hasSparePorts: boolean;

@@ -10,7 +10,12 @@ import type { Clock } from '../ports/clock.ts';
 import { settlesWithin } from '../ports/clock.ts';
 import type { GuestLaunch } from '../ports/guests.ts';
 import { writeSecureBootTemplate } from './firmware/secure-boot.ts';
-import { type MachineLaunch, type StartedMachine, waitsAtStart } from './machine-launch.ts';
+import {
+  type MachineLaunch,
+  presentSize,
+  type StartedMachine,
+  waitsAtStart,
+} from './machine-launch.ts';
 import { withReservedSpace } from './reserved-space.ts';
 
 export interface RunFiles {
@@ -195,7 +200,7 @@ export async function writeLaunch(
     vm: launch.vm,
     name: launch.name,
     epoch: launch.epoch,
-    memoryBytes: launch.memoryBytes,
+    memoryBytes: presentSize(launch).memoryBytes,
     boot: bootId(),
     disks: launch.disks.map((disk) => disk.name),
     physicalBlockBytes: launch.hardware?.physicalBlockBytes ?? 512,

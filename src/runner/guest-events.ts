@@ -5,6 +5,7 @@ import type { Epoch, VmId } from '../model/ids.ts';
 import type { Guest, GuestEvent } from '../ports/guests.ts';
 import type { RunnerContext } from './context.ts';
 import { DeviceSync } from './devices/device-sync.ts';
+import { SizeSync } from './devices/size-sync.ts';
 import type { Fencing } from './fencing.ts';
 import { changeHardware, type LocalVm, type LocalVms } from './local-vms.ts';
 import type { PowerOffRecorder } from './power-off-recorder.ts';
@@ -36,6 +37,7 @@ export class GuestEvents {
         : new DeviceSync(this.#context, {
             vm: entry,
             devices,
+            size: new SizeSync(this.#context, this.#parts.vms, entry, devices),
             isOver: () =>
               entry.guest !== guest ||
               guest.state === 'exited' ||
@@ -44,6 +46,7 @@ export class GuestEvents {
               !entry.life.is('running') ||
               entry.disks === null ||
               entry.migratingTo !== null ||
+              entry.operation?.copiesMemory === true ||
               entry.isSavingMemory,
             track: (change) => changeHardware(entry, change),
           });

@@ -61,6 +61,7 @@ function creationLines({ body, images }: ImportPlan): string[] {
 
 const fileKeys: Readonly<Record<string, string>> = {
   memoryBytes: 'memory',
+  maxMemoryBytes: 'maxMemory',
   separate: 'antiAffinity',
 };
 
@@ -72,7 +73,7 @@ function valueText(key: string, value: unknown): string {
   if (value === null || value === '' || (Array.isArray(value) && value.length === 0)) return 'none';
   if (key === 'topology') return topologyText(value as object);
   if (key.endsWith('.limits')) return limitsText(value);
-  if (key === 'memoryBytes' || key.endsWith('.sizeBytes')) return formatSize(value as number);
+  if (key.endsWith('Bytes')) return formatSize(value as number);
   if (key === 'readyWhen' && value === 'heard') return 'heartbeat';
   if (key === 'whenHung' && value === 'leave') return 'ignore';
   if (key.endsWith('.policy')) return `{${policyText(value as StoragePolicy)}}`;

@@ -32,6 +32,10 @@ export function topologyText(topology: object): string {
     .join(',');
 }
 
+function maxMemoryText({ maxMemoryBytes }: Spec): string | undefined {
+  return maxMemoryBytes === undefined ? undefined : formatSize(maxMemoryBytes);
+}
+
 /** What changes only at a start, each under the name that people know. */
 export function machineStartSettings(spec: Spec): Row[] {
   const { os = 'linux', uuid, topology, balloon, watchdog } = machineSettingsOf(spec);
@@ -39,6 +43,8 @@ export function machineStartSettings(spec: Spec): Row[] {
     ['OS', os],
     ['UUID', uuid],
     ['topology', topology && topologyText(topology)],
+    ['max CPUs', spec.maxCpus?.toString()],
+    ['max memory', maxMemoryText(spec)],
     ['balloon', balloon ? 'yes' : 'no'],
     ['watchdog', watchdog ? 'yes' : 'no'],
     ...spec.disks
@@ -51,6 +57,8 @@ export function machineRows({ id, spec }: Pick<VmReply, 'spec'> & { readonly id?
   const { os, uuid, topology, balloon, watchdog } = spec;
   const special = spec.disks.filter(({ bus, serial, limits }) => bus ?? serial ?? limits);
   return [
+    ['Max CPUs', spec.maxCpus?.toString()],
+    ['Max memory', maxMemoryText(spec)],
     ['Topology', topology && topologyText(topology)],
     ['OS', os],
     ['UUID', uuid ?? uuidOf(id ?? '') ?? undefined],

@@ -89,9 +89,11 @@ export function pendingLines({ spec, pending = [] }: AnyVm): string[] {
   const values = pending.map(({ field, active }) => [field, active ?? undefined]);
   const now = startSettings({ ...spec, ...(Object.fromEntries(values) as Partial<Spec>) });
   const next = startSettings(spec);
-  return [...new Set([...now.keys(), ...next.keys()])]
+  const lines = [...new Set([...now.keys(), ...next.keys()])]
     .filter((name) => now.get(name) !== next.get(name))
     .map((name) => `${name}: ${now.get(name) ?? 'none'} -> ${next.get(name) ?? 'none'}`);
+  const hasNewSeed = pending.some(({ field }) => field === 'cloudInitRevision');
+  return hasNewSeed ? [...lines, `cloud-init: ${cloudInitText(spec.cloudInit ?? {})}`] : lines;
 }
 
 export function changedText(vm: VmReply): string {
@@ -101,7 +103,7 @@ export function changedText(vm: VmReply): string {
   return `Changed VM ${vm.name}. ${until}\n${pending.join('')}`;
 }
 
-/** Says which cards or limits the running guest has not got after a change. */
+/** Says what the running guest has not got after a change. */
 export function warnOfLag(session: Session, { warning }: VmReply): void {
   if (warning !== undefined && !session.json) session.io.err(`warning: ${inline(warning)}\n`);
 }

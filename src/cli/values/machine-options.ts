@@ -19,6 +19,7 @@ import {
 import { guestSystems, type Topology, tagPattern } from '../../model/vm/machine-settings.ts';
 import { wholeNumber } from '../shell/arguments.ts';
 import { oneOf, Settings } from '../shell/settings.ts';
+import { memorySize } from './quantity-arguments.ts';
 
 export const machineOptions = {
   os: new Option(
@@ -38,6 +39,14 @@ export const machineOptions = {
     '--topology <topology>',
     'CPU topology, such as sockets=1,cores=4,threads=2; it sets the number of vCPUs',
   ).argParser(topologyArgument),
+  maxCpus: new Option(
+    '--max-cpus <number>',
+    'let the running guest grow to this many vCPUs',
+  ).argParser(wholeNumber(1, limits.maxCpus)),
+  maxMemory: new Option(
+    '--max-memory <size>',
+    'let the running guest grow to this much memory',
+  ).argParser(memorySize),
   description: new Option('--description <text>', 'notes for people'),
 };
 

@@ -125,6 +125,8 @@ function withMachineAndPlacement(command: ReturnType<typeof createCommand>) {
       )
       .addOption(machineOptions.os)
       .addOption(machineOptions.topology)
+      .addOption(machineOptions.maxCpus)
+      .addOption(machineOptions.maxMemory)
       .addOption(machineOptions.uuid)
       .option(
         '--balloon',
@@ -293,6 +295,7 @@ async function sourceOf(name: string | undefined, options: CreateOptions): Promi
     ...defined({ hosts, priority, after, cloudInit: await cloudInitOf(options) }),
     ...defined({ cdrom2, os, topology, uuid, balloon, watchdog, tags, description }),
     ...defined({ template: options.template, cpuFlags: options.cpuFlags, freeze: options.freeze }),
+    ...defined({ maxCpus: options.maxCpus, maxMemoryBytes: options.maxMemory }),
     ...ruleFields(options),
     ...firmwareFields(options),
     ...(unprotected ? { protected: false } : {}),

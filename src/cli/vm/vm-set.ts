@@ -15,6 +15,7 @@ import { bootArgument, bootOrderArgument, each, nicArgument } from '../values/de
 import { machineOptions, tagsArgument } from '../values/machine-options.ts';
 import { accumulated } from '../values/option-rules.ts';
 import { memorySize, yesOrNo } from '../values/quantity-arguments.ts';
+import { cardAddress, cloudInitSettings, withCloudInitChange } from './cloud-init-change.ts';
 import { warnIfOneHost } from './failover-warning.ts';
 import { readyWhenValue, ruleFields, ruleOptions, whenHungValue } from './restart-rules.ts';
 
@@ -28,6 +29,8 @@ const removable = {
   'boot-order': 'bootOrder',
   'cpu-flags': 'cpuFlags',
   topology: 'topology',
+  'max-cpus': 'maxCpus',
+  'max-memory': 'maxMemoryBytes',
   uuid: 'uuid',
   tags: 'tags',
   description: 'description',
@@ -40,16 +43,18 @@ const emptyValues: Readonly<Record<string, unknown>> = {
   description: '',
 };
 
-function removableOption(text: string): keyof typeof removable {
+const unsettable = [...Object.keys(removable), ...cloudInitSettings];
+
+function removableOption(text: string): string {
   if (text === 'separate') return 'anti-affinity'; // its former name
-  return oneOf(Object.keys(removable) as (keyof typeof removable)[])(text);
+  return oneOf(unsettable)(text);
 }
 
 /** The command, with the options for the VM's name, hardware and tags. */
 function setCommand(vm: Command) {
   return vm
     .command('set')
-    .description("Change a VM's name, size, hardware, tags or HA settings")
+    .description("Change a VM's name, size, hardware, cloud-init, tags or HA settings")
     .argument('<name>', 'name or id of the VM')
     .option('--name <name>', 'new name', vmName)
     .option('--memory <size>', 'memory size, such as 2GiB', memorySize)
@@ -116,6 +121,24 @@ function setCommand(vm: Command) {
     .option('--template <yes|no>', 'whether it is a template, which is only cloned', yesOrNo);
 }
 
+type GuestOptions = ReturnType<ReturnType<typeof addGuestOptions>['opts']>;
+
+/** Typed apart from the others: one chain of all options is too deep for the compiler. */
+function addGuestOptions(command: Command<[string]>) {
+  return command
+    .addOption(machineOptions.maxCpus)
+    .addOption(machineOptions.maxMemory)
+    .option('--ssh-key <file>', "replace cloud-init's public SSH keys (repeatable)", each(String))
+    .option('--add-ssh-key <file>', 'add public SSH keys (repeatable)', each(String))
+    .option('--remove-ssh-key <file>', 'remove public SSH keys (repeatable)', each(String))
+    .option(
+      '--ip <address>',
+      'address set by cloud-init: [nicN,] and then none, or as for `vm create` (repeatable)',
+      each(cardAddress),
+    )
+    .option('--user-data <file>', "replace cloud-init's user data; the guest runs all of it");
+}
+
 function withHaOptions(command: ReturnType<typeof setCommand>) {
   return command
     .option('--protected <yes|no>', 'whether HA restarts it after a failure', yesOrNo)
@@ -152,10 +175,12 @@ function withHaOptions(command: ReturnType<typeof setCommand>) {
 }
 
 export function addSet(vm: Command, session: Session): void {
-  withHaOptions(setCommand(vm))
+  const command = setCommand(vm);
+  addGuestOptions(command);
+  withHaOptions(command)
     .option(
       '--unset <option>',
-      `remove a setting: ${Object.keys(removable).join(', ')} (repeatable)`,
+      `remove a setting: ${unsettable.join(', ')} (repeatable)`,
       each(removableOption),
     )
     .option('--disk <disk>', 'the disk that --required applies to, such as disk1')
@@ -165,10 +190,11 @@ export function addSet(vm: Command, session: Session): void {
       yesOrNo,
     )
     .note(
-      'Memory, CPUs, replaced network cards, hardware and boot settings take effect at the next start or `vm reboot`; the rest at once. `holdfast disk set` changes the settings of a disk.',
+      'A running guest gets more vCPUs and memory at once, up to the maxima that it was started with. Other sizes, replaced network cards, hardware, cloud-init and boot settings take effect at the next start or `vm reboot`; the rest at once. `holdfast disk set` changes the settings of a disk.',
     )
     .examples(
       'holdfast vm set web --memory 2GiB --cpus 4',
+      'holdfast vm set web --add-ssh-key alice.pub --ip 192.0.2.51/24,gateway=192.0.2.1',
       'holdfast vm set web --nic nic0,bridge=br1,vlan=20 --add-nic bridge=backup',
       'holdfast vm set web --watchdog yes --add-tags prod',
       'holdfast vm set web --priority high --after db --unset anti-affinity',
@@ -181,6 +207,7 @@ export function addSet(vm: Command, session: Session): void {
         disk,
         required,
         memory,
+        maxMemory,
         nic = [],
         addNic,
         removeNic = [],
@@ -189,19 +216,13 @@ export function addSet(vm: Command, session: Session): void {
         separate,
         affinity,
         ...plain
-      } = options;
+      } = await withCloudInitChange<typeof options & GuestOptions>(options);
       const change: VmChangeBody = {
-        ...defined({ ...plain, memoryBytes: memory, addNics: addNic }),
+        ...defined({ ...plain, memoryBytes: memory, maxMemoryBytes: maxMemory, addNics: addNic }),
         ...ruleFields({ antiAffinity, separate, affinity }),
         ...nicChanges(nic, removeNic),
       };
-      const both = unset.find((option) => removable[option] in change);
-      if (both !== undefined)
-        throw new UsageError(`--${both} and --unset ${both} exclude each other.`);
-      const all = {
-        ...change,
-        ...Object.fromEntries(unset.map((one) => [removable[one], emptyValues[one] ?? null])),
-      };
+      const all = withUnset(change, unset);
       const isEmpty = Object.keys(all).length === 0;
       if (disk === undefined && required === undefined && !isEmpty)
         return apply(session, name, all);
@@ -217,6 +238,14 @@ export function addSet(vm: Command, session: Session): void {
       const text = required ? 'requires' : 'does not require';
       session.print(info, () => `VM ${info.name} ${text} ${disk}.\n`);
     });
+}
+
+function withUnset(change: VmChangeBody, unset: readonly string[]): VmChangeBody {
+  const fields = Object.entries(removable).filter(([option]) => unset.includes(option));
+  const [both] = fields.find(([, field]) => field in change) ?? [];
+  if (both !== undefined) throw new UsageError(`--${both} and --unset ${both} exclude each other.`);
+  const empty = fields.map(([option, field]) => [field, emptyValues[option] ?? null] as const);
+  return { ...change, ...Object.fromEntries(empty) };
 }
 
 async function apply(session: Session, name: string, change: VmChangeBody): Promise<void> {

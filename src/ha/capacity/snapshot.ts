@@ -9,6 +9,7 @@ import {
 } from '../../model/ha/protection.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
 import type { Quorum } from '../../model/redundancy.ts';
+import type { VmSize } from '../../model/vm/machine-settings.ts';
 import type {
   StorageCatalog,
   StorageMetadata,
@@ -110,6 +111,18 @@ export function relocated(snapshot: Snapshot, hosts: ReadonlyMap<VmId, HostId>):
     if (one.host !== null) add(one.host, -one.usedMemoryBytes);
     add(host, one.usedMemoryBytes);
     return { ...one, host };
+  });
+  return { targets: lessMemory(snapshot.targets, bytes), vms };
+}
+
+/** The snapshot after a running VM has grown to this size. */
+export function grown(snapshot: Snapshot, vm: VmId, { cpus, memoryBytes }: VmSize): Snapshot {
+  const usedMemoryBytes = footprintBytes({ cpus, memoryBytes }, hypervisorOf(snapshot.targets));
+  const bytes = new Map<HostId, number>();
+  const vms = snapshot.vms.map((one) => {
+    if (one.vm !== vm || one.host === null) return one;
+    bytes.set(one.host, Math.max(0, usedMemoryBytes - one.usedMemoryBytes));
+    return { ...one, cpus, memoryBytes, usedMemoryBytes };
   });
   return { targets: lessMemory(snapshot.targets, bytes), vms };
 }

@@ -1,11 +1,10 @@
-// Compares the disks, the CD-ROM and the cloud-init seed of a VM with those of its definition. Of all this only a disk's
+// Compares the disks and the CD-ROM of a VM with those of its definition. Of all this only a disk's
 // policy and `required` can change, and its size grow; any other difference is refused, because closing it would take a new disk.
 
 import { limits } from '../../model/limits.ts';
 import type { StoragePolicy } from '../../model/policy.ts';
 import { formatSize } from '../../model/quantities.ts';
 import { builtInStorage } from '../../model/storage/storage.ts';
-import type { CloudInit } from '../../model/vm/cloud-init.ts';
 import { formatOf } from '../../model/vm/path-disk.ts';
 import {
   cdromNames,
@@ -90,7 +89,6 @@ export async function diffDisks(
       );
     }
   }
-  diff.immutable.push(...seedMismatches(spec, request));
   diff.notes.push(...placementNotes(objects, request));
   return diff;
 }
@@ -154,24 +152,6 @@ function canonical({
     ...(thick === true ? { thick } : {}),
     ...(deviceClass === undefined ? {} : { deviceClass }),
   };
-}
-
-/** A definition without `cloudInit` leaves the seed alone. */
-function seedMismatches(
-  { cloudInit: current }: VmSpec,
-  { cloudInit: wanted }: VmRequest,
-): string[] {
-  if (wanted === undefined) return [];
-  if (current === undefined) return ['cloudInit is new, and cannot be added to an existing VM'];
-  const parts = ({ sshKeys = [], ip = {}, userData }: CloudInit) => ({
-    sshKeys: [...new Set(sshKeys)].sort(),
-    ip,
-    userData,
-  });
-  const [from, to] = [parts(current), parts(wanted)];
-  return (['sshKeys', 'ip', 'userData'] as const)
-    .filter((key) => !isSame(from[key], to[key]))
-    .map((key) => `cloudInit.${key} differs, and cannot be changed after the VM was created`);
 }
 
 /** Not a refusal: repair moves replicas, and the definition must still apply afterwards. */

@@ -54,7 +54,15 @@ function targets(differences: readonly Difference[]): object {
 
 /** Each value as a change takes it. */
 function machineValues(vm: VmSpec | VmRequest): Values {
-  const defaults = { os: 'linux', uuid: null, topology: null, balloon: false, watchdog: false };
+  const defaults = {
+    os: 'linux',
+    uuid: null,
+    topology: null,
+    balloon: false,
+    watchdog: false,
+    maxCpus: null,
+    maxMemoryBytes: null,
+  };
   const labels = { tags: [], description: '', ...labelsOf(vm), template: vm.template === true };
   return { ...defaults, ...machineSettingsOf(vm), ...labels, freeze: vm.freeze ?? true };
 }

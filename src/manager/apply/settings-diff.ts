@@ -11,6 +11,7 @@ import type { VmView } from '../../storage/api/storage.ts';
 import type { VmChange, VmRequest } from '../requests.ts';
 import { changedNics, type NicRequest, nicNames } from '../vm/nics.ts';
 import { normalised } from '../vm/placement-rules.ts';
+import { diffCloudInit } from './cloud-init-diff.ts';
 import { diffMachine } from './machine-diff.ts';
 
 export interface SettingsDiff {
@@ -47,12 +48,14 @@ export function diffSettings(view: VmView, request: VmRequest): SettingsDiff {
     .map(([key, to]) => ({ key, from: current[key], to }))
     .filter(({ from, to }) => !isSame(from, to));
   const machine = diffMachine(spec, request);
+  const seed = diffCloudInit(spec.cloudInit, request.cloudInit);
   const cards = diffNics(view, request.nics ?? []);
   return {
-    differences: [...plain, ...machine.differences, ...cards.differences],
+    differences: [...plain, ...machine.differences, ...cards.differences, ...seed.differences],
     change: {
       ...(Object.fromEntries(plain.map(({ key, to }) => [key, to])) as VmChange),
       ...machine.change,
+      ...seed.change,
       ...(cards.differences.length === 0 ? {} : { nics: cards.nics }),
     },
   };

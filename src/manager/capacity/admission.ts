@@ -3,11 +3,12 @@
 
 import { FailureModel } from '../../ha/capacity/failure-model.ts';
 import { inSlices, type Work } from '../../ha/capacity/slices.ts';
-import { takeSnapshot } from '../../ha/capacity/snapshot.ts';
+import { grown, type Snapshot, takeSnapshot } from '../../ha/capacity/snapshot.ts';
 import { reserveProblem } from '../../ha/capacity/tolerance.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import { type Reserve, reserveText } from '../../model/ha/capacity.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
+import type { VmSize } from '../../model/vm/machine-settings.ts';
 import type { AdmissionReply } from '../../schema/cluster/capacity.ts';
 import type { VmView } from '../../storage/api/storage.ts';
 import type { VmContext } from '../context/vm.ts';
@@ -18,6 +19,8 @@ const listDelayMs = 3000;
 
 /** How many other hosts are tried if the best one would break the reserve. */
 const maxAlternatives = 4;
+
+const todo = 'Stop other VMs, add a host, or lower the reserve with `holdfast cluster admission`.';
 
 /** Places the VM on the best host but these; null if there is none. */
 export type Placement = (except: readonly HostId[]) => HostId | null;
@@ -85,7 +88,33 @@ export class AdmissionControl {
   /** Rejects with `no-capacity` if the start is refused. With `place`, it may be admitted on another host. */
   admit(view: VmView, host: HostId, place?: Placement): Promise<AdmittedStart> {
     const reserve = this.#context.settings.get('admission') ?? { hostFailures: 0, action: 'warn' };
-    const decision = this.#queue.then(() => this.#decide(view, host, reserve, place));
+    return this.#inTurn(() => this.#decide(view, host, reserve, place));
+  }
+
+  /** Calls `store`, which gives a running VM this size, or rejects with `no-capacity`. Returns the warning, if any. */
+  admitGrowth(view: VmView, size: VmSize, store: () => Promise<void>): Promise<string | null> {
+    const { settings, clock, emit } = this.#context;
+    return this.#inTurn(async () => {
+      const isLarger = size.cpus > view.spec.cpus || size.memoryBytes > view.spec.memoryBytes;
+      const reserve = isLarger ? settings.get('admission') : null;
+      const after = (snapshot: Snapshot) => grown(snapshot, view.vm, size);
+      const problem = reserve && (await inSlices(clock, this.#problem(reserve, undefined, after)));
+      if (reserve === null || problem === null) return store().then(() => null);
+      const breach = breachText(reserve, problem);
+      if (reserve.action === 'refuse') {
+        throw new HoldfastError('no-capacity', `Growing VM ${view.name} would break ${breach}`, {
+          todo,
+        });
+      }
+      await store();
+      const warning = `VM ${view.name} breaks ${breach}`;
+      emit('admission.warned', warning, view);
+      return warning;
+    });
+  }
+
+  #inTurn<Result>(decide: () => Promise<Result>): Promise<Result> {
+    const decision = this.#queue.then(decide);
     this.#queue = decision.catch(() => undefined);
     return decision;
   }
@@ -118,8 +147,6 @@ export class AdmissionControl {
     const start = { vm: view.vm, host, untilMs: Number.POSITIVE_INFINITY };
     const breach = breachText(reserve, problem);
     if (problem !== null && reserve.action === 'refuse') {
-      const todo =
-        'Stop other VMs, add a host, or lower the reserve with `holdfast cluster admission`.';
       throw new HoldfastError('no-capacity', `Starting VM ${view.name} would break ${breach}`, {
         todo,
       });
@@ -155,12 +182,17 @@ export class AdmissionControl {
     return { host: place([]) ?? best, problem };
   }
 
-  *#problem({ hostFailures }: Reserve, extra?: Omit<PendingStart, 'untilMs'>): Work<string | null> {
+  *#problem(
+    { hostFailures }: Reserve,
+    extra?: Omit<PendingStart, 'untilMs'>,
+    edit = (snapshot: Snapshot) => snapshot,
+  ): Work<string | null> {
     const nowMs = this.#context.clock.now();
     for (const start of this.#starts) if (start.untilMs <= nowMs) this.#starts.delete(start);
     const all = extra === undefined ? [...this.#starts] : [...this.#starts, extra];
     const source = snapshotSource(this.#context, new Map(all.map(({ vm, host }) => [vm, host])));
-    return yield* reserveProblem(yield* FailureModel.of(yield* takeSnapshot(source)), hostFailures);
+    const snapshot = edit(yield* takeSnapshot(source));
+    return yield* reserveProblem(yield* FailureModel.of(snapshot), hostFailures);
   }
 }
 

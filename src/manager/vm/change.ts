@@ -5,7 +5,7 @@ import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
 import type { VmId } from '../../model/ids.ts';
 import { limits } from '../../model/limits.ts';
 import { withNextGeneration } from '../../model/snapshots/consistency.ts';
-import { cpusOf, maxTags } from '../../model/vm/machine-settings.ts';
+import { cpusOf, maxTags, withSize } from '../../model/vm/machine-settings.ts';
 import { cdromName, cdromOf, type VmSpec } from '../../model/vm/vm.ts';
 import type { SpecEditor, VmView } from '../../storage/api/storage.ts';
 import { assertMayBeTemplate, endStaleLock } from '../clone/template-mark.ts';
@@ -21,10 +21,17 @@ import { identityOf, ownersAmong } from '../identity/identity.ts';
 import type { Claim } from '../identity/messages.ts';
 import type { VmChange } from '../requests.ts';
 import { assertNotTemporary } from '../temporary/mark.ts';
+import { withChangedCloudInit } from './cloud-init.ts';
 import { specCheck, type VmCondition } from './condition.ts';
-import { assertApicIds, hypervisorsOf, maxNarrowMemoryBytes } from './devices/cpu.ts';
+import {
+  addressedBytes,
+  assertApicIds,
+  hypervisorsOf,
+  maxNarrowMemoryBytes,
+} from './devices/cpu.ts';
 import {
   assertMachineLevel,
+  assertMaxima,
   assertTopology,
   type CdromChange,
   withChangedDisks,
@@ -109,7 +116,7 @@ function claimOf(vm: VmId, { uuid, nics, addNics }: VmChange, changed: () => VmS
 
 function merged(
   spec: VmSpec,
-  values: Omit<VmChange, keyof (NicChanges & HardwareRequest) | 'disks'>,
+  values: Omit<VmChange, keyof (NicChanges & HardwareRequest) | 'disks' | 'cloudInit'>,
 ): VmSpec {
   const entries = Object.entries({ ...spec, ...values }).filter(([, value]) => value !== null);
   return normalised(Object.fromEntries(entries) as Partial<VmSpec> as VmSpec);
@@ -156,6 +163,7 @@ async function changeVm(
 async function checkedEditor(context: VmContext, vm: VmId, wanted: VmChange): Promise<SpecEditor> {
   const { storage, upgrade } = context;
   upgrade.require("Changing a VM's definition");
+  if (wanted.cloudInit !== undefined) upgrade.require('Changing cloud-init settings');
   if (wanted.boot !== undefined) await assertBootable(context, wanted.boot);
   await storage.caughtUp(); // for the names and MAC addresses of other VMs
   assertNotTemporary(storage, vm);
@@ -195,7 +203,7 @@ function assertValues(
 function editor(context: VmContext, vm: VmId, change: VmChange): (current: VmSpec) => VmSpec {
   const { storage, ha, upgrade } = context;
   const { nics, addNics, machineType, cpuModel, cpuFlags, skipRuleCheck: _skip, ...rest } = change;
-  const { disks, addTags = [], removeTags = [], newGeneration, ...withFirmware } = rest;
+  const { disks, addTags = [], removeTags = [], newGeneration, cloudInit, ...withFirmware } = rest;
   const { firmware: _f, secureBoot: _s, tpm: _t, resetEfivars: _r, ...values } = withFirmware;
   const plain = { ...(values.topology ? { cpus: cpusOf(values.topology) } : {}), ...values };
   const hosts = ha.hosts();
@@ -215,16 +223,20 @@ function editor(context: VmContext, vm: VmId, change: VmChange): (current: VmSpe
     }
     if (newGeneration === true) spec = withNextGeneration(spec);
     assertFirmware(spec, spec.boot);
+    if (spec.maxCpus !== undefined && !plain.topology) spec = withSize(spec, spec);
     assertTopology(spec);
-    if (plain.topology) assertApicIds(spec);
+    assertMaxima(spec);
+    if (plain.topology ?? plain.maxCpus) assertApicIds(spec);
     if (touchesNics) spec = withCards(spec, changedNics(vm, spec.nics ?? [], change, owners));
+    if (cloudInit !== undefined) spec = withChangedCloudInit(spec, cloudInit);
     assertMachineLevel(spec, upgrade);
     assertPlacementRules(spec, upgrade);
     const touchesHardware = touchesNics || (machineType ?? cpuModel ?? cpuFlags) !== undefined;
     if (touchesHardware) spec = withChangedHardware(spec, change, hosts);
     if (touchesNics) spec = withSpareNicPorts(spec, upgrade.level);
-    const isLarge = Math.max(current.memoryBytes, spec.memoryBytes) > maxNarrowMemoryBytes;
-    const touchesCpu = cpuModel ?? cpuFlags ?? plain.topology ?? (isLarge && plain.memoryBytes);
+    const isLarge = [current, spec].some((one) => addressedBytes(one) > maxNarrowMemoryBytes);
+    const touchesMemory = (plain.memoryBytes ?? plain.maxMemoryBytes) !== undefined;
+    const touchesCpu = cpuModel ?? cpuFlags ?? plain.topology ?? (isLarge && touchesMemory);
     if (touchesCpu) spec = withChangedCpu(spec, change, hypervisors);
     if (touchesHardware || touchesCpu) assertSomeHostCanRun(spec, hosts);
     if (plain.cpus ?? plain.memoryBytes ?? plain.affinity) assertSomeHostIsLargeEnough(spec, hosts);

@@ -1,15 +1,21 @@
-// Checks a VM's cloud-init configuration. A mistake here would otherwise show only as a guest that nobody can log in to.
+// Checks and changes a VM's cloud-init settings. A mistake in them would show only as a guest that nobody can log in to.
 
+import { type JsonValue, sameJson } from '../../model/json.ts';
 import { formatSize } from '../../model/quantities.ts';
 import {
   type CloudInit,
+  type CloudInitChange,
+  type IpConfig,
   isPublicKey,
+  keySuffix,
+  maxRemovedKeys,
   maxSshKeysBytes,
   maxUserDataBytes,
   type StaticAddress,
 } from '../../model/vm/cloud-init.ts';
 import { inSameSubnet, ipVersion } from '../../model/vm/ip.ts';
 import type { Nic } from '../../model/vm/nic.ts';
+import type { VmSpec } from '../../model/vm/vm.ts';
 import { refused } from './refused.ts';
 
 export function assertCloudInit(
@@ -29,6 +35,55 @@ export function assertCloudInit(
     if (config !== 'dhcp') assertAddress(`ip of ${name}`, config);
   }
   if (userData !== undefined) assertUserData(userData);
+}
+
+/** Returns the same definition if nothing differs, so that a repeated request does not run the user data again. */
+export function withChangedCloudInit(spec: VmSpec, change: CloudInitChange): VmSpec {
+  const {
+    sshKeys: oldKeys = [],
+    ip: oldIp = {},
+    userData: oldData,
+    ...kept
+  } = spec.cloudInit ?? {};
+  const sshKeys = changedKeys(oldKeys, change);
+  const ip = withoutNulls({ ...oldIp, ...change.ip });
+  const userData = change.userData === null ? undefined : (change.userData ?? oldData);
+  const settings: CloudInit = {
+    ...(sshKeys.length > 0 && { sshKeys }),
+    ...(Object.keys(ip).length > 0 && { ip }),
+    ...(userData !== undefined && { userData }),
+  };
+  // The definition may still have the address of a removed card.
+  assertCloudInit({ ...settings, ip: withoutNulls(change.ip ?? {}) }, spec.nics ?? []);
+  const needsHook = userData !== oldData || !sameJson(sshKeys.toSorted(), oldKeys.toSorted());
+  if (spec.cloudInit && !needsHook && sameJson(ip as JsonValue, oldIp as JsonValue)) return spec;
+  const removedKeys = [...new Set([...(kept.removedKeys ?? []), ...oldKeys.map(keySuffix)])]
+    .filter((suffix) => ![...sshKeys, userData].some((text) => text?.includes(suffix)))
+    .slice(-maxRemovedKeys);
+  const hasNewData = userData !== undefined && userData !== oldData;
+  const cloudInit: CloudInit = {
+    ...settings,
+    ...kept,
+    ...(needsHook && { removedKeys }),
+    ...(hasNewData && { userDataRevision: (kept.userDataRevision ?? 0) + 1 }),
+  };
+  return { ...spec, cloudInit, cloudInitRevision: (spec.cloudInitRevision ?? 0) + 1 };
+}
+
+function changedKeys(current: readonly string[], change: CloudInitChange): string[] {
+  const { sshKeys = current, addSshKeys = [], removeSshKeys = [] } = change;
+  const isIn = (keys: readonly string[], key: string): boolean =>
+    keys.some((one) => keySuffix(one) === keySuffix(key));
+  const unknown = removeSshKeys.findIndex((key) => !isIn(current, key));
+  if (unknown >= 0) throw refused(`cloudInit.removeSshKeys[${unknown}]`, 'the VM has no such key');
+  const others = sshKeys.filter((key) => !isIn([...removeSshKeys, ...addSshKeys], key));
+  return [...new Set([...others, ...addSshKeys])];
+}
+
+function withoutNulls(ip: NonNullable<CloudInitChange['ip']>): Record<string, IpConfig> {
+  return Object.fromEntries(
+    Object.entries(ip).flatMap(([nic, config]) => (config ? [[nic, config]] : [])),
+  );
 }
 
 function assertAddress(key: string, { address, gateway, dns = [] }: StaticAddress): void {

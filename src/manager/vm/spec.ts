@@ -32,7 +32,7 @@ import { assertFirmware, firmwareObjects } from '../firmware/request.ts';
 import type { Policies } from '../policy/api.ts';
 import type { DiskRequest, IsoRequest, VmRequest } from '../requests.ts';
 import { assertApicIds } from './devices/cpu.ts';
-import { assertDiskSettings, assertTopology } from './devices/machine.ts';
+import { assertDiskSettings, assertMaxima, assertTopology } from './devices/machine.ts';
 import { refused } from './refused.ts';
 
 type PolicyResolver = Pick<Policies, 'resolve'>;
@@ -44,6 +44,7 @@ export async function toSpec(request: VmRequest, policies: PolicyResolver): Prom
   const cpus = request.cpus ?? cpusOf(machine.topology);
   assertTopology({ ...machine, cpus });
   within(request.cpus === undefined ? 'topology' : 'cpus', cpus, 1, limits.maxCpus);
+  assertMaxima({ ...machine, cpus, memoryBytes: request.memoryBytes });
   assertApicIds(machine);
   within('number of disks', request.disks.length, 1, limits.maxDisks);
   const common = await policies.resolve('policy', request.policy);

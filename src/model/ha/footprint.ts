@@ -2,11 +2,7 @@
 // count it, so that a full host does not meet the OOM killer. It is the same on every QEMU host, as packing requires.
 
 import { formatSize } from '../quantities.ts';
-
-interface VmSize {
-  readonly cpus: number;
-  readonly memoryBytes: number;
-}
+import type { VmSize } from '../vm/machine-settings.ts';
 
 type Hypervisor = { readonly accelerator: string } | null | undefined;
 

@@ -228,7 +228,7 @@ export type OperationKind = keyof typeof rules;
 export const operationRules: Readonly<Record<OperationKind, OperationRule>> = rules;
 
 /** What a user asks of the guest itself. It takes no turn, and does not keep the VM busy. `devices`: a reset, or a change
- * of network cards, CD-ROMs or I/O limits. */
+ * of vCPUs, memory, network cards, CD-ROMs or I/O limits. */
 export type GuestRequest = 'start' | 'stop' | 'reboot' | 'devices';
 
 /** `cancel`: the active operation is ended in favour of the new one. */

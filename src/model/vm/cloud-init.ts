@@ -18,7 +18,25 @@ export interface CloudInit {
   readonly userData?: string;
   /** Absent: derived from the VM's id. A recovered VM keeps that of its original. From feature level 2. */
   readonly instanceId?: string;
+  /** Counts the changes of the user data. Each makes a new instance. From feature level 3. */
+  readonly userDataRevision?: number;
+  /** The `keySuffix` of each key that the guest must drop. Present once keys or user data have changed. From level 3. */
+  readonly removedKeys?: readonly string[];
 }
+
+/** Absent fields and cards stay as they are; null removes a setting. */
+export interface CloudInitChange {
+  readonly sshKeys?: readonly string[];
+  readonly addSshKeys?: readonly string[];
+  readonly removeSshKeys?: readonly string[];
+  readonly ip?: Readonly<Record<string, IpConfig | null>>;
+  readonly userData?: string | null;
+}
+
+/** More than a VM can have at once. */
+export const maxRemovedKeys = 256;
+
+const keyPattern = /(?:^|\s)(?:ssh|ecdsa|sk)-[\w@.-]+ (AAAA[A-Za-z0-9+/]{20,})={0,2}(?: |$)/;
 
 /** Both are kept in the VM's record, which every change of its lock rewrites. */
 export const maxUserDataBytes = 32 * 1024;
@@ -26,6 +44,18 @@ export const maxSshKeysBytes = 16 * 1024;
 
 /** Whether the text is one line of `authorized_keys`: options if any, type, key, comment if any. */
 export function isPublicKey(line: string): boolean {
-  const key = /(^|\s)(ssh|ecdsa|sk)-[\w@.-]+ AAAA[A-Za-z0-9+/]{20,}={0,2}( |$)/;
-  return key.test(line) && !/[\p{Cc}\p{Zl}\p{Zp}]/u.test(line);
+  return keyPattern.test(line) && !/[\p{Cc}\p{Zl}\p{Zp}]/u.test(line);
+}
+
+/** The end of a key's base64 text, which identifies it whatever its options and comment are. */
+export function keySuffix(line: string): string {
+  return keyPattern.exec(line)?.[1]?.slice(-96) ?? '';
+}
+
+/** In the syntax of `--ip`. */
+export function ipText(config: IpConfig): string {
+  if (config === 'dhcp') return config;
+  const { address, gateway, dns = [] } = config;
+  const via = gateway === undefined ? [] : [`gateway=${gateway}`];
+  return [address, ...via, ...dns.map((server) => `dns=${server}`)].join(',');
 }

@@ -10,8 +10,8 @@ export function entityTag(value: unknown, count = 0): string {
   return `"${count}-${crc32(encoder.encode(JSON.stringify(value))).toString(16)}"`;
 }
 
-/** It stands for the definition of this very VM, and is the same on every host. It leaves out what never
- * changes and is secret, because a viewer could check guesses against the tag. */
+/** It stands for the definition of this very VM, and is the same on every host. It leaves out what is
+ * secret, because a viewer could check guesses against the tag. The version counts those changes too. */
 export function vmEntityTag(vm: string, spec: Pick<VmSpec, 'version'>): string {
   return entityTag([vm, { ...spec, cloudInit: undefined, idempotency: undefined }], spec.version);
 }

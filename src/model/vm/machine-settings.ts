@@ -20,9 +20,40 @@ export interface MachineSettings {
   readonly topology?: Topology;
   readonly balloon?: boolean;
   readonly watchdog?: boolean;
+  /** What the running guest can grow to; absent: it cannot. From feature level 3 on. */
+  readonly maxCpus?: number;
+  readonly maxMemoryBytes?: number;
 }
 
-export const machineKeys = ['os', 'uuid', 'topology', 'balloon', 'watchdog'] as const;
+export const machineKeys = [
+  'os',
+  'uuid',
+  'topology',
+  'balloon',
+  'watchdog',
+  'maxCpus',
+  'maxMemoryBytes',
+] as const;
+
+export interface VmSize {
+  readonly cpus: number;
+  readonly memoryBytes: number;
+}
+
+/** Each addition of memory to a running guest takes one. vhost-net maps at most 64 regions. */
+export const memorySlots = 32;
+
+export function canGrow({ maxCpus, maxMemoryBytes }: MachineSettings = {}): boolean {
+  return (maxCpus ?? maxMemoryBytes) !== undefined;
+}
+
+/** A topology follows by its number of sockets, if the vCPUs fill them. */
+export function withSize<Vm extends MachineSettings>(vm: Vm, { cpus, memoryBytes }: VmSize): Vm {
+  const { topology } = vm;
+  const sockets = cpus / cpusOf({ ...topology, sockets: 1 });
+  const follows = topology !== undefined && Number.isInteger(sockets);
+  return { ...vm, cpus, memoryBytes, ...(follows && { topology: { ...topology, sockets } }) };
+}
 
 export interface VmLabels {
   /** Sorted, each once. */
@@ -44,7 +75,7 @@ export type MachineRequest = Omit<MachineSettings, 'topology'> & {
 
 /** Returns only the machine settings of `from`, in the form in which they are stored. */
 export function machineSettingsOf(from: MachineRequest): MachineSettings {
-  const { os = 'linux', uuid, topology, balloon, watchdog } = from;
+  const { os = 'linux', uuid, topology, balloon, watchdog, maxCpus, maxMemoryBytes } = from;
   const { sockets = 1, cores = 1, threads = 1 } = topology ?? {};
   return {
     ...(os === 'linux' ? {} : { os }),
@@ -52,6 +83,8 @@ export function machineSettingsOf(from: MachineRequest): MachineSettings {
     ...(topology === undefined ? {} : { topology: { sockets, cores, threads } }),
     ...(balloon === true ? { balloon } : {}),
     ...(watchdog === true ? { watchdog } : {}),
+    ...(maxCpus === undefined ? {} : { maxCpus }),
+    ...(maxMemoryBytes === undefined ? {} : { maxMemoryBytes }),
   };
 }
 

@@ -229,6 +229,8 @@ export interface VmSpec
   readonly hardware?: Hardware;
   readonly nics?: readonly Nic[];
   readonly cloudInit?: CloudInit;
+  /** Counts the changes of `cloudInit`, which is too large and too secret to be among the `startFields` itself. */
+  readonly cloudInitRevision?: number;
   /** What the firmware tries, if `boot` is `disk`; absent: the disks, then the CD-ROM. */
   readonly bootOrder?: readonly BootDevice[];
   /** The CD-ROM drives that it has even without an image. From feature level 3 on. */
@@ -256,6 +258,7 @@ export const startFields = [
   'firmware',
   'secureBoot',
   'tpm',
+  'cloudInitRevision',
 ] as const;
 
 export type VmSnapshot = Snapshot<Pick<VmSpec, (typeof startFields)[number]>>;

@@ -1,7 +1,8 @@
-// Changes to a running guest that follow its VM's definition: the limits of its disks, and its network cards. Each call
+// Changes to a running guest that follow its VM's definition: its size, disk limits and network cards. Each call
 // can be repeated. After `guest-failed` or `path-unusable` that is of no use.
 
 import type { DiskLimits } from '../../model/vm/disk-settings.ts';
+import type { VmSize } from '../../model/vm/machine-settings.ts';
 import type { Nic } from '../../model/vm/nic.ts';
 
 export interface GuestDevices {
@@ -12,4 +13,8 @@ export interface GuestDevices {
   addNic(nic: Nic): Promise<void>;
   /** Asks the guest to release the card, and does not wait for that. */
   removeNic(name: string): Promise<void>;
+  /** What is plugged in, whether or not the guest's kernel uses it. */
+  size(): Promise<VmSize>;
+  /** Adds vCPUs and memory up to this size, and never removes any. */
+  grow(size: VmSize): Promise<void>;
 }

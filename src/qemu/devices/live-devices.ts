@@ -1,9 +1,10 @@
-// Changes to the devices of a running guest: hot-plugged disks, their limits, the CD-ROM drives and the NICs. The desired
+// Changes to the devices of a running guest: vCPUs, memory, disks, their limits, CD-ROM drives and NICs. The desired
 // state is written to the launch record first, and reconciled whenever the monitor connects. So a new daemon completes what an
 // earlier one was doing when it died.
 
 import { HoldfastError, isError } from '../../model/errors.ts';
 import type { DiskLimits } from '../../model/vm/disk-settings.ts';
+import type { VmSize } from '../../model/vm/machine-settings.ts';
 import type { Nic } from '../../model/vm/nic.ts';
 import { type CdromName, cdromNames } from '../../model/vm/vm.ts';
 import type { Timer } from '../../ports/clock.ts';
@@ -16,6 +17,7 @@ import { throttle } from '../qmp/throttle.ts';
 import { guestFailed } from '../run-files.ts';
 import { addImage, closeImage, drivesOf, isInDrive, updateDrive } from './cdrom.ts';
 import { LiveNics } from './live/live-nics.ts';
+import { LiveSize } from './live/live-size.ts';
 import { nicUnusable } from './nic-problems.ts';
 import { attachTap } from './taps.ts';
 
@@ -30,6 +32,7 @@ const announcement = { initial: 50, step: 100, max: 550, rounds: 5 };
 
 export class LiveDevices implements GuestDevices {
   readonly #nics: LiveNics;
+  readonly #size: LiveSize;
   readonly #options: LiveDevicesOptions;
   #queue: Promise<unknown> = Promise.resolve();
   #network: Promise<void> = Promise.resolve();
@@ -38,6 +41,7 @@ export class LiveDevices implements GuestDevices {
   constructor(options: LiveDevicesOptions) {
     this.#options = options;
     this.#nics = new LiveNics(options);
+    this.#size = new LiveSize(options);
   }
 
   /** The outcome of the latest attempt to attach the taps; rejects with `path-unusable`. */
@@ -163,9 +167,24 @@ export class LiveDevices implements GuestDevices {
     });
   }
 
-  /** Runs the task when no device is being changed, and the launch record lists the cards that the guest has. */
+  size(): Promise<VmSize> {
+    return this.#serially(() => this.#size.size());
+  }
+
+  grow(size: VmSize): Promise<void> {
+    return this.#serially(async () => {
+      this.#refuseWhileMigrating();
+      await this.#size.grow(size);
+    });
+  }
+
+  /** Runs the task when no device is being changed, and the launch record lists the devices that the guest has. */
   betweenChanges<T>(task: () => Promise<T>): Promise<T> {
-    return this.#serially(() => this.#nics.settle().then(task));
+    return this.#serially(async () => {
+      await this.#nics.settle();
+      await this.#size.settle();
+      return task();
+    });
   }
 
   #refuseWhileMigrating(): void {

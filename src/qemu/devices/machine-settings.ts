@@ -2,7 +2,7 @@
 // generation id.
 
 import { createHash } from 'node:crypto';
-import { type MachineSettings, uuidOf } from '../../model/vm/machine-settings.ts';
+import { type MachineSettings, type Topology, uuidOf } from '../../model/vm/machine-settings.ts';
 import type { GuestLaunch } from '../../ports/guests.ts';
 import type { Accelerator } from './cpu.ts';
 import { device, optionValue } from './options.ts';
@@ -25,8 +25,24 @@ export function cpuFlags({ settings }: GuestLaunch, accelerator: Accelerator): s
   return settings?.os === 'windows' && accelerator === 'kvm' ? enlightenments : [];
 }
 
+/** With the vCPUs that may be added: sockets if the VM has a topology, else cores. */
+export function possibleTopology({
+  cpus,
+  settings = {},
+}: Pick<GuestLaunch, 'cpus' | 'settings'>): Topology {
+  const { maxCpus = cpus, topology } = settings;
+  const { cores = maxCpus, threads = 1 } = topology ?? {};
+  return { sockets: maxCpus / (cores * threads), cores, threads };
+}
+
 /** Desktop editions of Windows use only one or two sockets. */
 export function smpOption({ cpus, settings = {} }: GuestLaunch): string {
+  if (settings.maxCpus !== undefined) {
+    return optionValue(String(cpus), {
+      maxcpus: settings.maxCpus,
+      ...possibleTopology({ cpus, settings }),
+    });
+  }
   const oneSocket = settings.os === 'windows' ? { sockets: 1, cores: cpus, threads: 1 } : {};
   return optionValue(String(cpus), settings.topology ?? oneSocket);
 }

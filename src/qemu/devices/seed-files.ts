@@ -5,10 +5,12 @@ import { isIPv6 } from 'node:net';
 import { stringify } from 'yaml';
 import { guestHostName } from '../../model/names.ts';
 import type { CloudInit, IpConfig } from '../../model/vm/cloud-init.ts';
+import { canGrow } from '../../model/vm/machine-settings.ts';
 import type { Nic } from '../../model/vm/nic.ts';
 import type { GuestLaunch } from '../../ports/guests.ts';
+import { keysHook, onlineHook } from './live/boot-hooks.ts';
 
-export type SeedSource = Pick<GuestLaunch, 'vm' | 'name' | 'nics'>;
+export type SeedSource = Pick<GuestLaunch, 'vm' | 'name' | 'nics' | 'settings'>;
 
 /** cloud-init reads YAML 1.1, in which a bare MAC address may be a number and a bare `no` is false. So every string
  * is quoted, and what its parser refuses or takes for a line break is escaped. */
@@ -46,23 +48,39 @@ function networkConfig(nics: readonly Nic[], { ip = {} }: CloudInit): object {
   return { version: 1, config };
 }
 
+function vendorData(hooks: readonly string[]): string {
+  // By default cloud-init configures the network only at an instance's first boot.
+  const updates = { network: { when: ['boot-new-instance', 'boot'] } };
+  const config = `#cloud-config\n${yaml({ updates })}`;
+  if (hooks.length === 0) return config;
+  const parts = hooks.map((content, index) => ({
+    type: 'text/cloud-boothook',
+    filename: `holdfast-${index}`,
+    content,
+  }));
+  return `#cloud-config-archive\n${yaml([{ type: 'text/cloud-config', content: config }, ...parts])}`;
+}
+
 /** The contents by file name. */
 export function seedFiles(
-  { vm, name, nics = [] }: SeedSource,
+  { vm, name, nics = [], settings }: SeedSource,
   cloudInit: CloudInit,
 ): Record<string, string> {
-  const { sshKeys = [], userData } = cloudInit;
+  const { sshKeys = [], userData, instanceId = `holdfast-${vm}`, userDataRevision } = cloudInit;
   const keys = sshKeys.length === 0 ? {} : { 'public-keys': sshKeys };
-  // By default cloud-init configures the network only at an instance's first boot.
-  const vendorData = { updates: { network: { when: ['boot-new-instance', 'boot'] } } };
+  const hooks = [
+    ...(cloudInit.removedKeys === undefined ? [] : [keysHook(instanceId, cloudInit)]),
+    ...(canGrow(settings) ? [onlineHook] : []),
+  ];
   return {
     'meta-data': yaml({
-      'instance-id': cloudInit.instanceId ?? `holdfast-${vm}`,
+      'instance-id':
+        userDataRevision === undefined ? instanceId : `${instanceId}-r${userDataRevision}`,
       'local-hostname': guestHostName(name),
       ...keys,
     }),
     'network-config': yaml(networkConfig(nics, cloudInit)),
     'user-data': userData ?? '#cloud-config\n{}\n',
-    'vendor-data': `#cloud-config\n${yaml(vendorData)}`,
+    'vendor-data': vendorData(settings?.os === 'windows' ? [] : hooks),
   };
 }

@@ -221,6 +221,7 @@ export class GuestMigration {
       const transfer = await open(status);
       this.#transfer = transfer;
       await save({ migration: 'stopped' });
+      if (missesWrites(this.#described)) await qmp().execute('stop');
       await beginTransfer(this.#options, status, transfer, { ...limits, hasBitmaps });
     } catch (error) {
       await abort();
@@ -484,4 +485,9 @@ export class GuestMigration {
     if (streams === undefined) throw guestFailed(`${host} has no network for migrations`);
     return streams;
   }
+}
+
+/** Under TCG, QEMU 7.2 misses writes to a DIMM while it copies it: see `memoryOption`, whose odd size no DIMM can have. */
+function missesWrites(machine: RunningMachine | null): boolean {
+  return machine?.started.accelerator === 'tcg' && (machine.started.added?.dimms.length ?? 0) > 0;
 }

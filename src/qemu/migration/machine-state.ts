@@ -61,6 +61,7 @@ export function startedMachine(launch: MachineLaunch, accelerator: string): Star
     ...(launch.settings && { settings: launch.settings }),
     ...(launch.attachments && { attachments: launch.attachments }),
     ...((launch.attachments ?? launch.controllers) && { controllers: controllersOf(launch) }),
+    ...(launch.added && { added: launch.added }),
     ...(launch.nicLayout && { nicLayout: launch.nicLayout }),
     ...(launch.generation !== undefined && { generation: launch.generation }),
     ...(launch.uefi && { uefi: launch.uefi }),

@@ -60,6 +60,7 @@ function running() {
     {
       vm: { vm: 'web', epoch: 1, name: 'web' },
       devices,
+      size: { sync: async () => true },
       track: (change) => change,
       isOver: () => false,
       mustWait: () => guest.isMigrating,

@@ -1,4 +1,4 @@
-// Makes a running guest follow the parts of its VM's definition that can change without a restart: the limits of its disks,
+// Makes a running guest follow the parts of its VM's definition that can change without a restart: its size, its disk limits,
 // and which network cards it has. It compares states and does not replay requests, so it also completes a change that a
 // dead daemon, a partition or a migration has interrupted.
 
@@ -12,6 +12,7 @@ import { atTick, pause } from '../../ports/clock.ts';
 import type { GuestDevices } from '../../ports/hypervisor/guest-devices.ts';
 import type { VmView } from '../../storage/api/storage.ts';
 import type { RunnerContext } from '../context.ts';
+import type { SizeSync } from './size-sync.ts';
 
 const pollMs = 2000;
 /** How long a request waits for the guest to release a card. Linux takes 5 s with native PCIe hot-plug. */
@@ -21,6 +22,7 @@ const releasePollMs = 200;
 export interface SyncedGuest {
   readonly vm: Pick<VmView, 'vm' | 'name'> & { readonly epoch: VmView['lock']['epoch'] };
   readonly devices: GuestDevices;
+  readonly size: Pick<SizeSync, 'sync'>;
   readonly isOver: () => boolean;
   /** Nothing is changed while this holds. */
   readonly mustWait: () => boolean;
@@ -76,7 +78,8 @@ export class DeviceSync {
     if (view === null || mustWait()) return;
     const areLimited = await devices.setDiskLimits(limitsByDisk(view.spec.disks));
     const areSettled = await this.#syncNics(view, waitMs, problems);
-    if (areLimited && areSettled) this.#syncedVersion = view.spec.version ?? 0;
+    const hasSize = await this.#guest.size.sync(view, problems);
+    if (areLimited && areSettled && hasSize) this.#syncedVersion = view.spec.version ?? 0;
   }
 
   /** Only what the record lists as pending is changed, so an outdated record never undoes a newer change. A card whose

@@ -3,6 +3,7 @@
 import { Type } from 'typebox';
 import { basicCpuModels, cpuModelPattern } from '../../model/cpu/cpu.ts';
 import { cpuFlagPattern, maxCpuFlags } from '../../model/cpu/flags.ts';
+import { maxRemovedKeys } from '../../model/vm/cloud-init.ts';
 import { ipv4Pattern } from '../../model/vm/ip.ts';
 import { maxNicQueues, maxNics, nicModels } from '../../model/vm/nic.ts';
 import { bootDevices } from '../../model/vm/vm.ts';
@@ -134,6 +135,36 @@ export const CloudInit = closed({
     }),
     'The instance id. cloud-init sets a guest up again if it differs from that of the last boot.',
     "`holdfast-` and the VM's id",
+  ),
+  userDataRevision: optional(
+    Type.Integer({ minimum: 1 }),
+    'Set by Holdfast: counts the changes of the user data, and is appended to the instance id.',
+  ),
+  removedKeys: optional(
+    Type.Array(Type.String({ pattern: '^[A-Za-z0-9+/]{24,96}$' }), { maxItems: maxRemovedKeys }),
+    'Set by Holdfast: the ends of former keys, which the guest removes.',
+  ),
+});
+
+export const CloudInitChange = closed({
+  sshKeys: optional(cloudInit.sshKeys, 'Replaces all public keys.'),
+  addSshKeys: optional(cloudInit.sshKeys, 'Keys to add.'),
+  removeSshKeys: optional(
+    cloudInit.sshKeys,
+    'Keys to remove. Their options and comments do not matter.',
+  ),
+  ip: optional(
+    Type.Record(
+      Type.String(),
+      Type.Union([...IpConfig.anyOf, Type.Null()], {
+        description: '`dhcp`, a static address, or null',
+      }),
+    ),
+    'Addresses by card. Cards that are not named keep theirs; null removes one.',
+  ),
+  userData: optional(
+    Type.Union([Type.String(), Type.Null()], { description: 'text, or null' }),
+    'Replaces the user data, all of which the guest then runs; null removes it.',
   ),
 });
 

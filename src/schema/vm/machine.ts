@@ -35,6 +35,15 @@ export const machineSettings = {
     }),
     'CPU topology. Its product is the number of vCPUs, so `cpus` can be left out.',
   ),
+  maxCpus: optional(Count, 'vCPUs can be added to the running guest up to this number.'),
+  maxMemoryBytes: optional(
+    Type.Integer({
+      minimum: limits.minMemoryBytes,
+      maximum: limits.maxMemoryBytes,
+      description: 'a whole number of bytes from 16 MiB to 8 TiB',
+    }),
+    'Memory can be added to the running guest up to this size.',
+  ),
   balloon: optional(
     Flag,
     'Add a virtio balloon, through which the guest reports its use of memory. It is never inflated.',

@@ -3,7 +3,7 @@
 import { type TSchema, Type } from 'typebox';
 import { cdromNames } from '../../model/vm/vm.ts';
 import { closed, type ErrorReply, Flag, field, type Infer, optional, text } from '../common.ts';
-import { BootOrder, hardwareChoice, NicRequest, NicRequests } from './devices.ts';
+import { BootOrder, CloudInitChange, hardwareChoice, NicRequest, NicRequests } from './devices.ts';
 import { firmwareChange } from './firmware.ts';
 import {
   Bandwidth,
@@ -51,6 +51,9 @@ export const VmChangeSchema = closed({
   ...machineSettings,
   uuid: removable(machineSettings.uuid, 'a UUID'),
   topology: removable(machineSettings.topology, '`sockets`, `cores` and `threads`'),
+  maxCpus: removable(machineSettings.maxCpus, 'a number of vCPUs'),
+  maxMemoryBytes: removable(machineSettings.maxMemoryBytes, 'a number of bytes'),
+  cloudInit: optional(CloudInitChange, 'Changes that the guest applies at its next start.'),
   tags: optional(vmLabels.tags, 'Replaces all tags.'),
   addTags: optional(vmLabels.tags, 'Tags to add.'),
   removeTags: optional(vmLabels.tags, 'Tags to remove.'),

@@ -109,6 +109,10 @@ export const VmSpecSchema = closed({
   ),
   nics: optional(Type.Array(NicReply), 'The network cards.'),
   cloudInit: optional(CloudInit, 'The cloud-init settings. A viewer gets no `userData`.'),
+  cloudInitRevision: optional(
+    Type.Integer(),
+    'Changes with `cloudInit`, and stands for it in `pending`.',
+  ),
   bootOrder: optional(BootOrder, 'What the firmware tries, in this order.'),
   ...firmwareReply,
   ...machineSettings,
@@ -154,7 +158,7 @@ export const VmInfoSchema = closed({
   addresses: texts('IP addresses that the QEMU guest agent reports.'),
   warning: optional(
     Type.String(),
-    'In the reply to a start: how it has broken the reserve of admission control. In that to a change: which cards or limits the running guest has not got.',
+    'In the reply to a start or a change: how it has broken the reserve of admission control, and what the running guest has not got.',
   ),
   pending: field(
     Type.Array(

@@ -101,7 +101,6 @@ const impossible: [string, object, RegExp][] = [
   ['a disk less', vm('old'), /disk1 is missing/],
   ['a disk more', vm('old', { disks: [...two, two[0]] }), /disk2 is new/],
   ['a path', vm('old', { disks: [two[0], { path: '/mnt/a' }] }), /cannot become \/mnt\/a/],
-  ['cloud-init', vm('old', { disks: two, cloudInit }), /cloudInit is new/],
   ['too much memory', vm('old', { disks: two, memory: '8TiB' }), /No host can run/],
   ['too few hosts for a policy', vm('old', { disks: two, policy: 'mirror-3' }), /5 hosts/],
   ['an unknown policy', vm('new', { policy: 'gold' }), /"gold"/],

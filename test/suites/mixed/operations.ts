@@ -55,6 +55,10 @@ const hasNoPath = ({ vm }: State) => pathDisk(vm) === undefined;
 const lists = ({ spec }: VmReply, snapshot: string) =>
   spec.snapshots?.some(({ name }) => name === snapshot) === true;
 
+function activeMemoryBytes({ pending, spec }: VmReply): number {
+  return Number(pending.find(({ field }) => field === 'memoryBytes')?.active ?? spec.memoryBytes);
+}
+
 function sizeOf(vm: VmReply, name: string): number {
   const disk = hardDisks(vm).find((one) => one.name === name);
   return disk !== undefined && 'sizeBytes' in disk ? disk.sizeBytes : Number.POSITIVE_INFINITY;
@@ -300,7 +304,16 @@ const table = {
       });
     },
   },
-  /** The limit changes at once, and the memory at the next boot. */
+  /** A guest that is being migrated or saved grows afterwards. */
+  grow: {
+    weight: 3,
+    isPossible: (state) => runs(state) && activeMemoryBytes(state.vm) <= 128 * MiB,
+    async run({ client, vm }) {
+      const body = { cpus: 2, memoryBytes: activeMemoryBytes(vm) + 128 * MiB };
+      await client.call('PATCH /v1/vms/:vm', { vm: vmName, body });
+    },
+  },
+  /** The limit changes at once, and the size at the next boot. */
   set: {
     weight: 2,
     async run({ client, random, name, disk }) {
@@ -308,6 +321,7 @@ const table = {
         vm: vmName,
         body: {
           addTags: [name],
+          cpus: 1,
           memoryBytes: random.pick([96, 100, 104]) * MiB,
           disks: { [disk]: { limits: { iops: usualIops + random.below(usualIops) } } },
         },

@@ -161,7 +161,14 @@ export async function withTestbed(
       onDaemonExit: (host, why) => problems.push(`The daemon of ${host} has exited: ${why}`),
     });
     const disks = [diskRequest(0, 8 * MiB), diskRequest(1, 2 * MiB)];
-    const request = { name: vmName, memoryBytes: 96 * MiB, boot: 'mixed', disks };
+    const request = {
+      name: vmName,
+      memoryBytes: 96 * MiB,
+      maxCpus: 2,
+      maxMemoryBytes: 256 * MiB,
+      boot: 'mixed',
+      disks,
+    };
     ({ id: vm } = await clientOf(cluster.hosts).call('POST /v1/vms', { body: request }));
     hasPassed = await use(new Testbed(cluster, vm, problems, ended.signal));
   } finally {

@@ -18,6 +18,7 @@ import { HoldfastError } from '../../../model/errors.ts';
 import type { HostId } from '../../../model/ids.ts';
 import { formatSize } from '../../../model/quantities.ts';
 import type { Offer } from '../../../model/vm/capabilities.ts';
+import { memorySlots } from '../../../model/vm/machine-settings.ts';
 import type { VmSpec } from '../../../model/vm/vm.ts';
 import type { Upgrade } from '../../settings/upgrade.ts';
 import { refused } from '../refused.ts';
@@ -54,6 +55,11 @@ const GiB = 2 ** 30;
 /** With the PCI windows, this much fits into QEMU's default of 40 address bits on every vendor. */
 export const maxNarrowMemoryBytes = 976 * GiB;
 
+/** QEMU reserves addresses for memory that may be added, and 1 GiB to align that region and each slot. */
+export function addressedBytes({ memoryBytes, maxMemoryBytes }: VmSpec): number {
+  return maxMemoryBytes === undefined ? memoryBytes : maxMemoryBytes + (memorySlots + 1) * GiB;
+}
+
 /** On AMD, QEMU moves the memory of a large guest above 1 TiB. The firmware takes up to an eighth of the address space
  * for PCI devices. */
 function addressBitsFor(memoryBytes: number): number {
@@ -76,7 +82,7 @@ function modelOf(wanted: CpuRequest, hosts: Hypervisors, before: GuestCpu | unde
 
 /** `before`: the processor of an existing VM. What the request does not name stays. */
 export function chooseCpu(
-  { memoryBytes, topology }: VmSpec,
+  spec: VmSpec,
   wanted: CpuRequest,
   hosts: Hypervisors,
   before?: GuestCpu,
@@ -90,13 +96,16 @@ export function chooseCpu(
     upgrade.require('A CPU model of the hosts', `The CPU model ${cpuModel}`);
   if (cpuFlags.length + baseCpuFlags.length > 0) upgrade.require('A CPU flag');
   const hasThreads =
-    (topology?.threads ?? 1) > 1 && upgrade.has('A CPU model of the hosts') && unknown.length === 0;
+    (spec.topology?.threads ?? 1) > 1 &&
+    upgrade.has('A CPU model of the hosts') &&
+    unknown.length === 0;
   const forThreads = hasThreads && threadsNeedTopoext(offers) ? ['+topoext'] : [];
   const cpu = cpuChoiceOf({
     cpuModel,
     baseCpuFlags: canonicalFlags([...baseCpuFlags, ...forThreads]),
     cpuFlags,
   });
+  const memoryBytes = addressedBytes(spec);
   if (memoryBytes <= maxNarrowMemoryBytes) return cpu;
   // Under KVM this model has the address width of its host, in every release.
   if (cpuModel === 'host' && !upgrade.has('Wide physical addresses')) return cpu;
@@ -120,9 +129,10 @@ export function suggestedCpu(
 const usableApicIds = 255;
 
 /** An APIC id has a bit field each for thread, core and socket, so counts that are no powers of two leave gaps. */
-export function assertApicIds({ topology }: Pick<VmSpec, 'topology'>): void {
+export function assertApicIds({ topology, maxCpus }: Pick<VmSpec, 'topology' | 'maxCpus'>): void {
   if (topology === undefined) return;
-  const { sockets, cores, threads } = topology;
+  const { cores, threads } = topology;
+  const sockets = maxCpus === undefined ? topology.sockets : maxCpus / (cores * threads);
   const span = (count: number): number => 2 ** Math.ceil(Math.log2(count));
   const ids = ((sockets - 1) * span(cores) + cores - 1) * span(threads) + threads;
   if (ids <= usableApicIds) return;

@@ -1,6 +1,7 @@
-// Changes a VM's definition, and has its running guest follow: its CD-ROM drives, network cards and disk limits.
+// Changes a VM's definition, and has its running guest follow: its size, CD-ROM drives, network cards and disk limits.
 
 import { asHoldfastError, isError, reworded } from '../../../model/errors.ts';
+import { canGrow } from '../../../model/vm/machine-settings.ts';
 import type { VmView } from '../../../storage/api/storage.ts';
 import type { ManagerContext } from '../../context/manager.ts';
 import type { VmChange } from '../../requests.ts';
@@ -11,13 +12,18 @@ import type { CdromChange } from './machine.ts';
 
 type Control = ReturnType<typeof createVmControl>;
 
-export function createLiveChanges({ views, changes }: ManagerContext, control: Control) {
+export function createLiveChanges({ admission, views, changes }: ManagerContext, control: Control) {
   return {
     async changeVm(nameOrId: string, change: VmChange, condition?: VmCondition): Promise<VmInfo> {
       const view = views.find(nameOrId);
-      await changes.change(view, change, condition);
-      const warning = await syncDevices(views.find(view.vm), change, control);
-      return { ...views.again(view.vm), ...warning };
+      const store = () => changes.change(view, change, condition);
+      const breach =
+        admission.isOn && mayGrow(view, change) && views.running(view) !== null
+          ? await admission.admitGrowth(view, await changes.check(view, change), store)
+          : await store().then(() => null);
+      const problems = await syncDevices(views.find(view.vm), change, control);
+      const warning = [...(breach === null ? [] : [`${breach}.`]), ...problems].join(' ');
+      return { ...views.again(view.vm), ...(warning !== '' && { warning }) };
     },
     async setCdromEjected(nameOrId: string, change: CdromChange, condition?: VmCondition) {
       const { vm, name } = views.find(nameOrId);
@@ -36,19 +42,24 @@ export function createLiveChanges({ views, changes }: ManagerContext, control: C
   };
 }
 
+function mayGrow({ activeSpec }: VmView, { cpus, memoryBytes, topology }: VmChange): boolean {
+  return canGrow(activeSpec) && (cpus ?? memoryBytes ?? topology) !== undefined;
+}
+
 /** The definition has changed by now, and the guest's host keeps trying by itself, so a failure is only a warning. */
 async function syncDevices(
   view: VmView,
-  { nics, addNics, disks = {} }: VmChange,
+  change: VmChange,
   control: Control,
-): Promise<{ readonly warning?: string }> {
+): Promise<readonly string[]> {
+  const { nics, addNics, disks = {} } = change;
   const canHotplug = view.activeSpec.hardware?.spareNicPorts !== undefined;
   const hasLimits = Object.values(disks).some(({ limits }) => limits !== undefined);
-  if (!hasLimits && !(canHotplug && (nics ?? addNics) !== undefined)) return {};
-  const problems = await control(view, 'syncDevices').catch((error: unknown) => {
+  const hasCards = canHotplug && (nics ?? addNics) !== undefined;
+  if (!hasLimits && !hasCards && !mayGrow(view, change)) return [];
+  return control(view, 'syncDevices').catch((error: unknown) => {
     if (isError(error, 'not-running')) return [];
     const { message } = asHoldfastError(error, 'internal');
     return [`The running guest gets the change as soon as it can: ${message}.`];
   });
-  return problems.length === 0 ? {} : { warning: problems.join(' ') };
 }

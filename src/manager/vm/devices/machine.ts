@@ -1,5 +1,6 @@
 // Applies and checks the optional settings of a VM's machine and disks, for creating and changing a VM.
 
+import { formatSize } from '../../../model/quantities.ts';
 import { freezeSettingOf } from '../../../model/snapshots/consistency.ts';
 import {
   bandwidthKeys,
@@ -10,10 +11,13 @@ import {
   withDiskSettings,
 } from '../../../model/vm/disk-settings.ts';
 import {
+  canGrow,
   cpusOf,
   labelsOf,
+  type MachineSettings,
   machineKeys,
   machineSettingsOf,
+  type VmSize,
 } from '../../../model/vm/machine-settings.ts';
 import { templateMarkOf } from '../../../model/vm/template.ts';
 import {
@@ -56,7 +60,29 @@ export function assertTopology({ cpus, topology }: Pick<VmSpec, 'cpus' | 'topolo
   throw refused('topology', `it has ${product}, and \`cpus\` is ${cpus}`, todo);
 }
 
+export function assertMaxima(vm: VmSize & MachineSettings): void {
+  const { cpus, memoryBytes, maxCpus = cpus, maxMemoryBytes = memoryBytes, topology } = vm;
+  const todo = (option: string): string =>
+    `Raise the maximum (--${option}). A running guest gets it at its next start.`;
+  if (cpus > maxCpus) {
+    throw refused('cpus', `${cpus} is more than the VM's maximum of ${maxCpus}`, todo('max-cpus'));
+  }
+  if (memoryBytes > maxMemoryBytes) {
+    const text = `${formatSize(memoryBytes)} is more than the VM's maximum of ${formatSize(maxMemoryBytes)}`;
+    throw refused('memory', text, todo('max-memory'));
+  }
+  const perSocket = cpusOf({ ...topology, sockets: 1 });
+  if (maxCpus % perSocket === 0) return;
+  throw refused(
+    'maxCpus',
+    `expected a multiple of ${perSocket}, the vCPUs of one socket, found ${maxCpus}`,
+  );
+}
+
 export function assertMachineLevel(spec: VmSpec, upgrade: Pick<Upgrade, 'require'>): void {
+  if (canGrow(spec)) upgrade.require('A maximum of vCPUs or memory');
+  if (spec.cloudInit?.removedKeys ?? spec.cloudInit?.userDataRevision)
+    upgrade.require('Changing cloud-init settings');
   if (usesGuestDevices(spec)) upgrade.require('This setting of the virtual hardware');
   if ((spec.tags ?? spec.description) !== undefined) upgrade.require('A tag or a description');
   if (spec.template === true) upgrade.require('A template');

@@ -65,6 +65,10 @@ export class GuestHandle implements Guest {
     return [...this.#guest.diskNames, ...this.#guest.firmwareObjects];
   }
 
+  get devices() {
+    return this.#guest.devices.port(this.#daemon);
+  }
+
   get hasSentHeartbeat() {
     return this.#guest.wasHeard;
   }

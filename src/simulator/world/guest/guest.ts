@@ -19,6 +19,7 @@ import { VirtualLayers } from '../layers/guest-layers.ts';
 import { type MachineClock, Process } from '../process.ts';
 import type { Receiver } from '../time.ts';
 import { VirtualBlockCopy } from './block-copy.ts';
+import { VirtualDevices } from './devices.ts';
 import { VirtualDiskSizes } from './disk-sizes.ts';
 import { VirtualHotplug } from './hotplug.ts';
 import type { GuestLoad } from './load.ts';
@@ -46,8 +47,7 @@ export class VirtualGuest implements DiskWriter {
   readonly name: string;
   /** An incoming guest has the source's until it is activated. */
   epoch: Epoch;
-  readonly memoryBytes: number;
-  readonly #cpus: number;
+  readonly devices: VirtualDevices;
   /** The VM's CPU time before this process. */
   readonly #busyBeforeMs: number;
   /** It came from another host and did not boot here. */
@@ -93,8 +93,7 @@ export class VirtualGuest implements DiskWriter {
     this.vm = launch.vm;
     this.name = launch.name;
     this.epoch = launch.epoch;
-    this.memoryBytes = launch.memoryBytes;
-    this.#cpus = launch.cpus;
+    this.devices = new VirtualDevices(launch);
     this.#busyBeforeMs = surroundings.load.busyMs(surroundings.time.now());
     this.hasMigratedIn = isIncoming;
     this.#isIncoming = isIncoming || launch.isStandby === true;
@@ -185,16 +184,20 @@ export class VirtualGuest implements DiskWriter {
     return this.#program.isStopped && !this.blockCopy.isActive && !this.layers.isActive;
   }
 
+  get memoryBytes(): number {
+    return this.devices.memoryBytes;
+  }
+
   /** Two guests can exchange their memory only if this is equal. */
   get hardware(): string {
-    const processors = [this.#cpus, this.#with.cpuVendor ?? []].flat().join(' ');
+    const processors = [this.devices.cpus, this.#with.cpuVendor ?? []].flat().join(' ');
     return `${processors} CPUs, ${this.memoryBytes} bytes, ${this.diskNames.sort().join(' ')}`;
   }
 
   usage(): GuestUsage {
     const { load, time } = this.#with;
     return {
-      cpuMs: (load.busyMs(time.now()) - this.#busyBeforeMs) * this.#cpus,
+      cpuMs: (load.busyMs(time.now()) - this.#busyBeforeMs) * this.devices.cpus,
       residentBytes: Math.round(load.memoryShare * this.memoryBytes),
     };
   }

@@ -8,6 +8,9 @@ import { toast, toastError } from '../../components/toast.tsx';
 const fieldNames: Readonly<Record<string, string>> = {
   cpus: 'vCPUs',
   memoryBytes: 'memory',
+  maxCpus: 'maximum vCPUs',
+  maxMemoryBytes: 'maximum memory',
+  cloudInitRevision: 'cloud-init',
   nics: 'network cards',
   bootOrder: 'boot order',
   disks: 'disk settings',

@@ -139,7 +139,8 @@ export function EditDialog({
       <LabelFields {...bind('machine')} />
       <RuleFields {...bind('rules')} />
       <p class="muted">
-        vCPUs, memory and devices change at the next start or reboot. Network cards are hot-plugged.
+        Network cards are hot-plugged, and so are more vCPUs and memory, up to the maxima that the
+        guest was started with. Other hardware changes at the next start or reboot.
       </p>
     </Dialog>
   );

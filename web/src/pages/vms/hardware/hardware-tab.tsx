@@ -11,6 +11,7 @@ import { plural } from '../../../format.ts';
 import { pendingText } from '../change-report.ts';
 import { EditDialog } from '../vm-dialogs.tsx';
 import { VmTasks } from '../vm-tasks.tsx';
+import { CloudInitCard } from './cloud-init.tsx';
 import { Disks } from './disks.tsx';
 import { firmwareText, systemNames } from './machine-values.ts';
 import { NetworkCards } from './network-cards.tsx';
@@ -36,6 +37,8 @@ function Machine({ vm }: { vm: VmReply }) {
           items={[
             ['vCPUs', cpuText(spec)],
             ['Memory', roundSize(spec.memoryBytes)],
+            spec.maxCpus !== undefined && ['Maximum vCPUs', `${spec.maxCpus}`],
+            spec.maxMemoryBytes !== undefined && ['Maximum memory', roundSize(spec.maxMemoryBytes)],
             ['Operating system', systemNames[spec.os ?? 'linux']],
             ['Firmware', firmwareText(spec)],
             ['TPM', spec.tpm ? 'TPM 2.0' : 'None'],
@@ -75,6 +78,7 @@ export function HardwareTab({ vm }: { vm: VmReply }) {
       <Disks vm={vm} />
       <NetworkCards vm={vm} />
       <Machine vm={vm} />
+      <CloudInitCard vm={vm} />
     </>
   );
 }

@@ -24,6 +24,22 @@ interface MachineProps extends Props {
   readonly children?: ComponentChildren;
 }
 
+function MaximumFields({ value, onChange }: Props) {
+  const bind = binder(value, onChange);
+  const limit = {
+    type: 'number',
+    min: 1,
+    placeholder: 'No hot-plug',
+    hint: 'The running guest can grow to this.',
+  } as const;
+  return (
+    <div class="grid vm-fields">
+      <TextField label="Maximum vCPUs" {...limit} {...bind('maxCpus')} />
+      <TextField label="Maximum memory in MiB" {...limit} {...bind('maxMemoryMiB')} />
+    </div>
+  );
+}
+
 export function MachineFields({ value, onChange, isOpen, isRunning, children }: MachineProps) {
   const bind = binder(value, onChange);
   const count = {
@@ -66,6 +82,7 @@ export function MachineFields({ value, onChange, isOpen, isRunning, children }: 
           <TextField label="Cores per socket" {...count} {...bind('cores')} />
           <TextField label="Threads per core" {...count} {...bind('threads')} />
         </div>
+        <MaximumFields value={value} onChange={onChange} />
         <CheckField
           label="Balloon device"
           hint="The guest reports its use of memory. No memory is taken from it."

@@ -15,12 +15,16 @@ export interface Machine {
   readonly sockets: string;
   readonly cores: string;
   readonly threads: string;
+  readonly maxCpus: string;
+  readonly maxMemoryMiB: string;
   readonly balloon: boolean;
   readonly watchdog: boolean;
   readonly freeze: boolean;
   readonly tags: string;
   readonly description: string;
 }
+
+const MiB = 2 ** 20;
 
 export const systemNames = { linux: 'Linux', windows: 'Windows', other: 'Other' } as const;
 
@@ -42,6 +46,8 @@ export function machineOf(spec: Spec): Machine {
     sockets: `${topology?.sockets ?? ''}`,
     cores: `${topology?.cores ?? ''}`,
     threads: `${topology?.threads ?? ''}`,
+    maxCpus: `${spec.maxCpus ?? ''}`,
+    maxMemoryMiB: spec.maxMemoryBytes === undefined ? '' : `${spec.maxMemoryBytes / MiB}`,
     tags: tags.join(', '),
   };
 }
@@ -73,6 +79,8 @@ function valuesOf(form: Machine) {
     freeze: form.freeze,
     secureBoot: form.secureBoot && firmware === 'uefi',
     topology: topologyOf(form),
+    maxCpus: Number(form.maxCpus) || null,
+    maxMemoryBytes: Number(form.maxMemoryMiB) * MiB || null,
     cpuModel: form.cpuModel,
     cpuFlags: [...new Set(form.cpuFlags.match(/[^\s,]+/g))],
     tags: [...new Set(form.tags.match(/[^\s,]+/g))],
@@ -92,8 +100,13 @@ type Values = ReturnType<typeof valuesOf>;
 
 /** Leaves out the defaults, so that a cluster in the middle of an upgrade accepts a plain VM. */
 export function machineRequest(form: Machine) {
-  const { topology, ...rest } = machineChanges({}, form);
-  return { ...rest, ...(topology ? { topology } : {}) };
+  const { topology, maxCpus, maxMemoryBytes, ...rest } = machineChanges({}, form);
+  return {
+    ...rest,
+    ...(topology ? { topology } : {}),
+    ...(maxCpus ? { maxCpus } : {}),
+    ...(maxMemoryBytes ? { maxMemoryBytes } : {}),
+  };
 }
 
 /** The UEFI variables hold the keys of secure boot, so it changes only with them. */

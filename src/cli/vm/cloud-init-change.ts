@@ -1,0 +1,57 @@
+// Turns the cloud-init options of `vm set` into a request.
+
+import type { IpConfig } from '../../model/vm/cloud-init.ts';
+import type { VmChangeBody } from '../../schema/vm/vm-change.ts';
+import { UsageError } from '../shell/failure.ts';
+import { defined } from '../shell/settings.ts';
+import { ipArgument } from '../values/device-arguments.ts';
+
+/** Those that `--unset` takes. */
+export const cloudInitSettings = ['ssh-key', 'user-data'] as const;
+
+type CardAddress = readonly [nic: string | undefined, config: IpConfig | null];
+
+interface Options {
+  readonly sshKey?: readonly string[];
+  readonly addSshKey?: readonly string[];
+  readonly removeSshKey?: readonly string[];
+  readonly ip?: readonly CardAddress[];
+  readonly userData?: string;
+  readonly unset?: readonly string[];
+}
+
+export function cardAddress(text: string): CardAddress {
+  const [, nic, config = ''] = /^(?:(nic\d+),)?(.*)$/s.exec(text) ?? [];
+  return [nic, config === 'none' ? null : ipArgument(config)];
+}
+
+function addressesOf(list: readonly CardAddress[]): Record<string, IpConfig | null> {
+  const ip = Object.fromEntries(list.map(([nic, config], index) => [nic ?? `nic${index}`, config]));
+  if (Object.keys(ip).length === list.length) return ip;
+  throw new UsageError('A card is given two addresses.', 'Name each card: `--ip nic1,dhcp`.');
+}
+
+/** Returns the other options, and `cloudInit` if there is a change. */
+export async function withCloudInitChange<All extends Options>(options: All) {
+  const { sshKey, addSshKey, removeSshKey, ip, userData, ...others } = options;
+  const files = () => import('./cloud-init-files.ts');
+  const keys = async (paths: readonly string[] | undefined) =>
+    paths && (await Promise.all(paths.map((await files()).readSshKeys))).flat();
+  const isUnset = (option: (typeof cloudInitSettings)[number], value: unknown): boolean => {
+    if (options.unset?.includes(option) !== true) return false;
+    if (value === undefined) return true;
+    throw new UsageError(`--${option} and --unset ${option} exclude each other.`);
+  };
+  const text = userData === undefined ? undefined : await (await files()).readUserData(userData);
+  const cloudInit: NonNullable<VmChangeBody['cloudInit']> = {
+    ...defined({
+      sshKeys: isUnset('ssh-key', sshKey) ? [] : await keys(sshKey),
+      addSshKeys: await keys(addSshKey),
+      removeSshKeys: await keys(removeSshKey),
+      ip: ip && addressesOf(ip),
+      userData: text,
+    }),
+    ...(isUnset('user-data', userData) && { userData: null }),
+  };
+  return { ...others, cloudInit: Object.keys(cloudInit).length === 0 ? undefined : cloudInit };
+}

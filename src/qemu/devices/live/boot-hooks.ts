@@ -1,0 +1,44 @@
+// Shell scripts in a seed's vendor data, which make a Linux guest follow changes of its VM. cloud-init runs them at every
+// boot, before its modules. See "cloud-init seed" in docs/internals/guest-hardware.md.
+
+import { createHash } from 'node:crypto';
+import type { CloudInit } from '../../../model/vm/cloud-init.ts';
+
+const quoted = (word: string): string => `'${word.replaceAll("'", `'\\''`)}'`;
+
+/** cloud-init installs keys once per instance, deletes the host keys when it does, and never removes a key. Only the
+ * guest can tell whether its host keys are its own or those of its image. `firstId`: the VM's first instance id. */
+export function keysHook(firstId: string, { sshKeys = [], removedKeys = [] }: CloudInit): string {
+  const digest = createHash('sha256').update(sshKeys.join('\n')).digest('hex');
+  // A clone may have been given a key that its source has lost.
+  const gone = removedKeys.filter((suffix) => !sshKeys.some((key) => key.includes(suffix)));
+  const removed = gone.map(quoted).join(' ');
+  return `#!/bin/sh
+cd /var/lib/cloud || exit
+id=${quoted(firstId)}
+for mark in "instances/$id/sem/config_ssh" "instances/$id"-r*/sem/config_ssh; do
+  [ ! -e "$mark" ] || touch "data/$id.host-keys"
+done
+[ ! -e "data/$id.host-keys" ] || echo 'ssh_deletekeys: false' >>/run/cloud-init/cloud.cfg
+grep -qsxF ${digest} data/holdfast-keys || rm -f instance/sem/config_ssh
+for key in ${removed}; do
+  grep -qsxF "$key" data/holdfast-keys && continue
+  for file in /root/.ssh/authorized_keys /home/*/.ssh/authorized_keys; do
+    [ -f "$file" ] && grep -qF "$key" "$file" && sed -i "\\,$key,d" "$file"
+  done
+done
+sync
+printf '%s\\n' ${digest} ${removed} >data/holdfast-keys
+`;
+}
+
+/** Some distributions leave added vCPUs and memory offline. Some may have been added during the boot. */
+export const onlineHook = `#!/bin/sh
+mkdir -p /run/udev/rules.d
+cat >/run/udev/rules.d/80-holdfast-online.rules <<'END'
+SUBSYSTEM=="cpu", ACTION=="add", ATTR{online}=="0", ATTR{online}="1"
+SUBSYSTEM=="memory", ACTION=="add", ATTR{state}=="offline", ATTR{state}="online"
+END
+udevadm control --reload
+udevadm trigger --action=add --subsystem-match=cpu --subsystem-match=memory --attr-match=online=0
+`;

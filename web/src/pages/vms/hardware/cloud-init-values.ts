@@ -1,0 +1,55 @@
+// Between the API and the form that changes a VM's cloud-init settings.
+
+import type { VmReply } from '../../../../../src/schema/vm/vm.ts';
+import type { VmChangeBody } from '../../../../../src/schema/vm/vm-change.ts';
+import { cloudInitRequest } from '../form-values.ts';
+
+export interface AddressForm {
+  readonly address: string;
+  readonly gateway: string;
+  readonly dns: string;
+}
+
+interface SeedForm {
+  readonly keys: string;
+  readonly userData: string;
+  readonly cards: Readonly<Record<string, AddressForm>>;
+}
+
+export function seedFormOf({
+  cloudInit = {},
+  nics = [],
+}: Pick<VmReply['spec'], 'cloudInit' | 'nics'>): SeedForm {
+  const { sshKeys = [], ip = {}, userData = '' } = cloudInit;
+  const cards = nics.map(({ name }): [string, AddressForm] => {
+    const config = ip[name] ?? '';
+    if (typeof config === 'string') return [name, { address: config, gateway: '', dns: '' }];
+    const { address, gateway = '', dns = [] } = config;
+    return [name, { address, gateway, dns: dns.join(', ') }];
+  });
+  return { keys: sshKeys.join('\n'), userData, cards: Object.fromEntries(cards) };
+}
+
+function configOf(card: AddressForm) {
+  if (card.address.trim().toLowerCase() === 'dhcp') return 'dhcp';
+  return cloudInitRequest({ ...card, sshKey: '' }).cloudInit?.ip?.['nic0'] ?? null;
+}
+
+/** Only what the user has edited, so that another user's change stays. */
+export function seedChanges(
+  before: SeedForm,
+  form: SeedForm,
+): NonNullable<VmChangeBody['cloudInit']> {
+  const keysOf = ({ keys }: SeedForm) => keys.split('\n').flatMap((line) => line.trim() || []);
+  const addSshKeys = keysOf(form).filter((key) => !keysOf(before).includes(key));
+  const removeSshKeys = keysOf(before).filter((key) => !keysOf(form).includes(key));
+  const cards = Object.entries(form.cards).filter(([nic, card]) => card !== before.cards[nic]);
+  return {
+    ...(addSshKeys.length > 0 && { addSshKeys }),
+    ...(removeSshKeys.length > 0 && { removeSshKeys }),
+    ...(cards.length > 0 && {
+      ip: Object.fromEntries(cards.map(([nic, card]) => [nic, configOf(card)])),
+    }),
+    ...(form.userData !== before.userData && { userData: form.userData.trimStart() || null }),
+  };
+}

@@ -1,0 +1,100 @@
+// A VM's cloud-init settings, and the dialog that changes them.
+
+import { Pencil } from 'lucide-preact';
+import { useState } from 'preact/hooks';
+import { ipText } from '../../../../../src/model/vm/cloud-init.ts';
+import type { VmReply } from '../../../../../src/schema/vm/vm.ts';
+import { call } from '../../../api/client.ts';
+import { Button } from '../../../components/button.tsx';
+import { Card, Facts } from '../../../components/card.tsx';
+import { Dialog } from '../../../components/dialog.tsx';
+import { binder, TextAreaField, TextField } from '../../../components/fields.tsx';
+import { reportChange } from '../change-report.ts';
+import { type AddressForm, seedChanges, seedFormOf } from './cloud-init-values.ts';
+
+interface AddressProps {
+  readonly nic: string;
+  readonly isFirst: boolean;
+  readonly value: AddressForm;
+  readonly onChange: (value: AddressForm) => void;
+}
+
+function AddressFields({ nic, isFirst, value, onChange }: AddressProps) {
+  const bind = binder(value, onChange);
+  return (
+    <>
+      <TextField
+        label={`Address of ${nic}`}
+        placeholder={isFirst ? 'DHCP' : 'None'}
+        hint="Such as 192.0.2.50/24, or dhcp."
+        {...bind('address')}
+      />
+      {value.address.includes('/') && (
+        <div class="grid vm-fields">
+          <TextField label={`Gateway of ${nic}`} {...bind('gateway')} />
+          <TextField label={`Name servers of ${nic}`} {...bind('dns')} />
+        </div>
+      )}
+    </>
+  );
+}
+
+function CloudInitDialog({ vm, onClose }: { vm: VmReply; onClose: () => void }) {
+  const [before] = useState(() => seedFormOf(vm.spec));
+  const [form, setForm] = useState(before);
+  const bind = binder(form, setForm);
+  async function save(): Promise<void> {
+    const cloudInit = seedChanges(before, form);
+    if (Object.keys(cloudInit).length === 0) return;
+    const changed = await call('PATCH /v1/vms/:vm', { vm: vm.id, body: { cloudInit } });
+    reportChange(`Changed VM ${vm.name}`, changed);
+  }
+  return (
+    <Dialog title={`cloud-init of ${vm.name}`} onSubmit={save} onClose={onClose}>
+      <TextAreaField label="SSH public keys" hint="One on each line." {...bind('keys')} />
+      {Object.entries(form.cards).map(([nic, card], index) => (
+        <AddressFields
+          key={nic}
+          nic={nic}
+          isFirst={index === 0}
+          value={card}
+          onChange={(value) => setForm({ ...form, cards: { ...form.cards, [nic]: value } })}
+        />
+      ))}
+      <TextAreaField
+        label="User data"
+        hint="A #cloud-config document or a script. After a change the guest runs all of it again."
+        {...bind('userData')}
+      />
+      <p class="muted">The guest applies these settings at its next start.</p>
+    </Dialog>
+  );
+}
+
+export function CloudInitCard({ vm }: { vm: VmReply }) {
+  const [isEditing, setEditing] = useState(false);
+  const { sshKeys = [], ip = {}, userData } = vm.spec.cloudInit ?? {};
+  const edit = (
+    <Button icon={Pencil} needs="operator" onClick={() => setEditing(true)}>
+      Edit cloud-init
+    </Button>
+  );
+  return (
+    <Card title="cloud-init" actions={edit}>
+      {vm.spec.cloudInit === undefined ? (
+        <p class="muted">This VM does not use cloud-init.</p>
+      ) : (
+        <Facts
+          items={[
+            ['SSH keys', `${sshKeys.length}`],
+            ...Object.entries(ip).map(
+              ([nic, config]) => [`Address of ${nic}`, ipText(config)] as const,
+            ),
+            userData !== undefined && ['User data', 'Yes'],
+          ]}
+        />
+      )}
+      {isEditing && <CloudInitDialog vm={vm} onClose={() => setEditing(false)} />}
+    </Card>
+  );
+}
