@@ -93,6 +93,8 @@ const Disk = Type.Union([Type.String(), Type.Integer(), DiskKeys], {
   description: 'a size, or a map with a `size`, a `from` or a `path`',
 });
 
+const { maxMemoryBytes: _, ...machine } = machineSettings;
+
 const CloudInit = closed({
   sshKeys: cloudInit.sshKeys,
   sshKeyFiles: optional(
@@ -108,6 +110,7 @@ export const VmFileSchema = closed({
   name: api.name,
   cpus: api.cpus,
   memory: field(Size, 'Memory size: 16 MiB to 8 TiB.'),
+  maxMemory: optional(Size, 'Memory can be added to the running guest up to this size.'),
   disks: field(
     Type.Array(Disk, {
       minItems: 1,
@@ -144,13 +147,13 @@ export const VmFileSchema = closed({
     File,
     "TPM state to import at creation: swtpm's `tpm2-00.permall`, or Proxmox's tpmstate0. Implies `tpm`.",
   ),
-  ...machineSettings,
+  ...machine,
   ...vmLabels,
   template: api.template,
   nics: api.nics,
   cloudInit: optional(
     CloudInit,
-    'Gives the guest a NoCloud seed, with the name of the VM as host name. It cannot be changed later, and operators can read it.',
+    'Gives the guest a NoCloud seed, with the name of the VM as host name. Operators can read it.',
   ),
   protected: api.protected,
   priority: api.priority,

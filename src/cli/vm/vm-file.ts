@@ -101,13 +101,23 @@ async function readVm(place: Place, file: string, batch: Batch): Promise<VmSourc
     if (batch.needsImages && !existsSync(near(path))) at.report(`there is no file ${near(path)}`);
     return near(path);
   };
-  const { memory: _, disks, cdrom, cdrom2, cloudInit, policy, ...rest } = withApiNames(spec);
+  const {
+    memory: _,
+    maxMemory,
+    disks,
+    cdrom,
+    cdrom2,
+    cloudInit,
+    policy,
+    ...rest
+  } = withApiNames(spec);
   const vm: VmSource = {
     ...rest,
     name: batch.name ?? spec.name,
     memoryBytes: memorySizeAt(place.child('memory')) ?? limits.minMemoryBytes,
     disks: disks.map((disk, index) => readDisk(place.at(['disks', index]), disk, image)),
     ...defined({
+      maxMemoryBytes: maxMemory === undefined ? undefined : memorySizeAt(place.child('maxMemory')),
       policy: wholePolicy(policy),
       cdrom: cdrom && image(place.child('cdrom'), cdrom),
       cdrom2: cdrom2 && image(place.child('cdrom2'), cdrom2),
