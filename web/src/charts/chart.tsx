@@ -24,7 +24,7 @@ const height = 150;
 const rate = {
   format: (value: number) => `${roundSize(Math.round(value))}/s`,
   leastMax: 4096,
-  steps: Array.from({ length: 40 }, (_, power) => 2 ** power),
+  steps: Array.from({ length: 46 }, (_, power) => 2 ** power),
 };
 const kinds: readonly Kind[] = [
   {
@@ -95,6 +95,13 @@ function lonePoints(plot: UPlot, series: number): number[] {
   );
 }
 
+/** The hour of a guest that has just started is stretched, down to 5 minutes. */
+function periodOf(range: LoadRange, times: readonly number[]): [number, number] {
+  const end = Math.max(Date.now(), times.at(-1) ?? 0);
+  if (range === 'hour') return [Math.min(times[0] ?? end, end - 300_000), end];
+  return [end - loadRanges[range].spanMs, end];
+}
+
 function optionsOf(
   { series, format, leastMax, steps }: Kind,
   range: LoadRange,
@@ -110,16 +117,13 @@ function optionsOf(
     undefined,
     range === 'month' ? { month: 'short', day: 'numeric' } : { timeStyle: 'short' },
   );
-  const until = (end: number): [number, number] => [end - loadRanges[range].spanMs, end];
   return {
     width,
     height,
     ms: 1,
     cursor: { drag: { x: false }, y: false },
     scales: {
-      x: {
-        range: (plot) => until(Math.max(Date.now(), plot.data[0][plot.data[0].length - 1] ?? 0)),
-      },
+      x: { range: (plot) => periodOf(range, Array.from(plot.data[0])) },
       y: { range: (_plot, _min, max) => [0, Math.max(leastMax, max ?? 0)] },
     },
     axes: [

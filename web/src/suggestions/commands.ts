@@ -32,7 +32,6 @@ const change = (vm: string, body: NonNullable<InputOf<'PATCH /v1/vms/:vm'>['body
   operator(`Change ${vm}`, () => call('PATCH /v1/vms/:vm', { vm, body }));
 
 const unsaved = 'Data that the guest has not saved is lost.';
-const final = 'This cannot be undone.';
 
 /** Each `*` stands for a name, which is passed on. */
 const patterns: Readonly<Record<string, (a: string, b: string, c: string) => Suggestion>> = {
@@ -50,6 +49,12 @@ const patterns: Readonly<Record<string, (a: string, b: string, c: string) => Sug
       `Power off ${vm}`,
       () => call('POST /v1/vms/:vm/stop', { vm, body: { force: true } }),
       unsaved,
+    ),
+  'vm reboot *': (vm) =>
+    operator(
+      `Reboot ${vm}`,
+      () => call('POST /v1/vms/:vm/reboot', { vm }),
+      'The guest shuts down first.',
     ),
   'vm reset *': (vm) =>
     operator(`Reset ${vm}`, () => call('POST /v1/vms/:vm/reset', { vm }), unsaved),
@@ -110,7 +115,7 @@ const patterns: Readonly<Record<string, (a: string, b: string, c: string) => Sug
     admin(
       'Finish the upgrade',
       () => call('POST /v1/cluster/upgrade/finish'),
-      `No host can run an earlier release afterwards. ${final}`,
+      'No host can run an earlier release afterwards.',
     ),
 
   'vm list': () => '/vms',
@@ -133,7 +138,8 @@ const patterns: Readonly<Record<string, (a: string, b: string, c: string) => Sug
   'cluster balance( --only disks)?': () => '/settings/balancing',
   '(cluster admission|ha status)': () => '/settings/ha',
   'policy (list|default NAME|remove *)': () => '/settings/policies',
-  'webhook (list|remove *)': () => '/settings/notifications',
+  'image (list|add|add *|show *|remove *)': () => '/images',
+  '(webhook|email) (list|remove *)': () => '/settings/notifications',
   '(user|token) list': () => '/users',
 };
 

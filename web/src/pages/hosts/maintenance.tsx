@@ -16,7 +16,7 @@ import { Card, Facts } from '../../components/card.tsx';
 import { confirm, Dialog } from '../../components/dialog.tsx';
 import { CheckField } from '../../components/fields.tsx';
 import { Progress } from '../../components/progress.tsx';
-import { Advice, Loaded, Notice, Sentence } from '../../components/states.tsx';
+import { Loaded, Notice, Sentence } from '../../components/states.tsx';
 import { formatTime, plural } from '../../format.ts';
 import { fewNames } from '../../picture/scene-text.ts';
 
@@ -144,7 +144,7 @@ function Leaving({
       </Badge>
       {problem !== null && (
         <p class="muted">
-          <Advice text={problem} />
+          <Sentence text={problem} />
         </p>
       )}
     </>

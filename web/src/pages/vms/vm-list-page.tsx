@@ -13,7 +13,7 @@ import { EmptyState, Loaded } from '../../components/states.tsx';
 import { WindowedTable } from '../../components/windowed-table.tsx';
 import { plural } from '../../format.ts';
 import { Batches } from './list/batches.tsx';
-import { selectionColumn, vmColumns } from './list/columns.tsx';
+import { addressesOf, selectionColumn, vmColumns } from './list/columns.tsx';
 import { SelectionBar } from './list/selection-bar.tsx';
 import { protectionOf, stateOf, storageOf } from './vm-state.tsx';
 
@@ -26,7 +26,7 @@ function search(vms: readonly VmReply[], query: string): readonly VmReply[] {
   return vms.filter((vm) => {
     const tags = (vm.spec.tags ?? []).map((tag) => tag.toLowerCase());
     const text =
-      `${vm.name} ${vm.host ?? ''} ${stateOf(vm)[0]} ${storageOf(vm)[0]} ${protectionOf(vm)[0]} ${vm.addresses.join(' ')} ${tags.join(' ')}`.toLowerCase();
+      `${vm.name} ${vm.host ?? ''} ${stateOf(vm)[0]} ${storageOf(vm)[0]} ${protectionOf(vm)[0]} ${addressesOf(vm).join(' ')} ${tags.join(' ')}`.toLowerCase();
     return words.every((word) =>
       word.startsWith('tag:') ? tags.includes(word.slice(4)) : text.includes(word),
     );

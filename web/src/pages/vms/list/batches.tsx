@@ -7,7 +7,7 @@ import { session } from '../../../api/session.ts';
 import { Badge } from '../../../components/badge.tsx';
 import { Button } from '../../../components/button.tsx';
 import { Card } from '../../../components/card.tsx';
-import { Advice } from '../../../components/states.tsx';
+import { Advice, Sentence } from '../../../components/states.tsx';
 import { type Column, Table } from '../../../components/table.tsx';
 
 const maxAtOnce = 8;
@@ -25,7 +25,7 @@ type State = keyof typeof tones;
 
 interface Entry {
   readonly vm: VmReply;
-  readonly result: Signal<{ readonly state: State; readonly text: string }>;
+  readonly result: Signal<{ readonly state: State; readonly text: string; readonly todo?: string }>;
 }
 
 interface Batch {
@@ -75,7 +75,7 @@ export function startBatch(
         result.value = { state: 'Succeeded', text: (await work(vm)) ?? '' };
       } catch (thrown) {
         const { message, todo } = asApiError(thrown);
-        result.value = { state: 'Failed', text: `${message.replace(/\.$/, '')}. ${todo}` };
+        result.value = { state: 'Failed', text: `${message.replace(/\.$/, '')}.`, todo };
       }
     }
   }
@@ -89,7 +89,14 @@ const columns: readonly Column<Entry>[] = [
     width: '140px',
     cell: ({ result: { value } }) => <Badge tone={tones[value.state]}>{value.state}</Badge>,
   },
-  { header: 'Details', cell: ({ result }) => <Advice text={result.value.text} /> },
+  {
+    header: 'Details',
+    cell: ({ result }) => (
+      <>
+        <Sentence text={result.value.text} /> <Advice text={result.value.todo ?? ''} />
+      </>
+    ),
+  },
 ];
 
 function titleOf(batch: Batch): string {

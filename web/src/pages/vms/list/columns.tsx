@@ -8,7 +8,25 @@ import { Progress } from '../../../components/progress.tsx';
 import type { Column } from '../../../components/table.tsx';
 import { plural } from '../../../format.ts';
 import { LastBackup } from '../../backups/backup-ages.tsx';
-import { badge, safetyOf, stateOf, Tags } from '../vm-state.tsx';
+import { badge, safetyOf, stateOf } from '../vm-state.tsx';
+
+/** What the guest agent reports, or else the static addresses that cloud-init sets. */
+export function addressesOf({ addresses, spec }: VmReply): readonly string[] {
+  if (addresses.length > 0) return addresses;
+  return Object.values(spec.cloudInit?.ip ?? {}).flatMap((ip) =>
+    ip === 'dhcp' ? [] : [ip.address.replace(/\/.*/, '')],
+  );
+}
+
+function Addresses({ vm }: { vm: VmReply }) {
+  const addresses = addressesOf(vm);
+  return (
+    <span class={vm.addresses.length === 0 ? 'muted' : undefined} title={addresses.join('\n')}>
+      {addresses[0] ?? '–'}
+      {addresses.length > 1 && <small class="muted"> +{addresses.length - 1}</small>}
+    </span>
+  );
+}
 
 const leading: readonly Column<VmReply>[] = [
   {
@@ -18,7 +36,9 @@ const leading: readonly Column<VmReply>[] = [
         <a href={path`/vms/${vm.name}`} title={vm.name}>
           {vm.name}
         </a>
-        <Tags vm={vm} />
+        <small class="muted vm-tags" title={vm.spec.tags?.join(', ')}>
+          {vm.spec.tags?.join(', ')}
+        </small>
       </>
     ),
     sortBy: (vm) => vm.name,
@@ -38,13 +58,8 @@ const leading: readonly Column<VmReply>[] = [
   },
   {
     header: 'Address',
-    cell: ({ addresses }) => (
-      <span title={addresses.join('\n')}>
-        {addresses[0] ?? '–'}
-        {addresses.length > 1 && <small class="muted"> +{addresses.length - 1}</small>}
-      </span>
-    ),
-    sortBy: (vm) => vm.addresses[0] ?? '',
+    cell: (vm) => <Addresses vm={vm} />,
+    sortBy: (vm) => addressesOf(vm)[0] ?? '',
     secondary: true,
     width: '14%',
   },
@@ -60,7 +75,11 @@ const trailing: readonly Column<VmReply>[] = [
   },
   {
     header: 'Last backup',
-    cell: (vm) => <LastBackup vm={vm} />,
+    cell: (vm) => (
+      <small>
+        <LastBackup vm={vm} />
+      </small>
+    ),
     sortBy: (vm) => vm.backups?.lastGoodAt ?? 0,
     secondary: true,
     width: '128px',

@@ -41,7 +41,13 @@ function BatchDialog({ action, vms, onClose }: Question & { onClose: () => void 
     >
       <p>{action.effect}</p>
       {action.fields?.(form, setForm)}
-      <strong>{names.join(', ')}</strong>
+      <div class="row vm-names" role="group" aria-label="Affected VMs" tabIndex={0}>
+        {names.map((name) => (
+          <span key={name} class="tag">
+            {name}
+          </span>
+        ))}
+      </div>
       {[...reasons].map((reason) => (
         <p key={reason} class="muted">
           {reason}:{' '}
