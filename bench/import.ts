@@ -1,8 +1,8 @@
 // How long `vm create --disk from=` takes beside `qemu-img convert -n` into `disk serve`, and whether its memory grows
 // with the image. Three real daemons on loopback; the two ways take turns. The part `upload` compares the web UI with
-// that command, and times `disk export`.
+// that command, and times `disk export`. The part `library` creates the VM from a library image.
 //
-//   make bench-import ARGS="[upload] [--sizes 256,1024] [--repetitions 3]"        (MiB of data in a qcow2 image)
+//   make bench-import ARGS="[convert] [library] [upload] [--sizes 477,1024] [--repetitions 3]"        (MiB of data in a qcow2 image)
 
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
@@ -28,7 +28,7 @@ import { median, spread, sum } from './harness/statistics.ts';
 const { values, positionals } = parseArgs({
   allowPositionals: true,
   options: {
-    sizes: { type: 'string', default: '256,1024' },
+    sizes: { type: 'string', default: '477,1024' },
     repetitions: { type: 'string', default: '3' },
   },
 });
@@ -55,9 +55,9 @@ const residentMiB = (parent: Process): number =>
   memoryMiB(parent, 'VmRSS') + sum(childrenOf(parent).map((pid) => residentMiB({ pid })));
 
 /** The whole command, until the VM exists. */
-async function measureImport() {
+async function measureImport(from = at('image.qcow2')) {
   const begunMs = performance.now();
-  const child = start([...command, ...create(`from=${at('image.qcow2')}`)], at('import.log'));
+  const child = start([...command, ...create(`from=${from}`)], at('import.log'));
   const peak = { command: 0, daemon: 0 };
   const sampler = setInterval(() => {
     peak.command = Math.max(peak.command, residentMiB(child));
@@ -88,20 +88,27 @@ async function cleanUp() {
   await run(['sync']);
 }
 
-async function compareConvert(mebibytes: number) {
+async function compareConvert(mebibytes: number, image?: string) {
   const runs: Record<Figure, number>[] = [];
   while (runs.length < Number(values.repetitions)) {
-    const imported = await measureImport();
+    const imported = await measureImport(image);
     await cleanUp();
     runs.push({ ...imported, ratio: imported.ms / (await measureConvert(mebibytes)) });
     await cleanUp();
   }
   const all = (key: Figure) => runs.map((one) => one[key]);
   console.log(
-    `${mebibytes} MiB: ${(median(all('ms')) / 1000).toFixed(1)} s, ` +
-      `${spread(all('ratio'))} times qemu-img (goal: 2); ` +
+    `${mebibytes} MiB from ${image ? 'the library' : 'a file'}: ${(median(all('ms')) / 1000).toFixed(1)} s, ` +
+      `${spread(all('ratio'))} times qemu-img (goal: ${image ? 1 : 2}); ` +
       `peak memory: command ${Math.max(...all('command')).toFixed(0)} MiB, daemon ${Math.max(...all('daemon')).toFixed(0)} MiB`,
   );
+}
+
+async function compareLibrary(mebibytes: number) {
+  await holdfast('image', 'add', 'base', '--from', at('image.qcow2'));
+  await run(['sync']);
+  await compareConvert(mebibytes, 'image:base');
+  await holdfast('image', 'remove', 'base');
 }
 
 /** From the click until the page shows the VM. */
@@ -156,8 +163,9 @@ for (const mebibytes of values.sizes.split(',').map(Number)) {
   await makeImage(mebibytes);
   const parts = {
     convert: () => compareConvert(mebibytes),
+    library: () => compareLibrary(mebibytes),
     upload: () => compareUpload(mebibytes),
   };
-  await runParts(parts, positionals, ['convert']);
+  await runParts(parts, positionals, ['convert', 'library']);
 }
 await endAll();

@@ -48,6 +48,7 @@ class ComponentReader {
   readonly #reads: BlockReads;
   readonly #sums: BlockChecksums;
   #unverifiedBytes = 0;
+  #isFlushed = false;
 
   constructor(disk: LocalDisk, meta: ComponentMeta, header: DiskFile, data: DiskFile) {
     this.#meta = meta;
@@ -80,13 +81,18 @@ class ComponentReader {
   }
 
   /** See `SalvageRead`. */
-  async piece(from: number, end: number): Promise<SalvagedPiece & { readonly bytes: Uint8Array }> {
+  async piece(
+    from: number,
+    end: number,
+    isFlushed = false,
+  ): Promise<SalvagedPiece & { readonly bytes: Uint8Array }> {
     const limit = Math.min(end, this.#meta.sizeBytes);
     const empty = new EmptyRanges(this.#data, this.#sums, null);
     const offset = from + (await empty.measure(from, limit - from));
     const bytes = new Uint8Array(Math.max(0, Math.min(maxPieceBytes, limit - offset)));
     if (bytes.length === 0) return { offset: end, bad: [], unverifiedBytes: 0, bytes };
     this.#unverifiedBytes = 0;
+    this.#isFlushed = isFlushed;
     const bad = await this.#read(offset, bytes);
     for (const at of bad) bytes.fill(0, at - offset, at - offset + blockBytes);
     return { offset, bad, unverifiedBytes: this.#unverifiedBytes, bytes };
@@ -111,12 +117,16 @@ class ComponentReader {
    * goes for blocks whose checksums cannot be read: this may be the last copy. */
   async #verify(offset: number, bytes: Uint8Array): Promise<number[]> {
     const sums = this.#sums;
-    const isDirty = await this.#dirtyIn(offset, bytes.length);
+    const isDirty = this.#isFlushed ? () => false : await this.#dirtyIn(offset, bytes.length);
     const first = offset / blockBytes;
     const last = first + bytes.length / blockBytes - 1;
     return new Promise((resolve) => {
       sums.load(first, last, (error) => {
         if (error !== null) {
+          if (this.#isFlushed)
+            return resolve(
+              Array.from({ length: last - first + 1 }, (_, at) => offset + at * blockBytes),
+            );
           this.#unverifiedBytes += bytes.length;
           return resolve([]);
         }

@@ -11,7 +11,6 @@ import { describe, type Survivor, survey } from './survey.ts';
 import { SurvivorReader } from './survivor-reader.ts';
 
 const maxAttempts = 3;
-const readTimeoutMs = 30_000;
 
 interface Options {
   readonly peer: TypedPeer<SalvageMessages>;
@@ -63,5 +62,5 @@ async function inSyncReader({ peer, isReachable, readRecord }: Options): Promise
     throw new HoldfastError('inaccessible', 'none of its in-sync replicas can be reached');
   }
   const source = { record, stripes, view: describe(record, stripes) };
-  return new SurvivorReader(peer, source, () => false, readTimeoutMs);
+  return new SurvivorReader(peer, source, () => false, true);
 }

@@ -24,6 +24,8 @@ export interface SalvageRead {
   readonly component: ComponentId;
   readonly offset: number;
   readonly end: number;
+  /** All writes were flushed, so a block that its checksum does not confirm is bad. From feature level 3 on. */
+  readonly isFlushed?: true;
 }
 
 export interface SalvagedPiece {

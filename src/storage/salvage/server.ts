@@ -27,8 +27,10 @@ export function serveSalvage(untyped: Peer, pool: DevicePool): void {
   }
 
   peer.serve('salvage.inspect', ({ component }) => using(component, (reader) => reader.facts()));
-  peer.serve('salvage.read', async ({ component, offset, end }) => {
-    const { bytes, ...piece } = await using(component, (reader) => reader.piece(offset, end));
+  peer.serve('salvage.read', async ({ component, offset, end, isFlushed }) => {
+    const { bytes, ...piece } = await using(component, (reader) =>
+      reader.piece(offset, end, isFlushed),
+    );
     return new WithPayload(piece, bytes);
   });
 }

@@ -14,6 +14,8 @@ import type { Survey, Survivor } from './survey.ts';
 const { blockBytes } = limits;
 /** A drive may take seconds for each block that it cannot read. */
 const readTimeoutMs = 300_000;
+/** A library image is not down to its last replica. */
+const imageTimeoutMs = 30_000;
 /** Zeros are skipped in pieces of this size, so that the copy stays thin. */
 const sparseBytes = 64 * 1024;
 
@@ -38,7 +40,7 @@ export class SurvivorReader implements DiskReader {
   readonly sizeBytes: number;
   readonly #peer: TypedPeer<SalvageMessages>;
   readonly #source: Source;
-  readonly #timeoutMs: number;
+  readonly #isImage: boolean;
   readonly #isCancelled: () => boolean;
   /** For each stripe, the last hole that was found, and the data behind it. */
   readonly #holes = new Map<number, { from: number; dataFrom: number; dataEnd: number }>();
@@ -49,9 +51,9 @@ export class SurvivorReader implements DiskReader {
     peer: TypedPeer<SalvageMessages>,
     source: Source,
     isCancelled: () => boolean,
-    timeoutMs = readTimeoutMs,
+    isImage = false,
   ) {
-    this.#timeoutMs = timeoutMs;
+    this.#isImage = isImage;
     this.name = source.view.name;
     this.sizeBytes = source.view.sizeBytes;
     this.#peer = peer;
@@ -156,13 +158,18 @@ export class SurvivorReader implements DiskReader {
   #request({ component: { id, host } }: Survivor, offset: number, end: number): Promise<Piece> {
     return new Promise((resolve, reject) => {
       if (this.#isCancelled()) throw new HoldfastError('stopped', 'The copy was cancelled');
-      const request = { component: id, offset, end };
+      const request = {
+        component: id,
+        offset,
+        end,
+        ...(this.#isImage && { isFlushed: true as const }),
+      };
       this.#peer.request(
         host,
         'salvage.read',
         request,
         new Uint8Array(0),
-        this.#timeoutMs,
+        this.#isImage ? imageTimeoutMs : readTimeoutMs,
         (error, piece, bytes) => (error === null ? resolve({ ...piece, bytes }) : reject(error)),
       );
     });

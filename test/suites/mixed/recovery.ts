@@ -5,7 +5,7 @@ import { basename } from 'node:path';
 import type { LabHost } from '../../../src/lab/host.ts';
 import { readArguments } from '../../../src/lab/infra/processes.ts';
 import type { VmReply } from '../../../src/schema/vm/vm.ts';
-import { clientOf, hardDisks, MiB, type Testbed, vmName } from './testbed.ts';
+import { clientOf, hardDisks, isoName, MiB, type Testbed, vmName } from './testbed.ts';
 
 /** Waits until all is well, and returns the VM. Only with `mayBeOff` does it get any help to run again. */
 export async function recover(testbed: Testbed, mayBeOff: boolean): Promise<VmReply> {
@@ -100,7 +100,8 @@ async function objectProblem({ client }: Testbed): Promise<string | null> {
     ]),
   );
   for (const { vmName: owner, label, problems } of objects) {
-    if (!wanted.delete(`${owner}/${label}`)) return `${owner}/${label} is left over`;
+    if (owner !== isoName && !wanted.delete(`${owner}/${label}`))
+      return `${owner}/${label} is left over`;
     if (problems.length > 0) return `${owner}/${label}: ${problems[0]}`;
   }
   return wanted.size === 0 ? null : `${[...wanted].join(', ')} is missing`;
@@ -136,6 +137,7 @@ export async function expectSpaceBack(testbed: Testbed, before: readonly number[
   const slackBytes = 4 * MiB;
   await client.call('POST /v1/vms/:vm/stop', { vm: vmName, body: { force: true } });
   await client.call('DELETE /v1/vms/:vm', { vm: vmName });
+  await client.call('DELETE /v1/images/:image', { image: isoName });
   await testbed.until('all space has returned', async () => {
     for (const { name, devices } of await client.hosts()) {
       if (devices.some(({ components }) => components > 0)) return `${name} keeps components`;

@@ -43,6 +43,7 @@ const refusals: readonly Refusal[] = [
   { beside: ['export', 'exportSnapshot'], error: /^(conflict|lock-held).* (served|read)/ },
   { of: ['export', 'exportSnapshot'], error: /^(conflict|lock-held).* (being|migrating)/ },
   { of: ['start'], beside: ['moveToPath', 'moveToStore'], error: /being moved/ },
+  { of: ['start'], beside: ['insertIso'], error: /being inserted/ },
   { of: ['start'], beside: ['replace'], error: /being restored/ },
   { of: ['reboot'], beside: ['memorySnapshot'], error: /is busy/ },
   {

@@ -7,6 +7,7 @@ import { expect, it, onTestFinished, vi } from 'vitest';
 import { type Route, routeList } from '../../../../src/api/routes/route-list.ts';
 import { accessLimits, includesRole, roles } from '../../../../src/model/settings/access.ts';
 import { createSecrets } from '../../../../src/platform/secrets.ts';
+import { webServer } from '../../../support/web-server.ts';
 import { password, remoteHost } from './remote-host.ts';
 
 const vm = { name: 'web', memoryBytes: 2 ** 30, disks: [{ sizeBytes: 2 ** 30 }] };
@@ -96,11 +97,15 @@ it('refuses an operator whatever reaches the host', async () => {
   const { call, tokenOf, manager } = await remoteHost();
   const [operator, admin] = [await tokenOf('operator'), await tokenOf('admin')];
   const atPath = { ...vm, disks: [...vm.disks, { path: '/srv/images/web.raw' }] };
+  const download = { from: `${await webServer({})}/a.img` };
   const adopting = { ...vm, disks: [{ storage: 'fast', image: 'vm-100-disk-0' }] };
   const forwarding = { user: true, restrict: true, forwards: [{ hostPort: 2222, guestPort: 22 }] };
   for (const [route, body] of [
     ['POST /v1/vms', atPath],
     ['POST /v1/imports', atPath],
+    ['POST /v1/vms', { ...vm, disks: [download] }],
+    ['POST /v1/vms', { ...vm, cdrom2: download }],
+    ['PUT /v1/vms/web/drives/cdrom', download],
     ['POST /v1/plans', { vms: [vm, atPath] }],
     ['POST /v1/vms/web/disks', { path: '/srv/images/web.raw' }],
     ['POST /v1/vms/web/disks', adopting.disks[0]],
