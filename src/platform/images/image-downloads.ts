@@ -9,6 +9,7 @@ import { roundSize } from '../../model/quantities.ts';
 import { UsageError } from '../../model/text/usage-error.ts';
 import type { DownloadJob, ImageDownloads, OpenImage } from '../../ports/image-downloads.ts';
 import { expectedChecksum } from './checksum.ts';
+import { confined } from './confinement.ts';
 import { copyImage } from './copy.ts';
 import { download, downloadFailed } from './download.ts';
 import { inspectLibraryFile } from './library-file.ts';
@@ -72,12 +73,11 @@ async function fetchInto(
   if (isEmpty) throw downloadFailed(url, 'the file is empty');
   onProgress('Checking and unpacking the file', null);
   const file = { ...limit, path, expected, signal, folder: async () => folder };
-  const { image, facts } = await inspectLibraryFile(file);
+  const { image, facts } = await confined(signal, () => inspectLibraryFile(file));
   return {
     facts,
     async copyTo(disk, onPart) {
-      const why = await copyImage(image, disk, onPart, signal);
-      signal.throwIfAborted();
+      const why = await confined(signal, () => copyImage(image, disk, onPart, signal));
       if (why === null) return;
       throw new HoldfastError('disk-error', `Importing ${limit.name} failed: ${why}`, { todo: '' });
     },

@@ -306,6 +306,7 @@ async function assertComplete(image: Image, info: Info): Promise<void> {
   }
   // Status 2 is corruption, 1 a check that could not finish. 3 is leaked space, which harms nobody.
   const check = await qemuImg(['check', ...alone], () => {});
+  if (check.status === null) throw new UsageError(`The check of ${path} was killed.`, copyAgain);
   if (check.status === 1 || check.status === 2) {
     const why = check.stderr.replace(/^ERROR:? /, '').replace(/\.$/, '');
     throw new UsageError(`${path} is damaged or truncated: ${why}.`, copyAgain);

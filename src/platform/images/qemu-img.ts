@@ -1,8 +1,8 @@
 // Runs `qemu-img`, which reads and writes every image format for us.
 
-import { spawn } from 'node:child_process';
 import { createInterface } from 'node:readline';
 import { UsageError } from '../../model/text/usage-error.ts';
+import { spawnParser } from './confinement.ts';
 
 export const exportFormats = ['raw', 'qcow2', 'vmdk', 'vhdx', 'vdi'] as const;
 export const imageFormats = [...exportFormats, 'vhd'] as const;
@@ -27,7 +27,7 @@ export function qemuImg(
   signal?: AbortSignal,
 ): Promise<Outcome> {
   return new Promise((resolve, reject) => {
-    const child = spawn('qemu-img', args, { stdio: ['ignore', 'pipe', 'pipe'] });
+    const child = spawnParser('qemu-img', args, args[0] === 'convert');
     const kill = (): void => void child.kill('SIGKILL');
     if (signal?.aborted) kill();
     signal?.addEventListener('abort', kill, { once: true });

@@ -1,12 +1,12 @@
 // Expands an image that is compressed with gzip, lzop, xz or zstd. `qemu-img` needs to seek, so the result is a file.
 
-import { spawn } from 'node:child_process';
 import { createReadStream } from 'node:fs';
 import { mkdtemp } from 'node:fs/promises';
 import { basename, join, resolve } from 'node:path';
 import { installHint } from '../../model/debian-packages.ts';
 import { UsageError } from '../../model/text/usage-error.ts';
 import { archiveOf } from '../../model/vm/image-signature.ts';
+import { spawnParser } from './confinement.ts';
 import { type Image, readHead } from './inspect.ts';
 import { type SizeLimit, writeSparse } from './sparse-file.ts';
 
@@ -62,16 +62,19 @@ export async function* contentOf(path: string, reading: Reading): AsyncGenerator
 
 async function* expanded(program: string, path: string, { name, signal }: Reading) {
   const args = [...(programs[program] ?? []), path];
-  const child = spawn(program, args, { stdio: ['ignore', 'pipe', 'pipe'], signal });
+  const child = spawnParser(program, args, true);
   const outcome = { stderr: '', isMissing: false };
   child.stderr.on('data', (text: Buffer) => (outcome.stderr ||= text.toString().trim()));
   child.on('error', ({ code }: NodeJS.ErrnoException) => (outcome.isMissing = code === 'ENOENT'));
   const ended = new Promise((done) => child.once('close', done));
   try {
-    yield* child.stdout as AsyncIterable<Buffer>;
+    for await (const chunk of child.stdout as AsyncIterable<Buffer>) {
+      signal?.throwIfAborted();
+      yield chunk;
+    }
     if ((await ended) === 0) return;
     signal?.throwIfAborted();
-    if (outcome.isMissing)
+    if (outcome.isMissing || (await ended) === 127)
       throw new UsageError(`${program} is not installed.`, installHint([program]));
     const why = outcome.stderr.split(': ').at(-1) ?? '';
     throw new UsageError(`${name} cannot be unpacked: ${why}.`, 'Download or copy it again.');

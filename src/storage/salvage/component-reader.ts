@@ -130,6 +130,7 @@ class ComponentReader {
           this.#unverifiedBytes += bytes.length;
           return resolve([]);
         }
+        if (sums.areAllGood(first, bytes)) return resolve([]);
         const marked = new Set(sums.knownBad(first, last));
         const bad: number[] = [];
         for (let block = first; block <= last; block += 1) {

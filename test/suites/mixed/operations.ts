@@ -5,7 +5,7 @@ import type { ApiClient } from '../../../src/api/client/client.ts';
 import type { VmReply } from '../../../src/schema/vm/vm.ts';
 import type { SeededRandom } from '../../support/seeded-random.ts';
 import type { Copies } from './copies.ts';
-import { clientOf, hardDisks, MiB, type Testbed, usualIops, vmName } from './testbed.ts';
+import { clientOf, hardDisks, isoName, MiB, type Testbed, usualIops, vmName } from './testbed.ts';
 
 export type Power = 'running' | 'off' | 'suspended';
 
@@ -250,6 +250,26 @@ const table = {
       const disk = random.pick(hardDisks(vm).slice(1));
       await follow(client.call('DELETE /v1/vms/:vm/disks/:disk', { vm: vmName, disk: disk.name }));
       return (after) => hardDisks(after).every(({ serial }) => serial !== disk.serial);
+    },
+  },
+  insertIso: {
+    weight: 2,
+    isPossible: isAwake,
+    async run({ client, follow }) {
+      await follow(
+        client.call('PUT /v1/vms/:vm/drives/:drive', {
+          vm: vmName,
+          drive: 'cdrom',
+          body: { from: isoName },
+        }),
+      );
+    },
+  },
+  ejectIso: {
+    weight: 1,
+    isPossible: ({ vm }) => vm.spec.disks.some(({ name }) => name === 'cdrom'),
+    async run({ client, follow }) {
+      await follow(client.call('DELETE /v1/vms/:vm/drives/:drive', { vm: vmName, drive: 'cdrom' }));
     },
   },
   growDisk: {

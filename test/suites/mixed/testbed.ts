@@ -4,6 +4,7 @@ import { cpSync, existsSync, mkdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type ApiClient, ApiError, createClient } from '../../../src/api/client/client.ts';
+import { importImage } from '../../../src/api/client/import.ts';
 import { startReaper } from '../../../src/cli/shell/process/reaper.ts';
 import { statePaths } from '../../../src/daemon/config.ts';
 import { LabCluster } from '../../../src/lab/cluster.ts';
@@ -32,6 +33,9 @@ export const usualIops = 20;
 const scenario = readScenario(`{name: Mixed operations, duration: 1s, vms: [],
   cluster: {hosts: 3, options: {leaseDuration: ${leaseMs}ms, suspectAfter: 4s, failAfter: 6s, componentTimeout: 4s}},
   steps: [{at: 0s, fillDisk: h1}, {at: 0s, fillDisk: h2}, {at: 0s, fillDisk: h3}]}`);
+
+/** In the library. It is blank, because the guest has no driver for its drive. */
+export const isoName = 'image:blank';
 
 export const hardDisks = ({ spec }: VmReply) => spec.disks.filter((disk) => !('media' in disk));
 
@@ -170,6 +174,8 @@ export async function withTestbed(
       disks,
     };
     ({ id: vm } = await clientOf(cluster.hosts).call('POST /v1/vms', { body: request }));
+    const iso = { name: 'blank', kind: 'iso', sizeBytes: MiB, source: 'blank.iso' } as const;
+    await importImage(cluster.host('h1').socket, iso, async () => {}, ended.signal);
     hasPassed = await use(new Testbed(cluster, vm, problems, ended.signal));
   } finally {
     ended.abort();
