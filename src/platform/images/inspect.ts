@@ -314,10 +314,11 @@ async function assertComplete(image: Image, info: Info): Promise<void> {
   const file = await stat(path);
   if (!file.isFile() || extents.some(({ filename }) => filename !== path)) return;
   let endBytes = format === 'qcow2' ? await compressedEnd(path) : 0;
-  await qemuImg(['map', '--output=json', ...alone], (line) => {
+  const map = await qemuImg(['map', '--output=json', ...alone], (line) => {
     const [, length, offset] = /"length": (\d+).*"data": true.*"offset": (\d+)/.exec(line) ?? [];
     if (offset !== undefined) endBytes = Math.max(endBytes, Number(offset) + Number(length));
   });
+  if (map.status === null) throw new UsageError(`The check of ${path} was killed.`, copyAgain);
   if (endBytes > file.size) throw truncated(path, file.size, endBytes);
 }
 
