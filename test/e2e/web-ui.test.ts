@@ -109,7 +109,7 @@ it('manages a VM through a migration, a failover and a partition', { timeout: 90
   await see('cdrom');
   await button('Power off').click();
   await submit();
-  await page.locator('.page-heading', { hasText: /Powered off.*Unprotected/ }).waitFor();
+  await page.locator('.page-heading', { hasText: /Powered off.*Protected when it runs/ }).waitFor();
   await button('Remove').click();
   expect(await page.locator('dialog [type=submit]').getAttribute('aria-disabled')).toBe('true');
   await page.getByLabel('Type setup to confirm').fill('setup');

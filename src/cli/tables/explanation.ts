@@ -1,6 +1,7 @@
 // The answers of `vm why` and `host why` as text. The sentences are the daemon's; this only lays them out.
 
 import { roughDuration } from '../../model/text/rough-duration.ts';
+import { hostStateText, protectionWords } from '../../model/text/state-words.ts';
 import type { HostExplanationReply, VmExplanationReply } from '../../schema/monitoring/why.ts';
 import type { Io } from '../shell/io.ts';
 import { pairs } from '../shell/tables.ts';
@@ -14,13 +15,13 @@ type Row = readonly [string, string];
 export function vmExplanationText(io: Io, answer: VmExplanationReply): string {
   return explanationText(io, answer, [
     ['State', answer.state],
-    ['Protection', answer.protection.status],
+    ['Protection', protectionWords(answer.protection)],
   ]);
 }
 
 export function hostExplanationText(io: Io, answer: HostExplanationReply): string {
   return explanationText(io, answer, [
-    ['State', answer.state],
+    ['State', hostStateText(answer.state)],
     ['HA network', contactsText(answer.haNetwork)],
     ['Storage network', contactsText(answer.storageNetwork)],
     ['Takes VMs', answer.takesVms],

@@ -3,6 +3,7 @@
 import { offeredModels } from '../../model/cpu/cpu.ts';
 import { blackHoleText } from '../../model/link-health.ts';
 import { roundSize } from '../../model/quantities.ts';
+import { hostStateText } from '../../model/text/state-words.ts';
 import type { ClusterReply, HostReply } from '../../schema/cluster/cluster.ts';
 import { storageRows } from '../ceph/storage-views.ts';
 import type { Io } from '../shell/io.ts';
@@ -199,10 +200,9 @@ function fullnessText(io: Io, fill: HostReply['diskFill'], prefix = ''): string 
 function stateText(io: Io, host: HostReply): string {
   const downtime = downtimeText(host);
   const suffix = downtime === null ? '' : `, ${io.style('yellow', downtime)}`;
-  if (host.state === 'master') return io.style('green', host.state) + suffix;
-  return (
-    (host.state === 'connectedToMaster' ? host.state : io.style('yellow', host.state)) + suffix
-  );
+  const text = hostStateText(host.state);
+  if (host.state === 'connectedToMaster') return text + suffix;
+  return io.style(host.state === 'master' ? 'green' : 'yellow', text) + suffix;
 }
 
 /** An older daemon sends neither field. */

@@ -1,6 +1,7 @@
 // VMs as text, for `vm list` and `vm show`.
 
 import { roundSize } from '../../model/quantities.ts';
+import { protectionWithReason } from '../../model/text/state-words.ts';
 import { type HostAffinity, separateLabels } from '../../model/vm/vm.ts';
 import type { VmDetailReply, VmReply } from '../../schema/vm/vm.ts';
 import type { Io } from '../shell/io.ts';
@@ -204,7 +205,7 @@ function protectionText(io: Io, vm: VmReply): string {
       : io.style('yellow', `protected, ${word}`);
   }
   const { status, reason } = protection;
-  const text = reason === note ? status : `${status}: ${reason}`; // the note is printed beside it
+  const text = reason === note ? status : protectionWithReason(protection); // the note is printed beside it
   return status === 'unprotected' ? text : io.style('yellow', text);
 }
 

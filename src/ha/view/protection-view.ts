@@ -10,6 +10,7 @@ import {
 } from '../../model/ha/protection.ts';
 import { type Attempts, attemptsKey, isInForce, readAttempts } from '../../model/ha/restart.ts';
 import type { VmId } from '../../model/ids.ts';
+import { poweredOffReason } from '../../model/text/state-words.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { StorageCatalog, StorageMetadata, ValueOfVm } from '../../storage/api/storage.ts';
 
@@ -87,7 +88,7 @@ export class ProtectionView {
       const { text: reason } = view.accessible;
       return here === 'pending' ? { status: 'pending', reason } : unprotected(reason);
     }
-    if (view.lock.holder === null) return unprotected('it is powered off');
+    if (view.lock.holder === null) return unprotected(poweredOffReason);
     return { status: 'pending', reason: 'the HA master has not recorded it yet' };
   }
 }

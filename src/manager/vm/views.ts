@@ -10,6 +10,7 @@ import { isImageName } from '../../model/images/image.ts';
 import { type JsonValue, sameJson } from '../../model/json.ts';
 import type { Timings } from '../../model/limits.ts';
 import { savedMemoryOf } from '../../model/snapshots/saved-memory.ts';
+import { poweredOffReason } from '../../model/text/state-words.ts';
 import { type PowerState, startFields } from '../../model/vm/vm.ts';
 import type { PendingChange } from '../../schema/vm/vm.ts';
 import type { Accessibility, VmView } from '../../storage/api/storage.ts';
@@ -253,7 +254,7 @@ function protectionOf(
   isServed: boolean,
 ): ProtectionStatus {
   const { ha } = context;
-  if (at === null && isServed) return { status: 'unprotected', reason: 'it is powered off' };
+  if (at === null && isServed) return { status: 'unprotected', reason: poweredOffReason };
   const reason = view.spec.protected ? unrecorded(view, at) : null;
   if (reason !== null) return { status: 'pending', reason };
   const known = ha.protectionStatus(view.vm);

@@ -3,6 +3,7 @@
 import type { HostId } from '../../model/ids.ts';
 import { blackHoleText } from '../../model/link-health.ts';
 import { roundSize } from '../../model/quantities.ts';
+import { hostStateText } from '../../model/text/state-words.ts';
 import type { Warning } from '../../model/warnings.ts';
 import type { ClusterStatus, HostInfo } from '../replies.ts';
 
@@ -48,7 +49,9 @@ function partitioned({ name, state, storage }: HostInfo, self: HostId): Warning[
     return [{ code, text: `${name} does not answer ${self} on the storage network`, fix }];
   }
   if (state === 'master' || state === 'connectedToMaster' || state === 'election') return [];
-  return [{ code, text: `${name} is not connected to the HA master (${state})`, fix }];
+  return [
+    { code, text: `${name} is not connected to the HA master (${hostStateText(state)})`, fix },
+  ];
 }
 
 function faultyLink({ name, quarantine, blackHoles }: HostInfo): Warning[] {

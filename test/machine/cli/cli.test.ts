@@ -337,7 +337,7 @@ describe('vm', () => {
     await addVm('web');
     const list = (await run('vm list')).out;
     expect(list).toMatch(/^NAME +POWER +HOST +READY +PROTECTION +MEMORY +DISKS +ADDRESSES +NOTE\n/);
-    expect(list).toMatch(/\nweb +off +- +no +unprotected: it is powered off +96 MiB +4 MiB +-\n$/);
+    expect(list).toMatch(/\nweb +off +- +no +protected when it runs +96 MiB +4 MiB +-\n$/);
     expect((await run('vm show web')).out).toMatch(/^Name +web\n/);
     await runVm('db');
     await crash('host-2', 'host-3');
@@ -412,7 +412,7 @@ priority: high
     expect((await createFrom(placed)).status).toBe(0);
     expect(host.manager.object('web/disk0').components[0]?.host).toBe('host-3');
     expect(host.manager.object('web/disk1').voters).toEqual(['host-2']);
-    const wrong = await createFrom(placed.replace('[host-2]', 'host-2'));
+    const wrong = await createFrom(placed.replace('[host-2]', 'host-2, host-3'));
     expect(wrong.err).toMatch(/:14: objectHosts.disk1: expected a list of hosts/);
   });
 
@@ -498,7 +498,7 @@ describe('cluster and hosts', () => {
     await crash('host-2');
     const status = (await run('cluster status')).out;
     expect(status).toMatch(/Master +host-1\n/);
-    expect(status).toMatch(/host-2 +hostDown +unreachable/);
+    expect(status).toMatch(/host-2 +down +unreachable/);
     expect(status).toMatch(/db +storage +.*host-2/);
     expect((await run('host list')).out).toMatch(
       /^NAME +STATE .*\nhost-1 +master +reachable +1 +8 +8 GiB/,

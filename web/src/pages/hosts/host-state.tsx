@@ -1,17 +1,18 @@
 // A host's state in vSphere's words.
 
+import { capitalised, hostStateText } from '../../../../src/model/text/state-words.ts';
 import type { HostReply } from '../../../../src/schema/cluster/cluster.ts';
 import { Badge, type Tone } from '../../components/badge.tsx';
 
-const states: Readonly<Record<HostReply['state'], readonly [string, Tone]>> = {
-  master: ['Master', 'good'],
-  connectedToMaster: ['Connected', 'good'],
-  election: ['Election', 'warning'],
-  networkPartitionedFromMaster: ['Network partitioned', 'warning'],
-  networkIsolated: ['Network isolated', 'danger'],
-  hostDown: ['Down', 'danger'],
-  initializationError: ['Initialization error', 'danger'],
-  unknown: ['Unknown', 'neutral'],
+const tones: Readonly<Record<HostReply['state'], Tone>> = {
+  master: 'good',
+  connectedToMaster: 'good',
+  election: 'warning',
+  networkPartitionedFromMaster: 'warning',
+  networkIsolated: 'danger',
+  hostDown: 'danger',
+  initializationError: 'danger',
+  unknown: 'neutral',
 };
 
 export function isConnected({ state }: HostReply): boolean {
@@ -19,10 +20,9 @@ export function isConnected({ state }: HostReply): boolean {
 }
 
 export function HostBadges({ host }: { host: HostReply }) {
-  const [text, tone] = states[host.state];
   return (
     <span class="row">
-      <Badge tone={tone}>{text}</Badge>
+      <Badge tone={tones[host.state]}>{capitalised(hostStateText(host.state))}</Badge>
       {host.maintenance && <Badge tone="info">Maintenance</Badge>}
       {host.drain === 'shutdown' && <Badge tone="info">Shutting down</Badge>}
       {host.quarantine && <Badge tone="warning">Quarantined</Badge>}

@@ -1,5 +1,6 @@
 // Says what has become of a change of a VM.
 
+import { inWords } from '../../../../src/model/text/state-words.ts';
 import type { TaskReply } from '../../../../src/schema/tasks.ts';
 import type { VmReply } from '../../../../src/schema/vm/vm.ts';
 import { resultOf } from '../../api/task.ts';
@@ -20,7 +21,7 @@ const fieldNames: Readonly<Record<string, string>> = {
 
 /** The settings that the running guest does not have yet; empty if there are none. */
 export const pendingText = ({ pending }: VmReply): string =>
-  pending.map(({ field }) => fieldNames[field] ?? field).join(', ');
+  pending.map(({ field }) => fieldNames[field] ?? inWords(field)).join(', ');
 
 export function reportChange(text: string, vm: VmReply): void {
   if (vm.warning !== undefined) return toast(text, 'warning', vm.warning);

@@ -1,6 +1,7 @@
 // A VM's state, protection and redundancy, each in a word.
 
 import { Fragment } from 'preact';
+import { capitalised, protectionWords } from '../../../../src/model/text/state-words.ts';
 import type { VmReply } from '../../../../src/schema/vm/vm.ts';
 import { Badge, type Tone } from '../../components/badge.tsx';
 import { hostInOtherPartition } from '../overview/other-partitions.ts';
@@ -28,9 +29,10 @@ export function stateOf({ power, protection, migration, note, spec, suspended }:
   return protection.error === undefined ? ['Waiting', 'warning'] : ['Error', 'danger'];
 }
 
-export function protectionOf({ protection: { status } }: VmReply): Word {
+export function protectionOf({ protection }: VmReply): Word {
+  const { status } = protection;
   if (status === 'protected') return ['Protected', 'good'];
-  if (status === 'unprotected') return ['Unprotected', 'neutral'];
+  if (status === 'unprotected') return [capitalised(protectionWords(protection)), 'neutral'];
   return status === 'pending' ? ['HA pending', 'info'] : ['HA unknown', 'warning'];
 }
 

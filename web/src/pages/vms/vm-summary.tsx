@@ -2,6 +2,7 @@
 
 import { lazy } from 'preact-iso';
 import { roundSize } from '../../../../src/model/quantities.ts';
+import { capitalised, protectionWithReason } from '../../../../src/model/text/state-words.ts';
 import type { VmExplanationReply } from '../../../../src/schema/monitoring/why.ts';
 import type { MigrationReply } from '../../../../src/schema/vm/migration.ts';
 import type { VmReply } from '../../../../src/schema/vm/vm.ts';
@@ -137,7 +138,7 @@ export function VmSummary({ vm }: { vm: VmReply }) {
               [
                 'HA',
                 'reason' in protection
-                  ? protection.reason
+                  ? capitalised(protectionWithReason(protection))
                   : (protection.error ?? 'Will restart it after a failure'),
               ],
               spec.tags !== undefined && ['Tags', <Tags vm={vm} />],
