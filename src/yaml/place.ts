@@ -126,6 +126,8 @@ export class Place {
     const value = this.#value;
     const missing = { line: this.line, value: nothing };
     if (typeof step === 'number') {
+      // One value may stand for a list of one.
+      if (step === 0 && value.kind !== 'list' && !this.isEmpty) return this;
       const item = value.kind === 'list' ? value.items[step] : undefined;
       return this.#inner(item ?? missing, `${this.key}[${step}]`);
     }

@@ -69,7 +69,7 @@ function misreading(place: Place, { description = '' }: Schema): string | null {
 
 function readList(place: Place, schema: Schema): unknown[] | undefined {
   const { items: item = {}, minItems = 0, maxItems = Number.POSITIVE_INFINITY } = schema;
-  const items = place.isEmpty ? [] : place.items();
+  const items = place.isEmpty ? [] : (place.items() ?? (isOneEntry(place, item) ? [place] : null));
   if (items === null) {
     const text = place.text();
     const cause = text === undefined ? null : 'put the entries in [ ], or each on a line after -';
@@ -79,6 +79,12 @@ function readList(place: Place, schema: Schema): unknown[] | undefined {
   if (items.length > maxItems)
     place.report(`has ${items.length} entries; the limit is ${maxItems}`);
   return items.map((one) => readBySchema(one, item as TSchema));
+}
+
+/** One value stands for a list of one. `a, b` does not: it is a list that lacks its brackets. */
+function isOneEntry(place: Place, item: Schema): boolean {
+  if (!place.isMap) return place.isQuoted || !place.text()?.includes(',');
+  return place.keys().length > 0 && (item.anyOf ?? [item]).some(({ type }) => type === 'object');
 }
 
 function readMap(place: Place, schema: Schema): object | undefined {

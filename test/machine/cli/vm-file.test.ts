@@ -158,3 +158,24 @@ it('a disk names its storage, and an adopted image has no size', async () => {
     expect.stringMatching(/^vm.yaml:3: .*excludes `size` and `from`/),
   ]);
 });
+
+describe('one value in place of a list', () => {
+  it.each([
+    'disks: <16M>\nafter: <db>\ntags: <2027>\nbootOrder: <disk>\ncpuFlags: <+aes>',
+    'disks: <{from: a.qcow2, size: 1G, backingFiles: <b.qcow2>, limits: {readBandwidth: 10M}}>',
+    'disks: <16M>\npolicy: single\nstorageHosts: <h1>\naffinity: {hosts: <h2>, required: true}',
+    'disks: <16M>\nnics: <{user: true, forwards: <{hostPort: 2222, guestPort: 22}>}>',
+    'disks: <16M>\nnics: <{bridge: br0}>\ncloudInit: {ip: {nic0: {address: 192.0.2.5/24, dns: <192.0.2.1>}}}',
+  ])('means the same: %j', async (keys) => {
+    const file = `name: a\nmemory: 2G\n${keys}`;
+    const listed = await read(file.replaceAll('<', '[').replaceAll('>', ']'));
+    expect(await read(file.replace(/[<>]/g, ''))).toEqual(listed);
+  });
+
+  it('is checked like an entry, and is not several values', async () => {
+    expect(await mistakesOf(read('name: a\nmemory: 2G\ndisks: big\nafter: db, dns'))).toEqual([
+      expect.stringMatching(/^vm.yaml:3: disks: .*"big"/),
+      expect.stringMatching(/^vm.yaml:4: after: .*put the entries in \[ \]/),
+    ]);
+  });
+});
