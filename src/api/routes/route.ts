@@ -50,6 +50,11 @@ export interface RouteDefinition {
   readonly isReplayable?: true;
   /** Absent: a GET is not recorded, and any other request is a change. `creation`: of the VM in the body's `name`. */
   readonly audit?: 'none' | 'login' | 'console' | 'upload' | 'download' | 'creation';
+  /** What an audit event says was done, where the summary's first clause does not serve. In both, `a VM` becomes
+   * `VM db` by the parameter `:vm`. `flag` is a recorded key of the body. */
+  readonly auditAs?:
+    | string
+    | { readonly flag: string; readonly ifTrue: string; readonly ifFalse: string };
 }
 
 export type RouteTable = Readonly<

@@ -19,12 +19,12 @@ export type AuditKind = 'change' | 'account' | 'console' | 'upload' | 'download'
 /** The VM that a request concerns. */
 export type AuditedVm = Required<Pick<ClusterEvent, 'vm' | 'vmName'>>;
 
-export type Audit = (kind: AuditKind, record: AuditRecord, vm?: AuditedVm) => void;
+export type Audit = (kind: AuditKind, record: AuditRecord, text: string, vm?: AuditedVm) => void;
 
 export function createAudit({ self, clock, level, addEvent }: AccessContext): Audit {
   const refusals = new RateLimit(clock, refusalsPerMinute);
   const repeats = new RateLimit(clock, 1, repeatIntervalMs);
-  return (kind, audit, vm) => {
+  return (kind, audit, text, vm) => {
     if (level() < featureLevels['Remote access']) return;
     const { userId, tokenId, source, path, result } = audit;
     const isDone = result === 'ok' || result === 'opened';
@@ -43,20 +43,8 @@ export function createAudit({ self, clock, level, addEvent }: AccessContext): Au
       host: self,
       type,
       ...vm,
-      text: printable(textOf(kind, audit)),
+      text: printable(text),
       audit,
     });
   };
-}
-
-function textOf(kind: AuditKind, audit: AuditRecord): string {
-  const { user, source, method, path, fields, result } = audit;
-  if (kind === 'login') {
-    if (result === 'ok') return `User ${user} logged in from ${source}`;
-    return `A login as ${user ?? 'an unknown user'} from ${source} failed: ${result}`;
-  }
-  const who = user === null ? 'The owner of the API socket' : `User ${user} at ${source}`;
-  const values = Object.entries(fields).map(([key, value]) => `${key}=${value}`);
-  const details = values.length === 0 ? '' : ` (${values.join(', ')})`;
-  return `${who} requested ${method} ${path}${details}: ${result}`;
 }

@@ -130,7 +130,7 @@ it('keeps answering beside a download that is not read, and after its end', asyn
   stop.abort();
   expect(await list('/vg-home/data')).toHaveLength(4);
   expect(appliances()).toEqual(before);
-  expect(await ask('events', '--type', 'audit.download')).toContain('path=/vg-home/data/large');
+  expect(await ask('events', '--type', 'audit.download')).toContain('path: /vg-home/data/large');
 });
 
 it('browses and downloads in the web UI', async () => {

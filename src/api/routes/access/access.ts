@@ -34,6 +34,11 @@ export const accessRoutes = {
     body: RemoteAccessRequestSchema,
     reply: RemoteAccessChangeSchema,
     settingKeys: ['port'],
+    auditAs: {
+      flag: 'enabled',
+      ifTrue: 'turn on remote access',
+      ifFalse: 'turn off remote access',
+    },
   },
   'POST /v1/session': {
     role: 'anyone',
@@ -61,6 +66,7 @@ export const accessRoutes = {
     body: OwnPasswordRequestSchema,
     secretBody: 'the texts `currentPassword` and `password`',
     reply: UserChangeSchema,
+    auditAs: 'change their own password',
   },
   'GET /v1/users': {
     role: 'admin',
@@ -116,5 +122,6 @@ export const accessRoutes = {
     summary: "Revoke a token permanently. Only an admin may revoke another user's.",
     params: TokenParamsSchema,
     reply: RevokedTokenSchema,
+    auditAs: 'revoke a token',
   },
 } satisfies RouteTable;

@@ -32,6 +32,7 @@ export const browserSessionRoutes = {
     role: 'viewer',
     summary: 'Log the browser out on all hosts.',
     reply: RevokedTokenSchema,
+    auditAs: 'log out',
   },
   'POST /v1/login-links': {
     role: 'viewer',
@@ -40,5 +41,6 @@ export const browserSessionRoutes = {
     body: LoginLinkRequestSchema,
     status: 201,
     reply: LoginLinkSchema,
+    auditAs: 'create a login link',
   },
 } satisfies RouteTable;

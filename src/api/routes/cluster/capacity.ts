@@ -48,12 +48,18 @@ export const capacityRoutes = {
     summary: 'Carry out one proposed migration, and wait for its end.',
     details: 'It is refused if it would now break a rule or the failover reserve.',
     body: BalancingMoveRequestSchema,
+    auditAs: 'migrate a VM for balance',
   },
   'PUT /v1/cluster/balance/auto': {
     role: 'admin',
     summary: 'Turn automatic balancing of VMs on or off.',
     body: AutoBalancingSchema,
     reply: AutoBalancingSchema,
+    auditAs: {
+      flag: 'vms',
+      ifTrue: 'turn on automatic balancing of VMs',
+      ifFalse: 'turn off automatic balancing of VMs',
+    },
   },
   'GET /v1/cluster/balance/disks': {
     role: 'viewer',
@@ -66,11 +72,17 @@ export const capacityRoutes = {
     operationId: 'balanceDisks',
     reply: DiskBalanceSchema,
     supports: ['task'],
+    auditAs: 'start the balancing of disks',
   },
   'PUT /v1/cluster/balance/disks/auto': {
     role: 'admin',
     summary: 'Turn automatic balancing of disks on or off.',
     body: AutoDiskBalancingSchema,
     reply: AutoDiskBalancingSchema,
+    auditAs: {
+      flag: 'disks',
+      ifTrue: 'turn on automatic balancing of disks',
+      ifFalse: 'turn off automatic balancing of disks',
+    },
   },
 } satisfies RouteTable;

@@ -19,6 +19,7 @@ export const haRoutes = {
     summary: 'Stop HA from restarting and moving VMs by itself.',
     body: DisarmRequestSchema,
     reply: HaChangeSchema,
+    auditAs: 'disarm HA',
   },
   'POST /v1/ha/arm': {
     role: 'admin',

@@ -49,6 +49,7 @@ export const hostRoutes = {
     operationId: 'prepareHostRestart',
     body: RestartRequestSchema,
     reply: RestartPreparationSchema,
+    auditAs: "prepare a restart of this host's daemon",
   },
   'DELETE /v1/hosts/:host': {
     role: 'admin',

@@ -29,6 +29,11 @@ export const maintenanceRoutes = {
     reply: MaintenanceStatusSchema,
     supports: ['task'],
     settingKeys: maintenanceKeys,
+    auditAs: {
+      flag: 'on',
+      ifTrue: 'put a host into maintenance',
+      ifFalse: 'take a host out of maintenance',
+    },
   },
   'GET /v1/cluster/ok-to-stop': {
     role: 'viewer',
@@ -43,6 +48,7 @@ export const maintenanceRoutes = {
     body: HostShutdownRequestSchema,
     reply: HostShutdownSchema,
     supports: ['task', 'respond-async'],
+    auditAs: 'empty this host for its shutdown',
   },
   'GET /v1/host/shutdown': {
     role: 'viewer',
@@ -61,6 +67,7 @@ export const maintenanceRoutes = {
     body: ClusterShutdownRequestSchema,
     reply: ClusterShutdownSchema,
     supports: ['task', 'respond-async'],
+    auditAs: 'shut down the cluster',
   },
   'GET /v1/cluster/shutdown': {
     role: 'viewer',

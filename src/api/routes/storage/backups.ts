@@ -48,6 +48,7 @@ export const backupRoutes = {
       'The reply is the task that does it. It also succeeds if it finds damage. Its result is `{backups, readBytes, damagedCount, damaged, problems}`: how many backups and bytes it checked, the number of damaged backups and the ids of up to 1000, and up to 100 `{file, chunk, text}`.',
     body: VerifyRequestSchema,
     taskResult: VerifyResultSchema,
+    auditAs: 'verify backups',
   },
   'POST /v1/backups/prune': {
     role: 'admin',
@@ -56,6 +57,7 @@ export const backupRoutes = {
       'Without `keep` and `backups`, it removes only what interrupted backups have left. The reply is the task that does it. Its result is `{dryRun, removed, kept, freedBytes, backups}`, with the ids of up to 1000 removed backups.',
     body: PruneRequestSchema,
     taskResult: PruneResultSchema,
+    auditAs: 'prune backups',
   },
   'POST /v1/backups/test': {
     role: 'admin',
@@ -64,6 +66,7 @@ export const backupRoutes = {
       'The reply is the task that does it. It fails unless the guest answers in time. The VM is removed in any case.',
     body: TestRequestSchema,
     taskResult: TestResultSchema,
+    auditAs: 'test a backup',
   },
   'GET /v1/backups/:backup/screenshot': {
     role: 'admin',
@@ -92,6 +95,7 @@ export const backupRoutes = {
     summary: 'Make a run of a backup schedule due now. The reply does not wait for it.',
     params: BackupScheduleParamsSchema,
     reply: BackupScheduleSchema,
+    auditAs: 'run a backup schedule of a VM',
   },
   'POST /v1/vms/:vm/backup-schedules/:schedule/pause': {
     role: 'admin',
@@ -104,6 +108,7 @@ export const backupRoutes = {
     summary: 'Resume a backup schedule at its next time.',
     params: BackupScheduleParamsSchema,
     reply: BackupScheduleSchema,
+    auditAs: 'resume a backup schedule of a VM',
   },
   'DELETE /v1/vms/:vm/backup-schedules/:schedule': {
     role: 'admin',

@@ -49,6 +49,7 @@ export const diskRoutes = {
     body: ServeRequestSchema,
     reply: ServeReplySchema,
     stream: 'lines',
+    auditAs: 'serve a disk of a VM over NBD',
   },
   'DELETE /v1/vms/:vm/disks/:disk/serve': {
     role: 'admin',

@@ -36,6 +36,7 @@ export const imageRoutes = {
     summary: 'Have this host download an image into the library.',
     body: ImageDownloadSchema,
     taskResult: ImageSchema,
+    auditAs: 'download an image',
   },
   'POST /v1/image-imports': {
     role: 'operator',
@@ -45,6 +46,7 @@ export const imageRoutes = {
     body: ImageUploadSchema,
     reply: ImportBegunSchema,
     stream: 'lines',
+    auditAs: 'upload an image',
   },
   'DELETE /v1/images/:image': {
     role: 'operator',
@@ -62,11 +64,13 @@ export const imageRoutes = {
     params: driveParams,
     body: InsertRequestSchema,
     taskResult: InsertedSchema,
+    auditAs: 'insert an image into a drive of a VM',
   },
   'DELETE /v1/vms/:vm/drives/:drive': {
     role: 'operator',
     summary: "Empty a CD-ROM drive, and delete the VM's copy of the ISO image.",
     params: driveParams,
     taskResult: closed({ drive: Drive }),
+    auditAs: 'empty a drive of a VM',
   },
 } satisfies RouteTable;

@@ -58,6 +58,7 @@ export const repositoryRoutes = {
     summary: 'Try to read and write a repository from every host.',
     params: RepositoryParamsSchema,
     reply: RepositoryCheckSchema,
+    auditAs: 'check a repository',
   },
   'DELETE /v1/backup-repositories/:repository': {
     role: 'admin',

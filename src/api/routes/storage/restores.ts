@@ -26,6 +26,7 @@ export const restoreRoutes = {
       'The reply is the task that does it. Its result is that of a restore into a new VM. If it fails or is cancelled, the VM keeps all its former disks.',
     body: ReplaceRequestSchema,
     taskResult: RestoreResultSchema,
+    auditAs: 'replace the disks of a VM from a backup',
   },
   'POST /v1/backups/restore-all': {
     role: 'admin',
@@ -35,5 +36,6 @@ export const restoreRoutes = {
       'The reply is the task that does it. It also succeeds if some VMs fail. Its result is `{vms}`, with `{name, backup, createdAt, outcome, vm, error, notes}` for each.',
     body: RestoreAllRequestSchema,
     taskResult: RestoreAllResultSchema,
+    auditAs: 'restore all missing VMs',
   },
 } satisfies RouteTable;

@@ -20,6 +20,7 @@ export const guestAgentRoutes = {
       'The agent routes fail with `not-running`, `conflict` (the guest runs no agent, or it reports an error), `timeout`, `outcome-unknown` or `upgrade-required`.',
     body: AgentPingSchema,
     reply: AgentInfoSchema,
+    auditAs: 'ping the guest agent of a VM',
   },
   'POST /v1/vms/:vm/agent/exec': {
     role: 'operator',
@@ -29,6 +30,7 @@ export const guestAgentRoutes = {
     maxBodyBytes: 256 * 1024,
     secretBody: `program, and optionally args (strings), input (at most ${agentLimits.maxInputLength} characters) and ${timeout}`,
     reply: ExecReplySchema,
+    auditAs: 'run a program in a VM',
   },
   'POST /v1/vms/:vm/agent/set-password': {
     role: 'operator',
@@ -36,5 +38,6 @@ export const guestAgentRoutes = {
     operationId: 'setVmAgentPassword',
     body: GuestPasswordSchema,
     secretBody: `user and password (1 to 256 characters each), and optionally ${timeout}`,
+    auditAs: 'set the password of a user in a VM',
   },
 } satisfies RouteTable;

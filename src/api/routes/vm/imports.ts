@@ -22,6 +22,7 @@ export const importRoutes = {
     stream: 'lines',
     supports: ['idempotency-key', 'task'],
     audit: 'creation',
+    auditAs: 'import a VM',
   },
   'POST /v1/vms/:vm/disk-imports': {
     role: 'operator',
@@ -31,6 +32,7 @@ export const importRoutes = {
     body: DiskRequestSchema,
     reply: ImportBegunSchema,
     stream: 'lines',
+    auditAs: 'import a disk into a VM',
   },
   'POST /v1/imports/:vm/finish': {
     role: 'operator',
@@ -39,6 +41,7 @@ export const importRoutes = {
   'DELETE /v1/imports/:vm': {
     role: 'operator',
     summary: 'Cancel an import and remove its VM.',
+    auditAs: 'cancel an import',
   },
   'GET /v1/imports/:vm/disks/:disk': {
     role: 'operator',

@@ -19,12 +19,14 @@ export const migrationRoutes = {
     status: 202,
     reply: [MigrationSchema],
     supports: ['task'],
+    auditAs: 'migrate a VM',
   },
   'POST /v1/vms/:vm/migrate/cancel': {
     role: 'operator',
     summary: 'Cancel the migration of a VM and of its `together` group.',
     details: 'It fails with `conflict` if there is none, or the target is already taking over.',
     operationId: 'cancelVmMigration',
+    auditAs: 'cancel the migration of a VM',
   },
   'GET /v1/migrations': {
     role: 'viewer',

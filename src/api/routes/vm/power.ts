@@ -11,6 +11,7 @@ export const powerRoutes = {
     details:
       'The reply is the task that does it. The VM then has `suspended`, and its next start continues from that memory. A stop with `force` discards it.',
     taskResult: PowerResultSchema,
+    auditAs: 'suspend a VM',
   },
   'POST /v1/vms/:vm/resume': {
     role: 'operator',
@@ -19,6 +20,7 @@ export const powerRoutes = {
       'The reply is the task that does it, with the result `{power, host}`. Unlike a start, it fails if the VM is not suspended.',
     body: StartRequestSchema,
     taskResult: PowerResultSchema,
+    auditAs: 'resume a VM',
   },
   'POST /v1/vms/:vm/start': {
     role: 'operator',
@@ -34,16 +36,19 @@ export const powerRoutes = {
     body: StopRequestSchema,
     reply: VmInfoSchema,
     supports: ['task', 'respond-async'],
+    auditAs: 'stop a VM',
   },
   'POST /v1/vms/:vm/reboot': {
     role: 'operator',
     summary: 'Shut a VM down and start it again, with its pending changes.',
     reply: VmInfoSchema,
     supports: ['task', 'respond-async'],
+    auditAs: 'reboot a VM',
   },
   'POST /v1/vms/:vm/reset': {
     role: 'operator',
     summary: 'Hard-reset the guest.',
     reply: VmInfoSchema,
+    auditAs: 'reset a VM',
   },
 } satisfies RouteTable;

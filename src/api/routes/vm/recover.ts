@@ -22,5 +22,6 @@ export const recoverRoutes = {
     status: 201,
     reply: RecoveredVmSchema,
     supports: ['task', 'respond-async'],
+    auditAs: 'recover a VM',
   },
 } satisfies RouteTable;

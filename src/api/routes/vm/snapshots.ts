@@ -19,6 +19,7 @@ export const snapshotRoutes = {
       'The reply is the task that does it. Its result is `{vm, name, host, notes}`: the id and name of the clone, the host that it was started on, and what it has not got from its source.',
     body: CloneRequestSchema,
     taskResult: CloneResultSchema,
+    auditAs: 'clone a VM',
   },
   'GET /v1/vms/:vm/snapshots': {
     role: 'viewer',
@@ -31,6 +32,7 @@ export const snapshotRoutes = {
     details: 'The reply is the task that does it. Its result has the name: `{snapshot}`.',
     body: SnapshotRequestSchema,
     taskResult: SnapshotResultSchema,
+    auditAs: 'take a snapshot of a VM',
   },
   'POST /v1/vms/:vm/snapshots/:snapshot/revert': {
     role: 'operator',

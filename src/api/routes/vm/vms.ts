@@ -61,6 +61,11 @@ export const vmRoutes = {
     body: RequiredRequestSchema,
     reply: VmInfoSchema,
     supports: ['etag', 'if-match'],
+    auditAs: {
+      flag: 'required',
+      ifTrue: 'make a disk of a VM required',
+      ifFalse: 'make a disk of a VM optional',
+    },
   },
   'POST /v1/vms/:vm/cdrom': {
     role: 'operator',
@@ -69,5 +74,10 @@ export const vmRoutes = {
     body: CdromRequestSchema,
     reply: VmInfoSchema,
     supports: ['etag', 'if-match'],
+    auditAs: {
+      flag: 'ejected',
+      ifTrue: 'eject the CD-ROM of a VM',
+      ifFalse: 'insert a CD-ROM into a VM',
+    },
   },
 } satisfies RouteTable;

@@ -1,5 +1,6 @@
 // Reports each request that may change something to the audit log, whether it came over HTTPS or the Unix socket.
 
+import { userInfo } from 'node:os';
 import type { FastifyRequest } from 'fastify';
 import type { Access } from '../../../manager/access/access.ts';
 import type { AuditedVm, AuditKind } from '../../../manager/access/audit.ts';
@@ -7,11 +8,14 @@ import type { Manager } from '../../../manager/api.ts';
 import type { AuditRecord } from '../../../model/settings/access.ts';
 import type { App } from '../app.ts';
 import { errorReply } from '../error-replies.ts';
+import { loginText, requestText } from './audit-text.ts';
 import { isLocal, sourceOf, tokenOf } from './callers.ts';
 
 /** Only these are copied from a body or query: any other key may hold a secret. */
 const recordedKeys =
-  'name user role enabled port vm disk on to force boot policy protected program path'.split(' ');
+  'name user role enabled port vm disk on to force boot policy protected program path image profile required ejected vms disks dryRun'.split(
+    ' ',
+  );
 const maxTextLength = 200;
 
 function kindOf(request: FastifyRequest): AuditKind | null {
@@ -24,34 +28,46 @@ function kindOf(request: FastifyRequest): AuditKind | null {
   return role === 'viewer' ? 'account' : 'change';
 }
 
-export function addAuditHooks(app: App, access: Access, manager: Pick<Manager, 'vm'>): void {
+export function addAuditHooks(
+  app: App,
+  access: Access,
+  manager: Pick<Manager, 'vm'>,
+  host: string,
+): void {
+  const localCaller = `${socketOwner()} on ${host}`;
+  const namedParams = new WeakMap<FastifyRequest, Record<string, string>>();
   const vms = new WeakMap<FastifyRequest, AuditedVm | undefined>();
   const sources = new WeakMap<FastifyRequest, string>();
   const errors = new WeakMap<FastifyRequest, string>();
   const validated = new WeakSet<FastifyRequest>();
 
-  function record(request: FastifyRequest, result: string): void {
+  function record(request: FastifyRequest, result: string, isAccepted = false): void {
     const kind = kindOf(request);
-    if (kind === null) return;
+    const { route } = request.routeOptions.config;
+    if (kind === null || route === undefined) return;
     const token = tokenOf(request);
     const fields = validated.has(request) ? fieldsOf(request) : {};
     // The name in a failed login is recorded only if it is a user's: it may be a password in the wrong field.
-    const [named] = kind === 'login' ? access.users.named(String(fields['user'] ?? '')) : [];
+    const [claimed] = kind === 'login' ? access.users.named(String(fields['user'] ?? '')) : [];
     const entry: AuditRecord = {
-      user: token?.user ?? named?.name ?? null,
+      user: token?.user ?? claimed?.name ?? null,
       userId: token?.userId ?? null,
       tokenId: token?.id ?? null,
       source: sources.get(request) ?? sourceOf(request),
       method: request.method,
-      // A user may give a whole token where its id is expected.
-      path: request.url
-        .replace(/\?.*/s, '')
-        .replace(/(holdfast-api-v1\.\w*)[^/]*/g, '$1')
-        .slice(0, maxTextLength),
+      path: recordable(request.url.replace(/\?.*/s, '')),
       fields: kind === 'login' ? {} : fields,
       result,
     };
-    access.audit(kind, entry, vms.get(request) ?? vmOf(request, fields, manager));
+    const vm = vms.get(request) ?? vmOf(request, fields, manager);
+    const params = namedParams.get(request) ?? paramsOf(request, vm, access);
+    const who = token === null ? localCaller : `${token.user} at ${entry.source}`;
+    const named = withNames(fields, vm, access);
+    const text =
+      kind === 'login'
+        ? loginText(entry)
+        : requestText(who, { route, params, fields: named, result, isAccepted });
+    access.audit(kind, entry, text, vm);
   }
 
   // The address is gone once the client has disconnected, but the request goes on.
@@ -59,7 +75,10 @@ export function addAuditHooks(app: App, access: Access, manager: Pick<Manager, '
   app.addHook('preHandler', async (request) => {
     if (request.validationError === undefined) validated.add(request);
     // A VM that is removed or renamed cannot be found afterwards, and one that is created not before.
-    if (kindOf(request) !== null) vms.set(request, vmOf(request, {}, manager));
+    if (kindOf(request) !== null) {
+      vms.set(request, vmOf(request, {}, manager));
+      namedParams.set(request, paramsOf(request, vms.get(request), access));
+    }
     // A reply that stays open is recorded when it begins, and again if it is refused.
     const { route } = request.routeOptions.config;
     if (route?.isUpgrade || route?.stream || route?.audit === 'download') record(request, 'opened');
@@ -67,7 +86,50 @@ export function addAuditHooks(app: App, access: Access, manager: Pick<Manager, '
   app.addHook('onError', async (request, _reply, error) => {
     errors.set(request, errorReply(error).body.code);
   });
-  app.addHook('onSend', async (request) => record(request, errors.get(request) ?? 'ok'));
+  app.addHook('onSend', async (request, reply) =>
+    record(request, errors.get(request) ?? 'ok', reply.statusCode === 202),
+  );
+}
+
+/** The daemon's user. Nobody else but root can open the socket. */
+function socketOwner(): string {
+  try {
+    return userInfo().username;
+  } catch {
+    return `uid ${process.getuid?.()}`;
+  }
+}
+
+/** A user may give a whole token where its id is expected. */
+function recordable(text: string): string {
+  return text.replace(/(holdfast-api-v1\.\w*)[^/]*/g, '$1').slice(0, maxTextLength);
+}
+
+function paramsOf(
+  request: FastifyRequest,
+  vm: AuditedVm | undefined,
+  access: Access,
+): Record<string, string> {
+  const given = Object.entries(request.params as Record<string, string>);
+  return withNames(
+    Object.fromEntries(given.map(([key, value]) => [key, recordable(value)])),
+    vm,
+    access,
+  );
+}
+
+/** Programs and the web UI give VMs and users by their ids. */
+function withNames<Values extends AuditRecord['fields']>(
+  values: Values,
+  vm: AuditedVm | undefined,
+  { users }: Access,
+): Values {
+  const user = users.byId(String(values['user'] ?? ''));
+  return {
+    ...values,
+    ...(vm && values['vm'] === vm.vm && { vm: vm.vmName }),
+    ...(user && { user: user.name }),
+  };
 }
 
 /** The existing VM that the path names, or else the recorded fields. */

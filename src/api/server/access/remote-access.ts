@@ -27,7 +27,7 @@ export function addRemoteAccess(
   const listener = new HttpsListener(app, access, https, log);
   const guard = addGuard(app, access, () => https.url);
   hideSecretsFromViewers(app);
-  addAuditHooks(app, access, manager);
+  addAuditHooks(app, access, manager, host);
   bindRoutes<typeof remoteRoutes>(app, manager, {
     ...accessHandlers(access, async () => ({ host, ...(await listener.sync()) })),
     ...browserSessionHandlers(options, () => listener.sync()),

@@ -128,7 +128,11 @@ it('records the first use of a console after any number of others', async () => 
   const { access, events } = await remoteHost({ isOff: true });
   const who = { user: 'ann', userId: 'ann', tokenId: 'id', source: 'here' };
   for (let vm = 0; vm <= 10_000; vm++) {
-    access.audit('console', { ...who, method: 'GET', path: `/${vm}`, fields: {}, result: 'ok' });
+    access.audit(
+      'console',
+      { ...who, method: 'GET', path: `/${vm}`, fields: {}, result: 'ok' },
+      'text',
+    );
   }
   expect(events.at(-1)?.audit?.path).toBe('/10000');
 });

@@ -1,5 +1,6 @@
 // The API over HTTPS. docs/reference/threat-model.md names these tests.
 
+import { userInfo } from 'node:os';
 import { once } from 'node:events';
 import type { IncomingMessage } from 'node:http';
 import { connect, type Socket } from 'node:net';
@@ -246,14 +247,14 @@ it('records who changed what, from where, and the result', async () => {
   for (const data of ['YQ==', 'Yg=='])
     await call('POST /v1/vms/web/console/input', operator, { data });
   await local.call('PUT /v1/users/:user/role', { user: 'operator', body: { role: 'viewer' } });
-  const who = 'User operator at 127.0.0.1 requested';
+  const who = 'operator at 127.0.0.1';
   expect(events.map(({ type, text }) => `${type}: ${text}`)).toEqual([
-    'audit.login: User operator logged in from 127.0.0.1',
-    `audit.change: ${who} POST /v1/vms (name=web): ok`,
-    `audit.change: ${who} POST /v1/vms/db/start (on=h\\n2): unknown-vm`,
-    `audit.refused: ${who} POST /v1/ha/disarm: forbidden`,
-    `audit.console: ${who} POST /v1/vms/web/console/input: ok`,
-    'audit.change: The owner of the API socket requested PUT /v1/users/operator/role (role=viewer): ok',
+    'audit.login: operator logged in from 127.0.0.1',
+    `audit.change: ${who} created VM web`,
+    `audit.change: ${who} failed to start VM db (on: h\\n2): unknown-vm`,
+    `audit.refused: ${who} was not allowed to disarm HA`,
+    `audit.console: ${who} sent input to the serial console (VM: web)`,
+    `audit.change: ${userInfo().username} on host-1 set user operator's role (role: viewer)`,
   ]);
   expect(events[1]?.audit).toMatchObject({ tokenId: operator.split('.')[1], source: '127.0.0.1' });
   const web = { vm: manager.vm('web').id, vmName: 'web' };
@@ -264,6 +265,7 @@ it('records who changed what, from where, and the result', async () => {
     ...[web, web],
   ]);
   expect(events.slice(-2).map(({ audit }) => audit?.result)).toEqual(['forbidden', 'ok']);
+  expect(events.at(-1)?.text).toBe('admin at 127.0.0.1 removed VM web');
 });
 
 it('lets no viewer flood the audit log', async () => {

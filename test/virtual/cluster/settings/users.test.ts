@@ -116,15 +116,19 @@ it('opens no port and records nothing below feature level 2', async () => {
   await expect(access.users.create({ name: 'a', role: 'admin', password })).rejects.toMatchObject(
     refusal,
   );
-  access.audit('change', {
-    user: null,
-    userId: null,
-    tokenId: null,
-    source: 'socket',
-    method: 'POST',
-    path: '/v1/vms',
-    fields: {},
-    result: 'ok',
-  });
+  access.audit(
+    'change',
+    {
+      user: null,
+      userId: null,
+      tokenId: null,
+      source: 'socket',
+      method: 'POST',
+      path: '/v1/vms',
+      fields: {},
+      result: 'ok',
+    },
+    'text',
+  );
   expect(events).toEqual([]);
 });
