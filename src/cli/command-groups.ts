@@ -20,6 +20,7 @@ const loaders = new Map<string, (word: string) => Promise<CommandGroup>>([
   ['events', async () => (await import('./history/events.ts')).eventCommand],
   ['task', async () => (await import('./tasks/task-commands.ts')).taskCommands],
   ['webhook', async () => (await import('./monitoring/webhook-commands.ts')).webhookCommands],
+  ['email', async () => (await import('./monitoring/email-commands.ts')).emailCommands],
   ['user', async () => (await import('./access/user-commands.ts')).userCommands],
   ['token', async () => (await import('./access/token-commands.ts')).tokenCommands],
   ['ui', async () => (await import('./access/ui-command.ts')).uiCommand],

@@ -17,6 +17,7 @@ import { reopenLogOnHangup } from '../platform/hangup.ts';
 import { createImageDownloads } from '../platform/images/image-downloads.ts';
 import { loadCounters } from '../platform/linux/load-counters.ts';
 import { createLog, leaveProcess, type ReopenableLog } from '../platform/log.ts';
+import { createMailSender } from '../platform/net/mail-sender.ts';
 import { openMembers } from '../platform/net/members.ts';
 import { createStreams } from '../platform/net/streams.ts';
 import { createWebhookSender } from '../platform/net/webhook-sender.ts';
@@ -87,10 +88,7 @@ async function runOnce(
     leaseDurationMs,
   });
   const random = createRandom();
-  const kept = smallFile(paths.runDir);
-  const formerRunDir = join(configured.dataDir, 'run');
-  const runDir = await runDirInUse(configured.runDir, kept, formerRunDir, log);
-  const config = { ...configured, runDir };
+  const config = await withRunDirInUse(configured, log);
   const members = await openMembers(paths.members);
   const certificates = await HostCredentials.open(config, members);
   await assertCurrentInstallation(config, members, certificates.installation);
@@ -144,6 +142,7 @@ async function runOnce(
       load: { counters: loadCounters, files: historyFiles(paths.stats) },
       repositories: createBackupRepositories({}, () => fileHelper(config, guests.accelerator)),
       webhookSender: createWebhookSender(),
+      mailSender: createMailSender(),
       probe: probeLog(log.child('points')),
       restart,
     };
@@ -169,6 +168,12 @@ async function runOnce(
     disk.close();
     clock.stop();
   }
+}
+
+async function withRunDirInUse(config: HostConfig, log: Log): Promise<HostConfig> {
+  const kept = smallFile(statePaths(config.dataDir).runDir);
+  const formerRunDir = join(config.dataDir, 'run');
+  return { ...config, runDir: await runDirInUse(config.runDir, kept, formerRunDir, log) };
 }
 
 async function lockStore(config: HostConfig, log: Log) {

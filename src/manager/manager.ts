@@ -35,6 +35,7 @@ import { createDriveChanges } from './images/drives.ts';
 import { ImageLibrary } from './images/library.ts';
 import type { PlannedDowntime } from './maintenance/planned-downtime.ts';
 import { createMigrations } from './migration/migrations.ts';
+import { EmailNotifications } from './monitoring/email/email-notifications.ts';
 import { LoadStats } from './monitoring/load/stats.ts';
 import { HostMonitoring } from './monitoring/monitoring.ts';
 import { Webhooks } from './monitoring/webhooks.ts';
@@ -135,6 +136,7 @@ export function createManager(context: ManagerContext, parts: HostedParts) {
     stats,
     monitoring: new HostMonitoring(context, capacity),
     webhooks: new Webhooks(loggingAs(context, 'webhooks')),
+    email: new EmailNotifications(loggingAs(context, 'email')),
     history: parts.history,
     recoveries: () => ha.recoveries(),
     events: () => events.all(),

@@ -30,6 +30,8 @@ export const eventTypes = {
   'balancing.failed': 'A migration of automatic balancing was refused or failed.',
   'webhook.created': 'A webhook was created.',
   'webhook.removed': 'A webhook was removed.',
+  'email.created': 'An e-mail notification was created.',
+  'email.removed': 'An e-mail notification was removed.',
   'master.elected': 'A host became the HA master.',
   'master.abdicated': 'A host stepped down as the HA master.',
   'ha.disarmed': 'HA was disarmed: it restarts and moves nothing by itself.',

@@ -73,6 +73,7 @@ export const featureLevels = {
   'A schedule that verifies or tests': 3,
   'An empty CD-ROM drive': 3,
   'An image from the library or a URL': 3,
+  'An e-mail notification': 3,
   'An optional disk with snapshots': 3,
   'Cancelling a rebalancing': 3,
   'Changing cloud-init settings': 3,

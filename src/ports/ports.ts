@@ -12,11 +12,11 @@ import type { GuestConsoles } from './hypervisor/consoles.ts';
 import type { LoadPort } from './hypervisor/load.ts';
 import type { ImageDownloads } from './image-downloads.ts';
 import type { Log } from './log.ts';
+import type { MailSender, WebhookSender } from './notifications.ts';
 import type { Probe } from './probe.ts';
 import type { Random } from './random.ts';
 import type { Streams } from './streams.ts';
 import type { Transport } from './transport.ts';
-import type { WebhookSender } from './webhooks.ts';
 import type { WorkerThreads } from './workers.ts';
 
 export interface HostPorts {
@@ -47,6 +47,7 @@ export interface HostPorts {
   readonly load?: LoadPort;
   /** Absent if the host cannot make HTTP requests. */
   readonly webhookSender?: WebhookSender;
+  readonly mailSender?: MailSender;
   /** Absent if the host cannot download images. */
   readonly imageDownloads?: ImageDownloads;
   /** Observes the protocols' probe points; a no-op in production. */

@@ -8,6 +8,7 @@ import { clusterRoutes } from './cluster/cluster.ts';
 import { haRoutes } from './cluster/ha.ts';
 import { hostRoutes } from './cluster/hosts.ts';
 import { maintenanceRoutes } from './cluster/maintenance.ts';
+import { emailRoutes } from './monitoring/email.ts';
 import { historyRoutes } from './monitoring/history.ts';
 import { monitoringRoutes } from './monitoring/monitoring.ts';
 import { taskRoutes } from './monitoring/tasks.ts';
@@ -58,6 +59,7 @@ export const generalRoutes = {
   ...taskRoutes,
   ...historyRoutes,
   ...webhookRoutes,
+  ...emailRoutes,
   ...monitoringRoutes,
 };
 

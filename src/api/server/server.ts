@@ -17,6 +17,7 @@ import { type HostCommands, hostHandlers } from './cluster/host-handlers.ts';
 import { maintenanceHandlers } from './cluster/maintenance-handlers.ts';
 import { routeUpgrades } from './console-upgrade.ts';
 import { listenPrivately } from './listen.ts';
+import { emailHandlers } from './monitoring/email-handlers.ts';
 import { createEventStreams } from './monitoring/event-stream.ts';
 import { historyHandlers } from './monitoring/history-handlers.ts';
 import { monitoringHandlers } from './monitoring/monitoring-handlers.ts';
@@ -136,6 +137,7 @@ export function addRoutes(
     ...taskHandlers(manager),
     ...historyHandlers(manager, streams),
     ...webhookHandlers(manager),
+    ...emailHandlers(manager),
     ...monitoringHandlers(manager, app),
   });
   return {

@@ -47,6 +47,8 @@ async function namesOf(kind: NameKind, client: ApiClient, vm?: string): Promise<
   if (kind === 'repository')
     return (await client.call('GET /v1/backup-repositories')).map(({ name }) => name);
   if (kind === 'webhook') return (await client.call('GET /v1/webhooks')).map(({ name }) => name);
+  if (kind === 'email')
+    return (await client.call('GET /v1/email-notifications')).map(({ name }) => name);
   if (kind === 'snapshot') {
     const snapshots = vm === undefined ? [] : ((await client.vm(vm)).spec.snapshots ?? []);
     return snapshots.map(({ name }) => name);

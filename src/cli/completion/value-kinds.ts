@@ -16,6 +16,7 @@ export type NameKind =
   | 'task'
   | 'repository'
   | 'webhook'
+  | 'email'
   | 'user';
 
 export type ValueKind =
@@ -47,6 +48,7 @@ const groupKinds: Readonly<Record<string, NameKind>> = {
   image: 'image',
   storage: 'storage',
   webhook: 'webhook',
+  email: 'email',
   policy: 'policy',
 };
 

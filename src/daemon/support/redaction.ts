@@ -77,7 +77,8 @@ export class Redactor {
 
   #remember(value: unknown): void {
     if (typeof value === 'object' && value !== null) {
-      for (const inner of Object.values(value)) this.#remember(inner);
+      // The event types that a notification selects must stay readable in the logs.
+      for (const [key, inner] of Object.entries(value)) if (key !== 'events') this.#remember(inner);
     }
     if (typeof value !== 'string' || value.length < minSecretLength) return;
     this.#known.add(value).add(JSON.stringify(value).slice(1, -1));

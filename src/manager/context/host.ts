@@ -28,6 +28,7 @@ type Ports = Pick<
   | 'repositories'
   | 'imageDownloads'
   | 'webhookSender'
+  | 'mailSender'
 >;
 
 export interface HostContext extends Ports {

@@ -1,17 +1,8 @@
-// Delivers the events of one webhook in order, one at a time, with exponential back-off. The queue and the attempts
-// are bounded, so a receiver that is down costs a fixed amount of memory.
+// Delivers the events of one receiver in order, singly or in batches, with back-off. The queue and the attempts are
+// bounded, so a receiver that is down costs a fixed amount of memory.
 
 import type { Clock, Timer } from '../../ports/clock.ts';
-
-export const maxQueuedEvents = 1000;
-/** The pauses between the attempts of one event. */
-export const retryDelaysMs = [1000, 2000, 4000, 8000, 16_000, 32_000, 60_000, 60_000, 60_000];
-
-export interface Attempt {
-  /** Null: it was delivered. */
-  readonly error: string | null;
-  readonly isRetryable: boolean;
-}
+import type { Attempt } from '../../ports/notifications.ts';
 
 export interface DeliveryStatus {
   readonly queued: number;
@@ -24,36 +15,53 @@ export interface DeliveryStatus {
   readonly lastError: string | null;
 }
 
-interface QueueOptions {
-  readonly clock: Clock;
+export interface Delivery<Item> {
+  readonly maxQueued: number;
+  /** The pauses between the attempts of one item. */
+  readonly retryDelaysMs: readonly number[];
+  /** How long to collect items, which are then delivered together. Absent: each is delivered alone, at once. */
+  readonly batchAfterMs?: () => number;
   /** Never rejects. */
-  readonly attempt: (json: string) => Promise<Attempt>;
-  readonly onFailed: (error: string) => void;
+  readonly attempt: (items: readonly Item[]) => Promise<Attempt>;
 }
 
-export class DeliveryQueue {
-  readonly #options: QueueOptions;
-  /** The first is being delivered. */
-  readonly #queue: string[] = [];
+export class DeliveryQueue<Item> {
+  readonly #clock: Clock;
+  readonly #delivery: Delivery<Item>;
+  readonly #onFailed: (error: string) => void;
+  /** What is being delivered. */
+  #current: readonly Item[] = [];
+  readonly #waiting: Item[] = [];
   readonly #counts = { delivered: 0, failed: 0, dropped: 0 };
+  #retries = 0;
   #lastError: string | null = null;
   #timer: Timer | null = null;
   #isStopped = false;
 
-  constructor(options: QueueOptions) {
-    this.#options = options;
+  constructor(clock: Clock, delivery: Delivery<Item>, onFailed: (error: string) => void) {
+    this.#clock = clock;
+    this.#delivery = delivery;
+    this.#onFailed = onFailed;
   }
 
-  add(json: string): void {
-    this.#queue.push(json);
-    if (this.#queue.length === 1) void this.#deliver(0);
-    if (this.#queue.length <= maxQueuedEvents) return;
-    this.#queue.splice(1, 1);
+  get isRetrying(): boolean {
+    return this.#retries > 0;
+  }
+
+  get #length(): number {
+    return this.#current.length + this.#waiting.length;
+  }
+
+  add(item: Item): void {
+    this.#waiting.push(item);
+    if (this.#length === 1) this.#next();
+    if (this.#length <= this.#delivery.maxQueued) return;
+    this.#waiting.shift();
     this.#counts.dropped += 1;
   }
 
   status(): DeliveryStatus {
-    return { queued: this.#queue.length, ...this.#counts, lastError: this.#lastError };
+    return { queued: this.#length, ...this.#counts, lastError: this.#lastError };
   }
 
   stop(): void {
@@ -61,20 +69,28 @@ export class DeliveryQueue {
     this.#timer?.cancel();
   }
 
-  async #deliver(retries: number): Promise<void> {
-    const [json] = this.#queue;
-    if (json === undefined) return;
-    const { error, isRetryable } = await this.#options.attempt(json);
+  #next(): void {
+    if (this.#waiting.length === 0 || this.#isStopped) return;
+    const delayMs = this.#delivery.batchAfterMs?.();
+    if (delayMs === undefined) void this.#deliver(this.#waiting.splice(0, 1));
+    else
+      this.#timer = this.#clock.after(delayMs, () => void this.#deliver(this.#waiting.splice(0)));
+  }
+
+  async #deliver(items: readonly Item[]): Promise<void> {
+    this.#current = items;
+    const { error, isRetryable } = await this.#delivery.attempt(items);
     if (this.#isStopped) return;
     this.#lastError = error;
-    const delayMs = isRetryable ? retryDelaysMs[retries] : undefined;
+    const delayMs = isRetryable ? this.#delivery.retryDelaysMs[this.#retries++] : undefined;
     if (delayMs !== undefined) {
-      this.#timer = this.#options.clock.after(delayMs, () => void this.#deliver(retries + 1));
+      this.#timer = this.#clock.after(delayMs, () => void this.#deliver(items));
       return;
     }
-    this.#counts[error === null ? 'delivered' : 'failed'] += 1;
-    if (error !== null) this.#options.onFailed(error);
-    this.#queue.shift();
-    void this.#deliver(0);
+    this.#counts[error === null ? 'delivered' : 'failed'] += items.length;
+    if (error !== null) this.#onFailed(error);
+    this.#current = [];
+    this.#retries = 0;
+    this.#next();
   }
 }

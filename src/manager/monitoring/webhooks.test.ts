@@ -3,12 +3,11 @@ import { memorySettings } from '../../../test/support/memory-settings.ts';
 import { SilentLog } from '../../../test/support/silent-log.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import { hostId } from '../../model/ids.ts';
-import { maxWebhooks } from '../../model/monitoring/webhook.ts';
+import { maxReceivers } from '../../model/monitoring/webhook.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { HostContext } from '../context/host.ts';
 import { createEventLog } from '../history/event-log.ts';
-import { maxQueuedEvents, retryDelaysMs } from './delivery-queue.ts';
-import { Webhooks } from './webhooks.ts';
+import { maxQueuedEvents, retryDelaysMs, Webhooks } from './webhooks.ts';
 
 const url = 'https://user:pass@receiver.invalid:8443/secret-path';
 
@@ -39,7 +38,7 @@ function fixture(require: () => void = () => {}) {
     // The real settings notify in a later turn, and a webhook must work before that.
     settings: { ...memorySettings(), onChange: () => () => {} },
     webhookSender: {
-      async post(_url, json) {
+      async post(_url: string, json: string) {
         receiver.posts.push(JSON.parse(json));
         return receiver.status;
       },
@@ -113,7 +112,7 @@ it('posts nothing more to a webhook that was removed', async () => {
 it('refuses too many webhooks, and any below feature level 2', async () => {
   const { webhooks } = fixture();
   const create = (name: string) => webhooks.create({ name, url, events: ['*'] });
-  for (let index = 0; index < maxWebhooks; index++) await create(`w${index}`);
+  for (let index = 0; index < maxReceivers; index++) await create(`w${index}`);
   await expect(create('more')).rejects.toThrow(/at most/);
   const old = fixture(() => {
     throw new HoldfastError('upgrade-required', 'level 1');

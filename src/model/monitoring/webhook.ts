@@ -1,9 +1,10 @@
-// Webhooks: URLs to which each host posts its own events.
+// The limits of webhooks, and the selection of events, which e-mail notifications share.
 
 import { HoldfastError } from '../errors.ts';
 import { eventTypes } from '../events.ts';
 
-export const maxWebhooks = 16;
+/** Of each channel. */
+export const maxReceivers = 16;
 export const maxWebhookUrlLength = 2048;
 
 /** A selector is an event type, a group such as `failover.*`, or `*`. */

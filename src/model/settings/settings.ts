@@ -3,6 +3,7 @@
 
 import type { NamedRepository } from '../backup/named-repository.ts';
 import type { HostId } from '../ids.ts';
+import type { EmailNotification } from '../monitoring/email.ts';
 import type { StorageDefinition } from '../storage/storage.ts';
 import type { Role, StoredToken } from './access.ts';
 
@@ -22,7 +23,10 @@ export interface SettingValues {
   readonly admission: { readonly hostFailures: number; readonly action: 'warn' | 'refuse' };
   readonly balancing: { readonly vms: boolean; readonly disks: boolean };
   /** For the migrations that have no limits of their own. */
-  readonly migrationLimits: { readonly maxDowntimeMs?: number; readonly bandwidthBytesPerSecond?: number };
+  readonly migrationLimits: {
+    readonly maxDowntimeMs?: number;
+    readonly bandwidthBytesPerSecond?: number;
+  };
   /** By host: the rate at which it last sent guests' memory. */
   readonly migrationRate: { readonly bytesPerSecond: number };
   /** By name. The URL is a secret. */
@@ -31,6 +35,8 @@ export interface SettingValues {
     readonly events: readonly string[];
     readonly createdAt: number;
   };
+  /** By name. The login is a secret. */
+  readonly email: EmailNotification;
   /** By name. It holds a secret. */
   readonly storage: StorageDefinition;
   /** By name. It holds secrets. */

@@ -1,7 +1,7 @@
 // The `WebhookSender` port over HTTP and HTTPS. It follows no redirect and reads no response body.
 
 import * as http from 'node:http';
-import type { WebhookSender } from '../../ports/webhooks.ts';
+import type { WebhookSender } from '../../ports/notifications.ts';
 import { createNameLookup } from './name-lookup.ts';
 
 export function createWebhookSender(timeoutMs = 10_000): WebhookSender {

@@ -15,6 +15,15 @@ import {
   texts,
 } from '../common.ts';
 
+export const EventSelectors = Type.Array(
+  Type.String({ maxLength: 64, description: 'an event type' }),
+  {
+    minItems: 1,
+    maxItems: 128,
+    description: 'a list of 1 to 128 event types',
+  },
+);
+
 export const WebhookParamsSchema = closed({ webhook: Name });
 
 export const WebhookRequestSchema = closed({
@@ -24,19 +33,11 @@ export const WebhookRequestSchema = closed({
     Type.String({ description: 'a URL' }),
     `An http or https URL of at most ${maxWebhookUrlLength} characters. It is never shown again.`,
   ),
-  events: field(
-    Type.Array(Type.String({ maxLength: 64, description: 'an event type' }), {
-      minItems: 1,
-      maxItems: 128,
-      description: 'a list of 1 to 128 event types',
-    }),
-    'Event types, groups such as `failover.*`, or `*` for all.',
-  ),
+  events: field(EventSelectors, 'Event types, groups such as `failover.*`, or `*` for all.'),
 });
 
-const webhook = {
-  name: text('The name of the webhook.'),
-  origin: text('Scheme, host and port of its URL.'),
+/** What the receivers of every channel have. */
+export const deliveries = {
   events: texts('The events that it gets.'),
   createdAt: number('In Unix milliseconds.'),
   queued: integer('Events that wait for delivery on the answering host.'),
@@ -46,7 +47,13 @@ const webhook = {
   lastError: textOrNull('Why the last attempt failed; null if it succeeded.'),
 };
 
-const written = {
+const webhook = {
+  name: text('The name of the webhook.'),
+  origin: text('Scheme, host and port of its URL.'),
+  ...deliveries,
+};
+
+export const written = {
   durableOn: texts('Hosts that have saved the change.'),
   pendingOn: texts('Hosts that have not. They get it when they are reached again.'),
 };

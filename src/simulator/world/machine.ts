@@ -15,8 +15,8 @@ import type { HostCapabilities } from '../../model/vm/capabilities.ts';
 import type { BackupRepositories } from '../../ports/backup-repositories.ts';
 import type { GuestLaunch } from '../../ports/guests.ts';
 import type { LoadPort } from '../../ports/hypervisor/load.ts';
+import type { MailSender, WebhookSender } from '../../ports/notifications.ts';
 import type { Point } from '../../ports/probe.ts';
-import type { WebhookSender } from '../../ports/webhooks.ts';
 import type { VirtualCeph } from './ceph/ceph.ts';
 import { VirtualProvider } from './ceph/provider.ts';
 import type { Copies } from './copies/copies.ts';
@@ -156,6 +156,7 @@ export class Machine {
   repositories: BackupRepositories | null = null;
   /** Sends the webhooks of its next daemon, if a test has a receiver. */
   webhookSender: WebhookSender | null = null;
+  mailSender: MailSender | null = null;
   readonly #world: Surroundings;
   readonly cpus: number;
   /** Passed to its next daemon. */
@@ -474,6 +475,7 @@ export class Machine {
         ceph: { connect: (access) => new VirtualProvider(world.ceph, name, process, access) },
         repositories: this.repositories ?? virtualRepositories(world.copies, this.streams, process),
         ...(this.webhookSender && { webhookSender: this.webhookSender }),
+        ...(this.mailSender && { mailSender: this.mailSender }),
         ...(this.load && { load: this.load }),
         scratchFiles: virtualScratchFiles(this.disk),
         ...(this.history === null ? {} : { history: this.history.attach(process) }),

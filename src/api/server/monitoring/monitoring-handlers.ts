@@ -26,6 +26,7 @@ export function monitoringHandlers(manager: Manager, app: App): Handlers<typeof 
         ...snapshot,
         storages,
         webhooks: manager.webhooks.list(),
+        emails: manager.email.list(),
         schedules: manager.backupSchedules.own(),
         backupAges: manager.backupAges(),
       });

@@ -4,16 +4,19 @@
 import type { HostInfo, Snapshot } from '../../../manager/api.ts';
 import type { ScheduleInfo, VmAges } from '../../../manager/backup/schedules/api.ts';
 import type { Counts, GuestMeasurement } from '../../../manager/monitoring/api.ts';
+import type { DeliveryStatus } from '../../../manager/monitoring/delivery-queue.ts';
 import { eventTypes } from '../../../model/events.ts';
 import type { DiskIo } from '../../../model/monitoring/disk-io.ts';
 import { redundancyStates } from '../../../model/redundancy.ts';
 import { warningCodes } from '../../../model/warnings.ts';
-import type { WebhookReply } from '../../../schema/monitoring/webhooks.ts';
 import type { StorageReply } from '../../../schema/storage/ceph.ts';
 import type { DeviceView } from '../../../storage/api/storage.ts';
 
+type Receiver = DeliveryStatus & { readonly name: string };
+
 export interface State extends Snapshot {
-  readonly webhooks: readonly WebhookReply[];
+  readonly webhooks: readonly Receiver[];
+  readonly emails: readonly Receiver[];
   /** Only those for which this host is on duty. */
   readonly schedules: readonly ScheduleInfo[];
   readonly backupAges: readonly VmAges[];
@@ -91,9 +94,6 @@ const perSchedule = per<ScheduleInfo>(['vm', 'vm_id', 'schedule'], ({ schedules 
 );
 const perVmAges = per<VmAges>(['vm', 'vm_id'], ({ backupAges }) =>
   backupAges.map((it) => [[it.name, it.vm], it]),
-);
-const perWebhook = per<WebhookReply>(['webhook'], ({ webhooks }) =>
-  webhooks.map((it) => [[it.name], it]),
 );
 
 const clusterMetrics: readonly StateMetric[] = [
@@ -326,20 +326,23 @@ const backupMetrics: readonly StateMetric[] = [
   ),
 ];
 
-const webhookMetrics: readonly StateMetric[] = [
-  perWebhook('webhook_queued_events', 'Events that wait for delivery.', (it) => it.queued),
-  {
-    name: 'holdfast_webhook_events_total',
-    help: 'Events by outcome: delivered, failed or dropped.',
-    labelNames: ['webhook', 'outcome'],
-    read: ({ webhooks }) =>
-      webhooks.flatMap((it) =>
-        (['delivered', 'failed', 'dropped'] as const).map(
-          (outcome): Sample => [[it.name, outcome], it[outcome]],
+function channelMetrics(channel: string, label: string, key: 'webhooks' | 'emails'): StateMetric[] {
+  const perReceiver = per<Receiver>([label], (state) => state[key].map((it) => [[it.name], it]));
+  return [
+    perReceiver(`${channel}_queued_events`, 'Events that wait for delivery.', (it) => it.queued),
+    {
+      name: `holdfast_${channel}_events_total`,
+      help: 'Events by outcome: delivered, failed or dropped.',
+      labelNames: [label, 'outcome'],
+      read: (state) =>
+        state[key].flatMap((it) =>
+          (['delivered', 'failed', 'dropped'] as const).map(
+            (outcome): Sample => [[it.name, outcome], it[outcome]],
+          ),
         ),
-      ),
-  },
-];
+    },
+  ];
+}
 
 function ofProcess(name: string, help: string, value: () => number): StateMetric {
   return { name: `process_${name}`, help, labelNames: [], read: () => [[[], value()]] };
@@ -366,6 +369,7 @@ export const stateMetrics: readonly StateMetric[] = [
   ...guestMetrics,
   ...storageMetrics,
   ...backupMetrics,
-  ...webhookMetrics,
+  ...channelMetrics('webhook', 'webhook', 'webhooks'),
+  ...channelMetrics('email', 'notification', 'emails'),
   ...processMetrics,
 ];

@@ -18,8 +18,14 @@ import { appOf, settle, webVm } from '../served-cluster.ts';
 import type { Hints } from './schema-values.ts';
 
 const hosts = ['host-1', 'host-2', 'host-3', 'host-4'];
-/** The simulated hosts have no sender of webhooks, and their paths are not this machine's. */
+/** The simulated hosts have no sender of webhooks or mail, and their paths are not this machine's. */
 const webhook = { name: 'hook', url: 'http://hook.invalid/', events: ['vm.created'] };
+const email = {
+  name: 'ops',
+  server: 'mail.invalid',
+  from: 'a@mail.invalid',
+  to: ['b@mail.invalid'],
+};
 const fixedHints: Hints = {
   host: hosts,
   hosts,
@@ -34,6 +40,7 @@ const fixedHints: Hints = {
   policy: ['gold'],
   storage: ['ceph'],
   webhook: ['hook'],
+  notification: [email.name],
   url: [webhook.url],
   events: webhook.events,
   type: webhook.events,
@@ -68,7 +75,7 @@ const fixedHints: Hints = {
 const settingKinds = [
   ...(['maintenance', 'disarmed', 'admission', 'balancing', 'shutdown', 'webhook'] as const),
   ...(['storage', 'defaultStorage', 'remoteAccess', 'user', 'userRole', 'userPassword'] as const),
-  ...(['apiToken', 'timingProfile'] as const),
+  ...(['apiToken', 'timingProfile', 'email'] as const),
 ];
 
 export class RouteWorld {
@@ -138,6 +145,9 @@ export class RouteWorld {
   /** Begins what the operation at `path` acts on, if that does not last. `restore` ends it. */
   async prepare(path: string): Promise<Hints> {
     if (path.startsWith('/v1/storages')) return { ...fixedHints, user: [cephDefinition.user] };
+    if (path.startsWith('/v1/email')) {
+      return { ...fixedHints, server: [email.server], from: [email.from], to: email.to };
+    }
     if (path.endsWith('/serve')) return { ...fixedHints, vm: ['db'] };
     if (path.startsWith('/v1/imports/')) return { ...fixedHints, vm: [await this.#beginImport()] };
     if (path.endsWith('/cancel') || path === '/v1/migrations/{id}') {
@@ -205,6 +215,7 @@ export class RouteWorld {
       await attempt(() => manager.maintenance.set(name, { on: false }));
     }
     if (manager.webhooks.list().length === 0) await local('POST', '/v1/webhooks', webhook);
+    if (manager.email.list().length === 0) await local('POST', '/v1/email-notifications', email);
     const policies = await this.cluster.wait(manager.policies.list());
     if (!policies.some(({ name }) => name === 'gold')) {
       await local('POST', '/v1/policies', { name: 'gold', failuresToTolerate: 1, stripes: 1 });

@@ -33,6 +33,12 @@ async function scrape(): Promise<string> {
     new Cluster({ hosts: 3, ceph: true }),
   );
   await manager.webhooks.create({ name: 'chat', url: 'http://hook.invalid/', events: ['*'] });
+  await manager.email.create({
+    name: 'ops',
+    server: 'mail.invalid',
+    from: 'a@mail.invalid',
+    to: ['b@mail.invalid'],
+  });
   await cluster.addCeph();
   await runVm('web', 'host-2', { affinity: { hosts: [hostId('host-1')], required: false } });
   await manager.backupSchedules.set('web', 'nightly', { calendar: 'daily', repository: '/backup' });

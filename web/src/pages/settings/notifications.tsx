@@ -3,6 +3,7 @@
 import { Lock } from 'lucide-preact';
 import { refusal } from '../../api/session.ts';
 import { EmptyState } from '../../components/states.tsx';
+import { EmailNotifications } from './email.tsx';
 import { Webhooks } from './webhooks.tsx';
 
 export function Notifications() {
@@ -10,6 +11,7 @@ export function Notifications() {
   if (reason !== null) return <EmptyState icon={Lock} title={reason} />;
   return (
     <div class="stack">
+      <EmailNotifications />
       <Webhooks />
     </div>
   );

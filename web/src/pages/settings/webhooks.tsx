@@ -5,7 +5,6 @@ import { useState } from 'preact/hooks';
 import type { WebhookReply } from '../../../../src/schema/monitoring/webhooks.ts';
 import { call } from '../../api/client.ts';
 import { useResource } from '../../api/resource.ts';
-import { Badge } from '../../components/badge.tsx';
 import { Button } from '../../components/button.tsx';
 import { Card } from '../../components/card.tsx';
 import { confirm, Dialog } from '../../components/dialog.tsx';
@@ -15,6 +14,7 @@ import { toastSaved } from '../../components/saved.ts';
 import { EmptyState, Loaded } from '../../components/states.tsx';
 import { type Column, Table } from '../../components/table.tsx';
 import { toast } from '../../components/toast.tsx';
+import { Deliveries } from './deliveries.tsx';
 import { EventsField, selectorsIn } from './events-field.tsx';
 
 function WebhookDialog({ onClose }: { onClose: () => void }) {
@@ -71,16 +71,7 @@ const columns: readonly Column<WebhookReply>[] = [
   { header: 'Events', secondary: true, cell: ({ events }) => events.join(', ') },
   {
     header: 'From this host',
-    cell: ({ delivered, queued, failed, dropped, lastError }) => (
-      <>
-        {delivered} delivered, {queued} queued, {failed + dropped} lost
-        {lastError !== null && (
-          <p>
-            <Badge tone="danger">Failing</Badge> <small>{lastError}</small>
-          </p>
-        )}
-      </>
-    ),
+    cell: (one) => <Deliveries of={one} />,
   },
   { header: 'Actions', width: '130px', cell: ({ name }) => <Actions webhook={name} /> },
 ];

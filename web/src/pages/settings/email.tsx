@@ -1,0 +1,207 @@
+// E-mail notifications: their list, and the form for a new one. Only an admin may read them.
+
+import { Mail, Plus, Trash2 } from 'lucide-preact';
+import { useState } from 'preact/hooks';
+import { formatAddress } from '../../../../src/model/address.ts';
+import {
+  defaultEmailEvents,
+  defaultSmtpPorts,
+  type SmtpSecurity,
+  selectionText,
+} from '../../../../src/model/monitoring/email.ts';
+import type { EmailReply, EmailRequestBody } from '../../../../src/schema/monitoring/email.ts';
+import { call } from '../../api/client.ts';
+import { useResource } from '../../api/resource.ts';
+import { Button } from '../../components/button.tsx';
+import { Card } from '../../components/card.tsx';
+import { confirm, Dialog } from '../../components/dialog.tsx';
+import { DialogButton } from '../../components/dialog-button.tsx';
+import {
+  binder,
+  optionsFrom,
+  SelectField,
+  TextAreaField,
+  TextField,
+} from '../../components/fields.tsx';
+import { toastSaved } from '../../components/saved.ts';
+import { EmptyState, Loaded } from '../../components/states.tsx';
+import { type Column, Table } from '../../components/table.tsx';
+import { toast } from '../../components/toast.tsx';
+import { Deliveries } from './deliveries.tsx';
+import { EventsField, selectorsIn } from './events-field.tsx';
+
+const securities = optionsFrom<SmtpSecurity>({ starttls: 'STARTTLS', tls: 'TLS', none: 'None' });
+
+const blank = {
+  name: '',
+  to: '',
+  from: '',
+  events: defaultEmailEvents.join(', '),
+  server: '',
+  security: 'starttls' as SmtpSecurity,
+  port: '',
+  username: '',
+  password: '',
+  ca: '',
+};
+
+function requestOf(form: typeof blank): EmailRequestBody {
+  const { name, security, port, username, password, ca } = form;
+  const isEncrypted = security !== 'none';
+  return {
+    name,
+    server: form.server.trim(),
+    security,
+    from: form.from.trim(),
+    to: form.to.match(/[^\s,;]+/g) ?? [],
+    ...(port !== '' && { port: Number(port) }),
+    events: selectorsIn(form.events),
+    ...(isEncrypted && username + password !== '' && { username, password }),
+    ...(isEncrypted && ca.trim() !== '' && { ca }),
+  };
+}
+
+function CreateDialog({ onClose }: { onClose: () => void }) {
+  const [form, setForm] = useState(blank);
+  const bind = binder(form, setForm);
+  const create = async () =>
+    toastSaved(
+      `Added e-mail notification ${form.name}`,
+      await call('POST /v1/email-notifications', { body: requestOf(form) }),
+    );
+  return (
+    <Dialog
+      title="Add an e-mail notification"
+      submitLabel="Add"
+      onClose={onClose}
+      onSubmit={create}
+    >
+      <TextField
+        label="Name"
+        hint="Lower-case letters, digits and hyphens."
+        pattern="[a-z0-9\-]+"
+        required
+        {...bind('name')}
+      />
+      <TextField
+        label="Recipients"
+        hint="Addresses, separated by commas."
+        required
+        {...bind('to')}
+      />
+      <TextField label="Sender" placeholder="holdfast@example.com" required {...bind('from')} />
+      <EventsField {...bind('events')} />
+      <TextField label="SMTP server" placeholder="smtp.example.com" required {...bind('server')} />
+      <SelectField label="Encryption" options={securities} {...bind('security')} />
+      <TextField
+        label="Port"
+        type="number"
+        min={1}
+        max={65_535}
+        placeholder={String(defaultSmtpPorts[form.security])}
+        {...bind('port')}
+      />
+      {form.security !== 'none' && (
+        <>
+          <TextField
+            label="User name"
+            hint="Only if the server needs a login."
+            {...bind('username')}
+          />
+          <TextField
+            label="Password"
+            hint="It is never shown again."
+            type="password"
+            autocomplete="new-password"
+            {...bind('password')}
+          />
+          <TextAreaField
+            label="CA certificate"
+            hint="In PEM format. Only for a server with a private CA."
+            {...bind('ca')}
+          />
+        </>
+      )}
+    </Dialog>
+  );
+}
+
+async function sendTest(notification: string): Promise<void> {
+  const { from, error } = await call('POST /v1/email-notifications/:notification/test', {
+    notification,
+  });
+  if (error === null) toast(`The mail server accepted a test message from ${from}`);
+  else toast(`${from} cannot send the test message: ${error}`, 'danger');
+}
+
+function askToRemove(notification: string): void {
+  confirm({
+    title: `Remove e-mail notification ${notification}?`,
+    body: 'Its recipients get no more mail, not even for the events that are queued.',
+    action: 'Remove',
+    run: async () =>
+      toastSaved(
+        `Removed e-mail notification ${notification}`,
+        await call('DELETE /v1/email-notifications/:notification', { notification }),
+      ),
+  });
+}
+
+const columns: readonly Column<EmailReply>[] = [
+  { header: 'Name', cell: ({ name }) => <strong>{name}</strong> },
+  { header: 'Recipients', cell: ({ to }) => to.join(', ') },
+  {
+    header: 'Server',
+    secondary: true,
+    cell: ({ server, port }) => formatAddress({ host: server, port }),
+  },
+  { header: 'Events', secondary: true, cell: ({ events }) => selectionText(events) },
+  {
+    header: 'From this host',
+    cell: (one) => <Deliveries of={one} />,
+  },
+  {
+    header: 'Actions',
+    width: '130px',
+    cell: ({ name }) => (
+      <span class="row">
+        <Button label={`Test ${name}`} onClick={() => sendTest(name)}>
+          Test
+        </Button>
+        <Button
+          variant="quiet"
+          icon={Trash2}
+          label={`Remove ${name}`}
+          onClick={() => askToRemove(name)}
+        />
+      </span>
+    ),
+  },
+];
+
+export function EmailNotifications() {
+  const notifications = useResource('GET /v1/email-notifications', {});
+  return (
+    <Card
+      flush
+      title="E-mail notifications"
+      actions={
+        <DialogButton icon={Plus} dialog={(close) => <CreateDialog onClose={close} />}>
+          Add notification
+        </DialogButton>
+      }
+    >
+      <Loaded resource={notifications}>
+        {(rows) => (
+          <Table
+            label="E-mail notifications"
+            columns={columns}
+            rows={rows}
+            rowKey={({ name }) => name}
+            empty={<EmptyState icon={Mail} title="No e-mail notifications" />}
+          />
+        )}
+      </Loaded>
+    </Card>
+  );
+}
