@@ -19,8 +19,9 @@ export interface Delivery<Item> {
   readonly maxQueued: number;
   /** The pauses between the attempts of one item. */
   readonly retryDelaysMs: readonly number[];
-  /** How long to collect items, which are then delivered together. Absent: each is delivered alone, at once. */
-  readonly batchAfterMs?: () => number;
+  /** When the items collected since `sinceMs` are delivered together. It is asked again at that time. Absent: each is
+   * delivered alone, at once. */
+  readonly batchDueAtMs?: (sinceMs: number) => number;
   /** Never rejects. */
   readonly attempt: (items: readonly Item[]) => Promise<Attempt>;
 }
@@ -69,12 +70,12 @@ export class DeliveryQueue<Item> {
     this.#timer?.cancel();
   }
 
-  #next(): void {
+  #next(sinceMs = this.#clock.now()): void {
     if (this.#waiting.length === 0 || this.#isStopped) return;
-    const delayMs = this.#delivery.batchAfterMs?.();
-    if (delayMs === undefined) void this.#deliver(this.#waiting.splice(0, 1));
-    else
-      this.#timer = this.#clock.after(delayMs, () => void this.#deliver(this.#waiting.splice(0)));
+    const dueAtMs = this.#delivery.batchDueAtMs?.(sinceMs);
+    const delayMs = dueAtMs === undefined ? 0 : Math.round(dueAtMs - this.#clock.now());
+    if (delayMs > 0) this.#timer = this.#clock.after(delayMs, () => this.#next(sinceMs));
+    else void this.#deliver(this.#waiting.splice(0, dueAtMs === undefined ? 1 : this.#length));
   }
 
   async #deliver(items: readonly Item[]): Promise<void> {

@@ -18,6 +18,7 @@ export const restoreRoutes = {
     params: BackupParamsSchema,
     body: RestoreRequestSchema,
     taskResult: RestoreResultSchema,
+    auditAs: 'restore a backup',
   },
   'POST /v1/vms/:vm/restore': {
     role: 'admin',

@@ -83,7 +83,8 @@ function actionOf({ route, params, fields }: AuditedRequest): string {
 
 /** What a value names. An `id` or a `name` is that of a member of the path's collection. */
 function nounOf(key: string, url: string): string {
-  const collection = key === 'id' ? /(\w+)\/:id\b/ : key === 'name' ? /(\w+s)$/ : null;
+  const collection =
+    key === 'id' ? /(\w+)\/:id\b/ : key === 'name' ? /(\w+(?=-imports$)|\w+s$)/ : null;
   const noun = collection?.exec(url)?.[1]?.replace(/ies$/, 'y').replace(/s$/, '') ?? key;
   return noun === 'vm' || noun === 'import' ? 'VM' : noun;
 }

@@ -82,8 +82,8 @@ export class EmailNotifications {
     return {
       maxQueued,
       retryDelaysMs,
-      batchAfterMs: () =>
-        Math.max(collectMs[ha.master() === self ? 'master' : 'other'], nextMailAtMs - clock.now()),
+      batchDueAtMs: (sinceMs) =>
+        Math.max(sinceMs + collectMs[ha.master() === self ? 'master' : 'other'], nextMailAtMs),
       attempt: async (events) => {
         if (await this.#relay(name, events)) return { error: null, isRetryable: false };
         nextMailAtMs = clock.now() + mailIntervalMs;

@@ -1,9 +1,9 @@
 // The API over HTTPS. docs/reference/threat-model.md names these tests.
 
-import { userInfo } from 'node:os';
 import { once } from 'node:events';
 import type { IncomingMessage } from 'node:http';
 import { connect, type Socket } from 'node:net';
+import { userInfo } from 'node:os';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { type Route, routeList } from '../../../../src/api/routes/route-list.ts';
 import { accessLimits, includesRole, roles } from '../../../../src/model/settings/access.ts';
