@@ -86,7 +86,7 @@ export function createVmRecoverer(context: ManagerContext) {
     }
     const request = requestLike(views.find(vm).spec, survey, wanted);
     const work = await imports.begin((fill) =>
-      creation.create(request, fill, survey.overcommitted),
+      creation.create({ ...request, isCopy: true }, fill, survey.overcommitted),
     );
     let isOver = false;
     let disks: readonly SalvagedDisk[] = [];

@@ -53,7 +53,7 @@ export interface ReplicaShape extends Pick<StoragePolicy, 'stripes' | 'deviceCla
   readonly mayOvercommit?: boolean;
   /** The replica belongs to a new disk. A strict ratio refuses those, but never a repair. */
   readonly isNew?: boolean;
-  /** With `mayOvercommit`: only a strict ratio limits it. */
+  /** Its data exists already, so nobody can choose a smaller size. With `mayOvercommit`, only a strict ratio limits it. */
   readonly isCopy?: boolean;
 }
 
@@ -61,7 +61,7 @@ export interface ReplicaShape extends Pick<StoragePolicy, 'stripes' | 'deviceCla
  * so again: any other may be full of data, and its rebuild would fill the device under running guests. */
 export function shapeOf(record: DiskRecord, policy = record.policy): StoragePolicy & ReplicaShape {
   return record.overcommitted === true && policy.thick !== true
-    ? { ...policy, mayOvercommit: true }
+    ? { ...policy, mayOvercommit: true, isCopy: true }
     : policy;
 }
 

@@ -46,6 +46,22 @@ export interface ClusterView {
  * on its host if it can. It never goes to a host that has another replica, because one failure would take both.
  */
 export function rebuildTarget(view: ClusterView, record: DiskRecord, lost: Component): Target {
+  const needs = requirementsOf(record);
+  try {
+    return targetWith(needs, view, record, lost);
+  } catch (error) {
+    if (needs.mayOvercommit !== true) throw error;
+    // A restored or cloned disk may exceed the default overcommit ratio on every device.
+    return targetWith({ ...needs, isCopy: true }, view, record, lost);
+  }
+}
+
+function targetWith(
+  needs: ReplicaShape,
+  view: ClusterView,
+  record: DiskRecord,
+  lost: Component,
+): Target {
   const { mirrors } = record.blueprint;
   const mirror = mirrors.find(({ stripes }) => stripes.includes(lost));
   const others = mirrors.filter((one) => one !== mirror).flatMap(({ stripes }) => stripes);
@@ -60,13 +76,13 @@ export function rebuildTarget(view: ClusterView, record: DiskRecord, lost: Compo
       const devices = devicesAt(one).filter(isEligible);
       return one.host === home ? [{ ...one, devices }] : [];
     });
-    return placeAnother(hosts, new Set(), lost.sizeBytes, requirementsOf(record));
+    return placeAnother(hosts, new Set(), lost.sizeBytes, needs);
   };
   const isOther = ({ store }: PlacementDevice) => store !== lost.store;
   const isHealthy = (device: PlacementDevice) => isOther(device) && device.isAvoided !== true;
   const choices = [
     ...[...homes].map((home) => on(home, isHealthy)),
-    () => otherHostFor(view, record, lost, others),
+    () => otherHostFor(needs, view, record, lost, others),
     ...[...homes].map((home) => on(home, isOther)),
   ];
   // Last resort: the same device again, because perhaps only the files are damaged. A slow device stays slow.
@@ -79,19 +95,19 @@ export function rebuildTarget(view: ClusterView, record: DiskRecord, lost: Compo
       // Try the next choice.
     }
   }
-  return otherHostFor(view, record, lost, others); // throws the error that says what is lacking
+  return otherHostFor(needs, view, record, lost, others); // throws the error that says what is lacking
 }
 
 /** Chooses a host at the site with the fewest of `others`, the components of the disk's other replicas. Prefers a host
  * that has nothing of the object yet. */
 function otherHostFor(
+  needs: ReplicaShape,
   view: ClusterView,
   record: DiskRecord,
   lost: Component,
   others: readonly Component[],
 ): Target {
   const hosts = view.placementHosts();
-  const needs = requirementsOf(record);
   const holding = new Set(hostsOf(components(record.blueprint)));
   const replicaHosts = hosts.filter(({ host }) => others.some((one) => one.host === host));
   const replicasAtSite = ({ site = null }: PlacementHost) =>

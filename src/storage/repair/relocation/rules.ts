@@ -25,8 +25,13 @@ export function replicasOf({ blueprint }: DiskRecord): ReplicaAt[] {
   }));
 }
 
+/** A move that is optional stays within the overcommit ratio. */
 export function replicaShape(record: DiskRecord): ReplicaShape {
-  return { ...shapeOf(record), stripes: record.blueprint.mirrors[0]?.stripes.length ?? 1 };
+  return {
+    ...shapeOf(record),
+    isCopy: false,
+    stripes: record.blueprint.mirrors[0]?.stripes.length ?? 1,
+  };
 }
 
 /** Whether the disk has the layout of its policy, with all replicas in sync. */
@@ -52,7 +57,7 @@ export function placeEvacuated(
   record: DiskRecord,
   leaving: ReplicaAt,
 ): ReturnType<typeof placeAnother> {
-  const shape = replicaShape(record);
+  const shape = { ...replicaShape(record), isCopy: true };
   const holding = new Set(replicasOf(record).map(({ host }) => host));
   const staying = hosts.filter(({ maintenance }) => maintenance !== 'evacuate');
   const others = staying.filter(({ host, kind }) => kind === 'full' && !holding.has(host));

@@ -55,7 +55,7 @@ it('an import is overcommitted up to the ratio', async () => {
 it('a recovery is overcommitted only if the original was', async () => {
   const { cluster, create } = await withRatio(10, false);
   await create('fitted', [50]);
-  await create('larger', [70]);
+  await create('larger', [700], { isCopy: true });
   const { manager, disk } = cluster.machine('host-2');
   disk.capacityBytes = 40 * GiB;
   for (const host of ['host-1', 'host-3']) cluster.machine(host).crash();
@@ -73,16 +73,19 @@ it('a full device is not overcommitted', async () => {
   await expect(create('web', [1])).rejects.toMatchObject({ code: 'no-capacity' });
 });
 
-it('an overcommitted disk is rebuilt', async () => {
-  const { cluster, manager } = await withRatio(2, false, 4);
-  for (const { disk } of cluster.machines) disk.capacityBytes = GiB / 32;
-  await cluster.run(1000);
-  await cluster.runWeb({ disks: [{ sizeBytes: (3 * GiB) / 64 }] });
-  cluster.machine('host-2').crash();
-  await cluster.run(5000);
-  await cluster.until(() => manager.objects({ problems: true }).length === 0, 60_000);
-  expect(manager.object('web/disk0').components.map(({ host }) => host)).not.toContain(pinned[1]);
-});
+it.each([1.5, 3])(
+  'a restored disk of %d times a device is rebuilt at a default ratio of 2',
+  async (times) => {
+    const { cluster, manager } = await withRatio(2, false, 4);
+    for (const { disk } of cluster.machines) disk.capacityBytes = GiB / 32;
+    await cluster.run(1000);
+    await cluster.runWeb({ disks: [{ sizeBytes: (times * GiB) / 32 }], isCopy: true });
+    cluster.machine('host-2').crash();
+    await cluster.run(5000);
+    await cluster.until(() => manager.objects({ problems: true }).length === 0, 60_000);
+    expect(manager.object('web/disk0').components.map(({ host }) => host)).not.toContain(pinned[1]);
+  },
+);
 
 it('a disk that is too large for one file is refused with the policy that stripes it', async () => {
   const { cluster, create, manager } = await withRatio(1000, false);
