@@ -5,7 +5,7 @@ import type { Io } from '../shell/io.ts';
 import { inline } from '../shell/terminal.ts';
 import { timeText } from '../shell/texts.ts';
 
-function ageText(at: number): string {
+export function ageText(at: number): string {
   const minutes = Math.max(0, Math.floor((Date.now() - at) / 60_000));
   if (minutes < 120) return `${minutes}min ago`;
   return minutes < 2880 ? `${Math.floor(minutes / 60)}h ago` : `${Math.floor(minutes / 1440)}d ago`;

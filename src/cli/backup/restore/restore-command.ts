@@ -28,7 +28,11 @@ export function addRestoreCommand(group: Command, session: Session): void {
     if ((backup === undefined) === !all)
       throw new UsageError('Give either the id of a backup, or --all.');
     const body = { ...(await repositoryKeys(session, from, keyFile)), ...plain };
-    if (backup === undefined) return restoreAll(session, { ...body, ...defined({ vms }) }, wait);
+    if (backup === undefined) {
+      const wanted = { ...body, ...defined({ vms }) };
+      if (!wanted.dryRun) await showPlan(session, wanted, yes === true);
+      return restoreAll(session, wanted, wait);
+    }
     const begun =
       replace === undefined
         ? await session.call('POST /v1/backups/:backup/restore', {
@@ -106,12 +110,34 @@ async function beginReplacement(
     const source = found
       ? `${found.vmName} from ${timeText(found.createdAt)}`
       : `backup ${body.backup}`;
-    const question = `Replace the disks of VM ${vm} with those of ${source}? Their present content is lost.`;
+    const risk = body.salvage ? ', however little of the backup can be salvaged' : '';
+    const question = `Replace the disks of VM ${vm} with those of ${source}? Their present content is lost${risk}.`;
     if (!(await confirm(session.io, inline(question)))) {
       throw new Interrupted('The restore was not confirmed.', 'Nothing was replaced.');
     }
   }
   return session.call('POST /v1/vms/:vm/restore', { vm, body });
+}
+
+/** A repository also has the VMs that were removed long ago, so a user at a terminal is asked. */
+async function showPlan(
+  session: Session,
+  body: RestoreAllRequestBody,
+  isConfirmed: boolean,
+): Promise<void> {
+  const { io } = session;
+  const asks = !isConfirmed && isInteractive(io);
+  if (session.json && !asks) return;
+  const begun = await session.call('POST /v1/backups/restore-all', {
+    body: { ...body, dryRun: true },
+  });
+  const plan = await resultOf(session, await session.client(), begun);
+  const count = plan.vms.filter(({ outcome }) => outcome === 'restorable').length;
+  if (count === 0) return;
+  io.err(`${outcomeTable(io, plan)}\n`);
+  if (asks && !(await confirm(io, `Restore ${counted(count, 'VM')}?`))) {
+    throw new Interrupted('The restore was not confirmed.', 'To restore only some VMs, give --vm.');
+  }
 }
 
 async function restoreAll(

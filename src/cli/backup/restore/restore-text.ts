@@ -6,6 +6,7 @@ import type { Io } from '../../shell/io.ts';
 import { columns } from '../../shell/tables.ts';
 import { inline } from '../../shell/terminal.ts';
 import { timeText } from '../../shell/texts.ts';
+import { ageText } from '../../tables/vm-backups.ts';
 
 export function lossReport(lost: Losses | null | undefined): string {
   if (!lost) return '';
@@ -17,7 +18,7 @@ export function outcomeTable(io: Io, { vms }: RestoreAllResult): string {
   const rows = vms.map(({ name, backup, createdAt, outcome }) => [
     name,
     backup,
-    timeText(createdAt),
+    `${timeText(createdAt)} (${ageText(createdAt)})`,
     outcome === 'failed' ? io.style('red', outcome) : outcome,
   ]);
   const remarks = vms.flatMap(({ name, error, notes }) =>

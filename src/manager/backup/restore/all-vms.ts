@@ -3,6 +3,7 @@
 
 import { lossText } from '../../../model/backup/losses.ts';
 import { asHoldfastError } from '../../../model/errors.ts';
+import type { VmId } from '../../../model/ids.ts';
 import { uuidOf } from '../../../model/vm/machine-settings.ts';
 import type {
   RestoreAllRequestBody,
@@ -78,7 +79,7 @@ async function outcomeOf(run: Run, choice: Choice): Promise<VmOutcome> {
 
 async function restoreIfMissing(
   { context: { storage, tasks }, restores, request, checks, user, task }: Run,
-  { name, backup, notes }: Choice,
+  { name, backup, notes: ofChoice }: Choice,
 ): Promise<Pick<VmOutcome, 'outcome' | 'vm' | 'notes'>> {
   const order = await restores.order(backup.id, { ...request, name, identity: 'keep' }, checks);
   const { copy } = order;
@@ -87,6 +88,9 @@ async function restoreIfMissing(
     .filter(({ lifecycle }) => lifecycle === 'ready')
     .find(({ vm, spec }) => vm === backup.vm || (spec.uuid ?? uuidOf(vm)) === copy.request.uuid);
   if (present !== undefined) return { outcome: 'present', vm: present.vm, notes: [] };
+  const notes = storage.wasRemoved(backup.vm as VmId)
+    ? ['It was removed from this cluster', ...ofChoice]
+    : ofChoice;
   if (request.dryRun === true) {
     return {
       outcome: 'restorable',

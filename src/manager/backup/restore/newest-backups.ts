@@ -6,6 +6,10 @@ import { foldName } from '../../../model/names.ts';
 import { append } from '../../../model/primitives/multimap.ts';
 import type { RestoreAllRequestBody } from '../../../schema/backup/restore.ts';
 
+const dayMs = 86_400_000;
+/** Longer than between two weekly backups. */
+const staleAfterDays = 8;
+
 export interface Choice {
   /** The VM's last name, which an earlier backup may not have. */
   readonly name: string;
@@ -30,6 +34,7 @@ export function newestBackups(list: BackupList, request: RestoreAllRequestBody):
       `There is no matching backup of VM ${unknown} in ${repository}`,
     );
   }
+  const lastAt = all[0]?.[0].createdAt ?? 0;
   const names = new Set<string>();
   return all
     .filter(([newest]) => vms?.some((name) => isCalled(newest, name)) ?? true)
@@ -40,6 +45,12 @@ export function newestBackups(list: BackupList, request: RestoreAllRequestBody):
       const isSuperseded = names.has(foldName(name));
       names.add(foldName(name));
       const notes = backup === newest ? [] : [`Its newest backup, ${newest.id}, is damaged`];
+      const days = Math.floor((lastAt - newest.createdAt) / dayMs);
+      if (days >= staleAfterDays) {
+        notes.push(
+          `Its backups end ${days} days before the cluster's last one, so it may have been removed on purpose`,
+        );
+      }
       return { name, backup, isSuperseded, notes };
     });
 }

@@ -184,3 +184,22 @@ it('restores a cluster past a failure, with rules and paused schedules, and then
   Object.assign(newest, { cluster: 'other' });
   await expect(outcomes()).rejects.toThrow('several clusters');
 });
+
+it('points out the VMs that may not be wanted back', async () => {
+  const { cluster, manager, saved, done, create, backUp } = await started();
+  for (const name of ['old', 'web']) {
+    await create(name);
+    await backUp(name);
+  }
+  await cluster.wait(manager.removeVm('old'));
+  const { backup } = saved[0]!;
+  Object.assign(backup, { createdAt: backup.createdAt - 90 * 86_400_000 });
+  expect(
+    await done(manager.restores.all({ repository, dryRun: true }, checks, null)),
+  ).toMatchObject({
+    vms: [
+      { notes: ['It was removed from this cluster', expect.stringContaining('90 days before')] },
+      { outcome: 'present' },
+    ],
+  });
+});
