@@ -39,7 +39,7 @@ export function resolvingNames(
     // If a named repository is missing, its share is probably not mounted.
     open: async (at, options) =>
       port.open(resolved(at), isRepositoryName(at.path) ? { ...options, create: false } : options),
-    list: async (at) => port.list(resolved(at)),
+    list: async (at, detail) => port.list(resolved(at), detail),
     copy: (from, to, ...rest) => port.copy(resolved(from), resolved(to), ...rest),
   };
 }

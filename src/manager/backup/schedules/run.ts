@@ -72,6 +72,7 @@ function followUps(
 ): Record<string, (current: Schedule) => Promise<void>> {
   const subject = { vm: run.view.vm, backup: made.id, startedAt: run.claim.startedAt };
   let copy: string | undefined;
+  let copiedTo: string | undefined;
   return {
     Verifying: (current) => run.checks.runIfDue('verify', current, subject),
     Testing: (current) => run.checks.runIfDue('test', current, subject),
@@ -79,11 +80,17 @@ function followUps(
       if (schedule.copyTo === undefined) return;
       const [from, to] = [addressOf(schedule), { path: schedule.copyTo }];
       copy = await run.copies.run({ ...run, schedule, from, to, backup: made.id });
+      copiedTo = to.path;
     },
     async 'Pruning the copies'({ copyTo: path, keep, copyKeep = keep }) {
-      if (path && copy) await prune(context, run, { ...made, id: copy }, { path }, copyKeep);
+      if (path && copy) await prune(context, run, { ...made, id: copy }, { path }, [copyKeep]);
     },
-    Pruning: (current) => prune(context, run, made, addressOf(current), current.keep),
+    Pruning(current) {
+      const { keep, copyTo, copyKeep = keep } = current;
+      // While copying fails, the originals stand in for the copies. Keeping all of them would fill the repository.
+      const retentions = copyTo === copiedTo ? [keep] : [keep, copyKeep];
+      return prune(context, run, made, addressOf(current), retentions);
+    },
   };
 }
 
@@ -113,17 +120,20 @@ async function cleanUp(context: ScheduleContext, at: RepositoryAddress): Promise
   }
 }
 
+/** A backup stays if any of the retentions keeps it. An undefined one keeps all. */
 async function prune(
   context: ScheduleContext,
   run: Run,
   made: MadeBackup,
   at: RepositoryAddress,
-  keep: Retention | undefined,
+  retentions: readonly (Retention | undefined)[],
 ): Promise<void> {
   const { view } = run;
   const { name } = run.schedule;
   try {
-    const expired = keep === undefined ? [] : await expiredIn(context, run, made, at, keep);
+    const expired = retentions.every((keep) => keep !== undefined)
+      ? await expiredIn(context, run, made, at, retentions)
+      : [];
     if (expired.length === 0) return await cleanUp(context, at);
     const { freedBytes, locked = [] } = await requireRepositories(context).prune(at, expired).done;
     const removed = expired.length - locked.length;
@@ -144,7 +154,7 @@ async function expiredIn(
   { view, schedule }: Run,
   made: MadeBackup,
   at: RepositoryAddress,
-  keep: Retention,
+  retentions: readonly Retention[],
 ): Promise<string[]> {
   const { backups } = await requireRepositories(context).list(at);
   const cluster = backups.find(({ id }) => id === made.id)?.cluster;
@@ -153,13 +163,16 @@ async function expiredIn(
   );
   // Backups that a fast clock has dated later must not displace the new one, or any other.
   const upToNew = own.slice(0, own.findIndex(({ id }) => id === made.id) + 1);
-  const expired = expiredBackups(upToNew, keep, parseCalendar(schedule.calendar).zone);
+  const { zone } = parseCalendar(schedule.calendar);
+  const byEach = retentions.map((keep) => new Set(expiredBackups(upToNew, keep, zone)));
+  const expired = upToNew.filter((one) => byEach.every((set) => set.has(one)));
   if (expired.length > 0 && made.missingDisks.length > 0) {
     // The older backups may be all that is left of that disk.
     const text = `the new backup has no ${made.missingDisks.join(', ')}, so the older ones are kept`;
     throw new HoldfastError('inaccessible', text);
   }
-  // A schedule that tests keeps the last backup that is known to boot.
-  const tested = schedule.test && readStatuses(context, [view.vm]).get(view.vm)?.tested?.id;
-  return expired.map(({ id }) => id).filter((id) => id !== tested);
+  // The last backup that is known to boot stays, whichever schedule has made it. Its copies have the same time.
+  const hasTests = readSchedules(context, [view.vm]).some((it) => it.schedule.test !== undefined);
+  const tested = hasTests ? readStatuses(context, [view.vm]).get(view.vm)?.tested : null;
+  return expired.filter(({ createdAt }) => createdAt !== tested?.createdAt).map(({ id }) => id);
 }

@@ -86,3 +86,21 @@ it('is run by a schedule when it is due, which keeps the last backup that has pa
   });
   expect([others, site.verifications, names(site)]).toEqual([[], 1, ['web']]);
 });
+
+it('keeps the last backup that has passed from the other schedules of its VM too', async () => {
+  const site = await started();
+  const { cluster, manager } = site;
+  const settings = { calendar: 'monthly', repository, keep: { last: 1 } };
+  await cluster.wait(
+    manager.backupSchedules.set('web', 'testing', { ...settings, test: 'monthly' }),
+  );
+  await cluster.wait(manager.backupSchedules.set('web', 'plain', settings));
+  async function runOnce(): Promise<void> {
+    await cluster.wait(manager.backupSchedules.run('web', 'plain'));
+    await cluster.run(20_000);
+  }
+  await runOnce();
+  const { backup } = await site.result(manager.backupTests.start({ repository, vm: 'web' }, null));
+  await runOnce();
+  expect(site.backups.at(-2)).toMatchObject({ id: backup, schedule: 'plain' });
+});

@@ -8,7 +8,7 @@ import { Cluster } from '../../../support/cluster.ts';
 
 const jobOf = <Result>(work: () => Result) => ({ done: Promise.resolve().then(work), cancel() {} });
 
-async function withTwoRepositories() {
+async function withTwoRepositories(more = {}) {
   const cluster = new Cluster({ hosts: 3 });
   const lists: Record<string, Backup[]> = { '/nas': [], '/far': [] };
   const state = { isDown: false, steps: [] as CopyStep[] };
@@ -19,7 +19,8 @@ async function withTwoRepositories() {
   const facts = { disks: [], readBytes: 0, storedBytes: 0, incremental: false, damaged: false };
   const port: Partial<BackupRepositories> = {
     open: async ({ path }) => ({ id: path, encrypted: false }),
-    list: async ({ path }) => ({
+    list: async ({ path }, detail) => ({
+      ...(detail && { locked: lists[path]!.map(({ id }) => ({ id, until: 1 })) }),
       repository: { id: path, encrypted: false },
       backups: lists[path]!,
       unreadable: [],
@@ -46,11 +47,11 @@ async function withTwoRepositories() {
   const { manager } = cluster.machine('host-1');
   await cluster.wait(manager.namedRepositories.add({ name: 'far', location: '/far' }));
   const settings = { calendar: '02:00', repository: '/nas', copyTo: 'far', copyKeep: { last: 2 } };
-  await cluster.wait(manager.backupSchedules.set('web', 'nightly', settings));
+  await cluster.wait(manager.backupSchedules.set('web', 'nightly', { ...settings, ...more }));
   async function runOnce() {
-    const before = lists['/nas']!.length;
+    const before = lists['/nas']!.at(-1);
     await cluster.wait(manager.backupSchedules.run('web', 'nightly'));
-    await cluster.until(() => lists['/nas']!.length > before, 60_000);
+    await cluster.until(() => lists['/nas']!.at(-1) !== before, 60_000);
     await cluster.run(3000);
     return (await cluster.wait(manager.backupSchedules.list('web')))[0]!.last!.error;
   }
@@ -71,6 +72,32 @@ it('a schedule catches up on its copies, prunes them, and never sends an expired
   await expect(cluster.wait(manager.namedRepositories.remove('far'))).rejects.toThrow(
     'web/nightly',
   );
+});
+
+it('a schedule keeps the originals that its failing copy still has to send', async () => {
+  const { state, runOnce, times } = await withTwoRepositories({
+    keep: { last: 1 },
+    copyKeep: { last: 3 },
+  });
+  state.isDown = true;
+  for (let run = 0; run < 4; run++) await runOnce();
+  const waiting = times('/nas');
+  expect(waiting).toHaveLength(3);
+  state.isDown = false;
+  await runOnce();
+  expect(times('/nas')).toHaveLength(1);
+  expect(times('/far')).toEqual([...waiting.slice(1), ...times('/nas')]);
+});
+
+it('the plan of a prune leaves out locked backups', async () => {
+  const { cluster, manager, lists, runOnce } = await withTwoRepositories();
+  await runOnce();
+  const request = { repository: 'far', backups: [lists['/far']![0]!.id], dryRun: true };
+  const task = await cluster.wait(manager.repository.prune(request, null));
+  expect(await cluster.wait(manager.tasks.resultOf(task))).toMatchObject({
+    removed: 0,
+    locked: { count: 1 },
+  });
 });
 
 it('a copy by hand reports a damaged original, and makes a damaged copy again', async () => {
