@@ -1,12 +1,15 @@
-// A reply of any length, as a stream of bytes.
+// Files from a backup, as a stream of any length.
 
 import type { IncomingMessage } from 'node:http';
 import { text } from 'node:stream/consumers';
 import type { ErrorReply } from '../../schema/common.ts';
 import { errorTrailer } from '../../schema/protocol.ts';
-import type { ApiRequest } from '../routes/call.ts';
+import { type InputOf, requestOf } from '../routes/call.ts';
 import { ApiError } from './errors.ts';
 import { begin, parseReply } from './exchange.ts';
+
+const route = 'GET /v1/backups/:backup/files/content';
+export type DownloadRequest = InputOf<typeof route>;
 
 const silenceMs = 600_000;
 
@@ -18,10 +21,10 @@ function brokenOff(cause: unknown): ApiError {
 /** Resolves when the reply begins. The stream throws at its end unless it is complete. */
 export async function download(
   socket: string,
-  sent: ApiRequest,
+  request: DownloadRequest,
   signal: AbortSignal,
 ): Promise<AsyncIterable<Buffer>> {
-  const call = begin(socket, sent).setHeader('te', 'trailers');
+  const call = begin(socket, requestOf(route, request)).setHeader('te', 'trailers');
   call.setTimeout(silenceMs, () => call.destroy(new Error('the host is silent')));
   signal.addEventListener('abort', () => call.destroy());
   const response = await new Promise<IncomingMessage>((resolve, reject) => {

@@ -3,8 +3,7 @@
 import { mkdir } from 'node:fs/promises';
 import { resolve } from 'node:path';
 import type { Command } from '@commander-js/extra-typings';
-import { download } from '../../api/client/download.ts';
-import { type ApiRequest, requestOf } from '../../api/routes/call.ts';
+import { type DownloadRequest, download } from '../../api/client/download.ts';
 import type { FileList } from '../../model/backup/files.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import { roundSize } from '../../model/quantities.ts';
@@ -101,15 +100,11 @@ function addGet(group: Command, session: Session): void {
     .action(async (backup, path, dir = '.', { from, keyFile }) => {
       const at = await repositoryKeys(session, from, keyFile);
       const query = { ...at, path, format: 'tar' } as const;
-      await copy(
-        session,
-        requestOf('GET /v1/backups/:backup/files/content', { backup, query }),
-        resolve(dir),
-      );
+      await copy(session, { backup, query }, resolve(dir));
     });
 }
 
-async function copy(session: Session, request: ApiRequest, target: string): Promise<void> {
+async function copy(session: Session, request: DownloadRequest, target: string): Promise<void> {
   const { Unpacker } = await import('./unpack.ts');
   const socket = await (await session.client()).answeringSocket();
   const unpacker = new Unpacker(target);

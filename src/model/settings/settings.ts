@@ -22,7 +22,10 @@ export interface SettingValues {
   readonly admission: { readonly hostFailures: number; readonly action: 'warn' | 'refuse' };
   readonly balancing: { readonly vms: boolean; readonly disks: boolean };
   /** For the migrations that have no limits of their own. */
-  readonly migrationLimits: { readonly maxDowntimeMs?: number; readonly bandwidthBytesPerSecond?: number };
+  readonly migrationLimits: {
+    readonly maxDowntimeMs?: number;
+    readonly bandwidthBytesPerSecond?: number;
+  };
   /** By host: the rate at which it last sent guests' memory. */
   readonly migrationRate: { readonly bytesPerSecond: number };
   /** By name. The URL is a secret. */
