@@ -376,6 +376,20 @@ describe('placement', () => {
     it.machine.startAnswered(first[0]?.vm as VmId, { ok: true }, 0);
     expect(it.go().reachAnswer().take('start')).toHaveLength(2);
   });
+
+  test('a batch does not wait for starts that hang', () => {
+    const it = new Bench();
+    it.rooms = [room('h1')];
+    it.want(
+      ...Array.from({ length: 20 }, (_, index) => candidate(`v${index}`, { memoryMiB: 64 })),
+    ).toStart();
+    const batch = it.startAnswer().reachAnswer().take('start');
+    expect(batch).toHaveLength(8);
+    it.machine.startAnswered(batch[0]?.vm as VmId, { ok: true }, 0);
+    expect(it.go().reachAnswer().take('start')).toEqual([]);
+    it.go(haLimits.slowStartMs + 1);
+    expect(it.reachAnswer().take('start')).toHaveLength(2);
+  });
 });
 
 describe('VMs that are planned together', () => {

@@ -93,7 +93,9 @@ export class RestartList {
     }
     const capacities = this.capacities();
     const plan = this.#plan.current(capacities, nowMs);
-    const hasRoom = (it: HostCapacity) => it.freeStarts >= this.#throttle.batchSize(it.host);
+    const slow = slowStarts(all, nowMs);
+    const hasRoom = ({ host, freeStarts }: HostCapacity) =>
+      freeStarts >= this.#throttle.batchSize(host, slow.get(host));
     const open = new Set(capacities.filter(hasRoom).map(({ host }) => host));
     const round: Round = { nowMs, plan, capacities, open, toAsk: [] };
     entries.forEachInOrder((entry) => this.#startIfPlanned(entry, round));
@@ -268,6 +270,16 @@ export class RestartList {
 function pausedOn({ vm, candidate }: Entry, targets: readonly Target[]): HostId | null {
   const from = candidate.isCutOff ? targets.find(({ host }) => host === candidate.from) : undefined;
   return from?.running.some((it) => it.vm === vm) === true ? from.host : null;
+}
+
+/** How many of the starts in flight on each target are slow. */
+function slowStarts(entries: readonly Entry[], nowMs: number): ReadonlyMap<HostId, number> {
+  const counts = new Map<HostId, number>();
+  for (const { stage } of entries) {
+    if (stage.name === 'starting' && nowMs - stage.orderedAtMs > haLimits.slowStartMs)
+      counts.set(stage.target, (counts.get(stage.target) ?? 0) + 1);
+  }
+  return counts;
 }
 
 function isFresh(reach: Reach | null, nowMs: number): boolean {

@@ -25,9 +25,10 @@ export class StartThrottle {
   }
 
   /** How many starts must be allowed before any is ordered. Starts that are ordered together share their messages to
-   * the voters, the syncs of the journals, and the heartbeat that begins their leases. */
-  batchSize(host: HostId): number {
-    const starts = this.startsAtOnce(host);
+   * the voters, the syncs of the journals, and the heartbeat that begins their leases. A batch does not wait for the
+   * `slow` starts in flight, which may hang. */
+  batchSize(host: HostId, slow = 0): number {
+    const starts = this.startsAtOnce(host) - slow;
     return starts < haLimits.batchFrom ? 1 : Math.floor(starts / 2);
   }
 
