@@ -9,11 +9,13 @@ export type ObjectLister = Pick<StorageInventory, 'objects'>;
 
 export function warnIfDegraded(storage: ObjectLister, vm: VmId, task: TaskControl): void {
   const disks = storage.objects(vm).filter(({ kind }) => kind === 'disk');
-  const isComplete = ({ voters, components, policy }: (typeof disks)[number]): boolean =>
-    voters.length >= hostsNeeded(policy) &&
-    new Set(components.map(({ mirror }) => mirror)).size >= (policy.replicas ?? 0);
-  if (disks.every(isComplete)) return;
-  task.warn(
-    'A host is down, so the new data is on fewer hosts than its policy asks for. It is repaired when that host returns.',
-  );
+  const lacksReplicas = ({ components, policy }: (typeof disks)[number]): boolean =>
+    new Set(components.map(({ mirror }) => mirror)).size < (policy.replicas ?? 0);
+  const effect = 'so the new data is on fewer hosts than its policy asks for';
+  if (disks.some(({ voters, policy }) => voters.length < hostsNeeded(policy)))
+    task.warn(`A host is down, ${effect}. It is repaired when that host returns.`);
+  else if (disks.some(lacksReplicas))
+    task.warn(
+      `A host or device is missing, ${effect}. It is repaired when that is back or replaced.`,
+    );
 }

@@ -22,7 +22,7 @@ import { needsOf } from '../../model/vm/needs.ts';
 import { isObjectDisk, isScratch, objectDisks, type VmSpec } from '../../model/vm/vm.ts';
 import type { Random } from '../../ports/random.ts';
 import type { Creation, VmPlacement } from '../api/catalog.ts';
-import type { ReplicaShape } from '../placement/offers.ts';
+import { devicesAt, type ReplicaShape } from '../placement/offers.ts';
 import { namespaceFailures, namespaceName, pinsOf, placePinned } from '../placement/pins.ts';
 import { blueprint, type Placed, type PlacementHost, placeObject } from '../placement/placement.ts';
 import { tooFewHosts } from '../placement/shortage.ts';
@@ -209,7 +209,8 @@ class Planner {
           `Bring back the missing hosts${offersDegraded ? option : ''}.`,
         );
       }
-      return placeObject(policy, sizeBytes, hosts, this.#preferred, label, isDegraded);
+      const shape = allowDegraded || toleratesOutage ? withinDevices(policy, hosts) : policy;
+      return placeObject(shape, sizeBytes, hosts, this.#preferred, label, isDegraded);
     }
     return placePinned(name, pin, policy, sizeBytes, hosts, this.#context.members);
   }
@@ -244,6 +245,16 @@ function lacksHosts(
   const full = (hosts: typeof up) => hosts.filter(({ kind }) => kind === 'full').length;
   if (members.length < hostsNeeded(policy)) return false;
   return up.length < hostsNeeded(policy) || (full(up) < replicas && full(members) >= replicas);
+}
+
+/** Leaves out the extra replicas of hosts that have no working device of the policy's class. Repair adds them later. */
+function withinDevices(policy: StoragePolicy, hosts: PlanContext['hosts']): StoragePolicy {
+  const { replicas, deviceClass, failuresToTolerate } = policy;
+  if (replicas === undefined || deviceClass === undefined) return policy;
+  const able = hosts.filter(
+    (host) => host.kind === 'full' && devicesAt(host).some((it) => it.class === deviceClass),
+  ).length;
+  return able > failuresToTolerate && able < replicas ? { ...policy, replicas: able } : policy;
 }
 
 /** How many failures the namespace object tolerates by default: one, if the cluster has enough hosts for that. With a

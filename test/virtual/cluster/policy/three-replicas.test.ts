@@ -86,6 +86,17 @@ it('keeps the guest running when two data devices are lost at once', async () =>
   );
 });
 
+it('takes a snapshot while one data device is lost', async () => {
+  const devices = [{ name: 'ssd', class: 'fast', diskBytes: 1024 * MiB }] as const;
+  const { cluster, manager, disks } = await running({ hosts: 3, devices }, { deviceClass: 'fast' });
+  cluster.machine('host-3').virtual.device('ssd').disk.isFailed = true;
+  await cluster.run(6000);
+  await cluster.wait(manager.snapshots.create('web', { name: 'a' }, null));
+  await cluster.run(5000);
+  expect(disks()[1]?.voters).toHaveLength(3);
+  expect(disks()[1]?.problems.join()).toContain('2 of the 3 complete replicas');
+});
+
 it('refuses more replicas than voters, and extra ones before the upgrade is finished', async () => {
   const cluster = await Cluster.started({ hosts: 3, isFirstRelease: true });
   const { policies } = cluster.machine('host-1').manager;
