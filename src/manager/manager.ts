@@ -38,6 +38,7 @@ import { VmSampler } from './monitoring/vm-stats.ts';
 import { Webhooks } from './monitoring/webhooks.ts';
 import { createHaControl } from './settings/ha-control.ts';
 import { createSnapshots } from './snapshots/snapshots.ts';
+import { assertNotTemporary } from './temporary/mark.ts';
 import { TemporaryVms } from './temporary/temporary-vms.ts';
 import { createVmRequests } from './vm/life-cycle.ts';
 import { createVmRecoverer } from './vm/recover.ts';
@@ -83,6 +84,7 @@ export function createManager(context: ManagerContext, parts: HostedParts) {
     ...createVmRequests(context),
     ...createVmRecoverer(context),
     ...routedMetadata(context),
+    assertNotTemporary: assertNotTemporary.bind(null, storage),
     planVms: planVms.bind(null, context),
     cloneVm: routed('cloneVm', createCloning(context)),
     snapshots: createSnapshots(context),

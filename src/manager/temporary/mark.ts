@@ -3,7 +3,7 @@
 
 import { HoldfastError } from '../../model/errors.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
-import type { Creation, StorageMetadata } from '../../storage/api/storage.ts';
+import type { Creation, Storage, StorageMetadata } from '../../storage/api/storage.ts';
 
 export const temporaryService = 'holdfast-temporary';
 const ownerKey = 'owner';
@@ -26,15 +26,23 @@ export function marking(
   };
 }
 
-export function temporaryMarks(storage: StorageMetadata): Map<VmId, TemporaryMark> {
-  const { values, lastKnown } = storage.getMetadata(temporaryService, ownerKey);
+export function temporaryMarks(
+  storage: StorageMetadata,
+  vms?: readonly VmId[],
+): Map<VmId, TemporaryMark> {
+  const { values, lastKnown } = storage.getMetadata(temporaryService, ownerKey, vms);
   return new Map([...values, ...lastKnown].map(({ vm, value }) => [vm, value as TemporaryMark]));
 }
 
-/** It must get neither a network card nor protection, and nobody must take it for a VM that stays. */
-export function assertNotTemporary(storage: StorageMetadata, vm: VmId): void {
-  const mark = temporaryMarks(storage).get(vm);
+/** An unknown VM passes. */
+export function assertNotTemporary(storage: Storage, nameOrId: string): void {
+  const named = storage.vmsNamed(nameOrId).find(({ name }) => name === nameOrId);
+  const view = named ?? storage.vm(nameOrId as VmId);
+  if (view === null) return;
+  const mark = temporaryMarks(storage, [view.vm]).get(view.vm);
   if (mark === undefined) return;
-  const text = `This VM cannot be changed: it is temporary, and is removed when task ${mark.task} ends`;
-  throw new HoldfastError('conflict', text, { todo: '' });
+  const text = `VM ${view.name} cannot be changed: it is temporary, and is removed when task ${mark.task} ends`;
+  throw new HoldfastError('conflict', text, {
+    todo: '`holdfast backup restore` creates a VM that stays.',
+  });
 }

@@ -20,7 +20,6 @@ import { assertFirmware } from '../firmware/request.ts';
 import { identityOf, ownersAmong } from '../identity/identity.ts';
 import type { Claim } from '../identity/messages.ts';
 import type { VmChange } from '../requests.ts';
-import { assertNotTemporary } from '../temporary/mark.ts';
 import { specCheck, type VmCondition } from './condition.ts';
 import { assertApicIds, hypervisorsOf, maxNarrowMemoryBytes } from './devices/cpu.ts';
 import {
@@ -156,7 +155,6 @@ async function checkedEditor(context: VmContext, vm: VmId, wanted: VmChange): Pr
   upgrade.require("Changing a VM's definition");
   if (wanted.boot !== undefined) await assertBootable(context, wanted.boot);
   await storage.caughtUp(); // for the names and MAC addresses of other VMs
-  assertNotTemporary(storage, vm);
   assertValues(context, vm, wanted);
   if (touchesFirmware(wanted)) await assertMayChangeFirmware(context, vm);
   if (wanted.template === true) assertMayBeTemplate(context, vm);

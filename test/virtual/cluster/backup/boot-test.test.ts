@@ -36,8 +36,6 @@ it('has no network, shared disk or protection, and records that its guest did no
   expect(temporary.spec.nics).toBeUndefined();
   expect(temporary.spec.disks[0]).not.toHaveProperty('path');
   expect(temporary.protection.status).toBe('unprotected');
-  const change = site.manager.changeVm(temporary.id, { addNics: [{ user: true }] });
-  await expect(site.cluster.wait(change)).rejects.toThrow('it is temporary');
   await expect(site.result(begun)).rejects.toThrow('has not answered');
   expect(names(site)).toEqual(['web']);
   expect(site.manager.vm('web').backups).toMatchObject({
