@@ -496,6 +496,7 @@ export class Replica {
       return;
     }
     this.isReopening = true;
+    const sentAtMs = clock.now();
     this.openAndFence((error, mayHaveLost, regions, isUnsettled) => {
       this.isReopening = false;
       if (this.isOut()) {
@@ -514,6 +515,8 @@ export class Replica {
       } else if (error.code === 'fenced') {
         this.options.onFault(this, 'fenced', error);
       } else if (isTransient(error) && !this.isRetryingForever) {
+        // A replica that waits after a loss of writes has had no fault since it was opened.
+        this.faultSinceMs ??= sentAtMs;
         this.reopenAfter(reopenDelayMs);
       } else {
         this.options.onFault(this, 'silent', error);

@@ -47,6 +47,7 @@ describe('a run', () => {
     ['serves a disk that has moved to Ceph', 2602],
     ['resumes a guest that hung before its suspend', 2332],
     ['restarts the target daemon just after a migration on Ceph', 2768],
+    ['loses a replica again just after it has lost writes', 3159],
   ])('that %s finds nothing', async (_what, seed) => {
     const { run } = await story(planOf(seed));
     expect([...run.violations, ...run.livenessProblems]).toEqual([]);
