@@ -161,7 +161,7 @@ export class VmObjects {
     const added = this.#diskSets.change(this.#held, {
       create: object,
       edit: (spec) => withObject(spec, object),
-      placement: { preferred: [...new Set(hosts)], mayOvercommit: true },
+      placement: { preferred: [...new Set(hosts)], isCopy: true },
       prepare: async (target) => {
         if (content === undefined) return;
         const disks = await this.#disks();
