@@ -1,13 +1,22 @@
 // Keeps operations that copy data from filling a device. See docs/internals/protocols/space.md.
 
 import type { HoldfastError } from '../../model/errors.ts';
-import type { ObjectId } from '../../model/ids.ts';
+import type { HostId, ObjectId, StoreId } from '../../model/ids.ts';
+
+/** One device's part of a demand. */
+export interface Share {
+  readonly host: HostId;
+  readonly store: StoreId;
+  readonly bytes: number;
+}
 
 export interface SpaceDemand {
   /** The objects that the operation writes. */
   readonly objects: readonly ObjectId[];
   /** What it adds to each replica of each of them; absent: that is unknown. */
   readonly bytes?: number;
+  /** What it copies to components that are being built. */
+  readonly newComponents?: readonly Share[];
   /** It ends by deleting more than it has written, so it may use half of what is kept free for guests. */
   readonly freesSpace?: true;
 }

@@ -6,7 +6,7 @@ import type { HostId, ObjectId, StoreId } from '../../model/ids.ts';
 import { roundSize } from '../../model/quantities.ts';
 import type { DiskRecord } from '../../model/record.ts';
 import type { Clock } from '../../ports/clock.ts';
-import type { SpaceDemand, StorageSpace } from '../api/space.ts';
+import type { Share, SpaceDemand, StorageSpace } from '../api/space.ts';
 import { defaultThresholds } from './fullness.ts';
 import { deviceWith, type StoreReport } from './report.ts';
 
@@ -21,13 +21,6 @@ interface Options {
   readonly diskOf: (object: ObjectId) => DiskRecord | null;
   /** Sends heartbeats now. */
   readonly announce: () => void;
-}
-
-/** One device's part of a demand. */
-interface Share {
-  readonly host: HostId;
-  readonly store: StoreId;
-  readonly bytes: number;
 }
 
 export class OperationSpace implements StorageSpace {
@@ -87,15 +80,19 @@ export class OperationSpace implements StorageSpace {
   }
 
   /** A thick replica has its space already. */
-  #shares({ objects, bytes }: SpaceDemand): Share[] {
+  #shares({ objects, bytes, newComponents = [] }: SpaceDemand): Share[] {
     if (bytes === 0) return [];
     const shares = new Map<StoreId, Share>();
+    const add = (share: Share) =>
+      shares.set(share.store, {
+        ...share,
+        bytes: (shares.get(share.store)?.bytes ?? 0) + share.bytes,
+      });
+    for (const share of newComponents) add(share);
     const layouts = objects.flatMap((object) => this.#options.diskOf(object)?.blueprint ?? []);
     for (const { stripes } of layouts.flatMap(({ thick, mirrors }) => (thick ? [] : mirrors))) {
       const stripeBytes = Math.ceil((bytes ?? 0) / stripes.length);
-      for (const { host, store } of stripes) {
-        shares.set(store, { host, store, bytes: (shares.get(store)?.bytes ?? 0) + stripeBytes });
-      }
+      for (const { host, store } of stripes) add({ host, store, bytes: stripeBytes });
     }
     return [...shares.values()];
   }

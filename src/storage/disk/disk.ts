@@ -5,7 +5,7 @@
 // The record changes only through the object's register, under the fence. Before a write is acknowledged without a
 // replica, that replica has left the record's in-sync set.
 
-import type { HoldfastError } from '../../model/errors.ts';
+import { HoldfastError } from '../../model/errors.ts';
 import type { ComponentId, ObjectId } from '../../model/ids.ts';
 import { InFlight } from '../../model/primitives/in-flight.ts';
 import type { Blueprint, Component, Fence } from '../../model/record.ts';
@@ -227,6 +227,16 @@ class Disk implements OpenDisk {
   refusedReplicas(): ComponentId[] {
     const refused = this.state.replicas.filter(({ refusedAtMs }) => refusedAtMs !== null);
     return refused.map(({ component }) => component.id);
+  }
+
+  async stopFilling(component: ComponentId): Promise<void> {
+    const { state } = this;
+    const all = [...state.replicas, ...(state.target?.replicas ?? [])];
+    const replica = all.find((one) => one.component.id === component);
+    if (replica?.state === 'absent') state.noteWriteRejected(replica);
+    if (replica?.state !== 'syncing') return;
+    const text = `a device of ${replica.component.host} has run short of space`;
+    this.inSync.onFault(replica, 'silent', new HoldfastError('disk-full', text));
   }
 
   async assertReplaceable(old: ComponentId): Promise<void> {

@@ -62,6 +62,8 @@ export interface OpenDisk extends BlockDevice {
   probeReplicas(): Promise<boolean>;
   /** The replicas whose devices refused their data when that was tried last. */
   refusedReplicas(): readonly ComponentId[];
+  /** Stops the copy to a component that is not in sync, as if its device had refused the data. */
+  stopFilling(component: ComponentId): Promise<void>;
   /** Rejects if `replaceReplica` would be refused now, so that no component is created needlessly. */
   assertReplaceable(old: ComponentId): Promise<void>;
   /** Puts a component that exists and holds nothing yet in the place of one that is not in sync. Rejects with

@@ -12,7 +12,6 @@ import {
   type ObjectRecord,
 } from '../../model/record.ts';
 import { isOrphan } from '../block/orphans.ts';
-import type { Directory } from '../directory/directory.ts';
 import type { OpenDisk } from '../disk/open-disk.ts';
 import { shapeOf } from '../placement/offers.ts';
 import {
@@ -26,6 +25,7 @@ import { type Evacuation, type EvacuationView, isEvacuated, planEvacuation } fro
 import { canEvacuate, hostsOfOthers, type LayoutStep, layoutStep } from './layout-step.ts';
 import type { Relocations } from './relocation/relocations.ts';
 import { RemoteComponents, type RemoteComponentsOptions } from './remote-components.ts';
+import { isOvercommitted, ReplicaSpace, type ReplicaSpaceOptions } from './replica-space.ts';
 import type { Target } from './targets.ts';
 
 export type LayoutAction =
@@ -33,6 +33,15 @@ export type LayoutAction =
   | { readonly kind: 'evacuate'; readonly plan: Evacuation }
   /** Remove a target layout from the record that was aborted while the record was unreachable. */
   | { readonly kind: 'dropAborted'; readonly next: Blueprint };
+
+const copyingActions = new Set<LayoutAction['kind']>([
+  'restripe',
+  'addMirror',
+  'spread',
+  'evacuate',
+]);
+
+type ChooseTarget = (hosts: PlacementHost[]) => Target;
 
 export interface LayoutChange {
   /** Returns the next step towards the policy, if there is one and this host has the disk open. */
@@ -43,14 +52,16 @@ export interface LayoutChange {
   hasSlowReplica(record: DiskRecord): boolean;
   /** Whether the component's device rejected the last resync, as far as this host knows. */
   wasRefused(record: DiskRecord, component: Component): boolean;
-  /** Creates a component and puts it in the place of one that is out of sync. False if the disk is not open here. */
-  replaceReplica(record: DiskRecord, old: Component, target: Target): Promise<boolean>;
+  /** Creates a component and puts it in the place of one that is out of sync. Null if the disk is not open here. */
+  replaceReplica(record: DiskRecord, old: Component, choose: ChooseTarget): Promise<Target | null>;
+  /** See `ReplicaSpace.poll`. */
+  watchSpace(open: readonly DiskRecord[]): void;
   /** Probes the disk's replicas, so that unresponsive ones leave the in-sync set even if nobody writes. */
   probeReplicas(record: DiskRecord): void;
 }
 
-interface LayoutChangeOptions extends RemoteComponentsOptions, EvacuationView {
-  readonly directory: Directory;
+interface LayoutChangeOptions extends RemoteComponentsOptions, EvacuationView, ReplicaSpaceOptions {
+  readonly placementHosts: () => PlacementHost[];
   readonly relocations: Relocations;
   readonly isAway: (component: Component) => boolean;
   readonly isLost: (component: Component) => boolean;
@@ -65,10 +76,12 @@ export function createLayoutChange(options: LayoutChangeOptions): LayoutChange {
 class LayoutChanger implements LayoutChange {
   private readonly options: LayoutChangeOptions;
   private readonly remote: RemoteComponents;
+  private readonly space: ReplicaSpace;
 
   constructor(options: LayoutChangeOptions) {
     this.options = options;
     this.remote = new RemoteComponents(options);
+    this.space = new ReplicaSpace(options);
   }
 
   step(record: DiskRecord): LayoutAction | null {
@@ -88,7 +101,12 @@ class LayoutChanger implements LayoutChange {
     if (step?.kind !== 'spread' && step?.kind !== 'evacuate') return step;
     if (step.kind === 'spread' && this.wouldSpread(record)) return step;
     if (!canEvacuate(record, view)) return null;
-    const plan = relocations.plan(record) ?? planEvacuation(this.options, record);
+    const plan = this.space.place(
+      record,
+      (hosts) =>
+        relocations.plan(record, hosts) ??
+        planEvacuation({ ...this.options, placementHosts: () => hosts }, record),
+    );
     return plan === null ? null : { kind: 'evacuate', plan };
   }
 
@@ -99,9 +117,15 @@ class LayoutChanger implements LayoutChange {
   async apply(record: DiskRecord, action: LayoutAction): Promise<void> {
     const disk = this.options.openDisk(record);
     if (disk === null) return;
+    if (isOvercommitted(record) && copyingActions.has(action.kind))
+      await this.measure(record, disk);
     switch (action.kind) {
       case 'restripe':
-        return this.restripe(record, disk, this.placeLayout(record, this.options.placementHosts()));
+        return this.restripe(
+          record,
+          disk,
+          this.space.place(record, (hosts) => this.placeLayout(record, hosts)),
+        );
       case 'abortTarget':
         return disk.abortLayoutChange(action.next, 'the policy has changed');
       case 'dropAborted':
@@ -117,9 +141,7 @@ class LayoutChanger implements LayoutChange {
           throw new HoldfastError('conflict', 'an in-sync replica does not respond');
         }
         // The probe may have taken long, and the policy may ask for all mirrors again.
-        if (this.options.directory.disk(record.id)?.revision !== record.revision) {
-          throw new HoldfastError('conflict', "the disk's record was changed concurrently");
-        }
+        this.assertCurrent(record);
         await disk.removeMirror(action.gone);
     }
   }
@@ -135,16 +157,24 @@ class LayoutChanger implements LayoutChange {
   async replaceReplica(
     record: DiskRecord,
     old: Component,
-    { host, store }: Target,
-  ): Promise<boolean> {
+    choose: ChooseTarget,
+  ): Promise<Target | null> {
     const disk = this.options.openDisk(record);
-    if (disk === null) return false;
+    if (disk === null) return null;
+    if (isOvercommitted(record)) await this.measure(record, disk);
+    const { host, store } = this.space.place(record, choose);
     await disk.assertReplaceable(old.id);
     const [position = old.id] = /^.*\.m\d+\.s\d+/.exec(old.id) ?? [];
     const id = componentId(`${position}.${disk.newSuffix()}`);
     const added: Component = { id, host, store, sizeBytes: old.sizeBytes };
-    await this.remote.createAndCommit(record, [added], () => disk.replaceReplica(old.id, added));
-    return true;
+    await this.space.reserve(record, disk, [added], () =>
+      this.remote.createAndCommit(record, [added], () => disk.replaceReplica(old.id, added)),
+    );
+    return added;
+  }
+
+  watchSpace(open: readonly DiskRecord[]): void {
+    this.space.poll(open);
   }
 
   /** Tells hosts to remove components that the record has dropped. A host that is unreachable now will see only this
@@ -157,6 +187,16 @@ class LayoutChanger implements LayoutChange {
       if (named.includes(one.id) || isOrphan(one.id, record, null)) continue;
       void this.remote.abandon(record, one);
     }
+  }
+
+  private async measure(record: DiskRecord, disk: OpenDisk): Promise<void> {
+    await this.space.measure(record, disk);
+    this.assertCurrent(record);
+  }
+
+  private assertCurrent({ id, revision }: DiskRecord): void {
+    if (this.options.directory.disk(id)?.revision === revision) return;
+    throw new HoldfastError('conflict', "the disk's record was changed concurrently");
   }
 
   private evacuate(record: DiskRecord, disk: OpenDisk, plan: Evacuation): Promise<void> {
@@ -179,7 +219,7 @@ class LayoutChanger implements LayoutChange {
     const used = hostsOfOthers(current);
     const sizeBytes = model.stripes.reduce((sum, one) => sum + one.sizeBytes, 0);
     const needs = { ...shapeOf(record), stripes: model.stripes.length };
-    return placeAnother(this.options.placementHosts(), used, sizeBytes, needs);
+    return this.space.place(record, (hosts) => placeAnother(hosts, used, sizeBytes, needs));
   }
 
   /** Whether another mirror would be placed at a better site. That site may have no capacity, or only on slow
@@ -211,7 +251,9 @@ class LayoutChanger implements LayoutChange {
       store: stores[stripe] ?? store,
       sizeBytes: one.sizeBytes,
     }));
-    await this.remote.createAndCommit(record, stripes, () => disk.addMirror(stripes));
+    await this.space.reserve(record, disk, stripes, () =>
+      this.remote.createAndCommit(record, stripes, () => disk.addMirror(stripes)),
+    );
   }
 
   private async restripe(
@@ -227,8 +269,9 @@ class LayoutChanger implements LayoutChange {
         stripes: stripes.map((one) => ({ ...one, id: componentId(`${one.id}.${suffix}`) })),
       })),
     };
-    await disk.restripe(next, () =>
-      this.remote.createAll(record, components(next), next.thick === true),
+    const added = components(next);
+    await this.space.reserve(record, disk, added, () =>
+      disk.restripe(next, () => this.remote.createAll(record, added, next.thick === true)),
     );
   }
 }

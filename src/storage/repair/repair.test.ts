@@ -61,7 +61,7 @@ async function followers(records: readonly ObjectRecord[], known: number): Promi
       isReplaced: () => false,
     },
     voterChange: {} as never,
-    layoutChange: { step: () => null } as never,
+    layoutChange: { step: () => null, watchSpace() {} } as never,
     policyChange: createPolicyChange({
       reportedHosts: () => [],
       directory,

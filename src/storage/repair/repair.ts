@@ -164,12 +164,12 @@ class RepairScheduler implements RepairStatus {
 
   private checkOpenDisks(): void {
     const { options } = this;
-    for (const object of options.openDisks()) {
-      const record = options.directory.disk(object);
-      if (record === null) continue;
+    const open = options.openDisks().flatMap((object) => options.directory.disk(object) ?? []);
+    options.layoutChange.watchSpace(open);
+    for (const record of open) {
       const all = components(record.blueprint);
-      if (all.some((one) => keepsFailing(options, record, one))) this.pending.add(object);
-      if (options.layoutChange.hasSlowReplica(record)) this.pending.add(object);
+      if (all.some((one) => keepsFailing(options, record, one))) this.pending.add(record.id);
+      if (options.layoutChange.hasSlowReplica(record)) this.pending.add(record.id);
       // An idle disk does not notice that a replica is unreachable, and would keep it in the in-sync set.
       const isUnreachable = ({ id, host, store }: Component) =>
         record.inSync.includes(id) && !options.isStoreReachable(host, store);

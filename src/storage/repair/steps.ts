@@ -89,8 +89,10 @@ async function rebuild(
   vm: NamespaceRecord,
   lost: Component,
 ): Promise<void> {
-  const target = rebuildTarget(context, record, lost);
-  if (!(await context.layoutChange.replaceReplica(record, lost, target))) return;
+  const target = await context.layoutChange.replaceReplica(record, lost, (hosts) =>
+    rebuildTarget({ ...context, placementHosts: () => hosts }, record, lost),
+  );
+  if (target === null) return;
   const from = target.host === lost.host ? `a device of ${lost.host}` : lost.host;
   const to = target.host === lost.host ? 'another device' : target.host;
   const why = context.absence.isGone(lost.host, lost.store) ? 'is gone' : 'cannot store it';

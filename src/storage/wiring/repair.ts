@@ -131,6 +131,7 @@ function wireRepair(
       relocations,
       placementHosts,
       deviceBackoff,
+      space: parts.space,
       openDisk: (record) => disks.openDisk(record),
       deviceOf({ host, store }) {
         const report = heartbeats.isReachable(host) ? heartbeats.lastFrom(host)?.store : undefined;

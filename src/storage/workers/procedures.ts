@@ -116,6 +116,7 @@ export type DiskMethod = keyof Pick<
   OpenDisk,
   | 'verify'
   | 'probeReplicas'
+  | 'stopFilling'
   | 'assertReplaceable'
   | 'replaceReplica'
   | 'grow'

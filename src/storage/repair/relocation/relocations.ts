@@ -95,10 +95,10 @@ export class Relocations {
     for (const listener of this.#listeners) listener(record);
   }
 
-  /** The relocation that can begin now; null if there is none. */
-  plan(record: DiskRecord): Evacuation | null {
+  /** The relocation that can begin now; null if there is none. `hosts` limits where an evacuation goes. */
+  plan(record: DiskRecord, hosts?: PlacementHost[]): Evacuation | null {
     try {
-      return this.planOrExplain(record);
+      return this.planOrExplain(record, hosts);
     } catch (error) {
       if (error instanceof HoldfastError) return null;
       throw error;
@@ -106,7 +106,7 @@ export class Relocations {
   }
 
   /** Like `plan`, but throws the reason if a replica is to leave and cannot. */
-  planOrExplain(record: DiskRecord): Evacuation | null {
+  planOrExplain(record: DiskRecord, hosts?: PlacementHost[]): Evacuation | null {
     const { placementHosts, sites, isStoreReachable } = this.#options;
     if (!this.hasLeavingReplica(record) || !hasPolicyLayout(record)) return null;
     const staying = components(record.blueprint).filter((one) => !this.isLeaving(record, one));
@@ -120,7 +120,7 @@ export class Relocations {
       const order = this.#orderFor(record.id);
       return order === null ? null : this.#planOrdered(record, order);
     }
-    const to = placeEvacuated(placementHosts(), sites, record, leaving);
+    const to = placeEvacuated(hosts ?? placementHosts(), sites, record, leaving);
     return { by: 'mirror', from: leaving.host, to, why: 'maintenance' };
   }
 

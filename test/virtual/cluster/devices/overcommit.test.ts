@@ -1,9 +1,10 @@
 // Thin disks that exceed the free space, or the largest file of a device. Each host has 64 GiB.
 
-import { expect, it } from 'vitest';
+import { expect, it, vi } from 'vitest';
 import { DiskError } from '../../../../src/ports/disk.ts';
+import { NbdClient } from '../../../../src/simulator/world/guest/nbd-client.ts';
 import { defaultThresholds } from '../../../../src/storage/devices/fullness.ts';
-import { Cluster, GiB } from '../../../support/cluster.ts';
+import { Cluster, GiB, MiB } from '../../../support/cluster.ts';
 
 const pinned = ['host-1', 'host-2', 'host-3'];
 
@@ -86,6 +87,61 @@ it.each([1.5, 3])(
     expect(manager.object('web/disk0').components.map(({ host }) => host)).not.toContain(pinned[1]);
   },
 );
+
+it('a VM that was restored beyond the default ratio can have a snapshot', async () => {
+  const { cluster, create, manager } = await withRatio(2, false);
+  await create('web', [200], { isCopy: true });
+  const task = await cluster.wait(manager.snapshots.create('web', { name: 'one' }, null));
+  await cluster.wait(manager.tasks.resultOf(task));
+  expect(manager.vm('web').spec.snapshots).toMatchObject([{ name: 'one' }]);
+});
+
+/** An open disk of 200 GiB with 12 MiB of data, which has just lost its replica on host-2. */
+async function degraded(capacitiesMiB: Record<string, number>) {
+  const { cluster, create, manager } = await withRatio(2, false, 4);
+  await create('web', [200], { isCopy: true });
+  const socket = '/s/web.sock';
+  await cluster.wait(
+    manager.serveDisk('web', { disk: 'disk0', socket, readOnly: false, onEnded() {} }),
+  );
+  const { streams } = cluster.machine('host-1').virtual;
+  const client = new NbdClient(cluster.world.time, streams, socket, { receive: (call) => call() });
+  for (let at = 0; at < 12; at += 1) {
+    const data = new Uint8Array(MiB).fill(7);
+    await cluster.wait(new Promise((done) => client.write(at * GiB, data, true, done)));
+  }
+  for (const [host, size] of Object.entries(capacitiesMiB))
+    cluster.machine(host).disk.capacityBytes = size * MiB;
+  cluster.machine('host-2').crash();
+  await cluster.run(5000);
+  return {
+    cluster,
+    hosts: () => manager.object('web/disk0').components.map(({ host }) => host),
+    repaired: () => cluster.until(() => manager.objects({ problems: true }).length === 0, 200_000),
+  };
+}
+
+it('a rebuild waits for a device that has room for the data', async () => {
+  const { cluster, hosts, repaired } = await degraded({ 'host-3': 10, 'host-4': 10 });
+  await cluster.until(() => cluster.log.some((line) => /it needs 1\d.* MiB on/.test(line)), 60_000);
+  expect(hosts()).toEqual(['host-1', 'host-2']);
+  cluster.machine('host-3').disk.capacityBytes = 30 * MiB;
+  await repaired();
+  expect(hosts()).toEqual(['host-1', 'host-3']);
+});
+
+it('a rebuild stops while its device is beyond the limit', async () => {
+  const { cluster, repaired } = await degraded({ 'host-3': 10, 'host-4': 1000 });
+  const { disk } = cluster.machine('host-4');
+  disk.slowerByMs = 100;
+  await cluster.until(() => disk.usedBytes > 2 * MiB, 60_000, 10);
+  const used = vi.spyOn(disk, 'usedBytes', 'get').mockReturnValue(960 * MiB);
+  await cluster.run(90_000);
+  used.mockRestore();
+  expect(disk.usedBytes).toBeLessThan(10 * MiB);
+  disk.slowerByMs = 0;
+  await repaired();
+});
 
 it('a disk that is too large for one file is refused with the policy that stripes it', async () => {
   const { cluster, create, manager } = await withRatio(1000, false);

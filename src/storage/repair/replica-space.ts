@@ -1,0 +1,157 @@
+// The space for new replicas of overcommitted disks. Placement goes by a disk's size, which says nothing about whether
+// the data of such a disk fits. See docs/internals/protocols/space.md.
+
+import type { ComponentId } from '../../model/ids.ts';
+import { allComponents, type Component, type DiskRecord } from '../../model/record.ts';
+import type { Clock } from '../../ports/clock.ts';
+import type { StorageSpace } from '../api/space.ts';
+import type { Directory } from '../directory/directory.ts';
+import type { OpenDisk } from '../disk/open-disk.ts';
+import { devicesAt, type PlacementHost } from '../placement/offers.ts';
+import { estimateDataBytes } from './data-estimate.ts';
+import type { Target } from './targets.ts';
+
+const estimateLifeMs = 300_000;
+
+export interface ReplicaSpaceOptions {
+  readonly clock: Clock;
+  readonly directory: Directory;
+  readonly space: StorageSpace;
+  readonly placementHosts: () => PlacementHost[];
+  readonly openDisk: (record: DiskRecord) => OpenDisk | null;
+}
+
+interface Reservation {
+  readonly disk: OpenDisk;
+  readonly added: readonly Component[];
+  readonly release: () => void;
+}
+
+export class ReplicaSpace {
+  readonly #options: ReplicaSpaceOptions;
+  readonly #estimates = new WeakMap<OpenDisk, { readonly bytes: number; readonly atMs: number }>();
+  readonly #reservations = new Set<Reservation>();
+
+  constructor(options: ReplicaSpaceOptions) {
+    this.#options = options;
+  }
+
+  /** Estimates the disk's data, unless a recent estimate exists. */
+  async measure(record: DiskRecord, disk: OpenDisk): Promise<void> {
+    const { clock } = this.#options;
+    const last = this.#estimates.get(disk);
+    if (last !== undefined && clock.now() - last.atMs < estimateLifeMs) return;
+    const bytes = Math.min(await estimateDataBytes(clock, disk), this.#usedOnSources(record));
+    this.#estimates.set(disk, { bytes, atMs: clock.now() });
+  }
+
+  /** Places on the devices that have room for a stripe's data. If that fails it places on any, so that `reserve` can
+   * say how much is lacking. */
+  place<Place>(record: DiskRecord, choose: (hosts: PlacementHost[]) => Place): Place {
+    const hosts = this.#options.placementHosts();
+    const bytes = this.#dataBytes(record) / (record.blueprint.mirrors[0]?.stripes.length ?? 1);
+    if (bytes === 0) return choose(hosts);
+    const withRoom = hosts.map((one) => ({
+      ...one,
+      devices: devicesAt(one).filter(({ store }) => this.#fits({ host: one.host, store }, bytes)),
+    }));
+    try {
+      return choose(withRoom) ?? choose(hosts);
+    } catch {
+      return choose(hosts);
+    }
+  }
+
+  /** Throws `no-capacity`, or calls `begin`, and keeps the space reserved until the components are filled. */
+  reserve(
+    record: DiskRecord,
+    disk: OpenDisk,
+    added: readonly Component[],
+    begin: () => Promise<void>,
+  ): Promise<void> {
+    const usedShare = this.#dataBytes(record) / record.sizeBytes;
+    if (usedShare === 0) return begin();
+    const newComponents = added.map(({ host, store, sizeBytes }) => ({
+      host,
+      store,
+      bytes: Math.ceil(sizeBytes * usedShare),
+    }));
+    const onShort = () => this.#stopAtLimit(this.#options.directory.disk(record.id), true);
+    const release = this.#options.space.reserve({ objects: [], newComponents }, onShort);
+    return begin().then(
+      () => void this.#reservations.add({ disk, added, release }),
+      (error: unknown) => {
+        release();
+        throw error;
+      },
+    );
+  }
+
+  /** Ends the reservations that have served. It also watches copies that another writer has begun, and keeps stopped
+   * ones from starting again. */
+  poll(open: readonly DiskRecord[]): void {
+    for (const reservation of this.#reservations) {
+      if (this.#isFilling(reservation)) continue;
+      reservation.release();
+      this.#reservations.delete(reservation);
+    }
+    for (const record of open) this.#stopAtLimit(record, false);
+  }
+
+  #isFilling({ disk, added }: Reservation): boolean {
+    const record = this.#options.directory.disk(disk.object);
+    if (record === null || this.#options.openDisk(record) !== disk) return false;
+    const isWanted = (id: ComponentId) =>
+      added.some((one) => one.id === id) && !disk.refusedReplicas().includes(id);
+    return outOfSync(record).some(({ id }) => isWanted(id));
+  }
+
+  #stopAtLimit(record: DiskRecord | null, isNew: boolean): void {
+    if (record === null || !isOvercommitted(record)) return;
+    const { openDisk, space } = this.#options;
+    const disk = openDisk(record);
+    if (disk === null) return;
+    for (const { id, host, store } of outOfSync(record)) {
+      if (this.#fits({ host, store }, 0)) continue;
+      // A replica that was briefly away may catch up, within half of the guests' part.
+      const newComponents = [{ host, store, bytes: disk.resync()?.bytesLeft ?? 0 }];
+      const isSmall =
+        space.shortage({ objects: [], newComponents, freesSpace: true }, true) === null;
+      if (isNew || !isSmall || disk.refusedReplicas().includes(id))
+        disk.stopFilling(id).catch(() => undefined); // the disk was closed
+    }
+  }
+
+  /** With 0 bytes: whether the device is within its limit. */
+  #fits(device: Target, bytes: number): boolean {
+    const demand = { objects: [], newComponents: [{ ...device, bytes }] };
+    return this.#options.space.shortage(demand, bytes === 0) === null;
+  }
+
+  /** 0 if it was not measured, or need not be. */
+  #dataBytes(record: DiskRecord): number {
+    const disk = isOvercommitted(record) ? this.#options.openDisk(record) : null;
+    return (disk && this.#estimates.get(disk)?.bytes) ?? 0;
+  }
+
+  /** An upper bound, for replicas that do not report their holes. */
+  #usedOnSources({ blueprint, inSync }: DiskRecord): number {
+    const devices = this.#options.placementHosts().flatMap(devicesAt);
+    const usedOn = ({ id, store }: Component): number => {
+      const device = devices.find((one) => one.store === store);
+      const isKnown = inSync.includes(id) && device?.totalBytes !== undefined;
+      return isKnown ? device.totalBytes - device.freeBytes : Number.POSITIVE_INFINITY;
+    };
+    return Math.min(
+      ...blueprint.mirrors.map(({ stripes }) => stripes.reduce((sum, one) => sum + usedOn(one), 0)),
+    );
+  }
+}
+
+export function isOvercommitted({ overcommitted, blueprint, policy }: DiskRecord): boolean {
+  return overcommitted === true && blueprint.thick !== true && policy.thick !== true;
+}
+
+function outOfSync(record: DiskRecord): Component[] {
+  return allComponents(record).filter(({ id }) => !record.inSync.includes(id));
+}
