@@ -15,7 +15,7 @@ ceph="$demo ceph-mon ceph-mgr ceph-osd ceph-common qemu-block-extra nftables"
 debian="$demo mmdebstrap debian-archive-keyring e2fsprogs dosfstools mtools fdisk syslinux syslinux-common openssh-client"
 # To test: independent NBD clients and servers, fincore for the page cache, nftables and ping for the lab, and Btrfs.
 # Prometheus checks the alert rules; its service is neither started nor enabled. Chromium drives the web UI.
-test="$debian $ceph ovmf swtpm libnbd-bin nbdkit fio util-linux-extra iputils-ping btrfs-progs prometheus chromium"
+test="$debian $ceph ovmf swtpm libnbd-bin nbdkit fio util-linux-extra iputils-ping btrfs-progs prometheus chromium openssl"
 # To read files from backups. libguestfs boots an installed kernel, which a container lacks.
 files="$demo guestfish libguestfs-xfs"
 ls /boot/vmlinuz-* >/dev/null 2>&1 || files="$files linux-image-cloud-amd64"

@@ -1,5 +1,7 @@
 // What the tests of the worker on S3 share.
 
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { afterAll, beforeAll } from 'vitest';
 import { call, KiB, noise, Site, sourceOf } from '../../machine/platform/backup/fixture.ts';
 import { temporaryFolder } from '../../machine/platform/fixture.ts';
@@ -11,6 +13,18 @@ export function withMinio(): Minio['newBucket'] {
   beforeAll(async () => void (minio = await Minio.start()));
   afterAll(() => minio.stop());
   return (options) => minio.newBucket(options);
+}
+
+/** The command that adds the bucket as the encrypted repository `offsite`. Its secrets are written to `folder`. */
+export function addCommand({ path, s3 }: TestBucket['at'], folder: string): string[] {
+  const [key, credentials] = [join(folder, 'key'), join(folder, 'credentials')];
+  writeFileSync(key, 'correct horse battery staple\n');
+  writeFileSync(
+    credentials,
+    `AWS_ACCESS_KEY_ID=${s3.accessKeyId}\nAWS_SECRET_ACCESS_KEY=${s3.secretAccessKey}\n`,
+  );
+  const secrets = ['--credentials-file', credentials, '--key-file', key];
+  return ['backup', 'repository', 'add', 'offsite', path, '--endpoint', s3.endpoint, ...secrets];
 }
 
 /** Two states of a disk, which share half of their data. */

@@ -1,13 +1,11 @@
 // The worst day, with the commands that a user types: the bucket is emptied with the cluster's own credentials, and the
 // cluster is destroyed. It needs the image of `make debian-image`.
 
-import { writeFileSync } from 'node:fs';
-import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { RealCluster, until } from '../../e2e/support/real-cluster.ts';
 import { prepareSqliteGuest, sqliteReports } from '../../e2e/support/sqlite-guest.ts';
 import { cleanUp } from '../../support/clean-up.ts';
-import { withMinio } from './fixture.ts';
+import { addCommand, withMinio } from './fixture.ts';
 import { deleteEverything } from './minio.ts';
 
 const newBucket = withMinio();
@@ -27,21 +25,7 @@ test('a new cluster restores a database from a locked bucket in which everything
   const [lost, fresh] = [new RealCluster(), new RealCluster()];
   cleanUp(() => Promise.all([lost.end(), fresh.end()]));
   const guest = await prepareSqliteGuest(fresh.folder);
-  const [key, credentials] = [join(fresh.folder, 'key'), join(fresh.folder, 'credentials')];
-  writeFileSync(key, 'correct horse battery staple\n');
-  writeFileSync(
-    credentials,
-    `AWS_ACCESS_KEY_ID=${at.s3.accessKeyId}\nAWS_SECRET_ACCESS_KEY=${at.s3.secretAccessKey}\n`,
-  );
-  const access = [
-    '--endpoint',
-    at.s3.endpoint,
-    '--credentials-file',
-    credentials,
-    '--key-file',
-    key,
-  ];
-  const add = ['backup', 'repository', 'add', 'offsite', at.path, ...access];
+  const add = addCommand(at, fresh.folder);
 
   await lost.start(1, guest.withKernel);
   await lost.ask(host, ...add, '--lock-days', '1');

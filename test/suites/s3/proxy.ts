@@ -2,8 +2,9 @@
 
 import { once } from 'node:events';
 import { createServer, type IncomingMessage, request } from 'node:http';
-import type { AddressInfo } from 'node:net';
+import { type AddressInfo, connect } from 'node:net';
 import { pipeline } from 'node:stream';
+import { createServer as createTlsServer, type TlsOptions } from 'node:tls';
 import { cleanUp } from '../../support/clean-up.ts';
 import type { TestBucket } from './minio.ts';
 
@@ -35,5 +36,20 @@ export async function proxied(
   await once(server.listen(0, '127.0.0.1'), 'listening');
   cleanUp(() => server.close().closeAllConnections());
   const endpoint = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+  return { ...at, s3: { ...at.s3, endpoint } };
+}
+
+/** Returns the same repository behind a proxy that terminates TLS. */
+export async function behindTls(
+  at: TestBucket['at'],
+  options: TlsOptions,
+): Promise<TestBucket['at']> {
+  const { hostname, port } = new URL(at.s3.endpoint);
+  const server = createTlsServer(options, (socket) => {
+    pipeline(socket, connect(Number(port), hostname), socket, () => {});
+  });
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  cleanUp(() => void server.close());
+  const endpoint = `https://127.0.0.1:${(server.address() as AddressInfo).port}`;
   return { ...at, s3: { ...at.s3, endpoint } };
 }
