@@ -76,7 +76,7 @@ planted-bugs: packages-test node24 build guest ## check that the tests find each
 # Suites. One runs the project of its name in vitest.config.ts, unless it sets TESTS. ARGS goes to Vitest.
 
 TEST_NODE := $(NODE)
-TESTS = --project $* --disable-console-intercept
+TESTS = --project $* --disableConsoleIntercept
 $(patsubst %,test-%,$(filter-out kvm long,$(SUITES))): test-%: packages-test build guest
 	@$(SANDBOX) $(TEST_NODE) $(VITEST) $(TESTS) $(ARGS)
 
