@@ -30,6 +30,15 @@ const defaultTimes = {
 /** It includes workers that were killed but cannot exit. */
 const maxWorkers = 32;
 
+/** A worker drops thousands of buffers a second. A small young generation frees them soon, and an old one with room
+ * keeps them from causing full collections. */
+const heapFlags = ['--max-semi-space-size=1', '--initial-old-space-size=32'];
+/** glibc reuses their memory, instead of returning it to the kernel and faulting it in again. */
+const mallocSettings = {
+  MALLOC_TRIM_THRESHOLD_: String(32 * 2 ** 20),
+  MALLOC_MMAP_THRESHOLD_: String(2 ** 20),
+};
+
 function notStarted(ms: number): HoldfastError {
   const text = `The backup worker has not started within ${ms / 1000} s`;
   return new HoldfastError('timeout', text, {
@@ -134,7 +143,8 @@ class Workers {
     const ending = import.meta.url.endsWith('.ts') ? '.ts' : '.js';
     const path = fileURLToPath(new URL(`./worker/backup-worker${ending}`, import.meta.url));
     const child = fork(path, {
-      execArgv: ['--max-semi-space-size=2'],
+      execArgv: heapFlags,
+      env: { ...process.env, ...mallocSettings },
       stdio: ['ignore', 'ignore', 'ignore', 'ipc'],
     });
     if (child.pid !== undefined) this.#count += 1;
