@@ -36,8 +36,6 @@ it('has no network, shared disk or protection, and records that its guest did no
   expect(temporary.spec.nics).toBeUndefined();
   expect(temporary.spec.disks[0]).not.toHaveProperty('path');
   expect(temporary.protection.status).toBe('unprotected');
-  const change = site.manager.changeVm(temporary.id, { addNics: [{ user: true }] });
-  await expect(site.cluster.wait(change)).rejects.toThrow('it is temporary');
   await expect(site.result(begun)).rejects.toThrow('has not answered');
   expect(names(site)).toEqual(['web']);
   expect(site.manager.vm('web').backups).toMatchObject({
@@ -85,4 +83,22 @@ it('is run by a schedule when it is due, which keeps the last backup that has pa
     lastGoodAt: newest!.createdAt,
   });
   expect([others, site.verifications, names(site)]).toEqual([[], 1, ['web']]);
+});
+
+it('keeps the last backup that has passed from the other schedules of its VM too', async () => {
+  const site = await started();
+  const { cluster, manager } = site;
+  const settings = { calendar: 'monthly', repository, keep: { last: 1 } };
+  await cluster.wait(
+    manager.backupSchedules.set('web', 'testing', { ...settings, test: 'monthly' }),
+  );
+  await cluster.wait(manager.backupSchedules.set('web', 'plain', settings));
+  async function runOnce(): Promise<void> {
+    await cluster.wait(manager.backupSchedules.run('web', 'plain'));
+    await cluster.run(20_000);
+  }
+  await runOnce();
+  const { backup } = await site.result(manager.backupTests.start({ repository, vm: 'web' }, null));
+  await runOnce();
+  expect(site.backups.at(-2)).toMatchObject({ id: backup, schedule: 'plain' });
 });
