@@ -8,6 +8,7 @@ import type { Step } from '../suites/mixed/steps.ts';
 const steps: readonly Step[] = [
   { operations: ['backup'] },
   { operations: ['backup', 'clone'] },
+  { operations: ['replace'], power: 'off' },
   { operations: ['growDisk'] },
   { operations: ['snapshot', 'set'] },
   { operations: ['migrate'] },

@@ -45,7 +45,8 @@ async function serveSnapshot(
   const { vm, name } = view;
   const { disk, socket, snapshot } = request;
   const { id } = readySnapshot(view.spec, snapshot);
-  const at = views.running(view);
+  const reported = views.running(view);
+  const at = reported !== null && (await inUse.isOffUnrecorded(view, reported)) ? null : reported;
   if (at !== null && at.host !== self) {
     const text = `VM ${name} runs on ${at.host}, and only that host can read its snapshots`;
     throw new HoldfastError('conflict', text, { todo: `Run the command on ${at.host}.` });

@@ -75,9 +75,10 @@ export class TaskDispatcher {
   }
 
   async #place({ definition, vm, order }: Job): Promise<HostId> {
-    const { views } = this.#context;
+    const { views, inUse } = this.#context;
     const view = views.find(vm);
-    await definition.check?.(view, order, views.running(view) !== null);
+    const at = views.running(view);
+    await definition.check?.(view, order, at !== null && !(await inUse.isOffUnrecorded(view, at)));
     return hostFor(this.#context, views.find(vm), definition.whileOff);
   }
 

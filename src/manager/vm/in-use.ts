@@ -18,7 +18,9 @@ export interface InUseChecks {
 
 export function createInUseChecks({ storage, ha }: HostContext, views: VmViews): InUseChecks {
   return {
-    async isOffUnrecorded({ vm, accessible }, { guest }) {
+    async isOffUnrecorded({ vm, accessible, lock }, { guest }) {
+      // The release of the lock may arrive before any report of the stop.
+      if (guest.state === 'running') return lock.holder === null && lock.epoch === guest.epoch;
       if (guest.state !== 'stopping' || !accessible.accessible) return false;
       return (await storage.lockStatus(vm)).remainingMs === 0;
     },

@@ -80,3 +80,12 @@ it('serves RBD snapshots to several readers, holds the VM for them, and ends wit
   await cluster.wait(last.finish());
   await cluster.wait(manager.startVm('web', {}));
 });
+
+it('serves a snapshot on another host right after the VM has stopped', async () => {
+  const { cluster, owner, other, create } = await webWithSnapshots(true);
+  await create('one');
+  await cluster.run(3000);
+  await cluster.wait(owner.manager.stopVm('web', { force: true }));
+  const service = other().serveDisk('web', { ...whole, readOnly: true, snapshot: 'one' });
+  await expect(cluster.wait(service)).resolves.toBeDefined();
+});
