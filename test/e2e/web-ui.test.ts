@@ -199,7 +199,7 @@ it('manages a VM through a migration, a failover and a partition', { timeout: 90
   await open('Overview');
   await button('Arm HA').click();
   await submit();
-  await see('Arm HA: done');
+  await page.locator('dialog').waitFor({ state: 'detached' });
   expect((await h1.client.call('GET /v1/ha')).armed).toBe(true);
 
   // Hosts without guests have a load too. A new host gets a command.
@@ -260,6 +260,8 @@ it('manages a VM through a migration, a failover and a partition', { timeout: 90
   await open('Agent');
   await inspect('agent');
   await Promise.all([see('VM web runs no guest agent'), button('Ping').click()]);
+  // An error stays until it is dismissed, and would be in all later pictures.
+  await page.locator('.toast', { hasText: 'no guest agent' }).getByLabel('Dismiss').click();
 
   // Migrate it, kill its host, and watch the timeline fill.
   await open('Timeline');

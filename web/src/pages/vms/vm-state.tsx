@@ -42,10 +42,10 @@ export function storageOf({ accessible, redundancy: { state } }: VmReply): Word 
   return state === 'none' ? ['Not redundant', 'neutral'] : ['Healthy', 'good'];
 }
 
-/** Both in one word: the state of the storage unless that is healthy, and then that of HA. */
+/** Both in one word: the state of the storage unless that is healthy, and then that of HA if the VM can run. */
 export function safetyOf(vm: VmReply): Word {
   const storage = storageOf(vm);
-  return storage[1] === 'good' ? protectionOf(vm) : storage;
+  return storage[1] === 'good' && !vm.spec.template ? protectionOf(vm) : storage;
 }
 
 export const badge = ([word, tone]: Word) => <Badge tone={tone}>{word}</Badge>;
