@@ -105,7 +105,7 @@ it('manages a VM through a migration, a failover and a partition', { timeout: 90
   await see(/^iso, /);
   await page.getByLabel('Disk size (GiB)').fill('0.01');
   await submit();
-  await page.locator('.page-heading', { hasText: /Running.*Protected/ }).waitFor();
+  await page.locator('.page-heading', { hasText: /Running.*Protected(?! when)/ }).waitFor();
   await see('cdrom');
   await button('Power off').click();
   await submit();
