@@ -13,7 +13,7 @@ const commands = {
   setRequired: '`vm set`, for whether a disk is required',
   setCdromEjected: '`vm cdrom eject --keep`, and `vm cdrom insert` without an image',
   insertIso: '`vm cdrom insert`',
-  ejectIso: '`vm cdrom eject`',
+  ejectIso: '`vm cdrom eject --discard`',
   startVm: '`vm start`, `vm resume`',
   stopVm: '`vm stop`',
   suspendVm: '`vm suspend`',

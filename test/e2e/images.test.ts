@@ -130,7 +130,7 @@ it('keeps an ISO in the drive across a failover, until it is ejected', async () 
     (await blockDevices(host, id)).some((one) => one.removable && one.inserted);
   expect(await isInserted()).toBe(true);
   await cluster.boot('host-1');
-  await cluster.ask('host-3', 'vm', 'cdrom', 'eject', 'web', '--keep');
+  await cluster.ask('host-3', 'vm', 'cdrom', 'eject', 'web');
   expect(await isInserted()).toBe(false);
   await cluster.ask('host-3', 'vm', 'stop', 'web', '--force');
   await cluster.ask('host-3', 'vm', 'start', 'web', '--on', host);

@@ -22,32 +22,21 @@ export function addCdrom(parent: Command, session: Session): void {
     .examples('holdfast vm cdrom eject web');
   cdrom
     .command('eject')
-    .description("Eject the ISO image, and delete the VM's copy of it")
+    .description('Eject the ISO image, also for later starts')
     .argument('<name>', 'name or id of the VM')
     .addOption(driveOption())
     .option('--keep', 'keep the copy, for an `insert` without an image')
+    .addOption(new Option('--discard', 'delete the copy').conflicts('keep'))
+    .note("The VM's copy is deleted, unless the VM was created with it from a file.")
     .examples('holdfast vm cdrom eject web')
-    .action(async (vm, { drive, keep }) => {
-      const client = await session.client();
-      const { level } = await client.call('GET /v1/cluster/upgrade');
-      if (keep === true || level < featureLevels['Replacing or deleting an ISO image']) {
-        return setEjected(session, vm, { ejected: true, drive });
-      }
-      const begun = await client.call('DELETE /v1/vms/:vm/drives/:drive', {
-        vm,
-        drive: drive ?? 'cdrom',
-      });
-      await resultOrCancel(session, client, begun);
-      const info = await client.vm(vm);
-      session.print(info, () => `The CD-ROM of ${info.name} is ejected, and its space is freed.\n`);
-    });
+    .action((vm, options) => eject(session, vm, options));
   cdrom
     .command('insert')
     .description('Insert an ISO image, also while the VM runs')
     .argument('<name>', 'name or id of the VM')
     .argument(
       '[location]',
-      'image:NAME, a file or a URL; without it, what `eject --keep` has kept',
+      'image:NAME, a file or a URL; without it, what `eject` has kept',
       withHome,
     )
     .addOption(driveOption())
@@ -66,6 +55,29 @@ export function addCdrom(parent: Command, session: Session): void {
       session.print(info, () => `The CD-ROM of ${info.name} is inserted.${later}\n`);
     });
   parent.addCommand(cdrom);
+}
+
+async function eject(
+  session: Session,
+  vm: string,
+  options: { drive?: CdromName; keep?: true; discard?: true },
+): Promise<void> {
+  const { drive = 'cdrom', keep, discard } = options;
+  const client = await session.client();
+  const iso = (await client.vm(vm)).spec.disks.find(({ name }) => name === drive);
+  const { level } = await client.call('GET /v1/cluster/upgrade');
+  const canDelete = level >= featureLevels['Replacing or deleting an ISO image'];
+  const isOwnFile = iso !== undefined && !('source' in iso);
+  if (!discard && (keep || isOwnFile || !canDelete)) {
+    await setEjected(session, vm, { ejected: true, drive: options.drive });
+    if (canDelete && !keep && !session.json)
+      session.io.err('note: The VM keeps its copy. To free that space, eject it with --discard.\n');
+    return;
+  }
+  const begun = await client.call('DELETE /v1/vms/:vm/drives/:drive', { vm, drive });
+  await resultOrCancel(session, client, begun);
+  const info = await client.vm(vm);
+  session.print(info, () => `The CD-ROM of ${info.name} is ejected, and its space is freed.\n`);
 }
 
 async function setEjected(

@@ -2,7 +2,6 @@
 
 import { useState } from 'preact/hooks';
 import { imagePrefix, uploadName } from '../../../../src/model/images/image.ts';
-import { featureLevels } from '../../../../src/model/older-releases.ts';
 import type { CdromName } from '../../../../src/model/vm/vm.ts';
 import type { VmReply } from '../../../../src/schema/vm/vm.ts';
 import { call } from '../../api/client.ts';
@@ -76,13 +75,11 @@ export function DriveButton({ vm, disk }: { vm: VmReply; disk: Disk }) {
   const drive = disk.name as CdromName;
   const setEjected = (ejected: boolean) =>
     call('POST /v1/vms/:vm/cdrom', { vm: vm.id, body: { ejected, drive } });
-  async function eject(): Promise<unknown> {
-    const { level } = await call('GET /v1/cluster/upgrade');
-    if (level < featureLevels['Replacing or deleting an ISO image']) return setEjected(true);
-    return confirm({
-      title: `Eject ${vm.name}/${drive}?`,
+  function askToDelete(action: string): void {
+    confirm({
+      title: `${action} ${vm.name}/${drive}?`,
       body: "The VM's copy of the ISO image is deleted. The library is not affected.",
-      action: 'Eject',
+      action,
       run: async () =>
         reportTask(
           await call('DELETE /v1/vms/:vm/drives/:drive', { vm: vm.id, drive }),
@@ -90,15 +87,19 @@ export function DriveButton({ vm, disk }: { vm: VmReply; disk: Disk }) {
         ),
     });
   }
-  const isKept = 'ejected' in disk && disk.ejected;
-  const verb = isKept ? 'Insert' : 'Eject';
-  return (
-    <Button
-      needs="operator"
-      label={`${verb} ${drive}`}
-      onClick={isKept ? () => setEjected(false) : eject}
-    >
+  const button = (verb: string, onClick = (): unknown => askToDelete(verb)) => (
+    <Button needs="operator" label={`${verb} ${drive}`} onClick={onClick}>
       {verb}
     </Button>
   );
+  if ('ejected' in disk && disk.ejected) {
+    return (
+      <div class="row vm-row-actions">
+        {button('Insert', () => setEjected(false))}
+        {button('Discard')}
+      </div>
+    );
+  }
+  // A file that the VM was created with is kept.
+  return 'source' in disk ? button('Eject') : button('Eject', () => setEjected(true));
 }
