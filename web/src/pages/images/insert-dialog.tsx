@@ -38,9 +38,11 @@ export function InsertDialog({ vm, onClose }: { vm: VmReply; onClose: () => void
     // The file passes through the library, because the VM may run on another host.
     const name = uploadName(content.upload.fileName ?? '', crypto.randomUUID().slice(0, 6));
     if (!(await upload({ name }, content.upload))) return;
-    await copy(imagePrefix + name).finally(() =>
-      call('DELETE /v1/images/:image', { image: name }).catch(toastError),
-    );
+    try {
+      await copy(imagePrefix + name);
+    } finally {
+      await call('DELETE /v1/images/:image', { image: name }).catch(toastError);
+    }
   }
   const isLoaded = vm.spec.disks.some(({ name }) => name === drive);
   return (
