@@ -4,10 +4,10 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type ApiClient, ApiError } from '../../api/client/client.ts';
+import { convert, nbdImage, type Outcome } from '../../platform/images/qemu-img.ts';
 import type { Session } from '../shell/session.ts';
 import { type ImageFile, writeImageFile } from './image-file.ts';
 import { progressBar } from './progress.ts';
-import { convert, nbdImage, type Outcome } from '../../platform/images/qemu-img.ts';
 
 export interface ExportRequest extends ImageFile {
   readonly vm: string;

@@ -5,9 +5,9 @@ import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { tpmStateBytes } from '../../model/vm/firmware.ts';
 import { efivarsSize, tpmStateKind } from '../../model/vm/firmware-signature.ts';
-import { UsageError } from '../shell/failure.ts';
 import { type Image, inspectDiskImage } from '../../platform/images/inspect.ts';
 import { qemuImg } from '../../platform/images/qemu-img.ts';
+import { UsageError } from '../shell/failure.ts';
 
 const headBytes = 512;
 

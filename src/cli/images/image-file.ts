@@ -2,8 +2,8 @@
 
 import { link, lstat, mkdtemp, open, rename, rm } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
-import { UsageError } from '../shell/failure.ts';
 import type { ImageFormat } from '../../platform/images/qemu-img.ts';
+import { UsageError } from '../shell/failure.ts';
 
 export interface ImageFile {
   /** Absolute. */

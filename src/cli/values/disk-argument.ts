@@ -4,8 +4,8 @@
 import { InvalidArgumentError } from '@commander-js/extra-typings';
 import { limits } from '../../model/limits.ts';
 import { diskFormats, isPlainPath } from '../../model/vm/path-disk.ts';
-import type { DiskSource } from '../images/import.ts';
 import { imageFormats } from '../../platform/images/qemu-img.ts';
+import type { DiskSource } from '../images/import.ts';
 import { plainName } from '../shell/arguments.ts';
 import { oneOf, Settings, withHome } from '../shell/settings.ts';
 import { diskSettingNames, diskSettingsArgument } from './machine-options.ts';

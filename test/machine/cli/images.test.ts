@@ -16,8 +16,8 @@ import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { afterAll, expect, it } from 'vitest';
 import { planImport } from '../../../src/cli/images/import.ts';
-import { inspectDiskImage, inspectIso } from '../../../src/platform/images/inspect.ts';
 import { diskArguments } from '../../../src/cli/values/disk-argument.ts';
+import { inspectDiskImage, inspectIso } from '../../../src/platform/images/inspect.ts';
 
 const MiB = 2 ** 20;
 const folder = mkdtempSync(join(tmpdir(), 'hf-images-'));
