@@ -82,7 +82,7 @@ export class VmwareFolder {
     const extent = `RW ${this.#sectors} ${type.toUpperCase()} "${name}-${suffix}.vmdk"`;
     writeFileSync(
       this.at(`${name}.vmdk`),
-      `${head}\n\n${extent}\n\nddb.adapterType = "lsilogic"\n`,
+      `${head}\n\n# Extent description\n${extent}\n\nddb.adapterType = "lsilogic"\n`,
     );
     this.attach(`${name}.vmdk`);
   }
