@@ -8,6 +8,8 @@ export interface ExportAddress {
 export interface DiskReader {
   readonly sizeBytes: number;
   read(offset: number, length: number): Promise<Uint8Array>;
+  /** Gives back what `read` has returned, for reuse. */
+  readonly release?: (bytes: Uint8Array) => void;
   /** How many bytes from `offset` on are known to be zeros. */
   zeroBytes(offset: number, length: number): Promise<number>;
 }

@@ -3,6 +3,7 @@
 
 import type { ComponentId } from '../../model/ids.ts';
 import { limits } from '../../model/limits.ts';
+import { takeBuffer } from '../../ports/buffers.ts';
 import { DiskError, type DiskFile, type LocalDisk } from '../../ports/disk.ts';
 import { readFrom } from '../../ports/disk-calls.ts';
 import { bitmapBytes, RegionSet } from '../block/region-set.ts';
@@ -89,7 +90,9 @@ class ComponentReader {
     const limit = Math.min(end, this.#meta.sizeBytes);
     const empty = new EmptyRanges(this.#data, this.#sums, null);
     const offset = from + (await empty.measure(from, limit - from));
-    const bytes = new Uint8Array(Math.max(0, Math.min(maxPieceBytes, limit - offset)));
+    const length = Math.max(0, Math.min(maxPieceBytes, limit - offset));
+    // What a pooled buffer held before cannot pass where each block must match its checksum.
+    const bytes = isFlushed && length > 0 ? takeBuffer(length) : new Uint8Array(length);
     if (bytes.length === 0) return { offset: end, bad: [], unverifiedBytes: 0, bytes };
     this.#unverifiedBytes = 0;
     this.#isFlushed = isFlushed;

@@ -4,6 +4,7 @@
 import { HoldfastError } from '../../model/errors.ts';
 import type { DiskRecord } from '../../model/record.ts';
 import type { TypedPeer } from '../../peer/typed-peer.ts';
+import { releaseBuffer } from '../../ports/buffers.ts';
 import type { DiskReader } from '../api/export-copy.ts';
 import type { StoreReachable } from '../directory/accessibility.ts';
 import type { SalvageMessages } from './messages.ts';
@@ -43,6 +44,7 @@ export async function openImageReader(options: Options): Promise<DiskReader> {
   return {
     sizeBytes: (await current).sizeBytes,
     read: (offset, length) => retrying((reader) => reader.read(offset, length)),
+    release: releaseBuffer,
     zeroBytes: (offset, length) => retrying((reader) => reader.zeroBytes(offset, length)),
   };
 }

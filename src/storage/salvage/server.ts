@@ -1,10 +1,10 @@
 // The server side of the salvage protocol.
 
-import { HoldfastError } from '../../model/errors.ts';
+import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
 import type { ComponentId } from '../../model/ids.ts';
-import { WithPayload } from '../../peer/api.ts';
 import type { Peer } from '../../peer/peer.ts';
 import { typedPeer } from '../../peer/typed-peer.ts';
+import { releaseBuffer } from '../../ports/buffers.ts';
 import { DiskError } from '../../ports/disk.ts';
 import { componentError } from '../component/errors.ts';
 import type { DevicePool } from '../devices/pool.ts';
@@ -27,10 +27,13 @@ export function serveSalvage(untyped: Peer, pool: DevicePool): void {
   }
 
   peer.serve('salvage.inspect', ({ component }) => using(component, (reader) => reader.facts()));
-  peer.serve('salvage.read', async ({ component, offset, end, isFlushed }) => {
-    const { bytes, ...piece } = await using(component, (reader) =>
-      reader.piece(offset, end, isFlushed),
+  peer.on('salvage.read', (_from, { component, offset, end, isFlushed }, _payload, reply) => {
+    using(component, (reader) => reader.piece(offset, end, isFlushed)).then(
+      ({ bytes, ...piece }) => {
+        reply.ok(piece, bytes);
+        releaseBuffer(bytes);
+      },
+      (error: unknown) => reply.fail(asHoldfastError(error)),
     );
-    return new WithPayload(piece, bytes);
   });
 }

@@ -58,6 +58,7 @@ async function copy(
     await Promise.all(
       data.map(({ at, length }) => target.write(offset + at, bytes.subarray(at, at + length))),
     );
+    source.release?.(bytes);
     return data.length === 0;
   }
   const inFlight: Promise<boolean>[] = [];
