@@ -41,7 +41,7 @@ export class XmlNode {
     const name = element.localName ?? element.tagName;
     // OVF 0.9 and oVirt write <DiskSection> as <Section xsi:type="ovf:DiskSection_Type">.
     const type = ['Section', 'Content'].includes(name) ? this.attribute('type') : undefined;
-    this.name = type?.replace(/^\w+:|_Type$/g, '') ?? name;
+    this.name = type?.replace(/^[^:]*:|_Type$/g, '') ?? name;
   }
 
   attribute(name: string): string | undefined {

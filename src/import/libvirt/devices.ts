@@ -84,7 +84,7 @@ export function reportOtherDevices(domain: XmlNode, omissions: Omissions): void 
       omissions.add(
         [name, type ?? node.attribute('model'), detailOf(node)].filter(Boolean).join(' '),
         reason,
-        reason !== undefined,
+        reason !== undefined || /nvdimm|pmem/.test(node.attribute('model') ?? ''),
       );
     }
   }

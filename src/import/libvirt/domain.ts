@@ -87,10 +87,10 @@ function osOf(domain: XmlNode): ForeignVm['os'] {
   const id = domain.value('metadata/libosinfo/os@id');
   if (id === undefined) return domain.one('features/hyperv') === undefined ? undefined : 'windows';
   if (id.includes('microsoft.com/win')) return 'windows';
-  return /bsd|solaris|dos|haiku|netware|macos|unknown/.test(id) ? 'other' : 'linux';
+  return /bsd|solaris|dos|haiku|netware|macos|libosinfo\.org\/unknown/.test(id) ? 'other' : 'linux';
 }
 
-function bytesOf(node: XmlNode): number {
+function bytesOf(node: XmlNode, text = node.text): number {
   const unit = node.attribute('unit') ?? 'KiB';
   const [, prefix, suffix] = /^(?:b|bytes?|([kmgtpe])(ib|b)?)$/.exec(unit.toLowerCase()) ?? [
     0,
@@ -98,11 +98,14 @@ function bytesOf(node: XmlNode): number {
   ];
   if (prefix === null) throw invalid(`<${node.name}> has the unknown unit ${unit}`);
   const power = prefix === undefined ? 0 : 'kmgtpe'.indexOf(prefix) + 1;
-  return wholeNumber(`<${node.name}>`, node.text) * (suffix === 'b' ? 1000 : 1024) ** power;
+  return wholeNumber(`<${node.name}>`, text) * (suffix === 'b' ? 1000 : 1024) ** power;
 }
 
 function memoryOf(domain: XmlNode, omissions: Omissions): number {
   const [memory, current] = [domain.one('memory'), domain.one('currentMemory')];
+  const cells = domain.all('cpu/numa/cell');
+  if (memory === undefined && cells.length > 0)
+    return cells.reduce((sum, cell) => sum + bytesOf(cell, cell.attribute('memory')), 0);
   if (memory === undefined) throw invalid('The domain has no <memory>');
   if (current !== undefined && bytesOf(current) < bytesOf(memory)) {
     omissions.add('<currentMemory>', 'the guest gets all of <memory>');

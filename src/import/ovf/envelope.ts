@@ -59,6 +59,9 @@ function readStandard({ node, hardware, items, references }: OvfSystem, omission
   const disks = byAddress(ofType(items, types.disk, types.logicalDisk), items).map((item) =>
     labelled(item, { ...references.contentOf(item), controller: controllerOf(item, items) }),
   );
+  const kinds = new Set(disks.map(({ controller }) => controller.split(' ')[0]));
+  if (kinds.size > 1 && bootOrder.every((entry) => typeof entry === 'string'))
+    omissions.add('boot disk', `the definition names none, so ${disks[0]?.label} comes first`);
   const cdroms = byAddress(ofType(items, types.cd, types.dvd), items).flatMap((item): Content[] => {
     const content = references.contentOf(item);
     const drive = `CD-ROM drive ${titleOf(item)}`;
@@ -73,7 +76,7 @@ function readStandard({ node, hardware, items, references }: OvfSystem, omission
       omissions.add(`${drive}: disconnected`, 'a drive is always connected');
     return [labelled(item, content)];
   });
-  const nics = ofType(items, types.nic).map((item, index, cards) => {
+  const nics = byAddress(ofType(items, types.nic), items).map((item, index, cards) => {
     const isUnique = cards.every((one) => one === item || titleOf(one) !== titleOf(item));
     return labelled(item, readNic(item, isUnique ? titleOf(item) : `net${index}`, adapters[index]));
   });
@@ -141,7 +144,7 @@ function reportOthers(system: XmlNode, items: readonly XmlNode[], omissions: Omi
     omissions.add(
       `${titleOf(item)}${model ? ` (${model})` : ''}`,
       typeOf(item) === graphicsType ? 'replaced by standard VGA' : undefined,
-      /passthrough/i.test(model ?? ''),
+      /passthrough|nvdimm\.device/i.test(model ?? ''),
     );
   }
 }

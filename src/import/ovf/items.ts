@@ -46,22 +46,22 @@ export function itemsOf(hardware: XmlNode, configuration: string): XmlNode[] {
 export const parentOf = (item: XmlNode, items: readonly XmlNode[]): XmlNode | undefined =>
   items.find((one) => idOf(one) === item.value('Parent'));
 
-/** The order in which the firmware finds drives. Kinds of controllers stay in the order of the descriptor. */
-export function byAddress(drives: readonly XmlNode[], items: readonly XmlNode[]): XmlNode[] {
-  const parents = drives.map((drive) => parentOf(drive, items));
+/** The order in which the firmware finds devices. Kinds of controllers stay in the order of the descriptor. */
+export function byAddress(devices: readonly XmlNode[], items: readonly XmlNode[]): XmlNode[] {
+  const parents = devices.map((device) => parentOf(device, items));
   const kinds = parents.map((parent) => parent?.value('ResourceType'));
-  return drives
-    .map((drive, index) => ({
-      drive,
+  return devices
+    .map((device, index) => ({
+      device,
       kind: kinds.indexOf(kinds[index]),
       bus: Number(parents[index]?.value('Address') ?? parents[index]?.value('BusNumber')) || 0,
       controller: items.findIndex((item) => item === parents[index]),
-      unit: Number(drive.value('AddressOnParent')) || 0,
+      unit: Number(device.value('AddressOnParent')) || 0,
     }))
     .sort(
       (a, b) => a.kind - b.kind || a.bus - b.bus || a.controller - b.controller || a.unit - b.unit,
     )
-    .map(({ drive }) => drive);
+    .map(({ device }) => device);
 }
 
 export function controllerOf(disk: XmlNode, items: readonly XmlNode[]): string {

@@ -56,9 +56,10 @@ function withoutEscapes(href: string): string {
 /** The number of bytes in a programmatic unit (DSP0004), such as `byte * 2^20`, or in one of its older names. */
 export function unitBytes(unit: string): number {
   const text = unit.toLowerCase().replaceAll(' ', '');
-  const [whole, base = '1', exponent = '1'] =
-    /^bytes?(?:\*(\d{1,13})(?:\^(\d{1,2}))?)?$/.exec(text) ?? [];
-  if (whole !== undefined) return Number(base) ** Number(exponent);
+  if (/^bytes?(\*\d{1,13}(\^\d{1,2})?){0,4}$/.test(text)) {
+    const factors = [...text.matchAll(/(\d+)(?:\^(\d+))?/g)];
+    return factors.reduce((bytes, [, base, power = 1]) => bytes * Number(base) ** Number(power), 1);
+  }
   const [, prefix] = /^([kmgt])(?:i?b|(?:ilo|ega|iga|era)bytes?)$/.exec(text) ?? [];
   if (prefix === undefined) throw invalid(`The OVF has the unknown unit ${JSON.stringify(unit)}`);
   return 1024 ** ('kmgt'.indexOf(prefix) + 1);
@@ -99,6 +100,11 @@ export class References {
     const { kind, id } = resourceOf(item);
     const disk = this.diskOf(item);
     if (kind === 'file') return { label: id, location: this.#locate(id) };
+    const [quantity, unit] = [item.value('VirtualQuantity'), item.value('AllocationUnits')];
+    if (id === '' && quantity !== undefined && unit?.startsWith('byte') === true) {
+      const sizeBytes = wholeNumber(`The size of ${titleOf(item)}`, quantity) * unitBytes(unit);
+      return { label: titleOf(item), location: { kind: 'empty' }, sizeBytes };
+    }
     if (disk === undefined) {
       const text = id || 'a place that the OVF does not name';
       return { label: id || titleOf(item), location: { kind: 'elsewhere', text } };
@@ -141,7 +147,7 @@ export class References {
 
 function resourceOf(item: XmlNode): { kind: string | undefined; id: string } {
   const text = item.value('HostResource') ?? '';
-  const [, kind, id = text] = /^(?:ovf:)?\/?(disk|file)\/(.+)$/.exec(text) ?? [];
+  const [, kind, id = text] = /^(?:ovf:)?\/{0,2}(disk|file)\/(.+)$/.exec(text) ?? [];
   return { kind, id };
 }
 

@@ -62,6 +62,7 @@ const reasons: readonly (readonly [RegExp, string, essential: boolean])[] = [
     'a VM with a device of its host could not fail over',
     true,
   ],
+  [/^(amd-sev|intel-tdx)$/, 'encrypted memory is not supported', true],
   [/^args$/, 'arguments for QEMU are not passed on', true],
   [/^vmstate$/, 'the VM is hibernated, and starts as after a power cut', true],
   [/^lock$/, 'Proxmox has not finished an operation on the VM', true],
@@ -222,6 +223,8 @@ function reportMachine(keys: Keys, omissions: Omissions): void {
     if (key !== 'type') omissions.add(`machine: ${key}=${value}`);
   for (const [key, value] of properties(keys.get('watchdog'), 'model'))
     if (value !== 'i6300esb' && value !== 'reset') omissions.add(`watchdog: ${key}=${value}`);
+  for (const [key, value] of properties(keys.get('agent'), 'enabled'))
+    if (key.startsWith('freeze') && !isOn(value)) omissions.add(`agent: ${key}=${value}`);
   const isWindows = osOf(keys.get('ostype')) === 'windows';
   const localtime = keys.get('localtime');
   if (localtime !== undefined && isOn(localtime) !== isWindows)

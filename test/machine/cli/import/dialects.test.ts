@@ -44,11 +44,14 @@ it("reads oVirt's settings, with the boot disk first", () => {
   );
 });
 
-it.each(['ovf:disk/vmdisk1', '/disk/vmdisk1', 'vmdisk1', 'file1'])('finds a disk at %s', (name) => {
-  expect(convertDefinition(vmware.replace('ovf:/disk/vmdisk1', name))).toEqual(
-    convertDefinition(vmware),
-  );
-});
+it.each(['ovf:disk/vmdisk1', 'ovf://disk/vmdisk1', '/disk/vmdisk1', 'vmdisk1', 'file1'])(
+  'finds a disk at %s',
+  (name) => {
+    expect(convertDefinition(vmware.replace('ovf:/disk/vmdisk1', name))).toEqual(
+      convertDefinition(vmware),
+    );
+  },
+);
 
 it.each([
   [
@@ -136,4 +139,26 @@ it('does not take a whole file for a slice of it', () => {
   expect(convertDefinition(domain('a', sliced)).files).toMatchObject([
     { path: null, source: 'a slice of /vda' },
   ]);
+});
+
+it('makes an empty disk of an item that has only a size', () => {
+  const size =
+    '<AllocationUnits>byte*1024*1024</AllocationUnits><VirtualQuantity>8</VirtualQuantity>';
+  const text = vmware.replace(/<rasd:HostResource>.*vmdisk2.*/, size);
+  expect(convertDefinition(text).vm.disks[1]?.sizeBytes).toBe(8 * 2 ** 20);
+});
+
+it("sorts an OVF's cards by address", () => {
+  const card =
+    '<Item><ElementName>second</ElementName><ResourceType>10</ResourceType><AddressOnParent>1</AddressOnParent></Item>';
+  expect(convertDefinition(vmware.replace('<Item>', `${card}$&`)).networks[1]?.label).toBe(
+    'second',
+  );
+});
+
+it('adds up NUMA cells if a domain states no other memory', () => {
+  const cells = "<cpu><numa><cell memory='1048576'/><cell memory='1' unit='GiB'/></numa></cpu>";
+  expect(convertDefinition(domain('a').replace(/<memory>.*<\/memory>/, cells)).vm.memoryBytes).toBe(
+    2 ** 31,
+  );
 });
