@@ -150,7 +150,7 @@ describe('bad requests are refused, with the key and what was expected', () => {
     [
       'an unknown key inside',
       { ...good, disks: [{ sizeBytes: 2 ** 28, size: 1 }] },
-      /unknown key `disks\[0\]\.size`: expected one of sizeBytes, policy/i,
+      /unknown key `disks\[0\]\.size`: expected one of sizeBytes, from, policy/i,
     ],
     [
       'a missing key',

@@ -53,17 +53,10 @@ export interface VmViews {
 }
 
 export function createVmViews(context: HostContext, diskServices: DiskServices): VmViews {
-  const { storage, ha } = context;
+  const { storage } = context;
 
   const haSnapshot = (): HaSnapshot => snapshotOf(context);
-
-  function running(view: VmView): Place | null {
-    const reports = ha.hosts().flatMap(({ host, running }) => {
-      const guest = running.find((one) => one.vm === view.vm);
-      return guest === undefined ? [] : [{ host, guest }];
-    });
-    return placeOf(view, reports);
-  }
+  const running = (view: VmView): Place | null => reportedPlace(context, view);
 
   /** Returns `info` for use on all VMs. It goes through the hosts' reports once, not once for each VM. */
   function infoOfMany(): (view: VmView) => VmInfo {
@@ -154,6 +147,14 @@ export function createVmViews(context: HostContext, diskServices: DiskServices):
     powerWhenNotRunning: (view) => powerOf(view, null),
     servedBy,
   };
+}
+
+function reportedPlace({ ha }: HostContext, view: VmView): Place | null {
+  const reports = ha.hosts().flatMap(({ host, running }) => {
+    const guest = running.find((one) => one.vm === view.vm);
+    return guest === undefined ? [] : [{ host, guest }];
+  });
+  return placeOf(view, reports);
 }
 
 function snapshotOf({ ha }: HostContext): HaSnapshot {

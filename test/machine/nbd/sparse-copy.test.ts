@@ -58,7 +58,8 @@ it('skips holes unread, and fails if the source does, is missing, or hangs until
   source.device.bytes.fill(1, 50 * MiB, 51 * MiB);
   await copy(job);
   expect(Buffer.compare(source.device.bytes, target.device.bytes)).toBe(0);
-  expect(source.device.calls.length).toBeLessThan(20);
+  const lengths = source.device.calls.map((call) => Number(call.split(' ')[2]));
+  expect(lengths.reduce((sum, length) => sum + length)).toBeLessThan(16 * MiB);
 
   const missing = { ...source.address, exportName: 'disk1' };
   await expect(copy({ ...job, from: missing })).rejects.toThrow('disk1 does not exist');

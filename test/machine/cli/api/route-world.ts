@@ -69,7 +69,11 @@ const fixedHints: Hints = {
   schedule: ['nightly'],
   calendar: ['daily'],
   repository: ['/shared/backup'],
+  from: ['image:base'],
+  checksum: [`sha256:${'0'.repeat(64)}`],
+  removedKeys: ['A'.repeat(24)],
   keyFile: ['/shared/backup.key'],
+  toKeyFile: ['/shared/copy.key'],
 };
 
 const settingKinds = [
