@@ -12,7 +12,6 @@ import { atTick, pause } from '../../ports/clock.ts';
 import type { GuestDevices } from '../../ports/hypervisor/guest-devices.ts';
 import type { VmView } from '../../storage/api/storage.ts';
 import type { RunnerContext } from '../context.ts';
-import type { SizeSync } from './size-sync.ts';
 
 const pollMs = 2000;
 /** How long a request waits for the guest to release a card. Linux takes 5 s with native PCIe hot-plug. */
@@ -22,7 +21,7 @@ const releasePollMs = 200;
 export interface SyncedGuest {
   readonly vm: Pick<VmView, 'vm' | 'name'> & { readonly epoch: VmView['lock']['epoch'] };
   readonly devices: GuestDevices;
-  readonly size: Pick<SizeSync, 'sync'>;
+  readonly size: { sync(view: VmView, problems: string[]): Promise<boolean> };
   readonly isOver: () => boolean;
   /** Nothing is changed while this holds. */
   readonly mustWait: () => boolean;

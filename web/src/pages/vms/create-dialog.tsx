@@ -112,13 +112,12 @@ function planCreation(form: typeof emptyForm) {
   return { body, images };
 }
 
-export function CreateDialog({
-  image: chosen = null,
-  onClose,
-}: {
-  image?: Source;
-  onClose: () => void;
-}) {
+interface CreateDialogProps {
+  readonly image?: Source;
+  readonly onClose: () => void;
+}
+
+export function CreateDialog({ image: chosen = null, onClose }: CreateDialogProps) {
   const { route } = useLocation();
   const [form, setForm] = useState({ ...emptyForm, chosen });
   const bind = binder(form, setForm);
