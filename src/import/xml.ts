@@ -81,7 +81,7 @@ export function parseXmlDocuments(text: string): readonly XmlNode[] {
   }
 }
 
-export function parseXml(text: string): XmlNode {
+function parseXml(text: string): XmlNode {
   if (/<!(DOCTYPE|ENTITY)/i.test(text)) {
     const todo = 'Remove it. Neither libvirt nor OVF uses one.';
     throw invalid(
