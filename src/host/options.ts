@@ -26,7 +26,7 @@ export interface HostOptions {
   readonly settingsFile: SmallFile;
   /** The release that this host runs; absent: this one. */
   readonly build?: Build;
-  /** Validates a definition from a backup that is tested. Absent: the repositories are simulated, and trusted. */
+  /** Validates a definition from a backup that is tested. Absent: the repositories are trusted. */
   readonly checkVmRequest?: RequestCheck;
   readonly timings: Timings;
   readonly socketPath: (vm: VmId, disk: string) => string;
