@@ -77,6 +77,7 @@ function vmProblem({ power, protection, note, spec, migration }: VmReply): strin
   const orphan = disks.find(
     (disk) =>
       'media' in disk &&
+      disk.media !== 'cdrom' &&
       !snapshots.some(({ id }) => disk.media === 'removed' || id === disk.snapshot),
   );
   return orphan === undefined ? null : `it keeps ${orphan.name}`;
