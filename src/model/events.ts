@@ -64,6 +64,9 @@ export const eventTypes = {
   'vm.silent': 'A guest has sent no heartbeat for `guestSilentAfter`, or its guest agent stopped.',
   'vm.thawFailed':
     'A guest agent has not thawed the file systems after a backup, snapshot or clone.',
+  'vm.serving': 'All service checks of a VM pass: for the first time since its boot, or again.',
+  'vm.serviceFailing': 'A service check keeps failing, and the grace period is over.',
+  'vm.serviceUnknown': "A VM's host cannot run a service check, or the checks were removed.",
   'vm.hung': 'A silent guest has also done no disk I/O for `guestHungAfter`.',
   'vm.paused': 'A guest was paused because its host could not renew the lease.',
   'vm.resumed': 'A paused guest was resumed because the lease is valid again.',

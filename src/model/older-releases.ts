@@ -71,6 +71,7 @@ export const featureLevels = {
   'A policy with extra replicas': 3,
   'A paused backup schedule': 3,
   'A schedule that verifies or tests': 3,
+  'A service check': 3,
   'An empty CD-ROM drive': 3,
   'An image from the library or a URL': 3,
   'An e-mail notification': 3,

@@ -14,6 +14,7 @@ import type { SnapshotRequest } from '../model/snapshots/edits.ts';
 import type { MoveDestination } from '../model/storage/disk-move.ts';
 import type { SizeChange } from '../model/storage/disk-resize.ts';
 import type { Offer } from '../model/vm/capabilities.ts';
+import type { ServiceStatus } from '../model/vm/service-checks.ts';
 import type {
   Boot,
   CdromName,
@@ -43,6 +44,8 @@ export interface RunningVm {
   readonly wasHeard: boolean;
   /** The guest's heartbeats have stopped, and it does no disk I/O. */
   readonly hung: boolean;
+  /** Absent if the VM has no service checks. */
+  readonly service?: ServiceStatus;
   readonly cpus: number;
   readonly memoryBytes: number;
   /** IP addresses that its guest agent reports. */

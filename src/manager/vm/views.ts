@@ -104,6 +104,7 @@ export function createVmViews(context: HostContext, diskServices: DiskServices):
       power: powerOf(view, at, now),
       host: at?.host ?? holderOf(view, now)?.host ?? null,
       ready: at?.guest.ready ?? false,
+      ...(at?.guest.state === 'running' && at.guest.service && { service: at.guest.service }),
       protection: protectionOf(context, view, at, served !== null),
       accessible: view.accessible.accessible,
       redundancy: storage.redundancy(view.vm),

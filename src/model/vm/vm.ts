@@ -18,6 +18,7 @@ import { type MachineSettings, machineKeys, type VmLabels } from './machine-sett
 import { isBridged, maxNics, type Nic } from './nic.ts';
 import type { PathDisk } from './path-disk.ts';
 import type { RbdDisk } from './rbd-disk.ts';
+import type { CheckSettings } from './service-checks.ts';
 import type { TemplateMark } from './template.ts';
 
 /** `disk`: the firmware boots from the first disk. Anything else is the name of a boot image that the hosts'
@@ -213,6 +214,7 @@ export interface VmSpec
   extends HaRules,
     MachineSettings,
     VmLabels,
+    CheckSettings,
     TemplateMark,
     ImageMark,
     FirmwareSettings,

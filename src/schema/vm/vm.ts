@@ -22,6 +22,7 @@ import { BootOrder, CloudInit, HardwareReply, NicReply } from './devices.ts';
 import { firmwareReply } from './firmware.ts';
 import { diskSettings, machineSettings, vmLabels } from './machine.ts';
 import { MigrationSchema } from './migration.ts';
+import { checkSettings, ServiceStatusSchema } from './service-checks.ts';
 import { SnapshotSchema } from './snapshots.ts';
 import { DiskFormat, haRules, Priority, StoragePolicySchema } from './vm-request.ts';
 
@@ -117,6 +118,7 @@ export const VmSpecSchema = closed({
   ...firmwareReply,
   ...machineSettings,
   ...vmLabels,
+  ...checkSettings,
   drives: optional(
     Type.Array(Type.Enum(['cdrom', 'cdrom2'])),
     'The CD-ROM drives that it has even without an image.',
@@ -148,6 +150,10 @@ export const VmInfoSchema = closed({
   ),
   host: textOrNull('Host that runs it.'),
   ready: boolean('Whether its guest sends heartbeats.'),
+  service: optional(
+    ServiceStatusSchema,
+    'The result of its service checks, if it has any and runs.',
+  ),
   protection: field(ProtectionStatus, 'Whether HA would restart it now.'),
   accessible: boolean('Whether the objects that it requires are accessible.'),
   redundancy: field(Redundancy, 'How safe its objects are, as the answering host sees them.'),
