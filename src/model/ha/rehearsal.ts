@@ -1,0 +1,53 @@
+// The results of a rehearsal: what becomes of each VM when a fault hits a simulated copy of the cluster.
+
+import type { VmReason } from '../monitoring/explanation.ts';
+
+export interface Cure {
+  readonly text: string;
+  /** Null: it is not done with Holdfast. */
+  readonly command: string | null;
+}
+
+/** Why a VM does not run, and what prevents that if all of it is done beforehand. */
+export interface Weakness {
+  readonly cause: VmReason;
+  readonly text: string;
+  readonly cures: readonly Cure[];
+}
+
+export interface RehearsedVm {
+  readonly name: string;
+  readonly isProtected: boolean;
+  /** `waits`: it is down until the split heals or the host has rebooted. `down`: it does not run in the end. */
+  readonly outcome: 'unaffected' | 'migrated' | 'resumed' | 'restarted' | 'waits' | 'down';
+  readonly from: string;
+  readonly to: string | null;
+  /** From the fault until its processors run again; null unless it is `resumed` or `restarted`. */
+  readonly runsAfterMs: number | null;
+  /** Null unless it `waits` or is `down`. */
+  readonly weakness: Weakness | null;
+}
+
+export interface RehearsedCase {
+  /** Such as `host:h1`, `site:east`, `vm:web`, `split:ha` or `reboot`. */
+  readonly id: string;
+  readonly title: string;
+  /** No protected VM is `down`, and there is no problem. */
+  readonly ok: boolean;
+  /** What the simulator could not reproduce, and violated invariants. */
+  readonly problems: readonly string[];
+  readonly vms: readonly RehearsedVm[];
+}
+
+export function withOutcome(
+  { vms }: RehearsedCase,
+  outcome: RehearsedVm['outcome'],
+): RehearsedVm[] {
+  return vms.filter((vm) => vm.outcome === outcome);
+}
+
+/** When the last of the interrupted VMs runs again; null if there is none. */
+export function slowestMs({ vms }: RehearsedCase): number | null {
+  const times = vms.flatMap(({ runsAfterMs }) => runsAfterMs ?? []);
+  return times.length === 0 ? null : Math.max(...times);
+}
