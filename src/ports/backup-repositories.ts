@@ -19,6 +19,7 @@ import type {
   FileList,
   FileListRequest,
 } from '../model/backup/files.ts';
+import type { Handover } from '../model/backup/handover.ts';
 import type { Losses } from '../model/backup/losses.ts';
 import type { RepositoryProbe } from '../model/backup/named-repository.ts';
 import type { VmSpec } from '../model/vm/vm.ts';
@@ -101,6 +102,10 @@ export interface BackupRepositories {
   /** The PNG file of the backup's last test; null if there is none. */
   readScreenshot(at: RepositoryAddress, backup: string): Promise<Uint8Array | null>;
   writeScreenshot(at: RepositoryAddress, backup: string, png: Uint8Array): Promise<null>;
+  /** The last handover of each VM that has one. */
+  handovers(at: RepositoryAddress): Promise<readonly Handover[]>;
+  /** Adds the entry unless its number is taken, and resolves with the entry that has the number. */
+  addHandover(at: RepositoryAddress, entry: Handover): Promise<Handover>;
   /** Reads and checks all their data, and marks what is damaged, so that no later backup reuses it. */
   verify(
     at: RepositoryAddress,

@@ -9,6 +9,7 @@ import type {
   RepositoryInfo,
   VerifyResult,
 } from '../../model/backup/backup.ts';
+import type { Handover } from '../../model/backup/handover.ts';
 import type { Losses } from '../../model/backup/losses.ts';
 import type { RepositoryProbe } from '../../model/backup/named-repository.ts';
 import type { ErrorCode } from '../../model/errors.ts';
@@ -44,6 +45,8 @@ export interface Calls {
   read: { args: string; result: BackupDetail };
   readScreenshot: { args: string; result: string | null };
   writeScreenshot: { args: { readonly backup: string; readonly png: string }; result: null };
+  handovers: { args: null; result: readonly Handover[] };
+  addHandover: { args: Handover; result: Handover };
   verify: { args: readonly string[]; result: VerifyResult };
   prune: { args: readonly string[]; result: PruneResult };
   restore: {

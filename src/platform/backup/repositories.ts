@@ -195,6 +195,8 @@ export function createBackupRepositories(
     },
     writeScreenshot: (at, backup, png) =>
       workers.run('writeScreenshot', at, { backup, png: Buffer.from(png).toString('base64') }).done,
+    handovers: (at) => workers.run('handovers', at, null).done,
+    addHandover: (at, entry) => workers.run('addHandover', at, entry).done,
     listFiles: (...args) => files.list(...args),
     download: (...args) => files.download(...args),
     verify: (at, backups, onProgress) => workers.run('verify', at, backups, onProgress),

@@ -9,6 +9,7 @@ import type { Job } from './job.ts';
 import { listBackups, packsOf, StoredBackup } from './manifest.ts';
 import { Repository } from './repository.ts';
 import { restore } from './restore.ts';
+import { addHandover, lastHandovers } from './standby/handovers.ts';
 import { verify } from './verify.ts';
 import { writeBackup } from './writer.ts';
 
@@ -55,6 +56,10 @@ async function dispatch(
       return readScreenshot(repository, args);
     case 'writeScreenshot':
       return writeScreenshot(repository, args.backup, args.png);
+    case 'handovers':
+      return lastHandovers(repository, job);
+    case 'addHandover':
+      return addHandover(repository, args);
     case 'verify':
       return verify(repository, args, job);
     case 'prune':

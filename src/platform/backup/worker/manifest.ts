@@ -33,8 +33,9 @@ export interface PackUse {
   usedBytes: number;
 }
 
-const isCount = (value: unknown): boolean => Number.isSafeInteger(value) && (value as number) >= 0;
-const isText = (value: unknown): boolean =>
+export const isCount = (value: unknown): boolean =>
+  Number.isSafeInteger(value) && (value as number) >= 0;
+export const isText = (value: unknown): boolean =>
   typeof value === 'string' && /^[^\p{C}]{1,128}$/u.test(value);
 
 function isManifest(one: Manifest): boolean {

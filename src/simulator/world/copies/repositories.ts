@@ -50,6 +50,8 @@ export function virtualRepositories(
     read: async () => notModelled(),
     readScreenshot: notModelled,
     writeScreenshot: notModelled,
+    handovers: async () => [],
+    addHandover: notModelled,
     probe: async () => ({ backups: 0, freeBytes: null, notes: [] }),
     setKeys: async () => notModelled(),
     copy: notModelled,

@@ -15,6 +15,7 @@ import {
   configFile,
   type Draft,
   forEachAtOnce,
+  handoverName,
   maxConfigBytes,
   type PacksOf,
   type Store,
@@ -26,7 +27,7 @@ import { BucketDraft } from './bucket-draft.ts';
 import { BucketPrune } from './bucket-prune.ts';
 import { S3Client } from './client.ts';
 
-const writtenOnce = /^packs\/|\/(manifest|packs|map-\d+)$/;
+const writtenOnce = /^(packs|handovers)\/|\/(manifest|packs|map-\d+)$/;
 const maxKnownVersions = 16_384;
 
 export class BucketStore implements Store {
@@ -146,6 +147,23 @@ export class BucketStore implements Store {
   async writeAttachment(id: string, name: string, data: Buffer): Promise<void> {
     this.#listed = null;
     await this.#bucket.put(`backups/${id}/${name}`, data);
+  }
+
+  async handovers(): Promise<string[]> {
+    return [...(await this.#bucket.list('handovers/')).values()]
+      .filter(({ versions }) => versions.length > 0)
+      .map(({ file }) => file.slice('handovers/'.length))
+      .filter((name) => handoverName.test(name));
+  }
+
+  async writeOnce(file: string, data: Buffer): Promise<void> {
+    const bucket = this.#bucket;
+    const first = async () => (await bucket.find(file))?.versions[0];
+    // Not every server honours the condition.
+    if ((await first()) === undefined) await bucket.putIfAbsent(file, data);
+    const days = this.#at.s3?.lockDays;
+    const version = days && (await first());
+    if (version) await bucket.lock(version, bucket.client.nowMs() + days * 86_400_000);
   }
 
   async probe(): Promise<void> {

@@ -15,7 +15,15 @@ import type { Job } from '../job.ts';
 import { Directory } from './directory.ts';
 import { DirectoryDraft } from './directory-draft.ts';
 import { prune } from './directory-prune.ts';
-import { backupName, configFile, type Draft, type PacksOf, packName, type Store } from './store.ts';
+import {
+  backupName,
+  configFile,
+  type Draft,
+  handoverName,
+  type PacksOf,
+  packName,
+  type Store,
+} from './store.ts';
 import type { Throttle } from './throttle.ts';
 
 const maxOpenFiles = 64;
@@ -82,6 +90,15 @@ export class DirectoryStore implements Store {
   async writeAttachment(id: string, name: string, data: Buffer): Promise<void> {
     this.#directory.assertPresent();
     this.#directory.writeFile(`backups/${id}/${name}`, data, renameSync);
+  }
+
+  async handovers(): Promise<string[]> {
+    return this.#directory.names('handovers', handoverName);
+  }
+
+  async writeOnce(file: string, data: Buffer): Promise<void> {
+    this.#directory.assertPresent();
+    this.#directory.writeOnce(file, data);
   }
 
   async probe(): Promise<void> {

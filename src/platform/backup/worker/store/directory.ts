@@ -15,7 +15,8 @@ import {
 import { configFile, maxConfigBytes, unusable } from './store.ts';
 
 const folders = ['backups', 'incoming', 'removed', 'packs', 'refs', 'damaged'] as const;
-type Folder = (typeof folders)[number];
+/** `handovers` is made with its first file. */
+type Folder = (typeof folders)[number] | 'handovers';
 /** What file systems and file servers put into an empty share, and the drafts of `writeFile`. */
 const ignored = /^(lost\+found|\.snapshots?|\.zfs|#recycle|@eaDir|\.repository-[0-9a-f]+)$/;
 
@@ -73,11 +74,18 @@ export class Directory {
       );
     }
     this.prepareForWriting();
-    this.writeFile(configFile, config, (draft, path) => {
+    this.writeOnce(configFile, config);
+  }
+
+  writeOnce(file: string, data: Buffer): void {
+    const folder = dirname(`${this.root}/${file}`);
+    if (!exists(folder)) unless(['EEXIST'], () => makeDirectory(folder));
+    this.writeFile(file, data, (draft, path) => {
       const link = (): boolean => unless(['EEXIST'], () => linkSync(draft, path));
       const hasLinks = unless(['EPERM', 'ENOTSUP', 'ENOSYS'], link);
       if (!hasLinks && !exists(path)) renameSync(draft, path);
     });
+    if (file.includes('/')) syncDirectory(folder);
   }
 
   writeFile(file: string, data: Buffer, install: (draft: string, path: string) => void): void {
@@ -92,7 +100,7 @@ export class Directory {
   }
 
   #checkFolders(): void {
-    for (const folder of folders) {
+    for (const folder of [...folders, 'handovers'] as const) {
       const status = lstatSync(this.path(folder), { throwIfNoEntry: false });
       if (status?.isDirectory() === false) throw unusable(`${this.path(folder)} is no directory`);
     }

@@ -12,6 +12,7 @@ import type { Job } from '../job.ts';
 export const configFile = 'repository.json';
 export const maxConfigBytes = 4096;
 export const backupName = new RegExp(backupIdPattern);
+export const handoverName = /^[\w-]{1,64}\.[1-9]\d{0,8}$/;
 export const packName = /^[0-9a-f]{24}$/;
 /** A backup that is being written shows that it is alive much more often. A wrong guess only makes that backup fail. */
 export const abandonedAfterMs = 3_600_000;
@@ -42,6 +43,10 @@ export interface Store {
   setNote(file: string, isSet: boolean): Promise<void>;
   /** Adds or replaces a small file beside a finished backup, with which it is pruned. `hasNote` finds it. */
   writeAttachment(id: string, name: string, data: Buffer): Promise<void>;
+  /** The names in `handovers/`. */
+  handovers(): Promise<string[]>;
+  /** Creates a small file durably, unless it exists. Of two hosts that do so at once, one wins. */
+  writeOnce(file: string, data: Buffer): Promise<void>;
   /** Writes, reads and deletes a small file. */
   probe(): Promise<void>;
   damagedPacks(): Promise<string[]>;
