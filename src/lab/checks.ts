@@ -1,3 +1,4 @@
+import type { ScenarioCluster } from '../scenario/cluster.ts';
 import { type ProtectionSaid, type Seen, type Sight } from '../scenario/verdicts.ts';
 import type { ClusterReply } from '../schema/cluster/cluster.ts';
 import type { VmReply } from '../schema/vm/vm.ts';
@@ -22,7 +23,7 @@ export async function askAll(hosts: readonly LabHost[]): Promise<Answer[]> {
   return answers.flatMap((one) => (one.status === 'fulfilled' ? [one.value] : []));
 }
 
-export function vmState(vm: string, instances: Instances, answers: readonly Answer[]): Seen {
+function vmState(vm: string, instances: Instances, answers: readonly Answer[]): Seen {
   const living = instances.living(vm);
   const running = living.filter((one) => stateOf(one) === 'running');
   if (running.length > 0) {
@@ -37,8 +38,13 @@ export function vmState(vm: string, instances: Instances, answers: readonly Answ
   return { state: 'off', detail: '' };
 }
 
-export function sightOf(instances: Instances, answers: readonly Answer[]): Sight {
+export function sightOf(
+  instances: Instances,
+  answers: readonly Answer[],
+  { hosts }: ScenarioCluster,
+): Sight {
   return {
+    fullHosts: () => hosts.flatMap(({ name, kind }) => (kind === 'full' ? [name] : [])),
     stateOf: (vm) => vmState(vm, instances, answers),
     masters: () => answers.flatMap(({ host, status }) => (status.master === host ? [host] : [])),
     protectionSaid: (vm) => protectionSaid(vm, answers),
@@ -48,6 +54,6 @@ export function sightOf(instances: Instances, answers: readonly Answer[]): Sight
 function protectionSaid(vm: string, answers: readonly Answer[]): ProtectionSaid[] {
   return answers.flatMap(({ host, vms }) => {
     const info = vms.find(({ name }) => name === vm);
-    return info?.accessible === true ? [{ host, status: info.protection.status }] : [];
+    return info?.accessible === true ? [{ host, ...info.protection }] : [];
   });
 }

@@ -6,7 +6,7 @@ import type { Requests } from '../scenario/steps/stage.ts';
 
 export function requestsTo(client: ApiClient): Requests {
   return {
-    startVm: (vm) => client.call('POST /v1/vms/:vm/start', { vm }),
+    startVm: (vm, body) => client.call('POST /v1/vms/:vm/start', { vm, body }),
     stopVm: (vm) => client.call('POST /v1/vms/:vm/stop', { vm }),
     changeVm: (vm, body) => client.call('PATCH /v1/vms/:vm', { vm, body }),
     async setDiskPolicy(vm, disk, policy) {
@@ -39,6 +39,12 @@ export function requestsTo(client: ApiClient): Requests {
       arm: () => client.call('POST /v1/ha/arm'),
       disarm: (body) => client.call('POST /v1/ha/disarm', { body }),
       setTimingProfile: (profile) => client.call('PUT /v1/ha/timing', { body: { profile } }),
+    },
+    capacity: {
+      admission: { set: (body) => client.call('PATCH /v1/cluster/admission', { body }) },
+      balancing: {
+        setAutomatic: (vms) => client.call('PUT /v1/cluster/balance/auto', { body: { vms } }),
+      },
     },
     shutdown: { cluster: () => client.call('POST /v1/cluster/shutdown') },
   };

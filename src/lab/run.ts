@@ -13,8 +13,9 @@ import {
   judged,
   type Reply,
   replyTo,
+  seenFor,
 } from '../scenario/verdicts.ts';
-import { askAll, sightOf, vmState } from './checks.ts';
+import { askAll, sightOf } from './checks.ts';
 import { LabCluster } from './cluster.ts';
 import { healthProblems } from './health.ts';
 import type { LabRecord } from './labs.ts';
@@ -196,7 +197,7 @@ class Run {
       'atMs' in check && check.atMs === atMs ? [check] : [],
     );
     if (checks.length === 0) return;
-    const sight = sightOf(instances, await askAll(hosts));
+    const sight = sightOf(instances, await askAll(hosts), this.#scenario.cluster);
     for (const check of checks) this.#results.set(check, checkNow(check, sight));
   }
 
@@ -235,7 +236,7 @@ class Run {
     const due = this.#scenario.expect.filter(
       (check) =>
         check.kind === 'never' &&
-        (check.state === 'waiting' || check.state === 'off') &&
+        ['waiting', 'off', 'error'].includes(check.state) &&
         nowMs >= check.fromMs &&
         nowMs <= check.toMs,
     );
@@ -244,11 +245,12 @@ class Run {
     const answers = await askAll(cluster.hosts);
     this.#sampling = false;
     // The state of the processes is that of now, and a step may have ended them meanwhile.
+    const sight = sightOf(instances, answers, this.#scenario.cluster);
     const overMs = this.#scheduleMs();
     for (const check of due) {
       if (check.kind !== 'never' || check.toMs < overMs) continue;
       for (const vm of check.vms) {
-        if (vmState(vm, instances, answers).state !== check.state) continue;
+        if (seenFor(check, vm, sight).state !== check.state) continue;
         this.#sightings.push({ check, vm, at: lookedAt, next: instances.of(vm).length });
       }
     }

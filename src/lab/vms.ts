@@ -4,11 +4,13 @@
 import type { ApiClient } from '../api/client/client.ts';
 import { basicRequestOf, ownDisksOf } from '../scenario/cluster.ts';
 import { type Scenario, type ScenarioVm } from '../scenario/scenario.ts';
+import { applySettings } from '../scenario/steps/capacity.ts';
 import type { VmReply } from '../schema/vm/vm.ts';
 import type { VmRequestBody } from '../schema/vm/vm-request.ts';
 import type { LabCluster } from './cluster.ts';
 import { sharedDisks } from './infra/shared-storage.ts';
 import type { Watch, WatchedVm } from './observe/watch.ts';
+import { requestsTo } from './requests.ts';
 import { waitUntil } from './waiting.ts';
 
 /** The guest that comes with Holdfast and counts on its disk. */
@@ -52,6 +54,7 @@ export async function startVms(cluster: LabCluster): Promise<void> {
     });
   };
   await each(powered(cluster.scenario), start, cluster);
+  await applySettings(cluster.scenario.cluster, requestsTo(cluster.client));
 }
 
 export async function waitForVms(

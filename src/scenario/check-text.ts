@@ -31,10 +31,15 @@ export function checkText(check: CheckKind, pattern: string): string {
     }
     case 'restartedWithin':
       return `vm ${pattern} restartedWithin ${timeText(check.withinMs)}`;
-    case 'counter': {
-      const min = check.min === null ? '' : ` min ${check.min}`;
-      const max = check.max === null ? '' : ` max ${check.max}`;
-      return `counter ${check.counter}${min}${max}`;
+    case 'counter':
+      return `counter ${check.counter}${boundsText(check)}`;
+    case 'vmsPerHost': {
+      const on = check.on === null ? '' : ` on ${check.on.join(', ')}`;
+      return `at ${timeText(check.atMs)} vmsPerHost ${pattern}${on}${boundsText(check)}`;
     }
   }
+}
+
+function boundsText({ min, max }: Extract<CheckKind, { min: unknown }>): string {
+  return `${min === null ? '' : ` min ${min}`}${max === null ? '' : ` max ${max}`}`;
 }

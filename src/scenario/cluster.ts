@@ -1,6 +1,7 @@
 // The cluster and the VMs of a scenario.
 
 import type { DeviceClass } from '../model/device.ts';
+import type { Reserve } from '../model/ha/capacity.ts';
 import type { HostKind } from '../model/host.ts';
 import type { StoragePolicy } from '../model/policy.ts';
 import { type HaRules, type HostAffinity, type RestartPriority, rulesOf } from '../model/vm/vm.ts';
@@ -41,6 +42,10 @@ export interface ScenarioCluster {
   /** `ceph` adds the cluster that `scenarioCeph` describes. */
   readonly backend: 'builtin' | 'ceph';
   readonly guest: 'qemu' | 'process';
+  /** Automatic balancing of VMs is on. */
+  readonly balance?: true;
+  /** Admission control. It begins at time 0, so the VMs that run then may break the reserve. */
+  readonly admission?: Reserve;
 }
 
 /** What `backend: ceph` adds. The simulator's model and the lab's real cluster have this same shape.

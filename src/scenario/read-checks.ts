@@ -32,11 +32,28 @@ export function readChecks(
   return place === null ? [] : (each(place, checkField(time, hosts, vms, steps)) ?? []);
 }
 
-const state = oneOf('running', 'off', 'waiting', 'paused');
+const state = oneOf('running', 'off', 'waiting', 'paused', 'error');
 const reason = oneOf('storage', 'capacity', 'lock', 'dependency', 'retry', 'disarmed');
 
 function withText(check: CheckKind, pattern = ''): Check {
   return { ...check, text: checkText(check, pattern) };
+}
+
+const bounds = { min: orNull(integer(0)), max: orNull(integer(0)) };
+
+function bounded(
+  check: Extract<CheckKind, { min: unknown }>,
+  place: Place,
+  pattern = '',
+): Check | undefined {
+  const { kind, min, max } = check;
+  if (min === null && max === null) {
+    return place.report(`${kind === 'counter' ? 'a counter' : kind} needs min or max`);
+  }
+  if (min !== null && max !== null && min > max) {
+    return place.child('max').report('must not be less than min');
+  }
+  return withText(check, pattern);
 }
 
 function checkField(
@@ -47,7 +64,7 @@ function checkField(
 ): Field<Check> {
   const at = required(time);
   const vm = required(pattern);
-  const bound = orNull(integer(0));
+  const on = orNull(distinctList(fullHost, 1));
   const ofHosts = (kind: 'apart' | 'together') =>
     form(oneOrList(pattern), { at }, (all, { at: atMs }, place) => {
       const vms = [...new Set(all.flatMap((one) => one.vms))];
@@ -57,20 +74,16 @@ function checkField(
     });
 
   return oneForm<Check>('a check', {
-    state: form(
-      state,
-      { at, vm, on: orNull(distinctList(fullHost, 1)), for: orNull(reason) },
-      (state, read, place) => {
-        const { at: atMs, vm, on, for: reason } = read;
-        if (on !== null && state !== 'running' && state !== 'paused') {
-          return place.child('on').report(`a VM that is ${state} is on no host`);
-        }
-        if (reason !== null && state !== 'waiting') {
-          return place.child('for').report(`only a VM in the state waiting can wait for ${reason}`);
-        }
-        return withText({ kind: 'state', atMs, vms: vm.vms, state, on, for: reason }, vm.pattern);
-      },
-    ),
+    state: form(state, { at, vm, on, for: orNull(reason) }, (state, read, place) => {
+      const { at: atMs, vm, on, for: reason } = read;
+      if (on !== null && state !== 'running' && state !== 'paused') {
+        return place.child('on').report(`a VM that is ${state} is on no host`);
+      }
+      if (reason !== null && state !== 'waiting') {
+        return place.child('for').report(`only a VM in the state waiting can wait for ${reason}`);
+      }
+      return withText({ kind: 'state', atMs, vms: vm.vms, state, on, for: reason }, vm.pattern);
+    }),
     never: form(state, { from: at, to: at, vm }, (state, read, place) => {
       const { from: fromMs, to: toMs, vm } = read;
       if (fromMs >= toMs) return place.child('to').report('must be later than `from`');
@@ -100,16 +113,14 @@ function checkField(
     restartedWithin: form(duration(1), { vm }, (withinMs, { vm }) =>
       withText({ kind: 'restartedWithin', vms: vm.vms, withinMs }, vm.pattern),
     ),
-    counter: form(
-      oneOf(...counterNames),
-      { min: bound, max: bound },
-      (counter, { min, max }, place) => {
-        if (min === null && max === null) return place.report('a counter needs min or max');
-        if (min !== null && max !== null && min > max) {
-          return place.child('max').report('must not be less than min');
-        }
-        return withText({ kind: 'counter', counter, min, max });
-      },
+    counter: form(oneOf(...counterNames), bounds, (counter, { min, max }, place) =>
+      bounded({ kind: 'counter', counter, min, max }, place),
+    ),
+    vmsPerHost: form(
+      pattern,
+      { at, on, ...bounds },
+      ({ pattern, vms }, { at, on, min, max }, place) =>
+        bounded({ kind: 'vmsPerHost', atMs: at, vms, on, min, max }, place, pattern),
     ),
   });
 }

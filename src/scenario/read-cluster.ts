@@ -8,6 +8,7 @@ import { sizeAt } from '../yaml/scalars.ts';
 import { defaultCluster, defaultHost, gibibyte, mebibyte, numberedHosts } from './defaults.ts';
 import {
   amount,
+  boolean,
   complete,
   duration,
   each,
@@ -135,6 +136,11 @@ const options: Field<Readonly<Record<string, number>>> = (place) => {
   return problem === null ? read : place.report(problem);
 };
 
+const reserve = record({
+  hostFailures: optional(integer(1, maxHosts - 1), 1),
+  action: optional(oneOf('warn', 'refuse'), 'warn'),
+});
+
 /** Also returns the names of the hosts, which are known even if another key of the cluster is bad. */
 export function readCluster(place: Place | null): {
   readonly cluster: ScenarioCluster | undefined;
@@ -160,7 +166,19 @@ export function readCluster(place: Place | null): {
     loss: optional(loss, defaultCluster.loss),
     backend: optional(oneOf('builtin', 'ceph'), defaultCluster.backend),
     guest: optional(oneOf('qemu', 'process'), defaultCluster.guest),
+    balance: optional(boolean, false),
+    admission: orNull(reserve),
   };
   const read = place === null ? {} : parts(place, shape);
-  return { cluster: complete(read, shape), names, hasCeph: read.backend === 'ceph' };
+  const known = { names, hasCeph: read.backend === 'ceph' };
+  const whole = complete(read, shape);
+  if (whole === undefined) return { cluster: undefined, ...known };
+  const { balance, admission, ...rest } = whole;
+  if (admission !== null && admission.hostFailures >= rest.hosts.length) {
+    place?.child('admission').report(`needs at least ${admission.hostFailures + 1} hosts`);
+  }
+  return {
+    cluster: { ...rest, ...(balance && { balance }), ...(admission && { admission }) },
+    ...known,
+  };
 }

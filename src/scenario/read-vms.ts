@@ -5,6 +5,7 @@ import { limits } from '../model/limits.ts';
 import type { HostAffinity } from '../model/vm/vm.ts';
 import type { Place } from '../yaml/place.ts';
 import { memorySizeAt } from '../yaml/scalars.ts';
+import type { ScenarioVm } from './cluster.ts';
 import { defaultVm, mebibyte } from './defaults.ts';
 import {
   amount,
@@ -31,14 +32,13 @@ import {
 } from './fields.ts';
 import { createVmNames, type HostNames, type VmNames } from './names.ts';
 import { checkStorage, storageOf, storageShape } from './read-storage.ts';
-import type { ScenarioVm } from './scenario.ts';
 
 const maxVms = 100_000;
 
 /** Keys of a VM file that change nothing here: every guest is the built-in one, and every host can run it. */
 const hardwareKeys = ['boot', 'bootOrder', 'cdrom', 'cloudInit', 'cpuModel', 'machineType', 'nics'];
 
-function affinityOf(hosts: Field<readonly string[]>): Field<HostAffinity> {
+export function affinityOf(hosts: Field<readonly string[]>): Field<HostAffinity> {
   const flag = optional(boolean, false);
   return (place) => {
     const shape = { hosts: required(hosts), required: flag, ranks: orNull(raw), failback: flag };
@@ -58,7 +58,7 @@ function affinityOf(hosts: Field<readonly string[]>): Field<HostAffinity> {
 }
 
 /** One label stays a string, as in a VM's stored definition. */
-const labels: Field<string | readonly string[]> = (place) => {
+export const labels: Field<string | readonly string[]> = (place) => {
   const all = oneOrList(distinct(line, new Set()))(place);
   return all?.length === 1 ? all[0] : all;
 };

@@ -54,7 +54,8 @@ export const productStrategies: Strategies = {
   accessible: 'all',
 };
 
-export type VmStateName = 'running' | 'off' | 'waiting' | 'paused';
+/** A VM in the error state is also `off`. */
+export type VmStateName = 'running' | 'off' | 'waiting' | 'paused' | 'error';
 
 /** `vms`: the names that match the pattern in the file; `text`: the check as people read it. */
 export type Check = { readonly text: string } & CheckKind;
@@ -86,6 +87,15 @@ export type CheckKind =
       readonly atMs: number;
       readonly patterns: readonly string[];
       readonly vms: readonly string[];
+    }
+  /** Bounds how many of the VMs run on each host of `on`; null: on each that is no witness. */
+  | {
+      readonly kind: 'vmsPerHost';
+      readonly atMs: number;
+      readonly vms: readonly string[];
+      readonly on: readonly string[] | null;
+      readonly min: number | null;
+      readonly max: number | null;
     }
   /** Each step of this kind and time gets an error, whose message contains `reason`. */
   | {

@@ -23,6 +23,8 @@ export interface Seen {
 /** What can be seen of the cluster at one moment. */
 export interface Sight {
   stateOf(vm: string): Seen;
+  /** The hosts that are no witnesses, whether they are up or not. */
+  fullHosts(): readonly string[];
   masters(): readonly string[];
   protectionSaid(vm: string): readonly ProtectionSaid[];
 }
@@ -36,8 +38,28 @@ export function checkNow(check: MomentCheck, sight: Sight): CheckResult {
 function momentVerdict(check: MomentCheck, sight: Sight): Verdict {
   if (check.kind === 'masters') return mastersVerdict(check, sight.masters());
   if (check.kind === 'protected') return protectedVerdict(check, (vm) => sight.protectionSaid(vm));
+  if (check.kind === 'state') {
+    return statesVerdict(
+      check,
+      check.vms.map((vm) => seenFor(check, vm, sight)),
+    );
+  }
   const seen = check.vms.map((vm) => sight.stateOf(vm));
-  return check.kind === 'state' ? statesVerdict(check, seen) : placementVerdict(check, seen);
+  return check.kind === 'vmsPerHost'
+    ? spreadVerdict(check, seen, sight.fullHosts())
+    : placementVerdict(check, seen);
+}
+
+/** Only a check for the error state tells it from `off`. */
+export function seenFor(
+  check: CheckOf<'state' | 'never'>,
+  vm: string,
+  sight: Sight,
+  seen: Seen = sight.stateOf(vm),
+): Seen {
+  if (check.state !== 'error' || seen.state !== 'off') return seen;
+  const hasError = sight.protectionSaid(vm).some(({ error }) => error !== undefined);
+  return hasError ? { state: 'error', detail: '' } : seen;
 }
 
 /** What a whole run has shown. */
@@ -96,6 +118,25 @@ function placementVerdict(check: CheckOf<'apart' | 'together'>, seen: readonly S
   return { ok: areRunning && hosts === wanted, saw: summary(seen) };
 }
 
+function spreadVerdict(
+  check: CheckOf<'vmsPerHost'>,
+  seen: readonly Seen[],
+  fullHosts: readonly string[],
+): Verdict {
+  const counts = (check.on ?? fullHosts).map((host) => ({
+    host,
+    count: seen.filter(({ state, detail }) => state === 'running' && detail === host).length,
+  }));
+  return {
+    ok: counts.every(({ count }) => isWithin(check, count)),
+    saw: counts.map(({ host, count }) => `${count} on ${host}`).join(', '),
+  };
+}
+
+function isWithin({ min, max }: CheckOf<'counter' | 'vmsPerHost'>, value: number): boolean {
+  return value >= (min ?? 0) && value <= (max ?? Number.POSITIVE_INFINITY);
+}
+
 /** How Holdfast answered the request of a step. */
 export interface Reply {
   readonly isError: boolean;
@@ -146,6 +187,7 @@ function mastersVerdict(check: CheckOf<'masters'>, all: readonly string[]): Verd
 export interface ProtectionSaid {
   readonly host: string;
   readonly status: string;
+  readonly error?: string | undefined;
 }
 
 function protectedVerdict(
@@ -191,8 +233,7 @@ function counterVerdict(
   counters: Readonly<Record<CounterName, number>>,
 ): Verdict {
   const value = counters[check.counter as CounterName] ?? 0;
-  const ok = value >= (check.min ?? 0) && value <= (check.max ?? Number.POSITIVE_INFINITY);
-  return { ok, saw: String(value) };
+  return { ok: isWithin(check, value), saw: String(value) };
 }
 
 function summary(seen: readonly Seen[]): string {

@@ -71,10 +71,11 @@ export function writeScenario(scenario: Scenario, comment: readonly string[] = [
 // --- cluster -------------------------------------------------------------------------------------
 
 function writeCluster(cluster: ScenarioCluster): Plain {
-  const { hosts, options, drift, loss, ...rest } = cluster;
+  const { hosts, options, drift, loss, balance, ...rest } = cluster;
   return without({
     hosts: same(hosts, numberedHosts(hosts.length)) ? hosts.length : hosts.map(writeHost),
     ...changes(rest, defaultCluster),
+    balance: balance && 'on',
     options: unlessEmpty(
       Object.fromEntries(
         Object.entries(options).map(([name, ms]) => [optionKey(name), timeText(ms)]),
@@ -194,6 +195,11 @@ function writeCheck(check: Check, names: readonly string[]): Plain[] {
           }
           case 'protected':
             return { at: timeText(check.atMs), protected: vm };
+          case 'vmsPerHost': {
+            const { atMs, on, min, max } = check;
+            const more = { on: on ?? undefined, min: min ?? undefined, max: max ?? undefined };
+            return without({ at: timeText(atMs), vmsPerHost: vm, ...more });
+          }
           case 'restartedWithin':
             return { vm, restartedWithin: timeText(check.withinMs) };
         }

@@ -3,7 +3,7 @@
 import type { ScenarioCluster } from '../cluster.ts';
 import { distinctList } from '../fields.ts';
 import { percentText } from '../values.ts';
-import { during, step } from './definition.ts';
+import { during, simulatorStep, step } from './definition.ts';
 import { forMs, optional, reference, share, vm } from './keys.ts';
 
 const hosts = reference<readonly string[]>(({ fullHost }) => distinctList(fullHost, 1));
@@ -49,5 +49,11 @@ export const guestBehaviourSteps = {
       `starts of ${vm} fail on ${on?.join(', ') ?? 'all hosts'}${during(forMs)}`,
     apply: ({ vm, on, forMs }, stage) => stage.guests(vm).failStarts(on, forMs),
     notInLab: needsProcessGuest,
+  }),
+  /** The present guest neither shuts down nor can be killed, for this time (null: until the end). */
+  failStop: simulatorStep({
+    keys: { vm, forMs: optional(forMs, null) },
+    text: ({ vm, forMs }) => `stops of ${vm} fail${during(forMs)}`,
+    apply: ({ vm, forMs }, stage) => stage.guests(vm).failStops(forMs),
   }),
 };

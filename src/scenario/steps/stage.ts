@@ -1,7 +1,9 @@
 // What steps act on. The simulator and the lab both implement `Stage` and `Requests`.
 
 import type { Manager, VmRequest } from '../../manager/api.ts';
+import type { Reserve } from '../../model/ha/capacity.ts';
 import type { MigrationRequest } from '../../model/ha/migration.ts';
+import type { HostId } from '../../model/ids.ts';
 import type { StoragePolicy } from '../../model/policy.ts';
 import type { TimingProfile } from '../../model/settings/timing-profile.ts';
 import type { NetworkChoice } from '../cluster.ts';
@@ -31,6 +33,7 @@ export interface SimulatedStage extends Stage {
   };
   host(name: string): StageHost & { freezeFor(ms: number): void };
   device(on: OnDevice): SimulatedDevice;
+  guests(vm: string): StageGuests & { failStops(forMs: number | null): void };
   /** The request with which the VM was created at the beginning. */
   requestOf(vm: string): VmRequest;
   useDisk(via: string | null, vm: string, disk: string, forMs: number): Promise<unknown>;
@@ -93,7 +96,7 @@ export interface StageCeph {
 
 /** The part of a host's `Manager` that the lab reaches through the API. */
 export interface Requests {
-  startVm(vm: string, options: object): Promise<{ power: string }>;
+  startVm(vm: string, options: { on?: HostId }): Promise<{ power: string }>;
   stopVm(vm: string, options: { force: false }): Promise<{ power: string }>;
   changeVm(vm: string, change: { protected: boolean }): Promise<{ protection: { status: string } }>;
   setDiskPolicy(
@@ -120,6 +123,10 @@ export interface Requests {
     arm(): Promise<{ armed: boolean }>;
     disarm(request: { forMs: number | undefined }): Promise<{ armed: boolean }>;
     setTimingProfile(profile: TimingProfile): Promise<{ timingProfile: string }>;
+  };
+  readonly capacity: {
+    readonly admission: { set(change: Partial<Reserve>): Promise<{ problem: string | null }> };
+    readonly balancing: { setAutomatic(isOn: boolean): Promise<unknown> };
   };
   readonly shutdown: { cluster(): Promise<{ vms: readonly { name: string }[] }> };
 }

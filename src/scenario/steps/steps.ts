@@ -3,6 +3,7 @@
 import { type Entry, type Field, type Form, oneForm, orNull, record, required } from '../fields.ts';
 import { needsCeph } from '../read-storage.ts';
 import { type Plain, type PlainOrNot, timeText, without } from '../values.ts';
+import { capacitySteps } from './capacity.ts';
 import { cephSteps } from './ceph.ts';
 import { copySteps } from './copies.ts';
 import type { CommonStep, FieldsOf, Keys, SimulatorStep } from './definition.ts';
@@ -30,6 +31,7 @@ const definitions = {
   ...shutdownSteps,
   ...guestBehaviourSteps,
   ...cephSteps,
+  ...capacitySteps,
 };
 
 type Kind = keyof typeof definitions;
@@ -141,6 +143,8 @@ export const requestKinds = [
   'serveDisk',
   'removeHost',
   'prepareRestart',
+  'balance',
+  'admission',
 ] as const satisfies Kind[];
 
 export type RequestKind = (typeof requestKinds)[number];

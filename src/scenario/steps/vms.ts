@@ -1,10 +1,14 @@
 // Steps in which a user starts, stops, removes, creates or changes a VM.
 
+import { hostId } from '../../model/ids.ts';
+import { limits } from '../../model/limits.ts';
 import { formatSize } from '../../model/quantities.ts';
+import { restartPriorities } from '../../model/vm/vm.ts';
 import { memorySizeAt } from '../../yaml/scalars.ts';
-import { vmName } from '../fields.ts';
+import { boolean, distinctList, integer, line, oneOf, oneOrList, vmName } from '../fields.ts';
+import { affinityOf, labels } from '../read-vms.ts';
 import { at, simulatorStep, step } from './definition.ts';
-import { key, named, optional, via, vm } from './keys.ts';
+import { flag, key, named, optional, reference, via, vm, word } from './keys.ts';
 
 const memory = named('memory', key(memorySizeAt, formatSize));
 
@@ -15,9 +19,11 @@ export const lifeCycleSteps = {
     request: async ({ vm }, manager) => (await manager.stopVm(vm, { force: false })).power,
   }),
   powerOn: step({
-    keys: { vm, via },
-    text: ({ vm, via }) => `a user powers ${vm} on${at(via)}`,
-    request: async ({ vm }, manager) => (await manager.startVm(vm, {})).power,
+    keys: { vm, on: optional(reference(({ fullHost }) => fullHost)), via },
+    text: ({ vm, on, via }) =>
+      `a user ${on === undefined ? `powers ${vm} on` : `starts ${vm} on ${on}`}${at(via)}`,
+    request: async ({ vm, on }, manager) =>
+      (await manager.startVm(vm, on === undefined ? {} : { on: hostId(on) })).power,
   }),
   removeVm: simulatorStep({
     keys: { vm, via },
@@ -32,17 +38,50 @@ export const lifeCycleSteps = {
   }),
 };
 
+/** Their fields are those of a request to change a VM. */
+const settings = {
+  cpus: optional(key(integer(1, limits.maxCpus))),
+  priority: optional(word(...restartPriorities)),
+  after: optional(reference<readonly string[]>((names) => distinctList(names.vm, 1))),
+  separate: optional(named('antiAffinity', key(labels))),
+  separateRequired: optional(key(boolean)),
+  together: optional(key(line)),
+  affinity: optional(reference(({ host }) => affinityOf(distinctList(host, 1)))),
+  maxRestarts: optional(key(integer(0))),
+};
+
+const removable = oneOf('after', 'antiAffinity', 'together', 'affinity', 'maxRestarts');
+const fieldOf = (name: string): string => (name === 'antiAffinity' ? 'separate' : name);
+
 export const vmChangeSteps = {
-  /** Null: as before. The tag is added. */
+  /** Null or absent: as before. The tag is added. */
   setVm: simulatorStep({
-    keys: { vm, memoryBytes: optional(memory, null), tag: optional(key(vmName), null), via },
-    problem: ({ memoryBytes, tag }) =>
-      memoryBytes === null && tag === null ? { text: 'setVm needs memory or tag' } : null,
+    keys: {
+      vm,
+      memoryBytes: optional(memory, null),
+      tag: optional(key(vmName), null),
+      ...settings,
+      unset: optional(key<readonly string[]>(oneOrList(removable))),
+      skipRuleCheck: flag,
+      via,
+    },
+    problem(step) {
+      const both = step.unset?.find((name) => fieldOf(name) in step);
+      if (both !== undefined) return { key: 'unset', text: `this step also sets ${both}` };
+      const isEmpty =
+        (step.memoryBytes ?? step.tag ?? step.unset) === undefined &&
+        !Object.keys(settings).some((field) => field in step);
+      return isEmpty ? { text: 'setVm needs a size, a rule, tag or unset' } : null;
+    },
     text: ({ vm, via }) => `a user changes the definition of ${vm}${at(via)}`,
-    async request({ vm, memoryBytes, tag }, manager) {
+    async request({ vm, memoryBytes, tag, unset = [], skipRuleCheck, ...rest }, manager) {
       await manager.changeVm(vm, {
+        ...Object.fromEntries(Object.entries(rest).filter(([field]) => field in settings)),
+        ...Object.fromEntries(unset.map((name) => [fieldOf(name), null])),
+        ...(unset.includes('antiAffinity') && { separateRequired: null }),
         ...(memoryBytes !== null && { memoryBytes }),
         ...(tag !== null && { addTags: [tag] }),
+        ...(skipRuleCheck && { skipRuleCheck }),
       });
       return 'it is changed';
     },

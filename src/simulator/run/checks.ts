@@ -11,6 +11,7 @@ import {
   type Reply,
   type Seen,
   type Sight,
+  seenFor,
 } from '../../scenario/verdicts.ts';
 import type { VirtualGuest } from '../world/guest/guest.ts';
 import type { Machine } from '../world/machine.ts';
@@ -71,10 +72,10 @@ export class Checks implements Observer, Sight {
     let waiting: Waiting | undefined;
     const waitingOnce = () => (waiting ??= this.#waiting());
     for (const check of this.#nevers()) {
-      if (check.state !== 'waiting' && check.state !== 'off') continue;
+      if (check.state === 'running' || check.state === 'paused') continue;
       for (const vm of check.vms) {
-        if (this.stateOf(vm, waitingOnce).state !== check.state) continue;
-        if (check.state === 'waiting') this.#break(check, vm);
+        if (seenFor(check, vm, this, this.stateOf(vm, waitingOnce)).state !== check.state) continue;
+        if (check.state !== 'off') this.#break(check, vm);
         else if (!this.#seenOff.some((one) => one.check === check && one.vm === vm)) {
           this.#seenOff.push({ check, vm, atMs: this.#world.nowMs() });
         }
@@ -119,6 +120,12 @@ export class Checks implements Observer, Sight {
     this.#broken.set(check, `${who} at ${(atMs / 1000).toFixed(3)}s`);
   }
 
+  fullHosts(): string[] {
+    return this.#world.machines.flatMap(({ name, member }) =>
+      member.kind === 'full' ? [name] : [],
+    );
+  }
+
   masters(): string[] {
     return this.#world.machines.filter(isMaster).map(({ name }) => name);
   }
@@ -146,7 +153,7 @@ export class Checks implements Observer, Sight {
   protectionSaid(vm: string): ProtectionSaid[] {
     return this.#world.machines.flatMap(({ name, host, isFrozen }) => {
       const info = isFrozen ? undefined : host?.manager.vms().find((one) => one.name === vm);
-      return info?.accessible === true ? [{ host: name, status: info.protection.status }] : [];
+      return info?.accessible === true ? [{ host: name, ...info.protection }] : [];
     });
   }
 }

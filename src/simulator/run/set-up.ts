@@ -7,6 +7,7 @@ import { type HostId, hostId } from '../../model/ids.ts';
 import { type Timings, timings } from '../../model/limits.ts';
 import { basicRequestOf, isOnlyOnCeph, ownDisksOf, scenarioCeph } from '../../scenario/cluster.ts';
 import { type Scenario, type ScenarioVm } from '../../scenario/scenario.ts';
+import { applySettings } from '../../scenario/steps/capacity.ts';
 import { hiddenVms } from '../strategies/hidden-vms.ts';
 import { cephDefinition } from '../world/ceph/ceph.ts';
 import type { Workload } from '../world/guest/program.ts';
@@ -84,9 +85,16 @@ export function* setUp(world: World, scenario: Scenario): Script<string[]> {
   if (!(yield* advanceUntil(time, () => areProtected(world, shallBeProtected), upWithinMs, 100))) {
     problems.push('not all VMs are protected');
   }
+  yield* configure(world, scenario);
   world.begin();
   for (const problem of problems) world.tell(problem);
   return problems;
+}
+
+function* configure(world: World, { cluster }: Scenario): Script<void> {
+  const manager = world.manager(null);
+  if (manager === null || (cluster.balance ?? cluster.admission) === undefined) return;
+  yield* fulfilled(world.time, applySettings(cluster, manager), callWithinMs);
 }
 
 function* addCeph(world: World): Script<void> {

@@ -2,12 +2,7 @@
 
 import type { Manager } from '../../manager/api.ts';
 import type { ScenarioVm } from '../../scenario/scenario.ts';
-import type {
-  OnDevice,
-  SimulatedDevice,
-  SimulatedStage,
-  StageGuests,
-} from '../../scenario/steps/stage.ts';
+import type { OnDevice, SimulatedDevice, SimulatedStage } from '../../scenario/steps/stage.ts';
 import type { Machine } from '../world/machine.ts';
 import type { World } from '../world/world.ts';
 import { requestOf } from './set-up.ts';
@@ -68,7 +63,7 @@ function deviceOf(world: World, { host, device }: OnDevice): SimulatedDevice {
   };
 }
 
-function guestsOf(world: World, vm: string): StageGuests {
+function guestsOf(world: World, vm: string): ReturnType<SimulatedStage['guests']> {
   const { machines, time } = world;
   const guests = machines.flatMap((machine) => machine.guest(vm) ?? []);
   return {
@@ -83,6 +78,10 @@ function guestsOf(world: World, vm: string): StageGuests {
     setLoad({ cpu, memory }) {
       if (cpu !== null) world.load(vm).setCpuShare(cpu, time.now());
       if (memory !== null) world.load(vm).memoryShare = memory;
+    },
+    failStops(forMs) {
+      for (const one of guests)
+        one.stopsFailUntilMs = time.now() + (forMs ?? Number.POSITIVE_INFINITY);
     },
     failStarts(on, forMs) {
       const untilMs = time.now() + (forMs ?? Number.POSITIVE_INFINITY);

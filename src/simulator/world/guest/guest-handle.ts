@@ -123,11 +123,16 @@ export class GuestHandle implements Guest {
   }
 
   async powerOff(): Promise<void> {
-    if (this.#daemon.isAlive) this.#guest.switchOff();
+    if (this.#daemon.isAlive) this.#stoppable().switchOff();
   }
 
   async kill(): Promise<void> {
-    if (this.#daemon.isAlive) this.#guest.kill();
+    if (this.#daemon.isAlive) this.#stoppable().kill();
+  }
+
+  #stoppable(): VirtualGuest {
+    if (!this.#guest.isUnstoppable) return this.#guest;
+    throw new HoldfastError('timeout', `the process of ${this.name} does not exit`);
   }
 
   get diskSizes(): GuestDiskSizes {

@@ -56,6 +56,7 @@ export class VirtualGuest implements DiskWriter {
   #isIncoming: boolean;
   /** Its memory is being saved. */
   isSaving = false;
+  stopsFailUntilMs = 0;
   /** How fast it changes its memory; a test may raise that. */
   dirtyBytesPerSecond = 256 * 1024;
   readonly #with: GuestSurroundings;
@@ -346,7 +347,7 @@ export class VirtualGuest implements DiskWriter {
   restarts = false;
 
   powerDown(): void {
-    if (this.isHung) return;
+    if (this.isHung || this.isUnstoppable) return;
     this.#with.time.after(
       300,
       () => {
@@ -355,6 +356,11 @@ export class VirtualGuest implements DiskWriter {
       },
       this.#process,
     );
+  }
+
+  /** Its daemon cannot end it. Its guard still pauses it at the deadline. */
+  get isUnstoppable(): boolean {
+    return this.#state !== 'exited' && this.#with.time.now() < this.stopsFailUntilMs;
   }
 
   /** Kills the guest. Only the next daemon gets an event for that, because this one asked for it. */
