@@ -41,6 +41,7 @@ import { HostMonitoring } from './monitoring/monitoring.ts';
 import { Webhooks } from './monitoring/webhooks.ts';
 import { createHaControl } from './settings/ha-control.ts';
 import { createSnapshots } from './snapshots/snapshots.ts';
+import { assertNotStandby } from './standby/guard.ts';
 import { assertNotTemporary } from './temporary/mark.ts';
 import { TemporaryVms } from './temporary/temporary-vms.ts';
 import { createVmRequests } from './vm/life-cycle.ts';
@@ -88,6 +89,7 @@ export function createManager(context: ManagerContext, parts: HostedParts) {
     ...createVmRecoverer(context),
     ...routedMetadata(context),
     assertNotTemporary: assertNotTemporary.bind(null, storage),
+    assertNotStandby: assertNotStandby.bind(null, storage),
     planVms: planVms.bind(null, context),
     cloneVm: routed('cloneVm', createCloning(context)),
     snapshots: createSnapshots(context),

@@ -6,6 +6,7 @@ import { crc32 } from './primitives/crc32.ts';
 import type { ObjectRecord } from './record.ts';
 import { savedMemoryNeed } from './snapshots/saved-memory.ts';
 import { snapshotsNeed } from './snapshots/snapshot.ts';
+import { standbyNeed } from './standby/standby.ts';
 import { rbdNeed } from './storage/storage.ts';
 import { version } from './version.ts';
 import { firmwareNeed } from './vm/firmware.ts';
@@ -25,6 +26,7 @@ export const knownNeeds: readonly string[] = [
   scratchNeed,
   snapshotsNeed,
   savedMemoryNeed,
+  standbyNeed,
 ];
 
 export type Build = {

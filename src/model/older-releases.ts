@@ -72,6 +72,7 @@ export const featureLevels = {
   'A paused backup schedule': 3,
   'A schedule that verifies or tests': 3,
   'A service check': 3,
+  'A standby VM': 3,
   'An empty CD-ROM drive': 3,
   'An image from the library or a URL': 3,
   'An e-mail notification': 3,

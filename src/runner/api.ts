@@ -138,6 +138,9 @@ export interface Snapshotter {
   create(vm: VmId, request: SnapshotRequest, control: Control): Promise<VmSnapshot>;
   /** A running guest is killed, and the VM started again. */
   revert(vm: VmId, name: string, removeLater: boolean, control: Control): Promise<void>;
+  /** Makes a standby VM an ordinary one with the content of this recovery point, and gives up the later ones. Once its mark
+   * is gone, a start completes that even if this rejects. */
+  promote(vm: VmId, backup: string, control: Control): Promise<void>;
   /** Resolves when the snapshot is gone. Once it is `removing`, the work goes on even if this rejects. */
   remove(vm: VmId, name: string, control: Control): Promise<void>;
   /** The `CaptureSource` for snapshots. A VM may have several such captures. Until the last is closed, the VM does not

@@ -10,6 +10,7 @@ import { paged } from './conventions/lists.ts';
 import { Replays } from './conventions/replays.ts';
 import { SettingTags } from './conventions/setting-tags.ts';
 import type { AnyHandler, Handlers } from './handlers.ts';
+import { guardStandbyVm } from './vm/standby-guard.ts';
 import { guardTemporaryVm } from './vm/temporary-guard.ts';
 
 export const maxSecretBodyBytes = 4096;
@@ -47,6 +48,7 @@ export function bindRoutes<Table = never>(
         }
         if (route.needs) manager.upgrade.require(route.needs);
         guardTemporaryVm(manager, route, request.params);
+        guardStandbyVm(manager, route, request);
         if (route.status) reply.code(route.status);
         return handler(request, reply);
       },

@@ -162,6 +162,7 @@ function errorOf({ protection }: VmReply): string | undefined {
 function powerText(io: Io, vm: VmReply): string {
   if (errorOf(vm) !== undefined) return io.style('red', 'error');
   if (vm.spec.template === true) return 'template';
+  if (vm.spec.standby !== undefined) return 'standby';
   if (vm.power === 'off' && vm.suspended !== undefined) return 'suspended';
   if (vm.power === 'running') return io.style('green', vm.power);
   return vm.power === 'off' ? vm.power : io.style('yellow', vm.power);

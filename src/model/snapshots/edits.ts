@@ -27,7 +27,7 @@ export type SnapshotRequest = {
 export function newSnapshot(
   active: VmSpec,
   { name, description, memory }: SnapshotRequest,
-  facts: Pick<VmSnapshot, 'id' | 'createdAtMs' | 'guest' | 'disks'>,
+  facts: Pick<VmSnapshot, 'id' | 'createdAtMs' | 'guest' | 'disks' | 'recovery'>,
 ): VmSnapshot {
   const present = startFields.filter((field) => active[field] !== undefined);
   const settings = Object.fromEntries(present.map((field) => [field, active[field]]));

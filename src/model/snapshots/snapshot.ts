@@ -1,6 +1,7 @@
 // A VM's snapshots, which form a line. Its definition lists them, and their storage is among its disk objects. See
 // docs/internals/protocols/snapshots.md.
 
+import type { RecoveryPoint } from '../standby/standby.ts';
 import type { DiskAttachment } from '../vm/disk-settings.ts';
 
 /** The entry in a record's `needs`. */
@@ -38,6 +39,8 @@ export interface Snapshot<Settings> {
   readonly disks?: Readonly<Record<string, number | null>>;
   /** Why its removal was stopped. It stays `removing`, and nothing is merged until a user asks again. */
   readonly stopped?: string;
+  /** The backup whose content it has, if it was taken of a standby VM. */
+  readonly recovery?: RecoveryPoint;
 }
 
 /** The hard disks that a revert to the snapshot removes. */

@@ -2,6 +2,7 @@
 
 import { savedMemoryNeed } from '../snapshots/saved-memory.ts';
 import { snapshotsNeed } from '../snapshots/snapshot.ts';
+import { standbyNeed } from '../standby/standby.ts';
 import { rbdNeed } from '../storage/storage.ts';
 import { firmwareNeed, isFirmwareState } from './firmware.ts';
 import { guestDevicesNeed } from './machine-settings.ts';
@@ -14,6 +15,7 @@ export function needsOf(spec: VmSpec): string[] {
     ...(spec.disks.some(isFirmwareState) ? [firmwareNeed] : []),
     ...(spec.disks.some(isScratch) ? [scratchNeed] : []),
     ...(spec.template === true ? [templateNeed] : []),
+    ...(spec.standby === undefined ? [] : [standbyNeed]),
     ...(usesGuestDevices(spec) ? [guestDevicesNeed] : []),
     ...(spec.snapshots === undefined ? [] : [snapshotsNeed]),
     ...(spec.disks.some((it) => 'media' in it && it.media === 'memory') ? [savedMemoryNeed] : []),

@@ -22,8 +22,8 @@ export function assertNoTemplate({ name, template }: TemplateMark & { name: stri
   });
 }
 
-export function templateMustBeOff(name: string): HoldfastError {
-  const text = `VM ${name} is not powered off, so it cannot become a template`;
+export function templateMustBeOff(name: string, what = 'a template'): HoldfastError {
+  const text = `VM ${name} is not powered off, so it cannot become ${what}`;
   return new HoldfastError('already-running', text, {
     todo: `Stop it first: \`holdfast vm stop ${name}\`.`,
   });

@@ -8,6 +8,7 @@ import type { StoragePolicy } from '../policy.ts';
 import type { NamespaceRecord } from '../record.ts';
 import type { FreezeSetting, Generation } from '../snapshots/consistency.ts';
 import type { Snapshot, SnapshotMedia, SnapshotPart } from '../snapshots/snapshot.ts';
+import type { StandbyMark } from '../standby/standby.ts';
 import type { ImagesByStorage } from '../storage/problem.ts';
 import type { Requirements } from './capabilities.ts';
 import type { CloudInit } from './cloud-init.ts';
@@ -216,6 +217,7 @@ export interface VmSpec
     VmLabels,
     CheckSettings,
     TemplateMark,
+    StandbyMark,
     ImageMark,
     FirmwareSettings,
     FreezeSetting,

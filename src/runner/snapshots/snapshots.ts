@@ -27,6 +27,8 @@ import {
   withState,
 } from '../../model/snapshots/edits.ts';
 import { hasWork, type SnapshotState, snapshotWorkKey } from '../../model/snapshots/snapshot.ts';
+import { snapshotFor, withPromotion } from '../../model/standby/recovery-points.ts';
+import { standbyOf } from '../../model/standby/standby.ts';
 import { objectDisks, type VmSnapshot } from '../../model/vm/vm.ts';
 import { pause } from '../../ports/clock.ts';
 import type { VmView } from '../../storage/api/storage.ts';
@@ -152,6 +154,24 @@ export class Snapshots implements Snapshotter {
       const what = isBegun ? 'is not complete yet, and will be retried' : 'has failed';
       throw explained(error, `The revert of VM ${spec.name} to snapshot ${name} ${what}`);
     }
+  }
+
+  async promote(vm: VmId, backup: string, control: Control): Promise<void> {
+    const { name } = this.#view(vm);
+    await this.hold(vm, 'revert', control, async (held) => {
+      const { objects } = held;
+      standbyOf(objects.spec);
+      await this.#steps.abandonCreations(held);
+      await this.#revertNow(held);
+      const snapshot = snapshotFor(objects.spec, backup);
+      if (snapshot !== null)
+        assertRevertible(this.#context, held, readySnapshot(objects.spec, snapshot));
+      held.commit();
+      await objects.edit((spec) => withPromotion(spec, backup));
+      await this.#revertNow(held);
+    }).catch((error: unknown) => {
+      throw explained(error, `Cannot promote VM ${name}`);
+    });
   }
 
   async remove(vm: VmId, name: string, control: Control): Promise<void> {

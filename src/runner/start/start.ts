@@ -6,6 +6,7 @@ import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
 import { restartKey } from '../../model/ha/restart.ts';
 import type { Epoch, VmId } from '../../model/ids.ts';
 import { savedMemoryOf } from '../../model/snapshots/saved-memory.ts';
+import { assertNoStandby } from '../../model/standby/standby.ts';
 import { assertNoTemplate } from '../../model/vm/template.ts';
 import { isScratch, rbdDisks, runnerService, type VmSpec } from '../../model/vm/vm.ts';
 import { settlesWithin } from '../../ports/clock.ts';
@@ -93,6 +94,7 @@ export class Starter {
       entry.spec = (storage.vm(vm) ?? view).activeSpec;
       vms.setEpoch(entry, epoch);
       assertNoTemplate(entry.spec);
+      assertNoStandby(entry.spec);
 
       const held = { vm, name: view.name, epoch, isOver: () => entry.isLost || vms.isClosed };
       if (entry.spec.snapshots?.some(({ state }) => state === 'reverting') === true) {

@@ -4,6 +4,7 @@ import { Type } from 'typebox';
 import { vmNameRule } from '../../model/names.ts';
 import { maxDescriptionLength, snapshotStates } from '../../model/snapshots/snapshot.ts';
 import { closed, field, type Infer, integer, number, optional, text } from '../common.ts';
+import { recoveryPoint } from '../standby/mark.ts';
 
 const SnapshotName = Type.String({ pattern: vmNameRule.pattern, description: vmNameRule.syntax });
 
@@ -24,6 +25,10 @@ export const SnapshotSchema = closed({
     'The size of each hard disk that the VM had; null for an optional one that was missing. Absent: as the VM has them now.',
   ),
   stopped: optional(Type.String(), 'Why its removal is stopped. Removing it again resumes that.'),
+  recovery: optional(
+    closed(recoveryPoint),
+    'The backup that it equals, if it was taken of a standby VM.',
+  ),
   hasMemory: optional(Type.Literal(true), "It has the guest's memory."),
 });
 

@@ -17,6 +17,7 @@ import {
   textOrNull,
   texts,
 } from '../common.ts';
+import { StandbyMarkSchema } from '../standby/mark.ts';
 import { ObjectViewSchema } from '../storage/object.ts';
 import { BootOrder, CloudInit, HardwareReply, NicReply } from './devices.ts';
 import { firmwareReply } from './firmware.ts';
@@ -124,6 +125,8 @@ export const VmSpecSchema = closed({
     'The CD-ROM drives that it has even without an image.',
   ),
   template: optional(Type.Literal(true), 'The VM is a template, and cannot be started.'),
+  standby: optional(StandbyMarkSchema, 'It is a standby VM, and cannot be started or changed.'),
+  origin: optional(Type.String(), 'Id of the VM of which it is or was a standby VM.'),
   snapshots: optional(Type.Array(SnapshotSchema), 'Its snapshots, the oldest first.'),
   generation: optional(
     Type.Integer(),

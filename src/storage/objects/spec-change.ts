@@ -93,6 +93,7 @@ function edited(record: NamespaceRecord, change: SpecEditor): NamespaceRecord {
   const wanted = change(before);
   if (JSON.stringify(wanted) === JSON.stringify(before)) return record;
   if (wanted.template === true && before.template !== true) assertOff(record);
+  if (wanted.standby && !before.standby) assertOff(record, 'a standby VM');
   const spec: VmSpec = { ...wanted, version: (before.version ?? 0) + 1 };
   const files = { ...record.files, 'vm.json': JSON.stringify(spec) };
   const noted = withNeeds(withAttachments(withStartedWith(record, before), before, spec), spec);
@@ -106,10 +107,10 @@ function withSnapshotWork(record: NamespaceRecord, { snapshots = [] }: VmSpec): 
   return withValue(record, runnerService, snapshotWorkKey, isPending);
 }
 
-function assertOff(record: NamespaceRecord): void {
+function assertOff(record: NamespaceRecord, what?: string): void {
   assertNotSuspended(specOf(record));
   const isProtected = protectionOf(record)?.protected === true;
-  if (isHeldToRun(record) || isProtected) throw templateMustBeOff(record.name);
+  if (isHeldToRun(record) || isProtected) throw templateMustBeOff(record.name, what);
 }
 
 /** A need stays when its feature is removed: the running guest may still have it. */

@@ -10,6 +10,7 @@ import { drainText } from '../../../model/ha/drain.ts';
 import { footprintText, hypervisorOf } from '../../../model/ha/footprint.ts';
 import type { Epoch, HostId, VmId } from '../../../model/ids.ts';
 import { savedMemoryOf } from '../../../model/snapshots/saved-memory.ts';
+import { assertNoStandby } from '../../../model/standby/standby.ts';
 import { imageProblem, isNotProbed, noAccessText } from '../../../model/storage/problem.ts';
 import { unmetRequirement, unmetText } from '../../../model/vm/capabilities.ts';
 import { assertNoTemplate } from '../../../model/vm/template.ts';
@@ -47,6 +48,7 @@ export class VmPower {
     const { ha, views, inUse } = this.#context;
     const view = views.find(nameOrId);
     assertNoTemplate(view.spec);
+    assertNoStandby(view.spec);
     const at = views.running(view);
     if (at !== null && !(await inUse.isOffUnrecorded(view, at))) {
       const already = at.guest.state === 'running' ? 'already ' : '';

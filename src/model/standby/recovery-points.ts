@@ -1,0 +1,42 @@
+// The recovery points of a standby VM. Each is a snapshot that was taken after a backup had been applied in full.
+
+import { HoldfastError } from '../errors.ts';
+import { withNextGeneration } from '../snapshots/consistency.ts';
+import { withRevertBegun } from '../snapshots/edits.ts';
+import type { VmSpec } from '../vm/vm.ts';
+import { type RecoveryPoint, standbyOf } from './standby.ts';
+
+/** `snapshot` is null while only the present disks have it. */
+export type KeptPoint = RecoveryPoint & { readonly snapshot: string | null };
+
+/** The oldest first. */
+export function recoveryPoints({ snapshots = [], standby }: VmSpec): KeptPoint[] {
+  const kept = snapshots.flatMap(({ name, state, recovery }) =>
+    recovery && (state === 'ready' || state === 'reverting') ? { ...recovery, snapshot: name } : [],
+  );
+  const at = standby?.at;
+  return at && at.backup !== kept.at(-1)?.backup ? [...kept, { ...at, snapshot: null }] : kept;
+}
+
+export function withContent(spec: VmSpec, at: RecoveryPoint | null): VmSpec {
+  return { ...spec, standby: { ...standbyOf(spec), at } };
+}
+
+/** The snapshot to which a promotion at this backup reverts; null if the present disks have that content. */
+export function snapshotFor(spec: VmSpec, backup: string): string | null {
+  if (standbyOf(spec).at?.backup === backup) return null;
+  const point = recoveryPoints(spec).findLast((one) => one.backup === backup);
+  if (point !== undefined) return point.snapshot;
+  throw new HoldfastError('unknown-object', `VM ${spec.name} has no recovery point ${backup}`, {
+    todo: `\`holdfast standby show ${spec.name}\` lists them.`,
+  });
+}
+
+/** The commit point of a promotion. It may be applied twice. */
+export function withPromotion(before: VmSpec, backup: string): VmSpec {
+  const { standby, ...spec } = before;
+  if (standby === undefined) return before;
+  const snapshot = snapshotFor(before, backup);
+  if (snapshot !== null) return withRevertBegun(spec, snapshot, true);
+  return spec.generation === undefined ? spec : withNextGeneration(spec);
+}

@@ -1,0 +1,76 @@
+// A standby VM is a stopped copy of another cluster's VM, which follows that VM's backups. It exists from feature level 3
+// on. Like a template, it is marked only while it is off, and a start reads the mark under the lock. See
+// docs/internals/protocols/standby.md.
+
+import { HoldfastError } from '../errors.ts';
+import type { JsonValue } from '../json.ts';
+
+/** The entry in a record's `needs`. */
+export const standbyNeed = 'standby';
+
+export const standbyDefaults = { rpoMs: 15 * 60_000, keep: 5 } as const;
+export const maxRecoveryPoints = 24;
+
+/** Each mapping is from the other cluster's value to this one's. What it does not name stays the same. */
+export type StandbySettings = {
+  /** The name of a repository. */
+  readonly repository: string;
+  /** The recovery point objective: how old the newest recovery point may be. */
+  readonly rpoMs: number;
+  /** The number of recovery points. */
+  readonly keep: number;
+  readonly bridges?: Readonly<Record<string, string>>;
+  /** Null: untagged. */
+  readonly vlans?: Readonly<Record<string, number | null>>;
+  readonly policies?: Readonly<Record<string, string>>;
+  /** For the disks that `policies` does not cover. */
+  readonly policy?: string;
+  readonly storage?: string;
+};
+
+/** A backup, as the content of a standby VM. `cluster` and `vm` have made it. */
+export type RecoveryPoint = {
+  readonly backup: string;
+  readonly createdAt: number;
+  readonly cluster: string;
+  readonly vm: string;
+};
+
+export type Standby = StandbySettings & {
+  /** The backup that the VM's present disks equal. Null: they are being written, or their content is unknown. */
+  readonly at: RecoveryPoint | null;
+  /** The backup schedules that the newest applied backup has saved. They are untrusted. */
+  readonly schedules?: JsonValue;
+};
+
+export interface StandbyMark {
+  readonly standby?: Standby;
+  /** The id of the VM of which this one is, or was, a standby, through any number of promotions. */
+  readonly origin?: string;
+}
+
+/** VMs with the same origin are the same machine in different clusters. */
+export function originOf(vm: string, { origin }: StandbyMark): string {
+  return origin ?? vm;
+}
+
+export function pointOf(backup: Omit<RecoveryPoint, 'backup'> & { id: string }): RecoveryPoint {
+  const { id, createdAt, cluster, vm } = backup;
+  return { backup: id, createdAt, cluster, vm };
+}
+
+type Named = StandbyMark & { readonly name: string };
+
+export function standbyOf({ name, standby }: Named): Standby {
+  if (standby !== undefined) return standby;
+  throw new HoldfastError('conflict', `VM ${name} is not a standby VM`, {
+    todo: '`holdfast standby list` shows the standby VMs.',
+  });
+}
+
+export function assertNoStandby({ name, standby }: Named, verb = 'started'): void {
+  if (standby === undefined) return;
+  throw new HoldfastError('conflict', `VM ${name} is a standby VM, and cannot be ${verb}`, {
+    todo: `It follows the backups in ${standby.repository}. \`holdfast standby promote ${name}\` makes it an ordinary VM, and \`holdfast standby remove ${name}\` deletes it.`,
+  });
+}

@@ -1,0 +1,57 @@
+// Schemas of what a standby VM has in its definition.
+
+import { Type } from 'typebox';
+import { maxRecoveryPoints, standbyDefaults } from '../../model/standby/standby.ts';
+import { between, closed, field, Name, nullable, number, optional, text } from '../common.ts';
+
+export const recoveryPoint = {
+  backup: text('Id of the backup.'),
+  createdAt: number(
+    "The instant that it shows, in milliseconds since 1970 by its cluster's clock.",
+  ),
+  cluster: text('The cluster that has made the backup.'),
+  vm: text('Id of the VM in that cluster.'),
+};
+
+const mapping = { additionalProperties: false, maxProperties: 64 };
+const Bridge = Type.String({
+  pattern: '^[A-Za-z0-9_.-]{1,15}$',
+  description: 'the name of a bridge',
+});
+
+export const standbySettings = {
+  repository: field(Name, 'Name of the repository that has the backups.'),
+  rpoMs: field(
+    between(1000, 366 * 86_400_000, 'milliseconds'),
+    'The recovery point objective: how old the newest recovery point may be.',
+    String(standbyDefaults.rpoMs),
+  ),
+  keep: field(
+    between(1, maxRecoveryPoints),
+    'The number of recovery points.',
+    String(standbyDefaults.keep),
+  ),
+  bridges: optional(
+    Type.Record(Type.String(), Bridge, mapping),
+    "This cluster's bridge for each of the other's.",
+  ),
+  vlans: optional(
+    Type.Record(Type.String(), nullable(between(1, 4094)), mapping),
+    "This cluster's VLAN for each of the other's. The key `none` and the value null mean untagged.",
+  ),
+  policies: optional(
+    Type.Record(Type.String(), Name, mapping),
+    "This cluster's storage policy for each of the other's. It applies when a disk is created.",
+  ),
+  policy: optional(Name, 'The policy of the new disks that `policies` does not cover.'),
+  storage: optional(Name, 'The storage of new disks.'),
+};
+
+export const StandbyMarkSchema = closed({
+  ...standbySettings,
+  schedules: optional(Type.Unknown(), "The original's backup schedules."),
+  at: field(
+    nullable(closed(recoveryPoint)),
+    'The backup that its disks equal; null while they are written.',
+  ),
+});
