@@ -7,6 +7,7 @@ import type { CloudInit, CloudInitChange } from '../model/vm/cloud-init.ts';
 import type { DiskSettings } from '../model/vm/disk-settings.ts';
 import type { MachineRequest, VmLabels } from '../model/vm/machine-settings.ts';
 import type { DiskFormat } from '../model/vm/path-disk.ts';
+import type { CheckSettings } from '../model/vm/service-checks.ts';
 import type { BootDevice, HaRules, Idempotency, VmSpec } from '../model/vm/vm.ts';
 import type { VmPlacement } from '../storage/api/storage.ts';
 import type { VmPlanOf } from './apply/vm-plan.ts';
@@ -43,6 +44,7 @@ export interface VmRequest
     MachineRequest,
     VmLabels,
     FreezeSetting,
+    CheckSettings,
     FirmwareRequest,
     HardwareRequest,
     Partial<HaRules> {
@@ -79,6 +81,7 @@ export type VmChange = Partial<Settable> & {
   readonly [Key in keyof Removable]?: NonNullable<Removable[Key]> | null;
 } & Pick<VmRequest, 'skipRuleCheck' | 'template' | 'freeze'> &
   NicChanges &
+  CheckSettings &
   FirmwareChange &
   Omit<MachineRequest, keyof Removable> &
   VmLabels & {

@@ -27,6 +27,7 @@ import type {
   OutgoingMigration,
   OutgoingRequest,
 } from './hypervisor/migration.ts';
+import type { GuestChecker } from './hypervisor/service-checks.ts';
 
 /** A disk object, which the host serves to the guest. */
 export interface ServedDisk {
@@ -194,6 +195,7 @@ export interface Guest {
   readonly blockCopy?: BlockCopy;
   /** Absent: it has no port for a guest agent. */
   readonly agent?: GuestAgent | undefined;
+  readonly checker?: GuestChecker;
   /** Absent: it cannot be backed up or cloned while it runs. */
   readonly copyBeforeWrite?: CopyBeforeWrite | undefined;
   /** Absent: it can have no snapshots. */

@@ -46,6 +46,8 @@ export interface RunningVm {
   readonly hung: boolean;
   /** Absent if the VM has no service checks. */
   readonly service?: ServiceStatus;
+  /** The guest is to be restarted like a hung one: its checks had failed for this long when its host decided that. */
+  readonly serviceFailedForMs?: number;
   readonly cpus: number;
   readonly memoryBytes: number;
   /** IP addresses that its guest agent reports. */

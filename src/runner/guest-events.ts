@@ -1,6 +1,7 @@
 // Reacts to what happens in a guest: heartbeats, resets, panics, I/O errors, hangs, a pause by the guard, and its exit.
 
 import { HoldfastError } from '../model/errors.ts';
+import { haService } from '../model/ha/protection.ts';
 import type { Epoch, VmId } from '../model/ids.ts';
 import type { Guest, GuestEvent } from '../ports/guests.ts';
 import type { RunnerContext } from './context.ts';
@@ -25,11 +26,16 @@ export class GuestEvents {
   constructor(context: RunnerContext, parts: Parts) {
     this.#context = context;
     this.#parts = parts;
+    // Each change of a definition rewrites the protection state.
+    context.storage.watchMetadata(haService, (changed) => {
+      for (const vm of changed) parts.vms.get(vm)?.service.followDefinition();
+    });
   }
 
   /** Makes this the entry's guest, and handles its events for as long as it is. */
   attach(entry: LocalVm, guest: Guest): void {
     entry.guest = guest;
+    entry.service.followDefinition();
     const { devices } = guest;
     entry.deviceSync =
       devices === undefined
@@ -55,17 +61,21 @@ export class GuestEvents {
     });
   }
 
-  /** Kills a guest as if it had crashed, if it is still hung. Throws `conflict` if it is not. */
+  /** Kills a guest as if it had crashed, if it is still hung or failing. Throws `conflict` if it is not. */
   async killHung(vm: VmId, epoch: Epoch): Promise<void> {
     const { vms, teardown } = this.#parts;
     const entry = vms.get(vm);
-    const isHung = entry?.epoch === epoch && (await entry.hang.isStillHung());
+    const isFailing = entry?.service.isRestartDue === true;
+    const killsIfHung = this.#context.storage.vm(vm)?.spec.whenHung !== 'leave';
+    const isHung =
+      entry?.epoch === epoch && (isFailing || (killsIfHung && (await entry.hang.isStillHung())));
     if (entry === undefined || !isHung || vms.isClosed || !entry.life.is('running')) {
       throw new HoldfastError('conflict', `VM ${entry?.name ?? vm} is not hung on this host`);
     }
-    this.#context.probe.reached({ at: 'guest.hung', vm, epoch });
+    if (!isFailing) this.#context.probe.reached({ at: 'guest.hung', vm, epoch });
     entry.hang.stop();
-    this.#context.emit('vm.exited', `VM ${entry.name} was killed: its guest is hung`, entry);
+    const why = isFailing ? 'its service check keeps failing' : 'its guest is hung';
+    this.#context.emit('vm.exited', `VM ${entry.name} was killed: ${why}`, entry);
     teardown.crashed(entry);
   }
 
@@ -91,6 +101,7 @@ export class GuestEvents {
         log.info(`guest of ${entry.name} was reset`, { vm: entry.vm });
         entry.heartbeat.reset();
         entry.hang.reset();
+        entry.service.reset();
         entry.addresses = [];
         this.#suspendHangWatch(entry);
         return;

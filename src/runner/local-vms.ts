@@ -14,6 +14,7 @@ import type { RunnerContext } from './context.ts';
 import type { DeviceSync } from './devices/device-sync.ts';
 import { activityOf, type GuestWatch, watchGuest } from './guest-watch.ts';
 import { LifeCycle } from './life-cycle.ts';
+import { ServiceWatch } from './service/service-watch.ts';
 import type { StartCancellation } from './start/cancellation.ts';
 
 export interface LocalVm extends GuestWatch {
@@ -22,6 +23,7 @@ export interface LocalVm extends GuestWatch {
   /** 0 until the lock is taken. */
   epoch: Epoch;
   readonly life: LifeCycle;
+  readonly service: ServiceWatch;
   /** The specification that the guest runs with; null until the directory shows it. Later changes are not in it. */
   spec: VmSpec | null;
   guest: Guest | null;
@@ -114,7 +116,10 @@ export class LocalVms {
   newEntry(vm: VmId, name: string, epoch: Epoch, state: GuestState): LocalVm {
     const { storage, clock, log, emit, timings } = this.#context;
     const changed = () => this.changed(entry);
-    const life = new LifeCycle(name, state, log, changed);
+    const life = new LifeCycle(name, state, log, () => {
+      entry.service.guestChanged();
+      changed();
+    });
     // The VM may be renamed while it runs.
     const named = {
       vm,
@@ -136,6 +141,7 @@ export class LocalVms {
       epoch,
       life,
       ...watch,
+      service: this.#watchService(() => entry, state === 'starting'),
       get name() {
         return named.name;
       },
@@ -211,6 +217,7 @@ export class LocalVms {
   /** Removes the entry. It must stay until the lock and the disks are dealt with, so that nothing starts in between. */
   remove(entry: LocalVm): void {
     entry.heartbeat.end();
+    entry.service.end();
     entry.hang.stop(); // not `end`: if the guest was hung, its last row must say so
     if (this.isCurrent(entry)) this.#entries.delete(entry.vm);
     this.changed(entry);
@@ -282,6 +289,7 @@ export class LocalVms {
   /** Must be called when the daemon stops: from then on, failed steps are not retried. */
   close(): void {
     this.#isClosed = true;
+    for (const { service } of this.all()) service.end();
   }
 
   /** Whether the VM or the daemon is stopping. */
@@ -291,7 +299,7 @@ export class LocalVms {
 
   #rowOf(entry: LocalVm): RunningVm {
     if (entry.row !== null) return entry.row;
-    const { vm, name, epoch, life, heartbeat, hang } = entry;
+    const { vm, name, epoch, life, heartbeat, hang, service } = entry;
     const spec = this.spec(entry);
     const row: RunningVm = {
       vm,
@@ -303,12 +311,31 @@ export class LocalVms {
       wasHeard: heartbeat.hasResponded,
       cpus: spec?.cpus ?? 1,
       memoryBytes: spec?.memoryBytes ?? 0,
+      ...(service.status === null ? {} : { service: service.status }),
+      ...(service.failedForMs === null ? {} : { serviceFailedForMs: service.failedForMs }),
       ...(entry.addresses.length === 0 ? {} : { addresses: entry.addresses }),
       ...(entry.migratingTo === null ? {} : { migratingTo: entry.migratingTo }),
     };
     // A row without a specification is not cached: nothing would invalidate it when the directory shows one.
     if (spec !== null) entry.row = row;
     return row;
+  }
+
+  #watchService(entry: () => LocalVm, isBooting: boolean): ServiceWatch {
+    const isHeld = (): boolean => {
+      const { guest, disks, isSavingMemory, isYielded } = entry();
+      if (guest?.state !== 'running' || disks === null) return true;
+      return isSavingMemory || isYielded;
+    };
+    const isExcused = (): boolean => {
+      const { vm, guest, migratingTo, hang } = entry();
+      if (migratingTo !== null || hang.isDumpExpected || guest?.agent?.mayBeFrozen) return true;
+      return this.#context.storage.vm(vm)?.accessible.accessible !== true;
+    };
+    const activity = () => this.#activity(entry());
+    const changed = () => this.changed(entry());
+    const options = { entry, isHeld, isExcused, activity, changed };
+    return new ServiceWatch(this.#context, options, isBooting);
   }
 
   async #activity(entry: LocalVm): Promise<DiskActivity | null> {

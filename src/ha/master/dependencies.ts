@@ -55,6 +55,8 @@ export class Dependencies {
       const row = this.#report(vm)?.row;
       if (row === undefined && this.#runsElsewhere(vm)) continue;
       if (row?.state !== 'running') return `it starts after ${other}, which is not running yet`;
+      if (row.service?.state === 'starting')
+        return `it starts after ${other}, which is not serving yet`;
       if (state.readyWhen === 'heard' && !row.wasHeard) {
         return `it starts after ${other}, whose guest has not reported ready yet`;
       }

@@ -1,7 +1,8 @@
 // VM monitoring: restarts guests that hang on live hosts. The master orders the host to kill the guest, which then
 // counts as a guest that exited, and the failover machine restarts it. It does so only where that helps: the VM is
 // protected, its rules allow it, its objects are accessible, and it was not restarted too often already. A hung guest
-// that is left alone does no harm, whereas killing one needlessly loses its user's work.
+// that is left alone does no harm, whereas killing one needlessly loses its user's work. A guest whose service check
+// keeps failing counts as hung if its VM has opted in.
 
 import type { ProtectionState } from '../../model/ha/protection.ts';
 import type { Epoch, HostId, VmId } from '../../model/ids.ts';
@@ -68,9 +69,8 @@ export class HungGuests {
   #check({ host, row }: Report, nowMs: number): HungGuest | null {
     const { vm, name, epoch } = row;
     const state = this.#world.state(vm);
-    if (row.state !== 'running' || state?.protected !== true || state.whenHung === 'leave') {
-      return null;
-    }
+    if (row.state !== 'running' || state?.protected !== true) return null;
+    if (state.whenHung === 'leave' && row.serviceFailedForMs === undefined) return null;
     const history = this.#historyOf(vm, nowMs);
     if (nowMs < history.askAtMs) {
       this.#wakeAt(history.askAtMs);
@@ -84,7 +84,7 @@ export class HungGuests {
       const often = `it was restarted after ${history.killedAtMs.length} hangs within an hour`;
       this.#onGivenUp(
         { vm, name, host, epoch },
-        `VM ${name} is hung and will not be restarted: ${often}`,
+        `VM ${name} ${row.hung ? 'is hung' : 'fails its service check'} and will not be restarted: ${often}`,
       );
       return null;
     }

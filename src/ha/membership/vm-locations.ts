@@ -24,6 +24,8 @@ interface Paused {
 /** The other hosts, in the order in which they became members. */
 type Members = ReadonlyMap<HostId, { readonly condition: 'linked' | 'suspected' | 'failed' }>;
 
+const countsAsHung = (row: RunningVm): boolean => row.hung || row.serviceFailedForMs !== undefined;
+
 export class VmLocations {
   readonly #self: HostId;
   readonly #timings: Timings;
@@ -169,7 +171,7 @@ export class VmLocations {
     const vms = [...this.#hung.values()].flatMap((hung) => [...hung.keys()]);
     return [...new Set(vms)].flatMap((vm) => {
       const report = this.report(vm);
-      return report?.row.hung === true ? [report] : [];
+      return report !== null && countsAsHung(report.row) ? [report] : [];
     });
   }
 
@@ -208,11 +210,12 @@ export class VmLocations {
 
   #noteHung(host: HostId, vms: readonly RunningVm[], nowMs: number): void {
     const before = this.#hung.get(host);
-    const hung = vms.filter((vm) => vm.hung);
+    const hung = vms.filter(countsAsHung);
     const { guestSilentAfterMs, guestHungAfterMs } = this.#timings;
-    const lastSignMs = nowMs - guestSilentAfterMs - guestHungAfterMs;
+    const lastSignMs = ({ vm, serviceFailedForMs }: RunningVm): number =>
+      before?.get(vm) ?? nowMs - (serviceFailedForMs ?? guestSilentAfterMs + guestHungAfterMs);
     if (hung.length === 0) this.#hung.delete(host);
-    else this.#hung.set(host, new Map(hung.map(({ vm }) => [vm, before?.get(vm) ?? lastSignMs])));
+    else this.#hung.set(host, new Map(hung.map((row) => [row.vm, lastSignMs(row)])));
   }
 
   #noteLapsed(host: HostId, vms: readonly RunningVm[]): void {

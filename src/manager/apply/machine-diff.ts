@@ -4,6 +4,7 @@
 import { type JsonValue, sameJson } from '../../model/json.ts';
 import { type DiskSettings, diskSettingsOf, limitKeys } from '../../model/vm/disk-settings.ts';
 import { labelsOf, machineSettingsOf } from '../../model/vm/machine-settings.ts';
+import { checkDefaults, checkSettingsOf } from '../../model/vm/service-checks.ts';
 import { hardDisks, type VmSpec } from '../../model/vm/vm.ts';
 import type { Difference } from '../../schema/vm/plan.ts';
 import type { VmChange, VmRequest } from '../requests.ts';
@@ -64,7 +65,8 @@ function machineValues(vm: VmSpec | VmRequest): Values {
     maxMemoryBytes: null,
   };
   const labels = { tags: [], description: '', ...labelsOf(vm), template: vm.template === true };
-  return { ...defaults, ...machineSettingsOf(vm), ...labels, freeze: vm.freeze ?? true };
+  const checks = { ...checkDefaults, ...checkSettingsOf(vm) };
+  return { ...defaults, ...machineSettingsOf(vm), ...labels, ...checks, freeze: vm.freeze ?? true };
 }
 
 function diskValues(disk: DiskSettings): Values {

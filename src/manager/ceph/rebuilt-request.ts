@@ -7,6 +7,7 @@ import { freezeSettingOf } from '../../model/snapshots/consistency.ts';
 import { diskSettingsOf } from '../../model/vm/disk-settings.ts';
 import { firmwareSettingsOf } from '../../model/vm/firmware.ts';
 import { labelsOf, machineSettingsOf } from '../../model/vm/machine-settings.ts';
+import { checkSettingsOf } from '../../model/vm/service-checks.ts';
 import { templateMarkOf } from '../../model/vm/template.ts';
 import { cdromName, rulesOf, type VmSpec } from '../../model/vm/vm.ts';
 import type { RequestCheck } from '../../schema/vm/vm-request-check.ts';
@@ -99,6 +100,7 @@ function literalRequest(
     ...labelsOf(spec),
     ...templateMarkOf(spec),
     ...freezeSettingOf(spec),
+    ...checkSettingsOf(spec),
     nics: nics.map(({ name: _name, ...nic }) => nic),
     ...(bootOrder.length === 0 ? {} : { bootOrder }),
     ...(hardware === undefined

@@ -12,6 +12,7 @@ import type { CloudInit } from '../../model/vm/cloud-init.ts';
 import { diskSettingsOf } from '../../model/vm/disk-settings.ts';
 import { efivarsName, firmwareSettingsOf } from '../../model/vm/firmware.ts';
 import { labelsOf, machineSettingsOf, uuidOf } from '../../model/vm/machine-settings.ts';
+import { checkSettingsOf, withoutCheckAddresses } from '../../model/vm/service-checks.ts';
 import { templateMarkOf } from '../../model/vm/template.ts';
 import {
   cdromNames,
@@ -119,6 +120,7 @@ function copyOf(source: CopySource, options: CopyOptions): VmCopy {
     ...templateMarkOf(spec),
     ...firmwareSettingsOf(spec),
     ...freezeSettingOf(spec),
+    ...checkSettingsOf(options.identity === 'keep' ? spec : withoutCheckAddresses(spec)),
     ...(options.identity === 'keep' && uuid !== null ? { uuid } : {}),
     disks: disks.map((disk, index) => {
       const isBoot = index === 0 && boot === 'disk';

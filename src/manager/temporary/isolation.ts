@@ -1,6 +1,7 @@
 // The definition of a temporary VM: a copy without anything through which it could disturb its original.
 
 import { HoldfastError } from '../../model/errors.ts';
+import { isCommandCheck } from '../../model/vm/service-checks.ts';
 import type { VmCopy } from '../clone/vm-copy.ts';
 import type { VmRequest } from '../requests.ts';
 import type { TemporaryMark } from './mark.ts';
@@ -37,6 +38,8 @@ export function isolated({ request, layout, ...rest }: VmCopy, temporary: Tempor
       protected: false,
       priority: 'lowest',
       whenHung: 'leave',
+      // The other kinds need a network card.
+      ...(request.checks && { checks: request.checks.filter(isCommandCheck) }),
     },
   };
 }

@@ -29,6 +29,7 @@ import {
   maxNarrowMemoryBytes,
 } from './devices/cpu.ts';
 import {
+  assertChecks,
   assertMachineLevel,
   assertMaxima,
   assertTopology,
@@ -166,6 +167,7 @@ async function checkedEditor(context: VmContext, vm: VmId, wanted: VmChange): Pr
   if (wanted.boot !== undefined) await assertBootable(context, wanted.boot);
   await storage.caughtUp(); // for the names and MAC addresses of other VMs
   assertValues(context, vm, wanted);
+  assertChecks(wanted);
   if (touchesFirmware(wanted)) await assertMayChangeFirmware(context, vm);
   if (wanted.template === true) assertMayBeTemplate(context, vm);
   return editor(context, vm, wanted);

@@ -9,6 +9,7 @@ import { freezeSettingOf } from '../../model/snapshots/consistency.ts';
 import { diskSettingsOf } from '../../model/vm/disk-settings.ts';
 import { efivarsName, firmwareSettingsOf, isFirmwareState } from '../../model/vm/firmware.ts';
 import { labelsOf, machineSettingsOf } from '../../model/vm/machine-settings.ts';
+import { checkSettingsOf } from '../../model/vm/service-checks.ts';
 import { templateMarkOf } from '../../model/vm/template.ts';
 import {
   cdromOf,
@@ -139,6 +140,7 @@ function requestLike(
     ...labelsOf(spec),
     ...templateMarkOf(spec),
     ...freezeSettingOf(spec),
+    ...checkSettingsOf(spec),
     ...(cdrom2 === null
       ? {}
       : { cdrom2: { sizeBytes: cdrom2.sizeBytes }, policy: policy ?? cdrom2.policy }),

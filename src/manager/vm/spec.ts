@@ -14,6 +14,7 @@ import { firmwareSettingsOf } from '../../model/vm/firmware.ts';
 import { cpusOf, labelsOf, machineSettingsOf } from '../../model/vm/machine-settings.ts';
 import { formatOf, isPlainPath } from '../../model/vm/path-disk.ts';
 import type { RbdDisk } from '../../model/vm/rbd-disk.ts';
+import { checkSettingsOf } from '../../model/vm/service-checks.ts';
 import { templateMarkOf } from '../../model/vm/template.ts';
 import {
   canBoot,
@@ -32,7 +33,12 @@ import { assertFirmware, firmwareObjects } from '../firmware/request.ts';
 import type { Policies } from '../policy/api.ts';
 import type { DiskRequest, IsoRequest, VmRequest } from '../requests.ts';
 import { assertApicIds } from './devices/cpu.ts';
-import { assertDiskSettings, assertMaxima, assertTopology } from './devices/machine.ts';
+import {
+  assertChecks,
+  assertDiskSettings,
+  assertMaxima,
+  assertTopology,
+} from './devices/machine.ts';
 import { refused } from './refused.ts';
 
 type PolicyResolver = Pick<Policies, 'resolve'>;
@@ -46,6 +52,7 @@ export async function toSpec(request: VmRequest, policies: PolicyResolver): Prom
   within(request.cpus === undefined ? 'topology' : 'cpus', cpus, 1, limits.maxCpus);
   assertMaxima({ ...machine, cpus, memoryBytes: request.memoryBytes });
   assertApicIds(machine);
+  assertChecks(request);
   within('number of disks', request.disks.length, 1, limits.maxDisks);
   const common = await policies.resolve('policy', request.policy);
   const disks = await Promise.all(
@@ -82,6 +89,7 @@ export async function toSpec(request: VmRequest, policies: PolicyResolver): Prom
     ...machine,
     ...labelsOf(request),
     ...freezeSettingOf(request),
+    ...checkSettingsOf(request),
     ...templateMarkOf(request),
   };
 }

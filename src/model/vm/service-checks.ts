@@ -1,6 +1,8 @@
 // Service checks tell whether a VM does its job, which a running guest alone does not prove. They exist from feature
 // level 3 on. See docs/internals/protocols/service-checks.md.
 
+import { ipVersion } from './ip.ts';
+
 /** Changes apply to the running guest. */
 export interface CheckSettings {
   /** As users write them: `tcp:5432`, `http:8080/health`, `exec:pg_isready`. Absent if there is none. */
@@ -30,3 +32,72 @@ export const checkLimits = {
   /** Rounds that must fail in a row. */
   failures: 3,
 } as const;
+
+export const checkDefaults = {
+  checks: [],
+  checkIntervalMs: checkLimits.intervalMs.usual,
+  checkGraceMs: checkLimits.graceMs.usual,
+  whenFailing: 'report',
+} as const satisfies Required<CheckSettings>;
+
+/** Returns only the check settings of `from`, in the form in which they are stored: without defaults. */
+export function checkSettingsOf(from: CheckSettings): CheckSettings {
+  const { checks, checkIntervalMs, checkGraceMs, whenFailing } = { ...checkDefaults, ...from };
+  return {
+    ...(checks.length > 0 && { checks: [...new Set(checks)] }),
+    ...(checkIntervalMs !== checkDefaults.checkIntervalMs && { checkIntervalMs }),
+    ...(checkGraceMs !== checkDefaults.checkGraceMs && { checkGraceMs }),
+    ...(whenFailing === 'restart' && { whenFailing }),
+  };
+}
+
+export interface NetworkCheck {
+  readonly kind: 'tcp' | 'http';
+  /** Null: any address of the guest. */
+  readonly address: string | null;
+  readonly port: number;
+  readonly path: string;
+}
+
+export type Check = NetworkCheck | { readonly kind: 'exec'; readonly command: string };
+
+export const checkSyntax = 'tcp:[ADDRESS:]PORT, http:[ADDRESS:]PORT[/PATH] or exec:COMMAND';
+
+/** Returns what was expected instead if the text is no check. */
+export function parseCheck(text: string): Check | string {
+  if (isCommandCheck(text)) {
+    const command = text.slice('exec:'.length).trim();
+    const isLine = command !== '' && !/[\p{Cc}\p{Zl}\p{Zp}]/u.test(text);
+    return isLine ? { kind: 'exec', command } : 'a command of one line after exec:';
+  }
+  const [, kind, address = null, digits, path] =
+    /^(tcp|http):(?:([^:/]+):)?(\d+)(\/.*)?$/s.exec(text) ?? [];
+  if (kind !== 'http' && (kind !== 'tcp' || path !== undefined)) return checkSyntax;
+  const port = Number(digits);
+  if (port < 1 || port > 65535) return 'a port from 1 to 65535';
+  if (address !== null && !mayBeGuestAddress(address)) {
+    return "an IPv4 address of the VM's network card, or only the port";
+  }
+  if (/[^!-~]/.test(path ?? '')) return 'a percent-encoded path';
+  return { kind, address, port, path: path ?? '/' };
+}
+
+export function isCommandCheck(text: string): boolean {
+  return text.startsWith('exec:');
+}
+
+/** IPv4, and neither unspecified, loopback, link-local, multicast nor reserved. */
+export function mayBeGuestAddress(address: string): boolean {
+  const isLocal = /^(0|127|169\.254)\./.test(address);
+  return ipVersion(address) === 4 && !isLocal && Number.parseInt(address, 10) < 224;
+}
+
+/** For a copy with a new identity, which has other addresses. */
+export function withoutCheckAddresses(settings: CheckSettings): CheckSettings {
+  const checks = (settings.checks ?? []).map((text) => text.replace(/^(tcp|http):[\d.]+:/, '$1:'));
+  return { ...settings, checks };
+}
+
+export function serviceWord({ state }: ServiceStatus): string {
+  return state === 'unknown' ? 'cannot check' : state;
+}

@@ -3,6 +3,7 @@
 
 import type { Epoch, VmId } from '../../model/ids.ts';
 import type { JsonValue } from '../../model/json.ts';
+import type { ServiceStatus } from '../../model/vm/service-checks.ts';
 import type { VmSpec } from '../../model/vm/vm.ts';
 import type { Message } from '../../peer/typed-peer.ts';
 import type { MachineState, StreamEndpoint } from '../../ports/hypervisor/migration.ts';
@@ -50,6 +51,7 @@ export interface Prepared {
 export interface Commit extends Attempt {
   readonly isReady: boolean;
   readonly wasHeard: boolean;
+  readonly service?: ServiceStatus;
   readonly hasAgentStopped: boolean;
   readonly addresses: readonly string[];
 }

@@ -94,6 +94,7 @@ export class SourceHandover {
       wasHeard: entry.heartbeat.hasResponded,
       hasAgentStopped: guest.hasAgentStopped,
       addresses: entry.addresses,
+      ...(entry.service.status && { service: entry.service.status }),
     };
     this.#answer = this.#peer.ask(to, 'migration.commit', commit, 4 * timings.changeTimeoutMs).then(
       (arrived) => {

@@ -251,6 +251,7 @@ export class MigrationTarget {
     entry.start?.assertMay('run');
     guestEvents.attach(entry, guest);
     entry.addresses = commit.addresses;
+    entry.service.inherit(commit.service);
     if (commit.wasHeard) entry.heartbeat.expect(commit.isReady);
     if (commit.hasAgentStopped) entry.heartbeat.agentStopped();
     entry.life.become('running', `migrated from ${this.from}, epoch ${epoch}`);

@@ -13,6 +13,7 @@ import {
   machineSettings,
   vmLabels,
 } from './machine.ts';
+import { checkSettings } from './service-checks.ts';
 import type { VmReply } from './vm.ts';
 import { haRules, VmRequestSchema } from './vm-request.ts';
 
@@ -49,6 +50,8 @@ export const VmChangeSchema = closed({
   ...hardwareChoice,
   ...firmwareChange,
   ...machineSettings,
+  ...checkSettings,
+  checks: optional(checkSettings.checks, 'Replaces all service checks.'),
   uuid: removable(machineSettings.uuid, 'a UUID'),
   topology: removable(machineSettings.topology, '`sockets`, `cores` and `threads`'),
   maxCpus: removable(machineSettings.maxCpus, 'a number of vCPUs'),

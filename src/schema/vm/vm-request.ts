@@ -19,6 +19,7 @@ import {
 import { BootOrder, CloudInit, CpuFlags, hardwareChoice, NicRequests } from './devices.ts';
 import { efivarsKey, firmwareChoice } from './firmware.ts';
 import { diskSettings, machineSettings, vmLabels } from './machine.ts';
+import { checkSettings } from './service-checks.ts';
 
 export const policyKeys = {
   failuresToTolerate: field(
@@ -262,6 +263,7 @@ export const VmRequestSchema = closed({
   ),
   ...machineSettings,
   ...vmLabels,
+  ...checkSettings,
   template: optional(Flag, 'A template is only cloned, and cannot be started.', '`false`'),
   ...firmwareChoice,
   efivars: efivarsKey,

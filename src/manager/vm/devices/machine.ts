@@ -19,6 +19,12 @@ import {
   machineSettingsOf,
   type VmSize,
 } from '../../../model/vm/machine-settings.ts';
+import {
+  type CheckSettings,
+  checkDefaults,
+  checkSettingsOf,
+  parseCheck,
+} from '../../../model/vm/service-checks.ts';
 import { templateMarkOf } from '../../../model/vm/template.ts';
 import {
   type BootDevice,
@@ -79,6 +85,13 @@ export function assertMaxima(vm: VmSize & MachineSettings): void {
   );
 }
 
+export function assertChecks({ checks = [] }: CheckSettings): void {
+  for (const [index, text] of checks.entries()) {
+    const check = parseCheck(text);
+    if (typeof check === 'string') throw refused(`checks[${index}]`, `expected ${check}`);
+  }
+}
+
 export function assertMachineLevel(spec: VmSpec, upgrade: Pick<Upgrade, 'require'>): void {
   if (canGrow(spec)) upgrade.require('A maximum of vCPUs or memory');
   if (spec.cloudInit?.removedKeys ?? spec.cloudInit?.userDataRevision)
@@ -86,6 +99,7 @@ export function assertMachineLevel(spec: VmSpec, upgrade: Pick<Upgrade, 'require
   if (usesGuestDevices(spec)) upgrade.require('This setting of the virtual hardware');
   if ((spec.tags ?? spec.description) !== undefined) upgrade.require('A tag or a description');
   if (spec.template === true) upgrade.require('A template');
+  if (Object.keys(checkSettingsOf(spec)).length > 0) upgrade.require('A service check');
   if (spec.freeze === false) upgrade.require('Turning off the freeze');
   if (spec.generation !== undefined) upgrade.require('A generation id');
   if (spec.nics?.some((nic) => 'queues' in nic)) upgrade.require('A network card with `queues`');
@@ -99,8 +113,16 @@ export function withStoredSettings(spec: VmSpec): VmSpec {
     ...labelsOf(spec),
     ...templateMarkOf(spec),
     ...freezeSettingOf(spec),
+    ...checkSettingsOf(spec),
   };
-  const own: readonly string[] = [...machineKeys, 'tags', 'description', 'template', 'freeze'];
+  const own: readonly string[] = [
+    ...machineKeys,
+    ...Object.keys(checkDefaults),
+    'tags',
+    'description',
+    'template',
+    'freeze',
+  ];
   const entries = Object.entries({ ...spec, ...stored });
   const kept = entries.filter(([key]) => !own.includes(key) || key in stored);
   return Object.fromEntries(kept) as Partial<VmSpec> as VmSpec;

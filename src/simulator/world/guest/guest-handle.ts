@@ -20,6 +20,7 @@ import type {
   OutgoingMigration,
   OutgoingRequest,
 } from '../../../ports/hypervisor/migration.ts';
+import type { GuestChecker } from '../../../ports/hypervisor/service-checks.ts';
 import type { Process } from '../process.ts';
 import type { VirtualGuest } from './guest.ts';
 
@@ -74,6 +75,11 @@ export class GuestHandle implements Guest {
   }
 
   readonly hasAgentStopped = false;
+
+  readonly checker: GuestChecker = {
+    run: async () =>
+      this.#guest.isServing ? { kind: 'passed' } : { kind: 'failed', why: 'no answer' },
+  };
 
   async pathActivity(): Promise<DiskActivity | null> {
     return this.#daemon.isAlive ? this.#guest.pathActivity : null;

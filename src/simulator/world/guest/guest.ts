@@ -76,6 +76,11 @@ export class VirtualGuest implements DiskWriter {
   isClearedAway = false;
   /** The guest hangs: it is still there, but sends no heartbeats and begins nothing new on its disks. */
   isHung = false;
+  /** Its service fails every check, until the next boot. */
+  isServiceBroken = false;
+  /** How long after the boot its service answers. */
+  serviceDelayMs = 2000;
+  #bootedAtMs: number;
   /** One of its disks failed, and the guest cannot continue. */
   #hasGivenUp = false;
   /** The guest has completed its first read since it was started. */
@@ -97,6 +102,7 @@ export class VirtualGuest implements DiskWriter {
     this.devices = new VirtualDevices(launch);
     this.#busyBeforeMs = surroundings.load.busyMs(surroundings.time.now());
     this.hasMigratedIn = isIncoming;
+    this.#bootedAtMs = surroundings.time.now();
     this.#isIncoming = isIncoming || launch.isStandby === true;
     this.#with = surroundings;
     this.#process = new Process(surroundings.time, surroundings.clock);
@@ -161,6 +167,7 @@ export class VirtualGuest implements DiskWriter {
   begin(): void {
     if (!this.#isHeld) return;
     this.#isHeld = false;
+    this.#bootedAtMs = this.#with.time.now();
     if (this.#isIncoming && this.#state !== 'exited') {
       this.#isIncoming = false;
       this.#with.changed(this);
@@ -213,7 +220,8 @@ export class VirtualGuest implements DiskWriter {
   }
 
   memory(): GuestMemory {
-    return { ...this.#program.memory, wasHeard: this.wasHeard };
+    const service = { bootedAtMs: this.#bootedAtMs, isBroken: this.isServiceBroken };
+    return { ...this.#program.memory, wasHeard: this.wasHeard, service };
   }
 
   /** Makes an incoming guest an instance of the VM. False: its process has exited, or the deadline has passed. */
@@ -221,6 +229,8 @@ export class VirtualGuest implements DiskWriter {
     if (this.#state === 'exited' || deadlineMs <= this.#with.clock.now()) return false;
     this.epoch = epoch;
     this.isHung = memory.isHung;
+    this.#bootedAtMs = memory.service?.bootedAtMs ?? 0;
+    this.isServiceBroken = memory.service?.isBroken === true;
     this.wasHeard = memory.wasHeard === true;
     this.#isIncoming = false;
     this.#deadlineMs = deadlineMs;
@@ -258,6 +268,11 @@ export class VirtualGuest implements DiskWriter {
 
   get doesNothing(): boolean {
     return this.isHung || this.#hasGivenUp;
+  }
+
+  get isServing(): boolean {
+    if (this.#state !== 'running' || this.#program.isStopped || this.doesNothing) return false;
+    return !this.isServiceBroken && this.#with.time.now() >= this.#bootedAtMs + this.serviceDelayMs;
   }
 
   missedDisks(forMs: number): readonly string[] {

@@ -85,6 +85,7 @@ export interface GuestMemory {
   readonly isHung: boolean;
   /** The QEMU driver hands this over with the memory too. */
   readonly wasHeard?: boolean;
+  readonly service?: { readonly bootedAtMs: number; readonly isBroken: boolean };
 }
 
 export class Program {
