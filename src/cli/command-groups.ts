@@ -18,6 +18,7 @@ const loaders = new Map<string, (word: string) => Promise<CommandGroup>>([
   ['policy', async () => (await import('./disk/policy.ts')).policyCommands],
   ['storage', async () => (await import('./ceph/storage-commands.ts')).storageCommands],
   ['events', async () => (await import('./history/events.ts')).eventCommand],
+  ['report', async () => (await import('./history/report-command.ts')).reportCommand],
   ['task', async () => (await import('./tasks/task-commands.ts')).taskCommands],
   ['webhook', async () => (await import('./monitoring/webhook-commands.ts')).webhookCommands],
   ['email', async () => (await import('./monitoring/email-commands.ts')).emailCommands],

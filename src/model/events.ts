@@ -10,6 +10,8 @@ export const eventTypes = {
   'host.up': "A host's heartbeats arrive on the HA network, for the first time or again.",
   'host.suspected': 'A host has sent no heartbeat on the HA network for `suspectAfter`.',
   'host.failed': 'A host has sent no heartbeat on the HA network for `failAfter`.',
+  'host.started':
+    "A host's daemon has started again. The details say when the previous one was last alive.",
   'host.removed': 'A host was removed from the cluster.',
   'host.certificateRotated': 'A host has replaced its key and certificate.',
   'host.restartPrepared': "A host's guests got a longer lease for a planned restart of its daemon.",
@@ -100,6 +102,9 @@ export const eventTypes = {
   'failover.cancelled':
     'A master ended a failover without a restart: the VM runs after all, is off, or is left to another master.',
   'failover.guestReady': 'The restarted guest sent its first heartbeat.',
+  'drill.started': 'A drill is about to kill a guest, or to take a host off its networks.',
+  'drill.measured': 'The result of a drill for one VM.',
+  'drill.ended': 'A drill has passed, failed or was cancelled.',
   'storage.copyAdded': 'A replica is being added to a disk.',
   'storage.copyLost': 'A replica left the in-sync set.',
   'storage.copyRemoved': 'A replica was removed from a disk.',

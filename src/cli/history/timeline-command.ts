@@ -5,6 +5,7 @@ import type { TimelineEntryReply, VmTimelineReply } from '../../schema/monitorin
 import type { Io } from '../shell/io.ts';
 import type { Session } from '../shell/session.ts';
 import { inline } from '../shell/terminal.ts';
+import { spanText } from '../shell/texts.ts';
 import { showView, watchOption } from '../shell/watch.ts';
 import { restartReasons } from '../tables/vm.ts';
 import { gapText } from './event-printer.ts';
@@ -82,10 +83,4 @@ function entryText(io: Io, entry: TimelineEntryReply): string {
   ];
   const head = `${timeText(startedAt).slice(0, 19)} UTC  ${title}: ${facts.join(', ')}`;
   return `${io.style('bold', inline(head))}\n${lines.map((line) => `  ${inline(line)}\n`).join('')}`;
-}
-
-function spanText(ms: number): string {
-  if (ms < 1000) return `${Math.round(ms)} ms`;
-  if (ms < 120_000) return `${(ms / 1000).toFixed(1)} s`;
-  return ms < 7_200_000 ? `${(ms / 60_000).toFixed(1)} min` : `${(ms / 3_600_000).toFixed(1)} h`;
 }

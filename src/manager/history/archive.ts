@@ -36,6 +36,8 @@ export class Archive {
   #failure: string | null = null;
   #overdueReads = 0;
   #isStopped = false;
+  /** The time of the newest of this host's own events that this daemon has dropped. */
+  droppedUntil = 0;
 
   constructor(options: ArchiveOptions) {
     this.#options = options;
@@ -154,6 +156,8 @@ export class Archive {
   }
 
   #drop(segment: Segment): void {
+    if (segment.host === this.#options.self)
+      this.droppedUntil = Math.max(this.droppedUntil, segment.maxAt);
     this.#segments.delete(segment.name);
     if (this.#growing.get(segment.host) === segment) this.#growing.delete(segment.host);
     if (segment.bytes > 0 || segment.isTorn) this.#obsolete.add(segment.name);

@@ -1,5 +1,6 @@
 // The history as users query it: the events of the whole cluster, and the timelines of VMs.
 
+import { inSlices } from '../../ha/capacity/slices.ts';
 import { HoldfastError, isError } from '../../model/errors.ts';
 import { eventTypes } from '../../model/events.ts';
 import type { HostId } from '../../model/ids.ts';
@@ -11,8 +12,12 @@ import {
   maxPageEvents,
 } from '../../model/monitoring/history.ts';
 import type { Peer } from '../../peer/peer.ts';
+import type { AvailabilityReply } from '../../schema/monitoring/availability.ts';
 import type { HistoryPage, VmTimelineReply } from '../../schema/monitoring/history.ts';
 import type { VmInfo } from '../vm/info.ts';
+import { Coverage } from './availability/coverage.ts';
+import { type PresentVm, phaseTypes } from './availability/phases.ts';
+import { availabilityOf } from './availability/report.ts';
 import { searchCluster } from './cluster-search.ts';
 import { Follower, type HistoryListener } from './follower.ts';
 import { historyLimits } from './limits.ts';
@@ -24,6 +29,8 @@ import { timelineOf, timelineTypes } from './timeline/timeline.ts';
 /** A timeline is derived from a VM's newest events: it reads no further page after so many, or after this time. */
 const timelineEvents = 2000;
 const timelineMs = 1500;
+const maxCollectedEvents = 200_000;
+const defaultReportMs = 30 * 86_400_000;
 
 export interface HistoryQuery extends EventFilter {
   /** Absent: `desc`, the newest first. */
@@ -113,6 +120,56 @@ export class ClusterHistory {
     });
     const name = known?.name ?? found[0]?.vmName ?? nameOrId;
     return { vm, name, entries, truncated: page.next !== null, gaps };
+  }
+
+  /** All events that match, oldest first. Those before `readSince` have expired, or were too many. */
+  async collect(filter: EventFilter) {
+    const events: HistoryEvent[] = [];
+    const gaps = new Map<string, HistoryPage['gaps'][number]>();
+    let cursor: string | undefined;
+    do {
+      const page = await this.search({ ...filter, limit: maxPageEvents, cursor });
+      events.push(...page.events);
+      for (const gap of page.gaps) gaps.set(gap.host, gap);
+      cursor = page.next ?? undefined;
+    } while (cursor !== undefined && events.length < maxCollectedEvents);
+    const oldest = this.#options.clock.wallTime() - historyLimits.retentionMs;
+    const readSince = cursor === undefined ? oldest : parseCursor(cursor).at;
+    return { events: events.reverse(), gaps: [...gaps.values()], readSince };
+  }
+
+  /** `all`: the VMs as they are now. Rejects with `bad-request` for an empty period, and with `unknown-vm`. */
+  async availability(
+    all: readonly PresentVm[],
+    query: Pick<EventFilter, 'since' | 'until' | 'vms'>,
+  ): Promise<AvailabilityReply> {
+    const { clock } = this.#options;
+    const now = Math.floor(clock.wallTime());
+    const until = Math.min(query.until ?? now, now);
+    const { since = Math.max(0, until - defaultReportMs), vms: names } = query;
+    if (since >= until) {
+      throw new HoldfastError(
+        'bad-request',
+        'The period must begin in the past, and before its end',
+      );
+    }
+    // Events outside the period tell the state at its edges.
+    const { gaps, ...found } = await this.collect({ types: phaseTypes, vms: names });
+    const unknown = names?.find(
+      (name) =>
+        this.#known(name) === null && !found.events.some((it) => matches(it, { vms: [name] })),
+    );
+    if (unknown !== undefined) throw new HoldfastError('unknown-vm', `There is no VM ${unknown}`);
+    const sightings = await this.collect({ types: ['host.failed', 'host.started'] });
+    const searched = this.#hosts().filter((host) => !gaps.some((gap) => gap.host === host));
+    const stretches = await Promise.all(
+      searched.map((host) => this.#network.query(host, 'history.stretches', null).catch(() => [])),
+    );
+    const coverage = new Coverage(stretches.flat(), sightings.events);
+    const ids = names?.map((name) => this.#known(name)?.id);
+    const vms = all.filter(({ id }) => ids?.includes(id) ?? true);
+    const work = availabilityOf({ ...found, vms, coverage, now }, { from: since, to: until });
+    return { since, until, vms: await inSlices(clock, work), gaps };
   }
 
   #hosts(): HostId[] {

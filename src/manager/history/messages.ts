@@ -25,7 +25,19 @@ export interface Tail {
   readonly next: RunPosition;
 }
 
+/** Events of one run of which none is missing: their sequence numbers, and the time that they cover. */
+export interface Stretch {
+  readonly host: string;
+  readonly run: string;
+  readonly first: number;
+  last: number;
+  from: number;
+  to: number;
+}
+
 export interface HistoryMessages {
+  /** What the receiver has of its own events and of its copies. */
+  'history.stretches': Message<null, readonly Stretch[]>;
   /** The response has, for each run of the sender, the last sequence number in the receiver's copy. */
   'history.held': Message<null, Readonly<Record<string, number>>>;
   /** Consecutive events of one run of the sender, for the receiver's copy. */

@@ -8,9 +8,10 @@ import type { HistoryEvent } from '../../model/monitoring/history.ts';
 import { within } from '../../ports/clock.ts';
 import type { HistoryFiles } from '../../ports/history-files.ts';
 import { Archive, type ArchiveOptions } from './archive.ts';
+import { joinStretches } from './availability/coverage.ts';
 import { Copier } from './copier.ts';
 import type { EventLog } from './event-log.ts';
-import type { HistoryMessages, Tail } from './messages.ts';
+import type { HistoryMessages, Stretch, Tail } from './messages.ts';
 import type { HistoryNetwork } from './network.ts';
 import { eventsAfter, searchArchive } from './search.ts';
 import { fitting } from './selection.ts';
@@ -30,6 +31,7 @@ export class Recorder {
   readonly #archive: Archive;
   readonly #unsubscribe: () => void;
   #copier: Copier | null = null;
+  readonly #startedAt: number;
   #sequence = 0;
   #isStopped = false;
 
@@ -38,6 +40,8 @@ export class Recorder {
     const archive = new Archive(options);
     this.#options = options;
     this.#archive = archive;
+    this.#startedAt = options.clock.wallTime();
+    network.serve('history.stretches', async () => this.#stretches());
     network.serve('history.held', async (_, { from }) => this.#heldOf(from));
     network.serve('history.copy', async (batch, { from }) => this.#keep(from, batch));
     network.serve('history.search', (search) => searchArchive(archive, options, search));
@@ -79,6 +83,21 @@ export class Recorder {
       sequence: this.#sequence,
     });
     this.#copier?.wake();
+  }
+
+  #stretches(): Stretch[] {
+    const { self: host, run, clock } = this.#options;
+    const kept = joinStretches(this.#archive.segments().flatMap(({ stretches }) => stretches));
+    const last = this.#sequence;
+    const newest = kept.findLast((it) => it.host === host && it.run === run);
+    // This daemon vouches for its quiet times too, unless it has lost events in the middle.
+    const isWhole = kept.every((it) => it.host !== host || it.run !== run || it.last === last);
+    const to = clock.wallTime();
+    const from = isWhole ? Math.max(this.#startedAt, this.#archive.droppedUntil) : to;
+    return [
+      ...kept,
+      { host, run, first: isWhole && newest ? newest.first : last + 1, last, from, to },
+    ];
   }
 
   /** Throws if this host cannot keep a copy now, so that the sender looks for another. */

@@ -4,6 +4,7 @@
 import type { HostId } from '../../model/ids.ts';
 import { type EventFilter, type HistoryEvent, isOfType } from '../../model/monitoring/history.ts';
 import { crc32 } from '../../model/primitives/crc32.ts';
+import type { Stretch } from './messages.ts';
 
 const encoder = new TextEncoder();
 const checksumOf = (json: string) => crc32(encoder.encode(json)).toString(16).padStart(8, '0');
@@ -38,6 +39,8 @@ export class Segment {
   readonly name: string;
   readonly host: HostId;
   readonly run: string;
+  /** Split where lines are damaged or were never copied. */
+  readonly stretches: Stretch[] = [];
   lastSequence = 0;
   minAt = Number.POSITIVE_INFINITY;
   maxAt = Number.NEGATIVE_INFINITY;
@@ -63,6 +66,10 @@ export class Segment {
   }
 
   summarise({ at, sequence, type, vm, vmName }: HistoryEvent): void {
+    const { host, run, stretches } = this;
+    const open = stretches.at(-1);
+    if (open?.last === sequence - 1) Object.assign(open, { last: sequence, to: at });
+    else stretches.push({ host, run, first: sequence, last: sequence, from: at, to: at });
     this.lastSequence = sequence;
     this.minAt = Math.min(this.minAt, at);
     this.maxAt = Math.max(this.maxAt, at);

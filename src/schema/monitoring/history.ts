@@ -27,12 +27,12 @@ import { RestartReasonSchema } from '../vm/vm.ts';
 
 /** Every host compares each name with each event that it reads. */
 const maxNames = 64;
-const List = Type.String({
+export const List = Type.String({
   pattern: `^[^,]+(,[^,]+){0,${maxNames - 1}}$`,
   maxLength: 4096,
   description: `at most ${maxNames} names, separated by commas`,
 });
-const Time = Type.String({ pattern: '^\\d{1,15}$', description: 'milliseconds since 1970' });
+export const Time = Type.String({ pattern: '^\\d{1,15}$', description: 'milliseconds since 1970' });
 const numberOrNull = (meaning: string) => field(nullable(Type.Number()), meaning);
 
 const filters = {
@@ -82,7 +82,7 @@ const Gap = closed({
   copiedUntil: numberOrNull('The time of the last event in those copies.'),
   text: text('The same as a sentence.'),
 });
-const gaps = field(Type.Array(Gap), 'The hosts whose events may be missing.');
+export const gaps = field(Type.Array(Gap), 'The hosts whose events may be missing.');
 
 export const HistoryPageSchema = closed({
   events: field(Type.Array(HistoryEventSchema), 'The events, in the order asked for.'),

@@ -1,6 +1,7 @@
 // The pages, each loaded when it is first shown, and the entries of the navigation.
 
 import {
+  Activity,
   Archive,
   Disc3,
   FlaskConical,
@@ -40,6 +41,9 @@ export const pages: Readonly<Record<string, ComponentType>> = {
   '/backups': lazy(async () => (await import('../pages/backups/backups-page.tsx')).BackupsPage),
   '/failovers': failovers,
   '/failovers/migrations': failovers,
+  '/availability/:tab?': lazy(
+    async () => (await import('../pages/history/availability-page.tsx')).AvailabilityPage,
+  ),
   '/events': lazy(async () => (await import('../pages/history/events-page.tsx')).EventsPage),
   '/tasks': lazy(async () => (await import('../pages/history/tasks-page.tsx')).TasksPage),
   '/settings/:tab?': lazy(
@@ -59,6 +63,7 @@ export const navigation: readonly { label: string; href: string; icon: LucideIco
   { label: 'Storage', href: '/storage', icon: HardDrive },
   { label: 'Backups', href: '/backups', icon: Archive },
   { label: 'Failovers', href: '/failovers', icon: LifeBuoy },
+  { label: 'Availability', href: '/availability', icon: Activity },
   { label: 'Events', href: '/events', icon: ScrollText },
   { label: 'Tasks', href: '/tasks', icon: ListChecks },
   { label: 'Users', href: '/users', icon: Users },

@@ -2,6 +2,10 @@
 
 import { ClusterEventSchema } from '../../../schema/cluster/cluster.ts';
 import {
+  AvailabilityQuerySchema,
+  AvailabilitySchema,
+} from '../../../schema/monitoring/availability.ts';
+import {
   HistoryEventSchema,
   HistoryPageSchema,
   HistoryQuerySchema,
@@ -39,5 +43,12 @@ export const historyRoutes = {
     summary: "List a VM's outages and migrations, with their parts.",
     details: 'It also finds a VM that was removed.',
     reply: VmTimelineSchema,
+  },
+  'GET /v1/availability': {
+    role: 'viewer',
+    summary: "Report each VM's uptime, and its outages by cause.",
+    query: AvailabilityQuerySchema,
+    reply: AvailabilitySchema,
+    isSlow: true,
   },
 } satisfies RouteTable;

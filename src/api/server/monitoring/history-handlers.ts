@@ -46,6 +46,12 @@ export function historyHandlers(
       const send = streams.open(reply.raw, unsubscribe);
       send(': live');
     },
+    'GET /v1/availability': ({ query }) =>
+      manager.history.availability(manager.vms(), {
+        ...filterOf(query),
+        since: numberOf(query.since),
+        until: numberOf(query.until),
+      }),
     'GET /v1/vms/:vm/timeline': ({ params }) => manager.history.timeline(params.vm),
   };
 }

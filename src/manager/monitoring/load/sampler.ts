@@ -35,7 +35,11 @@ export class LoadSampler {
     const { clock, load } = context;
     this.#context = context;
     this.#archive = new LoadArchive(load?.files);
-    this.#archive.open(clock.wallTime()).catch((error: unknown) => this.#warn(error));
+    const startedAt = clock.wallTime();
+    this.#archive
+      .open(startedAt)
+      .then(() => this.#reportStart(startedAt))
+      .catch((error: unknown) => this.#warn(error));
     this.#timer = atTick(clock, intervalMs, () => this.#tick());
     context.onStop(async () => {
       this.#timer.cancel();
@@ -51,6 +55,18 @@ export class LoadSampler {
   /** Null if there is no recent sample. */
   latest(id: string): LoadSample | null {
     return this.samples(id, 'hour', this.#context.clock.wallTime() - 3 * intervalMs).at(-1) ?? null;
+  }
+
+  /** After a power loss of all hosts, only the last sample tells how long the previous daemon was observing. */
+  #reportStart(startedAt: number): void {
+    const { self: host, emit } = this.#context;
+    const [lastSeenAt] =
+      this.#archive.rows(machineSeries, 'hour').findLast(([at]) => at < startedAt) ?? [];
+    if (lastSeenAt === undefined) return;
+    emit('host.started', `The daemon of ${host} has started again`, undefined, {
+      host,
+      lastSeenAt,
+    });
   }
 
   #tick(): void {

@@ -1,0 +1,15 @@
+// What can begin an outage of a VM.
+
+export const outageCauses = {
+  hostFailure: { title: 'host failure', isPlanned: false },
+  guestFailure: { title: 'guest failure', isPlanned: false },
+  paused: { title: 'pause without a lease', isPlanned: false },
+  serviceFailure: { title: 'failing check', isPlanned: false },
+  reboot: { title: 'reboot', isPlanned: true },
+  shutdown: { title: 'host shutdown', isPlanned: true },
+  migration: { title: 'migration', isPlanned: true },
+  drill: { title: 'drill', isPlanned: true },
+} as const;
+
+export type OutageCause = keyof typeof outageCauses;
+export const outageCauseNames = Object.keys(outageCauses) as OutageCause[];

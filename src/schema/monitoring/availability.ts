@@ -1,0 +1,59 @@
+// Schemas of the availability report.
+
+import { Type } from 'typebox';
+import { outageCauseNames } from '../../model/monitoring/outage-causes.ts';
+import {
+  boolean,
+  closed,
+  field,
+  type Infer,
+  integer,
+  nullable,
+  number,
+  optional,
+  text,
+} from '../common.ts';
+import { gaps, List, Time } from './history.ts';
+
+export const AvailabilityQuerySchema = closed({
+  since: optional(
+    Time,
+    'Start of the period, in milliseconds since 1970.',
+    '30 days before its end',
+  ),
+  until: optional(Time, 'End of the period.', 'now'),
+  vm: optional(List, 'Only these VMs, by name or id, separated by commas.'),
+});
+
+const Outages = closed({
+  cause: field(Type.Enum(outageCauseNames), 'What began the outages.'),
+  isPlanned: boolean('Whether this cause counts as planned.'),
+  count: integer('Number of outages.'),
+  downMs: number('Their downtime within the period.'),
+});
+
+const Vm = closed({
+  vm: text('Id of the VM.'),
+  name: text('Name of the VM.'),
+  isRemoved: boolean('The VM no longer exists.'),
+  uptimePercent: field(
+    nullable(Type.Number()),
+    'The share of `upMs` in uptime and downtime, rounded down to three decimals; null if it had neither.',
+  ),
+  upMs: number('Time in which it ran, and passed its checks if it had any.'),
+  unplannedMs: number('Unplanned downtime.'),
+  plannedMs: number('Planned downtime.'),
+  offMs: number('Time in which it was powered off or suspended on purpose.'),
+  unknownMs: number('Time for which the history proves none of these.'),
+  causes: field(Type.Array(Outages), 'Its outages, by cause.'),
+});
+
+export const AvailabilitySchema = closed({
+  since: number('Start of the period, in milliseconds since 1970.'),
+  until: number('End of the period.'),
+  vms: field(Type.Array(Vm), 'The VMs that existed in the period, by name.'),
+  gaps,
+});
+
+export type VmAvailability = Infer<typeof Vm>;
+export type AvailabilityReply = Infer<typeof AvailabilitySchema>;

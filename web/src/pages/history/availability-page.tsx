@@ -1,0 +1,112 @@
+// The uptime and downtime of each VM over a period.
+
+import { Activity, Download } from 'lucide-preact';
+import { useMemo, useState } from 'preact/hooks';
+import {
+  availabilityCsv,
+  causesText,
+  uptimeText,
+} from '../../../../src/model/monitoring/availability.ts';
+import type {
+  AvailabilityReply,
+  VmAvailability,
+} from '../../../../src/schema/monitoring/availability.ts';
+import { path } from '../../api/client.ts';
+import { useResource } from '../../api/resource.ts';
+import { Button } from '../../components/button.tsx';
+import { Card } from '../../components/card.tsx';
+import { SelectField } from '../../components/fields.tsx';
+import { Gaps } from '../../components/gaps.tsx';
+import { Page } from '../../components/page.tsx';
+import { EmptyState, Loaded } from '../../components/states.tsx';
+import { type Column, Table } from '../../components/table.tsx';
+import { formatDuration, plural } from '../../format.ts';
+
+const periods = [1, 7, 30, 90].map((days) => ({ value: String(days), label: plural(days, 'day') }));
+
+function timeColumn(
+  header: string,
+  key: keyof VmAvailability & `${string}Ms`,
+): Column<VmAvailability> {
+  const cell = (vm: VmAvailability) => (vm[key] === 0 ? '-' : formatDuration(vm[key]));
+  return { header, cell, sortBy: (vm) => vm[key], align: 'end' };
+}
+
+const columns: readonly Column<VmAvailability>[] = [
+  {
+    header: 'VM',
+    cell: ({ name, isRemoved }) =>
+      isRemoved ? `${name} (removed)` : <a href={path`/vms/${name}/timeline`}>{name}</a>,
+    sortBy: ({ name }) => name,
+  },
+  {
+    header: 'Uptime',
+    cell: uptimeText,
+    sortBy: (vm) => vm.uptimePercent ?? Infinity,
+    align: 'end',
+  },
+  timeColumn('Up', 'upMs'),
+  timeColumn('Unplanned', 'unplannedMs'),
+  timeColumn('Planned', 'plannedMs'),
+  timeColumn('Off', 'offMs'),
+  timeColumn('Unknown', 'unknownMs'),
+  { header: 'Outages', cell: (vm) => causesText(vm, formatDuration) || '-', secondary: true },
+];
+
+function download(report: AvailabilityReply): void {
+  const href = URL.createObjectURL(new Blob([availabilityCsv(report)], { type: 'text/csv' }));
+  Object.assign(document.createElement('a'), { href, download: 'availability.csv' }).click();
+  URL.revokeObjectURL(href);
+}
+
+function Report() {
+  const [days, setDays] = useState('30');
+  const since = useMemo(() => Date.now() - Number(days) * 86_400_000, [days]);
+  // A report reads the whole history, so events do not refresh it.
+  const resource = useResource('GET /v1/availability', {
+    query: { since },
+    everyMs: 300_000,
+    when: () => false,
+  });
+  const { data } = resource;
+  return (
+    <>
+      <div class="toolbar">
+        <SelectField label="Period" value={days} options={periods} onChange={setDays} />
+        {data && (
+          <Button icon={Download} onClick={() => download(data)}>
+            Download CSV
+          </Button>
+        )}
+      </div>
+      <Loaded resource={resource}>
+        {({ vms, gaps }) => (
+          <>
+            <Gaps what="Events" gaps={gaps} />
+            <Card flush>
+              <Table
+                label="Availability of the VMs"
+                columns={columns}
+                rows={vms}
+                rowKey={({ vm }) => vm}
+                empty={<EmptyState icon={Activity} title="There was no VM in this period" />}
+              />
+            </Card>
+            <p class="muted">
+              Uptime leaves out the time in which a VM was off on purpose, and the unknown time,
+              which no host observed.
+            </p>
+          </>
+        )}
+      </Loaded>
+    </>
+  );
+}
+
+export function AvailabilityPage() {
+  return (
+    <Page title="Availability">
+      <Report />
+    </Page>
+  );
+}
