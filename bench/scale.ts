@@ -113,6 +113,7 @@ async function master(cluster: Cluster): Promise<void> {
     if (!(await cluster.client.vms()).some(({ host }) => host === victim.name))
       await cluster.addGuests([victim], 2);
     took.push((await fail(cluster, [victim])).seconds);
+    console.error(`the guests of ${victim.name} ran again after ${took.at(-1)} s`);
   }
   report(cluster, "restart after the master's death, s", spread(took));
   if (reference === null) reference = { hosts: cluster.hosts.length, seconds: median(took) };
@@ -160,12 +161,9 @@ for (const [index, hosts] of values.hosts.split(',').map(Number).entries()) {
     network: values.network,
     guestIntervalMs,
   });
+  report(cluster, 'forming the cluster, s', round((performance.now() - beganMs) / 1000));
   await cluster.addGuests(cluster.hosts, Number(values.guests));
-  report(
-    cluster,
-    'forming the cluster with its guests, s',
-    round((performance.now() - beganMs) / 1000),
-  );
+  report(cluster, 'the same with its guests, s', round((performance.now() - beganMs) / 1000));
   const parts = {
     idle: () => idle(cluster),
     master: () => master(cluster),

@@ -3,6 +3,7 @@
 import type { Member as HostMember, MemberList } from '../host/members.ts';
 import type { CaKeyStore } from '../host/options.ts';
 import { HoldfastError } from '../model/errors.ts';
+import { mappedList } from '../model/primitives/mapped-list.ts';
 import { type Member, type Members, readMembers } from '../platform/net/members.ts';
 import { readCaKey, saveCaKey } from './ca-key.ts';
 import type { HostConfig } from './config.ts';
@@ -20,7 +21,7 @@ export async function openMemberPorts(
   correct();
   return {
     members: {
-      list: () => members.list().map(asHost),
+      list: mappedList(members.list, asHost),
       removed: () =>
         members
           .all()

@@ -9,6 +9,7 @@ import type { HostKind } from '../model/host.ts';
 import type { Epoch, HostId, Term, VmId } from '../model/ids.ts';
 import type { LinkHealth } from '../model/link-health.ts';
 import type { Offer } from '../model/vm/capabilities.ts';
+import type { Pace } from '../peer/pacer.ts';
 import type { Message } from '../peer/typed-peer.ts';
 import type { IncomingVm } from '../runner/api.ts';
 import type { LockStatus } from '../storage/api/storage.ts';
@@ -79,6 +80,8 @@ export interface Heartbeat {
   readonly drain?: DrainReason;
   /** The sender's heartbeats come at the interval of the `fast` timing profile. */
   readonly isFast?: true;
+  /** Absent in small clusters, and in heartbeats of older releases. */
+  readonly pace?: Pace;
 }
 
 /** All VMs that run on the sender. */

@@ -13,6 +13,7 @@ import { createPolicies } from '../manager/policy/policies.ts';
 import { loadLevels } from '../manager/settings/level-setting.ts';
 import { Upgrade } from '../manager/settings/upgrade.ts';
 import { thisBuild } from '../model/feature-level.ts';
+import { mappedList } from '../model/primitives/mapped-list.ts';
 import type { HostPorts } from '../ports/ports.ts';
 import type { Runner } from '../runner/api.ts';
 import { CephPools } from '../runner/ceph/ceph-pools.ts';
@@ -71,14 +72,19 @@ export async function openBase(ports: HostPorts, options: HostOptions, onLevelCh
     events,
     emit: events.emit,
     settings,
-    members: () => members.list().map(({ name }) => name),
+    members: mappedList(
+      () => members.list(),
+      ({ name }) => name,
+    ),
   };
   const storage: Store = await createStore({
     ...common,
     ...deviceOptions(ports, options),
     peer: networks.storage,
-    members: () =>
-      members.list().map(({ name, kind, site = null }) => ({ host: name, kind, site })),
+    members: mappedList(
+      () => members.list(),
+      ({ name, kind, site = null }) => ({ host: name, kind, site }),
+    ),
     isRemoved: (host) => members.isRemoved(host),
     images: createVmImages(cephPools, options.cluster, ports.clock, log.child('ceph')),
     floor: loaded.floor,

@@ -1,25 +1,35 @@
 // Sends this host's heartbeats and its VM list. The list also names the storage hosts that it reaches and its
 // capabilities. It is sent whenever it has changed, but at most every 100 ms.
+//
+// In a large cluster, slow pairs (see the pacer) get news at once. That the sender reaches other storage hosts is no
+// news to them: when a host comes or goes, all hosts would tell all hosts.
 
 import type { HostId } from '../../model/ids.ts';
 import { healthyLink, type LinkHealth } from '../../model/link-health.ts';
+import type { Pacer } from '../../peer/pacer.ts';
 import type { Peer } from '../../peer/peer.ts';
 import { type TypedPeer, typedPeer } from '../../peer/typed-peer.ts';
 import type { VmRunner } from '../../runner/api.ts';
 import { haLimits } from '../limits.ts';
 import type { HaMessages, Heartbeat, VmList } from '../messages.ts';
 import type { Claim } from './election.ts';
-import type { Membership } from './membership.ts';
+import { type Membership, saysTheSame } from './membership.ts';
 
 export class HeartbeatSender {
   readonly #peer: TypedPeer<HaMessages>;
   readonly #membership: Membership;
   readonly #runner: VmRunner;
   readonly #instance: string;
+  readonly #pacer: Pacer | undefined;
+  /** Hosts that get the current list with their next heartbeat. */
+  readonly #behind = new Set<HostId>();
+  /** What the last round said. */
+  #announced: Heartbeat | null = null;
   #sent: VmList;
   #reaches: readonly HostId[] = [];
   #link = healthyLink;
   #isListDue = false;
+  #isListNews = false;
   #listSentAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(options: {
@@ -27,12 +37,31 @@ export class HeartbeatSender {
     readonly membership: Membership;
     readonly runner: VmRunner;
     readonly instance: string;
+    readonly pacer?: Pacer;
   }) {
     this.#peer = typedPeer<HaMessages>(options.peer);
     this.#membership = options.membership;
+    this.#pacer = options.pacer;
     this.#runner = options.runner;
     this.#instance = options.instance;
     this.#sent = { instance: options.instance, version: 0, vms: [], reaches: [] };
+  }
+
+  /** Sends the regular heartbeat to the hosts that are due one. */
+  round(claim: Claim, master: HostId | null, nowMs: number): void {
+    const all = [...this.#membership.hosts()];
+    const due = this.#pacer?.round(all) ?? all;
+    // An agent's rank matters only in the next election, which is news.
+    const now = this.#beat(
+      claim.role === 'agent' ? { ...claim, reachable: 0 } : claim,
+      master,
+      true,
+    );
+    const before = this.#announced;
+    this.#announced = now;
+    const isNews =
+      before === null || !saysTheSame(before, now) || faultsOf(before) !== faultsOf(now);
+    this.beat(isNews ? all : due, claim, master, nowMs);
   }
 
   /** Sends a heartbeat to these hosts. It tells each whether its heartbeats arrive here, so there are at most two
@@ -44,10 +73,15 @@ export class HeartbeatSender {
       if (!this.#peer.isConnected(host)) continue;
       (this.#membership.receivesFrom(host, nowMs) ? heard : unheard).push(host);
     }
+    const send = (hosts: Iterable<HostId>, beat: Heartbeat) =>
+      this.#peer.sendAll(hosts, 'ha.heartbeat', beat);
     for (const hosts of [heard, unheard]) {
       if (hosts.length === 0) continue;
       const beat = this.#beat(claim, master, hosts === heard);
-      this.#peer.sendAll(hosts, 'ha.heartbeat', beat);
+      const behind = hosts.filter((host) => this.#behind.has(host));
+      if (behind.length > 0) this.sendList(behind, withoutCpu(this.#sent));
+      if (this.#pacer === undefined) send(hosts, beat);
+      else this.#pacer.send(hosts, beat, send);
     }
   }
 
@@ -73,6 +107,7 @@ export class HeartbeatSender {
   }
 
   listChanged(): void {
+    this.#isListNews = true;
     this.#isListDue = true;
   }
 
@@ -88,7 +123,7 @@ export class HeartbeatSender {
   }
 
   checkOffer(): void {
-    if (this.#runner.offer() !== this.#sent.offer) this.#isListDue = true;
+    if (this.#runner.offer() !== this.#sent.offer) this.listChanged();
   }
 
   nextListMs(): number {
@@ -115,13 +150,18 @@ export class HeartbeatSender {
       ...(offer?.cpu === undefined ? {} : { cpuVersion }),
       ...(incoming.length === 0 ? {} : { incoming }),
     };
-    this.sendList(
-      [...this.#membership.hosts()],
-      cpuVersion === version ? this.#sent : withoutCpu(this.#sent),
-    );
+    const isNews = this.#isListNews || cpuVersion === version;
+    this.#isListNews = false;
+    const to: HostId[] = [];
+    for (const host of this.#membership.hosts()) {
+      if (!isNews && this.#pacer?.isSlow(host) === true) this.#behind.add(host);
+      else to.push(host);
+    }
+    this.sendList(to, cpuVersion === version ? this.#sent : withoutCpu(this.#sent));
   }
 
   sendList(to: readonly HostId[], list = this.#sent): void {
+    for (const host of to) this.#behind.delete(host);
     const connected = to.filter((host) => this.#peer.isConnected(host));
     this.#peer.sendAll(connected, 'ha.vms', list);
   }
@@ -131,6 +171,9 @@ export class HeartbeatSender {
     this.#peer.send(from, 'ha.wantVms', null);
   }
 }
+
+const faultsOf = ({ link }: Heartbeat) =>
+  link && [link.quarantine?.cause, link.blackHoles, link.suspects].join(' ');
 
 function withoutCpu(list: VmList): VmList {
   if (list.offer === undefined) return list;

@@ -12,6 +12,7 @@ import {
   type SettingWrite,
   settingRules,
 } from '../../model/settings/settings.ts';
+import { gossipTargets } from '../../peer/gossip-targets.ts';
 import type { Peer } from '../../peer/peer.ts';
 import { type TypedPeer, typedPeer } from '../../peer/typed-peer.ts';
 import { atTick, type Clock, type Timer } from '../../ports/clock.ts';
@@ -199,14 +200,16 @@ export class GossipedSettings implements ClusterSettings {
   }
 
   /** No timer runs, and nothing is sent, in a cluster that has never had a setting. */
-  #gossip(): void {
+  #gossip(round = 0): void {
     const { clock, timings, log } = this.#options;
     this.#timer?.cancel();
     this.#timer = atTick(clock, timings.directorySyncMs, () => {
-      this.#gossip();
+      this.#gossip(round + 1);
       this.#copy.dropObsolete();
     });
-    for (const peer of this.#peers) this.#compareWith(peer, peer.connected());
+    for (const peer of this.#peers) {
+      this.#compareWith(peer, round === 0 ? peer.connected() : gossipTargets(peer, round));
+    }
     this.#copy.save().then(
       () => {
         this.#saveError = null;

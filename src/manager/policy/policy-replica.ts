@@ -6,6 +6,7 @@ import type { HostId } from '../../model/ids.ts';
 import type { JsonValue } from '../../model/json.ts';
 import type { Timings } from '../../model/limits.ts';
 import { policyText } from '../../model/policy.ts';
+import { gossipTargets } from '../../peer/gossip-targets.ts';
 import type { Peer } from '../../peer/peer.ts';
 import { ReplicatedMap } from '../../peer/replicated-map.ts';
 import { type TypedPeer, typedPeer } from '../../peer/typed-peer.ts';
@@ -109,12 +110,12 @@ export class PolicyReplica {
     if (this.map.size > 0 && this.#digestTimer === null && !this.#isStopped) this.#sendDigests();
   }
 
-  #sendDigests(): void {
+  #sendDigests(round = 0): void {
     const { clock, timings } = this.#options;
-    this.#digestTimer = atTick(clock, timings.directorySyncMs, () => this.#sendDigests());
+    this.#digestTimer = atTick(clock, timings.directorySyncMs, () => this.#sendDigests(round + 1));
     this.#inBackground(this.#save());
     for (const peer of this.#peers) {
-      peer.sendAll(othersOn(peer), 'cluster.policyDigest', digestOf(this.map));
+      peer.sendAll(gossipTargets(peer, round), 'cluster.policyDigest', digestOf(this.map));
     }
   }
 

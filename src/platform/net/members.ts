@@ -90,10 +90,13 @@ export async function openMembers(path: string): Promise<Members> {
   }
 
   function hear(entries: readonly Member[], sender?: HostId): boolean {
-    const before = format(known);
+    const before = known;
     known = merged(known, entries, sender);
+    // Each new session brings the whole list, and rarely anything new.
+    const isKnown = (member: Member) => isDeepStrictEqual(member, before.get(member.name));
+    if ([...known.values()].every(isKnown)) return false;
     listed = null;
-    return format(known) !== before;
+    return format(known) !== format(before);
   }
 
   function merge(entries: readonly Member[], sender?: HostId): Promise<boolean> {

@@ -11,7 +11,12 @@ import type { Log } from '../../ports/log.ts';
 import type { Random } from '../../ports/random.ts';
 import { readIdentity } from './identity.ts';
 import { createNameLookup } from './name-lookup.ts';
-import { closedBeforeHello, type SessionClose, type TlsSession } from './tls-session.ts';
+import {
+  closedBeforeHello,
+  handshakeTimedOut,
+  type SessionClose,
+  type TlsSession,
+} from './tls-session.ts';
 
 /** Timeout of the TCP connect. The kernel of a reachable host answers at once, however busy its daemon is. TCP would
  * retransmit a lost SYN only after a second, and guests would wait that long when the network comes back. */
@@ -28,7 +33,8 @@ const maxRedialMs = 400;
  * of its removal before it starts VMs, which takes it more than 2 s. */
 const slowRedialMs = 1000;
 /** A member whose port is closed has no daemon. Its next daemon calls this host, which then redials at once. So if there
- * are more than a few such members, each of them adds `closedRedialMs` to the interval of all. */
+ * are more than a few such members, each of them adds `closedRedialMs` to the interval of all. The same goes
+ * for handshakes that time out: repeating many of them at once would prolong the overload that causes it. */
 const fewClosed = 4;
 const closedRedialMs = 250;
 
@@ -55,7 +61,7 @@ interface Route {
   /** Dialled rarely, and only while there is no session: the host was removed, or is the side that should dial. */
   readonly isSlow: boolean;
   readonly isMember: boolean;
-  /** The last dial to this member found its port closed. */
+  /** The last dial to this member found its port closed, or its daemon unresponsive. */
   isClosed: boolean;
   /** A slow route has no timer while the other side's session is up. */
   isParked: boolean;
@@ -158,7 +164,8 @@ export class TlsDialer {
     if (!wasUp) this.#logFailure(route, reason);
     const delayMs = backoffMs({ minMs: minRedialMs, maxMs: maxRedialMs }, route.failures);
     route.failures += 1;
-    route.isClosed = route.isMember && reason.includes('ECONNREFUSED');
+    route.isClosed =
+      route.isMember && (reason.includes('ECONNREFUSED') || reason === handshakeTimedOut);
     const closed = route.isClosed
       ? [...this.#routes.values()].filter((it) => it.isClosed).length
       : 0;

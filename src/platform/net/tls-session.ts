@@ -19,6 +19,8 @@ const maxAheadBytes = 4 * 1024 * 1024;
 /** The other host has rejected this one's certificate, or the dial was out of turn. The two look the same from here. */
 export const closedBeforeHello = 'it closed the connection after the TLS handshake';
 
+export const handshakeTimedOut = 'the handshake timed out';
+
 export interface SessionClose {
   readonly wasUp: boolean;
   readonly reason: string;
@@ -28,6 +30,8 @@ export interface SessionClose {
 export interface TlsSessionOptions {
   readonly clock: Clock;
   readonly idleTimeoutMs: number;
+  /** See `Transport.vouch`. */
+  vouchedAgoMs?(): number;
   onFrame(session: TlsSession, frame: Uint8Array): void;
   /** Called once, from within `close`. */
   onClose(session: TlsSession, close: SessionClose): void;
@@ -56,9 +60,7 @@ export class TlsSession {
     this.#options = options;
     this.#writer = new FrameWriter(socket, () => this.#drainBacklog());
     this.#lastReceivedAt = options.clock.now();
-    this.#timer = options.clock.after(handshakeTimeoutMs, () =>
-      this.close('the handshake timed out'),
-    );
+    this.#timer = options.clock.after(handshakeTimeoutMs, () => this.close(handshakeTimedOut));
     this.#watchSocket();
   }
 
@@ -138,9 +140,14 @@ export class TlsSession {
     socket.on('close', () => this.close(failure, end));
   }
 
+  #idleMs(): number {
+    const idleMs = this.#options.clock.now() - this.#lastReceivedAt;
+    return Math.min(idleMs, this.#options.vouchedAgoMs?.() ?? idleMs);
+  }
+
   #checkIdle(): void {
     const { clock, idleTimeoutMs } = this.#options;
-    const idleMs = clock.now() - this.#lastReceivedAt;
+    const idleMs = this.#idleMs();
     if (idleMs < idleTimeoutMs / 2) {
       this.#timer = atTick(clock, idleTimeoutMs / 2, () => this.#checkIdle());
       return;
@@ -152,7 +159,7 @@ export class TlsSession {
     // If this daemon itself was stalled, the peer's data has arrived and is read in this turn of the event loop.
     clock.defer(() => {
       if (!this.isUp) return;
-      if (clock.now() - this.#lastReceivedAt < idleTimeoutMs) return this.#checkIdle();
+      if (this.#idleMs() < idleTimeoutMs) return this.#checkIdle();
       this.close(`nothing received for ${Math.round(idleMs)} ms`);
     });
   }

@@ -99,6 +99,7 @@ export function createTlsTransport(options: TlsTransportOptions): TlsTransport {
     start: (events) => transport.start(events),
     setPeers: (peers, former) => transport.setPeers(peers, former),
     admit: (isAdmitted) => transport.admit(isAdmitted),
+    vouch: (silentForMs) => transport.vouch(silentForMs),
     send: (to, chunks, sent) => transport.send(to, chunks, sent),
     stop: () => transport.stop(),
   };
@@ -136,6 +137,7 @@ class MutualTlsTransport implements TlsTransport {
   #events: TransportEvents | null = null;
   #isStopped = false;
   #isAdmitted: (host: HostId, level: number) => boolean = () => true;
+  #silentForMs: (host: HostId) => number = () => Number.POSITIVE_INFINITY;
   #refusalLoggedAt = Number.NEGATIVE_INFINITY;
   #peers: Addresses = new Map();
   #former: Addresses = new Map();
@@ -226,6 +228,10 @@ class MutualTlsTransport implements TlsTransport {
     for (const session of [...this.#sessions.values()]) {
       if (this.#isTooOld(session.host, session.socket)) session.close(tooOld);
     }
+  }
+
+  vouch(silentForMs: (host: HostId) => number): void {
+    this.#silentForMs = silentForMs;
   }
 
   send(to: HostId, chunks: readonly Uint8Array[], sent?: () => void): boolean {
@@ -338,6 +344,7 @@ class MutualTlsTransport implements TlsTransport {
     return new TlsSession(host, socket, {
       clock: this.#options.clock,
       idleTimeoutMs: this.#options.idleTimeoutMs ?? defaultIdleTimeoutMs,
+      vouchedAgoMs: () => this.#silentForMs(host),
       onFrame: (session, frame) => {
         // Checked for each frame, because the name may be given out again while a session is up.
         installation ??= installationAt(socket);

@@ -68,6 +68,8 @@ interface Endpoint {
   /** The highest feature level that its build supports. */
   readonly level: number;
   isAdmitted: (host: HostId, level: number) => boolean;
+  /** See `Transport.vouch`. */
+  silentForMs: (host: HostId) => number;
   events: TransportEvents | null;
   peers: ReadonlySet<HostId>;
   former: ReadonlySet<HostId>;
@@ -80,6 +82,7 @@ function newEndpoint(host: HostId, receiver: Listener, level: number): Endpoint 
     receiver,
     level,
     isAdmitted: () => true,
+    silentForMs: () => Number.POSITIVE_INFINITY,
     events: null,
     peers: new Set(),
     former: new Set(),
@@ -180,6 +183,9 @@ export class VirtualNetwork {
           if (!admitEachOther(session.a, session.b)) this.#breakSession(session, 'closed');
         }
       },
+      vouch: (silentForMs) => {
+        endpoint.silentForMs = silentForMs;
+      },
       send: (to, chunks, sent) => {
         const session = endpoint.sessions.get(to);
         if (session === undefined || !isTold(session, endpoint)) return false;
@@ -277,10 +283,19 @@ export class VirtualNetwork {
     this.#cut.set(from, targets.add(to));
     const session = this.#endpoints.get(from)?.sessions.get(to);
     for (const one of [session ?? [], this.#lanesOf(from, to)].flat()) {
-      this.#time.after(this.#giveUpMs(), () => {
-        if (!this.#isOpen(from, to)) this.#breakSession(one);
-      });
+      this.#giveUpIfCut(one, this.#giveUpMs());
     }
+  }
+
+  /** A cut goes unnoticed for as long as other hosts vouch for both ends. */
+  #giveUpIfCut(session: Session, afterMs: number): void {
+    const { a, b } = session;
+    this.#time.after(afterMs, () => {
+      if (session.isBroken || this.#isOpen(a.host, b.host)) return;
+      const leftMs = this.manners.giveUpMs - Math.max(a.silentForMs(b.host), b.silentForMs(a.host));
+      if (leftMs > 1) this.#giveUpIfCut(session, leftMs);
+      else this.#breakSession(session);
+    });
   }
 
   heal(from: HostId, to: HostId): void {

@@ -4,6 +4,7 @@ import { HoldfastError } from '../../model/errors.ts';
 import type { EventType } from '../../model/events.ts';
 import { incarnation as asIncarnation, type HostId, type VmId } from '../../model/ids.ts';
 import type { Timings } from '../../model/limits.ts';
+import { mappedList } from '../../model/primitives/mapped-list.ts';
 import type { ClusterSettings } from '../../model/settings/settings.ts';
 import type { Peer } from '../../peer/peer.ts';
 import type { Clock } from '../../ports/clock.ts';
@@ -55,7 +56,7 @@ export async function openLocalState(options: StoreOptions) {
   const { peer, clock, random, probe, timings, emit } = options;
   const self = peer.self;
   const log = options.log.child('storage');
-  const memberHosts = () => options.members().map(({ host }) => host);
+  const memberHosts = mappedList(options.members, ({ host }) => host);
   const isMember = (host: HostId) => options.members().some((member) => member.host === host);
 
   const disk = measured(options.disk, clock);
