@@ -11,6 +11,7 @@ import type { DiskIo } from '../model/monitoring/disk-io.ts';
 import type { OperationKind } from '../model/operations/conflicts.ts';
 import type { Control } from '../model/operations/control.ts';
 import type { SnapshotRequest } from '../model/snapshots/edits.ts';
+import type { Demotion } from '../model/standby/demotion.ts';
 import type { MoveDestination } from '../model/storage/disk-move.ts';
 import type { SizeChange } from '../model/storage/disk-resize.ts';
 import type { Offer } from '../model/vm/capabilities.ts';
@@ -142,7 +143,7 @@ export interface Snapshotter {
   revert(vm: VmId, name: string, removeLater: boolean, control: Control): Promise<void>;
   /** Makes a standby VM an ordinary one with the content of this recovery point, and gives up the later ones. Once its mark
    * is gone, a start completes that even if this rejects. */
-  promote(vm: VmId, backup: string, control: Control): Promise<void>;
+  promote(vm: VmId, backup: string, control: Control, seen?: Demotion): Promise<void>;
   /** Resolves when the snapshot is gone. Once it is `removing`, the work goes on even if this rejects. */
   remove(vm: VmId, name: string, control: Control): Promise<void>;
   /** The `CaptureSource` for snapshots. A VM may have several such captures. Until the last is closed, the VM does not
@@ -168,7 +169,12 @@ export interface StartOptions {
   readonly isWanted?: () => boolean;
   /** Why HA restarts the VM. It is recorded in the same change that takes the lock. */
   readonly proof?: RestartReason;
+  /** HA has not seen the VM running lately, so another cluster may have taken it over. */
+  readonly isAfterOutage?: boolean;
 }
+
+/** Throws or rejects to refuse a start. Undefined: there is nothing to wait for. */
+export type StartCheck = (vm: VmId, options: StartOptions) => Promise<void> | undefined;
 
 export type PowerListener = (vm: VmId, epoch: Epoch) => void;
 
@@ -230,6 +236,8 @@ export interface FirmwareEdit {
 }
 
 export interface Runner extends VmRunner, GuestControl {
+  /** Sets a check that each start passes before it takes the lock. */
+  checkStarts(check: StartCheck): void;
   readonly cephPools: CephPools;
   readonly operations: VmOperations;
   readonly diskMoves: DiskMover;

@@ -172,6 +172,9 @@ export function createRunner(context: RunnerContext): Runner {
     flatten: (...job) => flatten(context, ...job),
     changeFirmware: (vm, change) => changeFirmware(context, parts, vm, change),
     diskChanges: new DiskChanges(context, parts),
+    checkStarts(check) {
+      admission.startCheck = check;
+    },
     checkIncoming(refusal) {
       admission.ruleRefusal = refusal;
     },

@@ -11,7 +11,7 @@ import { cancellableFill } from '../tasks/cancellable-fill.ts';
 import type { TaskControl } from '../tasks/registry.ts';
 import type { VmImport } from '../vm/import.ts';
 import { isCopied, planClone } from './clone-plan.ts';
-import { createCopy } from './vm-copy.ts';
+import { createCopy, type VmCopy } from './vm-copy.ts';
 
 type Work = Omit<VmImport, 'finish'>;
 
@@ -19,11 +19,18 @@ export class CloneJob {
   readonly #context: ManagerContext;
   readonly #request: CloneRequestBody;
   readonly #task: TaskControl;
+  readonly #adapt: (copy: VmCopy) => VmCopy;
 
-  constructor(context: ManagerContext, request: CloneRequestBody, task: TaskControl) {
+  constructor(
+    context: ManagerContext,
+    request: CloneRequestBody,
+    task: TaskControl,
+    adapt = (copy: VmCopy): VmCopy => copy,
+  ) {
     this.#context = context;
     this.#request = request;
     this.#task = task;
+    this.#adapt = adapt;
   }
 
   async run(source: VmView): Promise<CloneResult> {
@@ -54,7 +61,7 @@ export class CloneJob {
   }
 
   async #create(capture: VmCapture) {
-    const copy = planClone(capture, this.#request);
+    const copy = this.#adapt(planClone(capture, this.#request));
     this.#task.progress('Creating the disks');
     const fill = cancellableFill(copy.request.name, this.#task.control, (work) =>
       this.#fill(capture, work),

@@ -41,6 +41,10 @@ export type Standby = StandbySettings & {
   readonly at: RecoveryPoint | null;
   /** The backup schedules that the newest applied backup has saved. They are untrusted. */
   readonly schedules?: JsonValue;
+  /** The only number in the log of handovers under which its demotion may release it. */
+  readonly demotion?: number;
+  /** The id of a demotion that has not made its backup yet. Until then nothing may change the disks. */
+  readonly demoting?: string;
 };
 
 export interface StandbyMark {

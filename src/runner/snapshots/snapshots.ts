@@ -27,6 +27,7 @@ import {
   withState,
 } from '../../model/snapshots/edits.ts';
 import { hasWork, type SnapshotState, snapshotWorkKey } from '../../model/snapshots/snapshot.ts';
+import { assertSameDemotion, type Demotion } from '../../model/standby/demotion.ts';
 import { snapshotFor, withPromotion } from '../../model/standby/recovery-points.ts';
 import { standbyOf } from '../../model/standby/standby.ts';
 import { objectDisks, type VmSnapshot } from '../../model/vm/vm.ts';
@@ -156,7 +157,7 @@ export class Snapshots implements Snapshotter {
     }
   }
 
-  async promote(vm: VmId, backup: string, control: Control): Promise<void> {
+  async promote(vm: VmId, backup: string, control: Control, seen?: Demotion): Promise<void> {
     const { name } = this.#view(vm);
     await this.hold(vm, 'revert', control, async (held) => {
       const { objects } = held;
@@ -167,7 +168,10 @@ export class Snapshots implements Snapshotter {
       if (snapshot !== null)
         assertRevertible(this.#context, held, readySnapshot(objects.spec, snapshot));
       held.commit();
-      await objects.edit((spec) => withPromotion(spec, backup));
+      await objects.edit((spec) => {
+        if (seen && spec.standby) assertSameDemotion(spec, seen);
+        return withPromotion(spec, backup);
+      });
       await this.#revertNow(held);
     }).catch((error: unknown) => {
       throw explained(error, `Cannot promote VM ${name}`);

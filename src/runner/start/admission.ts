@@ -12,6 +12,7 @@ import { type Offer, unmetRequirement } from '../../model/vm/capabilities.ts';
 import { unusableText } from '../../model/vm/path-disk.ts';
 import { imagesOf, pathDisks, requirementsOf, type VmSpec } from '../../model/vm/vm.ts';
 import type { VmView } from '../../storage/api/storage.ts';
+import type { StartCheck } from '../api.ts';
 import type { RunnerContext } from '../context.ts';
 import { isSuperseded, type LocalVm, type LocalVms } from '../local-vms.ts';
 
@@ -27,6 +28,7 @@ export class Admission {
   drain: DrainReason | null = null;
   /** The placement rule that keeps a migrating VM off this host; null if there is none. */
   ruleRefusal: (vm: VmId) => string | null = () => null;
+  startCheck: StartCheck = () => undefined;
   readonly #context: RunnerContext;
   readonly #parts: Parts;
 

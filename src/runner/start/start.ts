@@ -87,6 +87,8 @@ export class Starter {
     let epoch: Epoch | null = null;
     try {
       await admission.assertResources(view);
+      const check = admission.startCheck(vm, options);
+      if (check !== undefined) await check;
 
       cancellation.assertMay('lock');
       epoch = await storage.lock(vm, lockOptionsOf(options));

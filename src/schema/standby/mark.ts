@@ -14,7 +14,7 @@ export const recoveryPoint = {
 };
 
 const mapping = { additionalProperties: false, maxProperties: 64 };
-const Bridge = Type.String({
+export const Bridge = Type.String({
   pattern: '^[A-Za-z0-9_.-]{1,15}$',
   description: 'the name of a bridge',
 });
@@ -49,6 +49,11 @@ export const standbySettings = {
 
 export const StandbyMarkSchema = closed({
   ...standbySettings,
+  demotion: optional(
+    Type.Integer(),
+    'The number of the handover by which its demotion releases it.',
+  ),
+  demoting: optional(Type.String(), 'Present until its demotion has made the last backup.'),
   schedules: optional(Type.Unknown(), "The original's backup schedules."),
   at: field(
     nullable(closed(recoveryPoint)),

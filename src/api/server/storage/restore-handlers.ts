@@ -8,7 +8,7 @@ import type { restoreRoutes } from '../../routes/storage/restores.ts';
 import type { Handlers } from '../handlers.ts';
 
 const scheduleProblems = compileCheck(BackupScheduleRequestSchema);
-const checks = {
+export const checks = {
   vmProblem: vmRequestProblem,
   isSchedule: (settings: unknown): boolean => scheduleProblems(settings).length === 0,
 };

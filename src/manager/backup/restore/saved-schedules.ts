@@ -47,6 +47,13 @@ export function savedSchedulesOf(
 ): SavedSchedules {
   const { backupSchedules: saved } = definition as { readonly backupSchedules?: unknown };
   if (!Array.isArray(saved)) return { valid: [], isIncomplete: backup.schedule !== null };
+  return validSchedules(saved, isSchedule);
+}
+
+export function validSchedules(
+  saved: readonly unknown[],
+  isSchedule: (settings: unknown) => boolean,
+): SavedSchedules {
   const valid = saved
     .slice(0, scheduleLimits.maxPerVm)
     .filter((one: unknown): one is Definition => {
