@@ -105,6 +105,7 @@ export function createManager(context: ManagerContext, parts: HostedParts) {
     moveDisk: routed('moveDisk', createDiskMoving(context)),
     resizeDisk: routed('resizeDisk', createDiskResizing(context)),
     setDiskPolicy: routed('setDiskPolicy', createPolicySetting(context)),
+    unpinDisks: async (vm: string) => storage.unpin(context.views.find(vm).vm),
     objects: listObjects.bind(null, context),
     object: findObject.bind(null, context),
     caughtUp: () => storage.caughtUp(),

@@ -25,6 +25,7 @@ import { leaseForRestart } from './lock/restart-lease.ts';
 import { createDiskSizes } from './objects/disk-sizes.ts';
 import { createSpareDisks } from './objects/spare-disks.ts';
 import { changedSpec } from './objects/spec-change.ts';
+import { unpin } from './repair/unpin.ts';
 import { createSalvage } from './salvage/salvage.ts';
 import { serveSalvage } from './salvage/server.ts';
 import { addConsensus } from './wiring/consensus.ts';
@@ -159,6 +160,8 @@ function disksApi(parts: StoreParts): StorageDisks {
     openDisks: async (vm, wanted) => disks.open(requireVm(directory, vm, self), wanted),
     setDiskPolicy: async (vm, disk, policy) =>
       policyChange.set(requireVm(directory, vm, self), disk, policy),
+    unpin: async (vm) => unpin(parts.records, requireVm(directory, vm, self)),
+    isGathered: (object) => directory.get(object)?.record.gathered === true,
     checkDiskPolicy: (vm, disk, policy) =>
       policyChange.check(requireVm(directory, vm, self), disk, policy),
   };

@@ -30,9 +30,26 @@ export function diskCommands(session: Session): Command {
   addDiskSet(disk, session);
   addResize(disk, session);
   addSetPolicy(disk, session);
+  addUnpin(disk, session);
   addExport(disk, session);
   addServe(disk, session);
   return disk;
+}
+
+function addUnpin(disk: Command, session: Session): void {
+  disk
+    .command('unpin')
+    .description("Let a VM's replicas and voters leave the hosts that --storage-hosts chose")
+    .argument('<vm>', 'name or id of the VM')
+    .note(
+      'They spread over the sites while the VM runs, once no host has come or gone for a tenth of `repairDelay`: by default 6 minutes.',
+    )
+    .examples('holdfast disk unpin db')
+    .action(async (vm) => {
+      await session.call('POST /v1/vms/:vm/unpin', { vm });
+      const progress = '`holdfast object list --problems` shows what has yet to move';
+      session.print({ vm }, () => `Unpinned the disks of ${vm}. ${progress}.\n`);
+    });
 }
 
 function addSetPolicy(disk: Command, session: Session): void {

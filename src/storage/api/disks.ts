@@ -1,6 +1,6 @@
 // A VM's disks: exporting them to its guest over NBD, and changing their storage policy.
 
-import type { Epoch, VmId } from '../../model/ids.ts';
+import type { Epoch, ObjectId, VmId } from '../../model/ids.ts';
 import type { DiskIo } from '../../model/monitoring/disk-io.ts';
 import type { StoragePolicy } from '../../model/policy.ts';
 import type { SpareDisk } from '../../model/storage/disk-move.ts';
@@ -75,6 +75,10 @@ export interface StorageDisks {
    * moves in the background. Rejects with `unknown-object`, `policy-unsatisfiable`, `no-capacity`, and as
    * `setMetadata` does. */
   setDiskPolicy(vm: VmId, disk: string, policy: StoragePolicy): Promise<void>;
+  /** Lets the VM's objects leave the hosts and sites that its creator chose. Rejects as `setMetadata` does. */
+  unpin(vm: VmId): Promise<void>;
+  /** Whether the object is pinned to fewer sites than it could span. */
+  isGathered(object: ObjectId): boolean;
   /** Throws if `setDiskPolicy` would be refused now. */
   checkDiskPolicy(vm: VmId, disk: string, policy: StoragePolicy): void;
 }

@@ -25,6 +25,12 @@ export const diskRoutes = {
     reply: ObjectInfoSchema,
     supports: ['task'],
   },
+  'POST /v1/vms/:vm/unpin': {
+    role: 'operator',
+    summary: "Unpin a VM's objects from the hosts chosen at its creation.",
+    details: 'Repair then spreads them over the sites, and balancing may move them.',
+    operationId: 'unpinVmDisks',
+  },
   'POST /v1/vms/:vm/disks/:disk/move': {
     role: 'operator',
     summary: 'Move a disk of a VM to other storage.',

@@ -16,6 +16,7 @@ export function diskHandlers(manager: Manager, served: ServedDisks): Handlers<ty
       namingTask(reply, (user) => diskPolicyTask(manager, user, object));
       return object;
     },
+    'POST /v1/vms/:vm/unpin': ({ params }) => manager.unpinDisks(params.vm),
     'POST /v1/vms/:vm/disks/:disk/move': ({ params, body, user }) =>
       manager.moveDisk(params.vm, params.disk, body, user),
     'POST /v1/vms/:vm/disks/:disk/resize': ({ params, body, user }) => {
