@@ -19,6 +19,13 @@ export function unsupportedFeatures(text: string, scenario: Scenario): string[] 
   if (root.child('cluster').has('drift')) {
     problems.push('cluster.drift: all lab hosts share one clock');
   }
+  if (cluster.master !== undefined) problems.push('cluster.master: lab hosts elect their own');
+  if (cluster.hosts.some((host) => host.accelerator !== undefined)) {
+    problems.push("cluster.hosts: accelerator: all lab hosts have this machine's");
+  }
+  if (vms.some((vm) => vm.suitableHosts !== undefined)) {
+    problems.push('vms: suitableHosts: all lab hosts are equipped alike');
+  }
   for (const { name, memoryBytes } of vms) {
     if (cluster.guest !== 'qemu' || memoryBytes >= leastQemuMiB * 2 ** 20) continue;
     problems.push(

@@ -14,6 +14,8 @@ export interface ScenarioHost {
   /** Size of the main device. */
   readonly diskBytes: number;
   readonly site: string | null;
+  /** With one, a VM also takes QEMU's own memory of the host. */
+  readonly accelerator?: 'kvm' | 'tcg';
   /** Threads for disk I/O. Absent: the control thread does it. */
   readonly workers?: number;
   /** Class of the main device; absent: the default. */
@@ -42,6 +44,8 @@ export interface ScenarioCluster {
   /** `ceph` adds the cluster that `scenarioCeph` describes. */
   readonly backend: 'builtin' | 'ceph';
   readonly guest: 'qemu' | 'process';
+  /** The HA master at time 0; absent: the winner of the first election. */
+  readonly master?: string;
   /** Automatic balancing of VMs is on. */
   readonly balance?: true;
   /** Admission control. It begins at time 0, so the VMs that run then may break the reserve. */
@@ -86,6 +90,8 @@ export interface ScenarioVm {
   readonly separate: NonNullable<HaRules['separate']> | null;
   readonly separateRequired?: true;
   readonly together?: string;
+  /** The hosts that have what it requires, such as a bridge or a CPU model; absent: all. */
+  readonly suitableHosts?: readonly string[];
   readonly maxRestarts?: number;
   readonly readyWhen: NonNullable<HaRules['readyWhen']> | null;
   readonly affinity: HostAffinity | null;

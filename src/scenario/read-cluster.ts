@@ -61,6 +61,7 @@ const hostShape = {
   }),
   diskGiB: optional(amount(gibibyte, 0, maxHostDiskBytes), defaultHost.diskBytes),
   site: orNull(line),
+  accelerator: orNull(oneOf('kvm', 'tcg')),
   workers: orNull(integer(0, limits.maxWorkers)),
   diskClass: orNull(oneOf(...deviceClasses)),
   devices: orNull(list(deviceEntry, 1, limits.maxDevices)),
@@ -74,7 +75,15 @@ const hostEntry: Field<ScenarioHost> = (place) => {
   }
   const read = record(hostShape)(place);
   if (read === undefined) return undefined;
-  const { memory: memoryBytes, diskGiB: diskBytes, diskClass, devices, workers, ...host } = read;
+  const {
+    memory: memoryBytes,
+    diskGiB: diskBytes,
+    diskClass,
+    devices,
+    workers,
+    accelerator,
+    ...host
+  } = read;
   const names = (devices ?? []).map(({ name }) => name);
   const twice = names.find((name, index) => name === mainDeviceName || names.indexOf(name) < index);
   if (twice !== undefined) {
@@ -85,6 +94,7 @@ const hostEntry: Field<ScenarioHost> = (place) => {
     memoryBytes,
     diskBytes,
     ...(diskClass === null ? {} : { diskClass }),
+    ...(accelerator === null ? {} : { accelerator }),
     ...(workers === null ? {} : { workers }),
     ...(devices === null ? {} : { devices }),
   };
@@ -167,18 +177,24 @@ export function readCluster(place: Place | null): {
     backend: optional(oneOf('builtin', 'ceph'), defaultCluster.backend),
     guest: optional(oneOf('qemu', 'process'), defaultCluster.guest),
     balance: optional(boolean, false),
+    master: orNull((inner) => names.fullHost(inner)),
     admission: orNull(reserve),
   };
   const read = place === null ? {} : parts(place, shape);
   const known = { names, hasCeph: read.backend === 'ceph' };
   const whole = complete(read, shape);
   if (whole === undefined) return { cluster: undefined, ...known };
-  const { balance, admission, ...rest } = whole;
+  const { balance, admission, master, ...rest } = whole;
   if (admission !== null && admission.hostFailures >= rest.hosts.length) {
     place?.child('admission').report(`needs at least ${admission.hostFailures + 1} hosts`);
   }
   return {
-    cluster: { ...rest, ...(balance && { balance }), ...(admission && { admission }) },
+    cluster: {
+      ...rest,
+      ...(balance && { balance }),
+      ...(admission && { admission }),
+      ...(master && { master }),
+    },
     ...known,
   };
 }

@@ -191,9 +191,18 @@ function checkCeph(place: Place, read: Partial<Storage>, hasCeph: boolean): void
   }
 }
 
-function checkShared(place: Place, { disks = [], storage }: Partial<Storage>): void {
+function checkShared(
+  place: Place,
+  { disks = [], storage, objectHosts = {} }: Partial<Storage>,
+): void {
   const none = 'a VM on shared storage has no disk objects';
-  for (const key of ['policy', ...storageHostsKeys, ...objectHostsKeys, 'required']) {
+  const pinsDisk = Object.keys(objectHosts).some((name) => name !== 'namespace');
+  for (const key of [
+    'policy',
+    ...storageHostsKeys,
+    ...(pinsDisk ? objectHostsKeys : []),
+    'required',
+  ]) {
     if (place.has(key)) place.child(key).report(none);
   }
   for (const [index, { path }] of disks.entries()) {
@@ -244,6 +253,9 @@ function checkHosts(place: Place, read: Partial<Storage>, { hosts }: HostNames):
   const [strongest = common] = [...policies.values()].sort(strongestFirst);
   for (const [name, wanted] of new Map([['namespace', strongest], ...policies])) {
     const own = objectHosts[name];
+    // The namespace object has no data, and may tolerate more than the disks.
+    if (name === 'namespace' && own && own.length % 2 === 1 && own.length >= hostsNeeded(wanted))
+      continue;
     if (own !== undefined) checkPinned(givenKey(place, objectHostsKeys).child(name), own, wanted);
     else if (storageHosts !== null) {
       checkPinned(givenKey(place, storageHostsKeys), storageHosts, wanted);

@@ -44,7 +44,7 @@ function timingsOf(scenario: Scenario): Timings {
 
 export function createWorld(scenario: Scenario, options: SetUpOptions): World {
   const { cluster } = scenario;
-  return new World({
+  const world = new World({
     seed: options.seed ?? scenario.seed,
     hosts: cluster.hosts.map((host) => ({ ...host, drift: cluster.drift[host.name] ?? 0 })),
     networks: cluster.networks,
@@ -58,6 +58,34 @@ export function createWorld(scenario: Scenario, options: SetUpOptions): World {
     ...(options.crc32 === undefined ? {} : { crc32: options.crc32 }),
     ...(options.parts === undefined ? {} : { parts: options.parts }),
   });
+  for (const { name, accelerator = 'none' } of cluster.hosts) {
+    const machine = world.machine(name);
+    const bridges = scenario.vms.flatMap(({ suitableHosts: hosts }) =>
+      hosts?.includes(name) ? bridgeOf(hosts) : [],
+    );
+    machine.capabilities = { ...machine.capabilities, accelerator, bridges: [...new Set(bridges)] };
+  }
+  return world;
+}
+
+/** Stands for whatever only these hosts have. */
+function bridgeOf(hosts: readonly string[]): string {
+  return `of-${hosts.join('+')}`;
+}
+
+/** A master that shuts down hands its role on, so the other hosts pretend to until this one has it. */
+function* elect(world: World, master: string): Script<boolean> {
+  const isElected = () =>
+    world.machines.every(({ host }) => host?.manager.status().master === master);
+  if (isElected()) return true;
+  const others = world.machines.flatMap(({ name, host }) =>
+    name === master ? [] : (host?.manager ?? []),
+  );
+  for (const { shutdown } of others) shutdown.host().catch(() => undefined);
+  yield* advanceUntil(world.time, isElected, upWithinMs, 100);
+  for (const { shutdown } of others) shutdown.cancelHost();
+  yield* advance(world.time, 4 * world.options.timings.heartbeatIntervalMs);
+  return isElected();
 }
 
 /** Brings the world to time 0. Failures are written to the trace, and returned. */
@@ -72,6 +100,9 @@ export function* setUp(world: World, scenario: Scenario): Script<string[]> {
   if (!(yield* advanceUntil(time, () => reachEachOther(world), upWithinMs, 100))) {
     problems.push('not all hosts reach each other');
   }
+  const { master } = scenario.cluster;
+  if (master !== undefined && !(yield* elect(world, master)))
+    problems.push(`${master} is not the master`);
   if (scenario.cluster.backend === 'ceph') yield* addCeph(world);
   const make = (vm: ScenarioVm, via: Machine) => makeVm(world, vm, via);
   const files = hiddenVms(scenario.strategies, scenario.cluster.hosts);
@@ -141,6 +172,7 @@ export function requestOf(vm: ScenarioVm): VmRequest {
   return {
     ...basicRequestOf(vm),
     ...(vm.storage === 'shared' ? { disks: shared } : ownDisksOf(vm)),
+    ...(vm.suitableHosts && { nics: [{ bridge: bridgeOf(vm.suitableHosts) }] }),
     ...(hosts === null ? {} : { hosts: hosts.map(hostId) }),
     ...(named.length === 0
       ? {}
