@@ -16,6 +16,7 @@ const parts: Parts = {
   status: async () => addStatus,
   shutdown: async () => (await import('../maintenance/shutdown-commands.ts')).addClusterShutdown,
   'what-if': async () => (await import('../capacity/what-if.ts')).addWhatIf,
+  rehearse: async () => (await import('../rehearsal/rehearse-command.ts')).addRehearse,
   'remote-access': async () =>
     (await import('../access/remote-access-commands.ts')).addRemoteAccess,
   admission: async () => (await import('../capacity/admission.ts')).addAdmission,

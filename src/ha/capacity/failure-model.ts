@@ -156,7 +156,7 @@ export class FailureModel {
   }
 }
 
-function isBroken({ hosts, spare }: Quorum, failed: ReadonlySet<HostId>): boolean {
+export function isBroken({ hosts, spare }: Quorum, failed: ReadonlySet<HostId>): boolean {
   if (spare >= failed.size) return false;
   let left = spare;
   for (const host of hosts) if (failed.has(host)) left -= 1;

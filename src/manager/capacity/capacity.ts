@@ -7,6 +7,7 @@ import type { WhatIfBody, WhatIfReply } from '../../schema/cluster/capacity.ts';
 import type { ManagerContext } from '../context/manager.ts';
 import { isOnline } from '../vm/views.ts';
 import { Balancing } from './balancing.ts';
+import { clusterModel } from './cluster-model.ts';
 import { Forecaster } from './forecast.ts';
 import { Loads } from './loads.ts';
 import { snapshotSource } from './snapshot-source.ts';
@@ -22,6 +23,7 @@ export function createCapacity(context: ManagerContext) {
     admission: context.admission,
     balancing,
     forecast: () => forecaster.forecast(),
+    model: () => inSlices(clock, clusterModel(context)),
     loads: () => loads.ofHosts(),
     /** Rejects with `unknown-host`, and with `bad-request` for an unknown site. */
     async whatIf(request: WhatIfBody): Promise<WhatIfReply> {

@@ -51,3 +51,30 @@ export function slowestMs({ vms }: RehearsedCase): number | null {
   const times = vms.flatMap(({ runsAfterMs }) => runsAfterMs ?? []);
   return times.length === 0 ? null : Math.max(...times);
 }
+
+/** VMs that have the same weakness in the same cases. */
+export interface RehearsalFinding {
+  readonly vms: readonly string[];
+  readonly ids: readonly string[];
+  readonly outcome: RehearsedVm['outcome'];
+  readonly weakness: Weakness;
+}
+
+export function findingsOf(cases: readonly RehearsedCase[]): RehearsalFinding[] {
+  const single = cases.flatMap(({ id, vms }) =>
+    vms.flatMap(({ name, outcome, weakness }) =>
+      weakness === null ? [] : { vms: [name], ids: [id], outcome, weakness },
+    ),
+  );
+  return merged(merged(single, 'vms'), 'ids');
+}
+
+/** Joins the findings that differ only in this list. */
+function merged(findings: readonly RehearsalFinding[], list: 'vms' | 'ids'): RehearsalFinding[] {
+  const groups = new Map<string, RehearsalFinding>();
+  for (const one of findings) {
+    const key = JSON.stringify({ ...one, [list]: null });
+    groups.set(key, { ...one, [list]: [...(groups.get(key)?.[list] ?? []), ...one[list]] });
+  }
+  return [...groups.values()];
+}

@@ -9,6 +9,7 @@ import {
   WhatIfRequestSchema,
   WhatIfSchema,
 } from '../../../schema/cluster/capacity.ts';
+import { ClusterModelSchema } from '../../../schema/cluster/model.ts';
 import {
   AutoDiskBalancingSchema,
   DiskBalanceSchema,
@@ -24,6 +25,12 @@ export const capacityRoutes = {
     body: WhatIfRequestSchema,
     reply: WhatIfSchema,
     audit: 'none',
+  },
+  'GET /v1/cluster/model': {
+    role: 'viewer',
+    summary: 'Describe the cluster for a rehearsal.',
+    details: 'The reply has no secrets, addresses or paths. The client runs the simulation.',
+    reply: ClusterModelSchema,
   },
   'GET /v1/cluster/admission': {
     role: 'viewer',

@@ -10,6 +10,7 @@ import type { Handlers } from '../handlers.ts';
 export function capacityHandlers(manager: Manager): Handlers<typeof capacityRoutes> {
   return {
     'POST /v1/cluster/what-if': ({ body }) => manager.capacity.whatIf(body),
+    'GET /v1/cluster/model': () => manager.capacity.model(),
     'GET /v1/cluster/admission': () => manager.capacity.admission.status(),
     'PATCH /v1/cluster/admission': ({ body }) => manager.capacity.admission.set(body),
     'GET /v1/cluster/balance': () => manager.capacity.balancing.plan(),

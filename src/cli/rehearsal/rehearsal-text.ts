@@ -1,0 +1,83 @@
+// The report of a rehearsal: a table of its cases, or of the VMs of its one case, and then the weaknesses.
+
+import {
+  findingsOf,
+  type RehearsedCase,
+  slowestMs,
+  withOutcome,
+} from '../../model/ha/rehearsal.ts';
+import type { Io } from '../shell/io.ts';
+import { columns } from '../shell/tables.ts';
+import { inline } from '../shell/terminal.ts';
+import { counted } from '../shell/texts.ts';
+
+export function rehearsalText(
+  io: Io,
+  cases: readonly RehearsedCase[],
+  notes: readonly string[],
+): string {
+  const [first] = cases;
+  const problems = new Set(cases.flatMap((it) => it.problems));
+  const parts = [
+    lines(notes),
+    first !== undefined && cases.length === 1 ? vmTable(io, first) : caseTable(io, cases),
+    ...findingsOf(cases).map(({ vms, ids, outcome, weakness: { text, cures } }) =>
+      lines([
+        `${vms.join(', ')} would ${outcome === 'down' ? 'stay down after' : 'be down during'} ${ids.join(', ')}: ${text}.`,
+        ...cures.map((it) => `  ${it.text}${it.command === null ? '.' : `: ${it.command}`}`),
+      ]),
+    ),
+    lines([...problems].map((it) => `The result is unreliable. In the simulator: ${it}`)),
+    verdict(io, cases),
+  ];
+  return parts.filter((part) => part !== '').join('\n');
+}
+
+function lines(texts: readonly string[]): string {
+  return texts.map((text) => `${inline(text)}\n`).join('');
+}
+
+function seconds(ms: number | null): string {
+  return ms === null ? '-' : `${(ms / 1000).toFixed(1)} s`;
+}
+
+function caseTable(io: Io, cases: readonly RehearsedCase[]): string {
+  const rows = cases.map((it) => [
+    it.id,
+    withOutcome(it, 'migrated').length,
+    withOutcome(it, 'restarted').length,
+    seconds(slowestMs(it)),
+    withOutcome(it, 'waits').length,
+    withOutcome(it, 'down').length,
+    it.ok ? 'ok' : io.style('red', 'failed'),
+  ]);
+  return columns(
+    io,
+    ['CASE', 'MIGRATED', 'RESTARTED', 'SLOWEST', 'WAITING', 'DOWN', 'RESULT'],
+    rows,
+  );
+}
+
+function vmTable(io: Io, { title, vms }: RehearsedCase): string {
+  const rows = vms
+    .filter(({ outcome }) => outcome !== 'unaffected')
+    .map((vm) => [vm.name, vm.outcome, vm.from, vm.to ?? '-', seconds(vm.runsAfterMs)]);
+  const head = lines([
+    `${title}. That affects ${rows.length} of ${counted(vms.length, 'running VM')}.`,
+  ]);
+  return rows.length === 0
+    ? head
+    : `${head}\n${columns(io, ['VM', 'OUTCOME', 'FROM', 'TO', 'RUNS AFTER'], rows)}`;
+}
+
+function verdict(io: Io, cases: readonly RehearsedCase[]): string {
+  const failed = cases.filter(({ ok }) => !ok);
+  const text =
+    failed.length === 0
+      ? 'No protected VM that runs now would stay down.'
+      : io.style('red', `${failed.length} of ${counted(cases.length, 'case')} failed.`);
+  const example = inline((failed[0] ?? cases[0])?.id ?? '');
+  return cases.length === 1
+    ? `${text}\n`
+    : `${text} To see each VM, name a case: \`holdfast cluster rehearse ${example}\`\n`;
+}

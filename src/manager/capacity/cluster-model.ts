@@ -1,0 +1,90 @@
+// Describes the cluster for a rehearsal, which runs outside the daemon. It extends the snapshot of what-if.
+
+import { forEachOf, type Work } from '../../ha/capacity/slices.ts';
+import { type SnapshotVm, takeSnapshot } from '../../ha/capacity/snapshot.ts';
+import type { Target } from '../../ha/placement/placement.ts';
+import { timings as defaultTimings, timingNames } from '../../model/limits.ts';
+import { isDisarmed } from '../../model/settings/settings.ts';
+import { timingProfileOf } from '../../model/settings/timing-profile.ts';
+import { unmetRequirement } from '../../model/vm/capabilities.ts';
+import { objectDisks, rulesOf } from '../../model/vm/vm.ts';
+import type { ClusterModel, ModelHost, ModelVm } from '../../schema/cluster/model.ts';
+import type { VmContext } from '../context/vm.ts';
+import { sortedByName } from '../name-order.ts';
+import { isOnHaNetwork } from '../vm/views.ts';
+import { snapshotSource } from './snapshot-source.ts';
+
+export function* clusterModel(context: VmContext): Work<ClusterModel> {
+  const { settings, timings } = context;
+  const hosts = hostsOf(context);
+  const up = new Set<string | null>(hosts.filter(({ isUp }) => isUp).map(({ name }) => name));
+  const snapshot = yield* takeSnapshot(snapshotSource(context));
+  const vms: ModelVm[] = [];
+  yield* forEachOf(snapshot.vms, (one) => {
+    const vm = vmOf(context, one, snapshot.targets);
+    if (vm !== null) vms.push(up.has(vm.host) ? vm : { ...vm, host: null });
+  });
+  const changed = timingNames.filter(
+    (name) => timings[`${name}Ms`] !== defaultTimings[`${name}Ms`],
+  );
+  return {
+    name: context.cluster,
+    master: context.ha.master(),
+    isDisarmed: isDisarmed(settings, context.clock.wallTime()),
+    admission: settings.get('admission'),
+    timingProfile: timingProfileOf(settings),
+    timingsMs: Object.fromEntries(changed.map((name) => [name, timings[`${name}Ms`]])),
+    hosts: sortedByName(hosts),
+    vms: sortedByName(vms),
+  };
+}
+
+function hostsOf({ ha, storage, timings, isWitness }: VmContext): ModelHost[] {
+  const stores = new Map(storage.hosts().map((it) => [it.host, it]));
+  return ha.hosts().map((view) => {
+    const { host, cpus, memoryBytes } = view;
+    const store = stores.get(host);
+    return {
+      name: host,
+      kind: isWitness(host) ? 'witness' : 'full',
+      site: store?.site ?? null,
+      isUp: isOnHaNetwork(view, timings) && store?.reachable === true && store.store !== 'failed',
+      isDraining: view.drain !== undefined,
+      capacity: { cpus, memoryBytes },
+      accelerator: view.offer?.accelerator ?? null,
+    };
+  });
+}
+
+/** Null if the VM has been removed since the snapshot. */
+function vmOf({ storage }: VmContext, one: SnapshotVm, targets: readonly Target[]): ModelVm | null {
+  const { vm, name, host, isProtected, quorums, requires } = one;
+  const view = storage.vm(vm);
+  if (view === null) return null;
+  const { cpus, memoryBytes } = view.activeSpec;
+  const disks = objectDisks(view.spec.disks);
+  const objects = storage.objects(vm).map((object) => ({
+    disk: object.kind === 'disk' ? object.name : null,
+    partOf: disks.find((disk) => disk.name === object.name)?.of ?? null,
+    failuresToTolerate: object.policy.failuresToTolerate,
+    replicas: [...new Set(object.components.map((it) => it.host))],
+    voters: object.voters,
+    isPinned: storage.isGathered(object.object),
+  }));
+  return {
+    // Two sides of a partition may each have created a VM of this name.
+    name: storage.vmsNamed(name).length > 1 ? vm : name,
+    host,
+    isProtected,
+    size: { cpus, memoryBytes },
+    nextSize: { cpus: one.cpus, memoryBytes: one.memoryBytes },
+    rules: rulesOf(one),
+    unsuitableHosts: targets.flatMap((target) => {
+      const lacks = unmetRequirement(requires, target.offer);
+      return lacks === null ? [] : { host: target.host, lacks };
+    }),
+    usesCeph: requires?.images !== undefined,
+    objects: objects.filter(({ disk }) => quorums.some((it) => it.disk === disk)),
+    quorums,
+  };
+}

@@ -1,0 +1,90 @@
+// Schema of the cluster model: all that decides a failover, and no secrets, addresses or paths.
+
+import { Type } from 'typebox';
+import { timingProfiles } from '../../model/settings/timing-profile.ts';
+import type { HaRules } from '../../model/vm/vm.ts';
+import {
+  boolean,
+  closed,
+  field,
+  HostIdText,
+  type Infer,
+  integer,
+  nullable,
+  number,
+  text,
+  textOrNull,
+  texts,
+} from '../common.ts';
+import { haRules } from '../vm/vm-request.ts';
+
+const Size = closed({ cpus: integer('Number of CPUs.'), memoryBytes: number('Memory.') });
+
+const Host = closed({
+  name: field(HostIdText, 'Name of the host.'),
+  kind: field(Type.Enum(['full', 'witness']), 'A witness only votes.'),
+  site: textOrNull('Its failure domain.'),
+  isUp: boolean('It is reachable on both networks, and its store works.'),
+  isDraining: boolean('It is in maintenance or is shutting down.'),
+  capacity: field(Size, 'What it has for guests; 0 if that is unknown.'),
+  accelerator: textOrNull('Such as `kvm`.'),
+});
+
+const StoredObject = closed({
+  disk: textOrNull('Name of the disk; null for the namespace object.'),
+  partOf: textOrNull('The disk whose policy it follows, if it is part of a snapshot.'),
+  failuresToTolerate: integer('From its policy.'),
+  replicas: texts('The hosts with its data.'),
+  voters: texts('The hosts that vote on it.'),
+  isPinned: boolean('It was pinned to fewer sites than it could span.'),
+});
+
+const Quorum = closed({
+  disk: textOrNull('Name of the disk; null for the namespace object.'),
+  of: field(Type.Enum(['replicas', 'voters']), 'In-sync replicas, or voters.'),
+  hosts: field(Type.Array(HostIdText), 'The reachable hosts that have them.'),
+  spare: integer('How many of these hosts may fail.'),
+});
+
+const Vm = closed({
+  name: text('Name of the VM.'),
+  host: textOrNull('Where it runs; null if on no host that is up.'),
+  isProtected: boolean('HA keeps it running.'),
+  size: field(Size, 'What it runs with.'),
+  nextSize: field(Size, 'What it gets at its next start.'),
+  rules: field(Type.Unsafe<HaRules>(closed(haRules)), 'Its restart and placement rules.'),
+  unsuitableHosts: field(
+    Type.Array(closed({ host: text('Name of the host.'), lacks: text('Such as `bridge br0`.') })),
+    'The hosts that cannot run it.',
+  ),
+  usesCeph: boolean('It has a disk on Ceph.'),
+  objects: field(Type.Array(StoredObject), 'The objects that it requires.'),
+  quorums: field(Type.Array(Quorum), 'What must survive for these to be accessible.'),
+});
+
+export const ClusterModelSchema = closed({
+  name: text('Name of the cluster.'),
+  master: textOrNull('The HA master.'),
+  isDisarmed: boolean('HA is disarmed.'),
+  admission: field(
+    nullable(
+      closed({
+        hostFailures: integer('The failures that it covers.'),
+        action: field(Type.Enum(['warn', 'refuse']), 'What becomes of a start that breaks it.'),
+      }),
+    ),
+    'The failover reserve.',
+  ),
+  timingProfile: field(Type.Enum([...timingProfiles]), 'The timing profile.'),
+  timingsMs: field(
+    Type.Record(Type.String(), Type.Number()),
+    'The configured timings of the answering host that are not the defaults.',
+  ),
+  hosts: field(Type.Array(Host), 'All hosts.'),
+  vms: field(Type.Array(Vm), 'The VMs that run, wait for a restart, or are in a `together` group.'),
+});
+
+export type ClusterModel = Infer<typeof ClusterModelSchema>;
+export type ModelHost = Infer<typeof Host>;
+export type ModelVm = Infer<typeof Vm>;
+export type ModelObject = Infer<typeof StoredObject>;

@@ -1,0 +1,141 @@
+// A simulated copy of a real cluster. It applies steps, waits until HA has done what it can, and knows which VMs work.
+
+import { isBroken } from '../../ha/capacity/failure-model.ts';
+import { haLimits } from '../../ha/limits.ts';
+import type { HostId } from '../../model/ids.ts';
+import type { Quorum } from '../../model/redundancy.ts';
+import type { Scenario, Step, StepKind } from '../../scenario/scenario.ts';
+import type { ClusterModel, ModelVm } from '../../schema/cluster/model.ts';
+import { Invariants } from '../checkers/invariants.ts';
+import { advance, advanceUntil, fulfilled, type Script } from '../run/script.ts';
+import { createWorld, type SetUpOptions, setUp } from '../run/set-up.ts';
+import { apply } from '../run/steps.ts';
+import type { VirtualGuest } from '../world/guest/guest.ts';
+import type { Machine } from '../world/machine.ts';
+import type { Observer, World } from '../world/world.ts';
+import { scenarioOf } from './model-scenario.ts';
+
+export type Engine = Pick<SetUpOptions, 'settle' | 'crc32'>;
+
+/** The guest that last ran for a VM. */
+interface Instance {
+  readonly host: HostId;
+  readonly guest: VirtualGuest;
+  readonly sinceMs: number;
+  readonly how: 'restarted' | 'resumed' | 'migrated';
+}
+
+/** Guests leave their disks alone, which would take most of the time. Their heartbeats go on. */
+const workload = { intervalMs: 1000, blocks: 0 };
+const pollMs = 1000;
+/** Longer than HA's slowest poll: a VM that is still down after so long without any change stays down. */
+const quietMs = 2 * haLimits.slowPollMs;
+const limitMs = 3_600_000;
+
+export class ClusterCopy implements Observer {
+  readonly model: ClusterModel;
+  readonly scenario: Scenario;
+  readonly world: World;
+  /** The VMs that run before the first fault. */
+  vms: readonly ModelVm[] = [];
+  readonly steps: Step[] = [];
+  readonly instances = new Map<string, Instance>();
+  readonly #invariants: Invariants;
+  readonly #stopped = new Set<VirtualGuest>();
+  #problems: readonly string[] = [];
+  #changedAtMs = 0;
+
+  constructor(model: ClusterModel, engine: Engine) {
+    this.model = model;
+    this.scenario = scenarioOf(model);
+    this.world = createWorld(this.scenario, { ...engine, workload, log: null });
+    this.#invariants = new Invariants(this.world);
+    this.world.observe(this);
+  }
+
+  *setUp(): Script<void> {
+    const { world, scenario } = this;
+    this.#problems = yield* setUp(world, scenario);
+    this.vms = this.model.vms.filter(({ name }) => this.instances.has(name));
+    if (scenario.steps.length > 0) yield* this.run(scenario.steps);
+    yield* advance(world.time, haLimits.placementKeptMs);
+  }
+
+  get problems(): string[] {
+    const violations = this.#invariants.violations.map((it) => `${it.invariant}: ${it.text}`);
+    return [...this.#problems, ...violations];
+  }
+
+  /** Applies the steps, and waits until all VMs work or nothing changes any more. */
+  *run(steps: readonly StepKind[]): Script<void> {
+    const { world } = this;
+    const { leaseDurationMs, failAfterMs } = world.options.timings;
+    for (const step of steps) {
+      this.steps.push({ ...step, atMs: Math.round(world.nowMs()) });
+      void apply(world, step, this.scenario.vms);
+    }
+    const isDrained = () => world.machines.every((it) => !it.isShuttingDown);
+    yield* advanceUntil(world.time, isDrained, limitMs, pollMs);
+    yield* advance(world.time, leaseDurationMs + failAfterMs + haLimits.settleMs);
+    this.#changedAtMs = world.time.now();
+    yield* advanceUntil(world.time, () => this.#isSettled(), limitMs, pollMs);
+  }
+
+  /** Null if the request is refused. */
+  *answer<Reply>(request: Promise<Reply> | undefined): Script<Reply | null> {
+    let reply: Reply | null = null;
+    const done = request?.then(
+      (value) => (reply = value),
+      () => null,
+    );
+    if (done !== undefined) yield* fulfilled(this.world.time, done, limitMs);
+    return reply;
+  }
+
+  /** The host on which the VM's guest runs and reaches its disks. */
+  hostOf(vm: ModelVm): HostId | null {
+    const instance = this.instances.get(vm.name);
+    if (instance?.guest.state !== 'running') return null;
+    return this.lostQuorum(vm, instance.host) === undefined ? instance.host : null;
+  }
+
+  stuck(): ModelVm[] {
+    return this.vms.filter((vm) => this.hostOf(vm) === null);
+  }
+
+  /** The hosts whose storage is out of reach of this one; with null, of all. */
+  unreachable(from: HostId | null): Set<HostId> {
+    const { world } = this;
+    const isCut = (to: HostId) => from !== null && !world.areLinked('storage', from, to);
+    return new Set(
+      world.machines.filter((it) => !it.isPowered || isCut(it.name)).map((it) => it.name),
+    );
+  }
+
+  /** By the real quorums: unlike their simulated copies, real objects may have stale or missing replicas. */
+  lostQuorum({ quorums }: ModelVm, from: HostId | null): Quorum | undefined {
+    const gone = this.unreachable(from);
+    return quorums.find((quorum) => isBroken(quorum, gone));
+  }
+
+  guestChanged({ name: host }: Machine, guest: VirtualGuest): void {
+    const sinceMs = this.world.time.now();
+    this.#changedAtMs = sinceMs;
+    if (guest.state !== 'running') return void this.#stopped.add(guest);
+    const isSame = this.instances.get(guest.name)?.guest === guest;
+    if (!this.#stopped.delete(guest) && isSame) return;
+    const how = isSame ? 'resumed' : guest.hasMigratedIn ? 'migrated' : 'restarted';
+    this.instances.set(guest.name, { host, guest, sinceMs, how });
+  }
+
+  #isSettled(): boolean {
+    const { time, machines } = this.world;
+    if (this.stuck().length === 0) return true;
+    if (time.now() - this.#changedAtMs < quietMs) return false;
+    // The wait for a VM that stays down has a time limit.
+    const waiting = machines.flatMap(({ host }) => host?.manager.status().waiting ?? []);
+    if (waiting.every(({ reason }) => reason !== 'dependency')) return true;
+    this.#changedAtMs = time.now();
+    return false;
+  }
+}

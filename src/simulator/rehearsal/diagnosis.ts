@@ -1,0 +1,163 @@
+// Finds out why VMs of the simulated cluster do not run, and what cures that. It asks `vm why`, carries out its advice
+// there, and keeps the commands after which the VM runs. So the cures of one fault do not compete for the same memory.
+
+import type { Manager } from '../../manager/api.ts';
+import { byHand, run } from '../../manager/why/finding.ts';
+import type { Cure, Weakness } from '../../model/ha/rehearsal.ts';
+import { parseSize } from '../../model/quantities.ts';
+import { restartPriorities } from '../../model/vm/vm.ts';
+import type { ModelVm } from '../../schema/cluster/model.ts';
+import { advanceUntil, type Script } from '../run/script.ts';
+import type { ClusterCopy } from './cluster-copy.ts';
+import { storageWeakness } from './storage-cures.ts';
+
+const maxCommands = 4;
+const startWithinMs = 5000;
+
+type Action = (manager: Manager, a: string, b: string) => Promise<unknown>;
+
+/** The advice that also helps before a fault, the least harmful first. */
+const actions: readonly (readonly [RegExp, Action])[] = [
+  [/^ha arm$/, ({ ha }) => ha.arm()],
+  [/^host maintenance off (\S+)$/, ({ maintenance }, host) => maintenance.set(host, { on: false })],
+  [
+    /^vm set (\S+) --separate-required no$/,
+    (it, vm) => it.changeVm(vm, { separateRequired: false }),
+  ],
+  [
+    /^vm set (\S+) --unset (affinity|together)$/,
+    (it, vm, rule) => it.changeVm(vm, { [rule]: null }),
+  ],
+  [/^vm set (\S+) --unset anti-affinity$/, (it, vm) => it.changeVm(vm, { separate: null })],
+  [/^vm set (\S+) --cpus (\d+)$/, (it, vm, cpus) => it.changeVm(vm, { cpus: Number(cpus) })],
+  [
+    /^vm set (\S+) --memory (\S+)$/,
+    (it, vm, size) => it.changeVm(vm, { memoryBytes: parseSize(size) ?? 0 }),
+  ],
+  [
+    /^vm stop (.+)$/,
+    (it, vms) => Promise.all(vms.split(' ').map((vm) => it.stopVm(vm, { force: true }))),
+  ],
+];
+
+/** The weakness that is known without asking the simulated hosts; null if there is none. */
+export function evidentWeakness(copy: ClusterCopy, vm: ModelVm): Weakness | null {
+  const instance = copy.instances.get(vm.name);
+  if (instance?.guest.state !== 'running' && managerFor(copy, vm) !== null) return null;
+  const from = instance && copy.world.machine(instance.host).isPowered ? instance.host : null;
+  return (
+    storageWeakness(copy.model, vm, copy.unreachable(from)) ?? {
+      cause: 'capacity',
+      text: 'no host would be left to run it',
+      cures: [byHand('Add a host')],
+    }
+  );
+}
+
+/** Changes the cluster, which is of no further use. */
+export function* diagnose(copy: ClusterCopy): Script<Map<string, Weakness>> {
+  const vms = copy
+    .stuck()
+    .filter((vm) => evidentWeakness(copy, vm) === null)
+    .sort((a, b) => rankOf(a) - rankOf(b));
+  // Of a paused guest, `why` explains the pause, and not what keeps the VM from other hosts.
+  const paused = vms.filter(({ name }) => copy.instances.get(name)?.guest.state === 'paused');
+  if (paused.length > 0)
+    yield* copy.run(paused.map(({ name }) => ({ kind: 'killGuest', vm: name })));
+  const found = new Map<string, Weakness>();
+  for (const vm of vms) found.set(vm.name, yield* explain(copy, vm));
+  /** The commands so far that have not made any VM run. */
+  const pending = new Map<string, Cure[]>();
+  const isDown = (vm: ModelVm) => copy.hostOf(vm) === null;
+  for (const vm of vms) {
+    const down = vms.filter(isDown);
+    if (!down.includes(vm)) continue;
+    const cures = yield* tryCures(copy, vm, vms);
+    for (const { name } of down.filter((one) => !isDown(one))) {
+      found.set(name, {
+        ...(found.get(name) as Weakness),
+        cures: [...(pending.get(name) ?? []), ...cures],
+      });
+    }
+    pending.set(vm.name, cures);
+  }
+  return found;
+}
+
+/** That of a host that could run VMs, and reaches the objects of this one. */
+function managerFor(copy: ClusterCopy, vm: ModelVm): Manager | null {
+  const machine = copy.world.machines.find(
+    ({ host, member, name }) =>
+      host !== null && member.kind === 'full' && copy.lostQuorum(vm, name) === undefined,
+  );
+  return machine?.host?.manager ?? null;
+}
+
+function rankOf({ isProtected, rules }: ModelVm): number {
+  return isProtected ? restartPriorities.indexOf(rules.priority) : restartPriorities.length;
+}
+
+const protect = ({ name }: ModelVm) => run('Protect it', `vm set ${name} --protected yes`);
+
+/** Its cures are those for a VM that no command helps. */
+function* explain(copy: ClusterCopy, vm: ModelVm): Script<Weakness> {
+  const lacking = vm.unsuitableHosts.map(({ host, lacks }) => `${host} has no ${lacks}`).join('; ');
+  const provide = byHand(
+    lacking === '' ? 'Add memory or a host' : `Equip another host to run it: ${lacking}`,
+  );
+  if (!vm.isProtected)
+    return { cause: 'unprotected', text: 'HA is disabled for it', cures: [protect(vm), provide] };
+  const why = yield* copy.answer(managerFor(copy, vm)?.why.vm(vm.name));
+  const { reason: cause = 'no-master', summary = 'no host answers for it' } = why ?? {};
+  if (cause === 'requirement')
+    return { cause, text: 'no suitable host would be left', cures: [provide] };
+  const text = summary.replace(/^VM \S+ is down(, and| and waits for .*?:) |\.$/g, '');
+  return { cause, text, cures: cause === 'capacity' || cause === 'rule' ? [provide] : [] };
+}
+
+/** Returns the commands that were carried out. None of them stops a VM of `spared`. */
+function* tryCures(copy: ClusterCopy, vm: ModelVm, spared: readonly ModelVm[]): Script<Cure[]> {
+  const manager = managerFor(copy, vm) as Manager;
+  const done = vm.isProtected ? [] : [protect(vm)];
+  const runs = () => copy.hostOf(vm) !== null;
+  // A start stands for the failover of a VM that is not protected yet, and the reserve binds no failover.
+  if (!vm.isProtected) yield* copy.answer(manager.capacity.admission.set({ hostFailures: 0 }));
+  for (let round = 0; round < maxCommands; round += 1) {
+    if (!vm.isProtected) yield* copy.answer(manager.startVm(vm.name, {}));
+    if (runs()) break;
+    const advice = (yield* copy.answer(manager.why.vm(vm.name)))?.findings[0]?.actions ?? [];
+    const [next] = remedies(copy, vm, advice, spared);
+    if (next === undefined || (yield* copy.answer(next.act(manager))) === null) break;
+    done.push(next.cure);
+    yield* advanceUntil(copy.world.time, () => copy.stuck().length === 0, startWithinMs, 500);
+  }
+  return done;
+}
+
+/** The best first. Stopping an equally important VM, and then taking most of a guest's memory, are last resorts. */
+function remedies(
+  { vms }: ClusterCopy,
+  vm: ModelVm,
+  advice: readonly Cure[],
+  spared: readonly ModelVm[],
+) {
+  const all = actions.flatMap(([pattern, action]) =>
+    advice.flatMap(({ text, command }) => {
+      const [line, a = '', b = ''] = pattern.exec(command?.replace('holdfast ', '') ?? '') ?? [];
+      if (line === undefined) return [];
+      const victims = line.startsWith('vm stop')
+        ? vms.filter(({ name }) => a.split(' ').includes(name))
+        : [];
+      if (victims.some((it) => spared.includes(it))) return [];
+      const starves =
+        line.includes(' --memory ') && (parseSize(b) ?? 0) < vm.nextSize.memoryBytes / 2;
+      const harm = starves ? 2 : Number(victims.some((it) => rankOf(it) <= rankOf(vm)));
+      const cure = {
+        text: harm === 0 ? text : `${text}, unless you can add memory or a host`,
+        command,
+      };
+      return { harm, cure, act: (manager: Manager) => action(manager, a, b) };
+    }),
+  );
+  return all.sort((a, b) => a.harm - b.harm);
+}

@@ -1,0 +1,116 @@
+// Rehearses one case on a simulated copy of a cluster, and says what becomes of each VM.
+
+import type { RehearsedCase, RehearsedVm, Weakness } from '../../model/ha/rehearsal.ts';
+import type { Check, Scenario } from '../../scenario/scenario.ts';
+import type { ClusterModel, ModelVm } from '../../schema/cluster/model.ts';
+import type { Script } from '../run/script.ts';
+import { type Case, chooseCases } from './cases.ts';
+import { ClusterCopy, type Engine } from './cluster-copy.ts';
+import { diagnose, evidentWeakness } from './diagnosis.ts';
+
+export interface RehearsalRequest {
+  readonly model: ClusterModel;
+  readonly id: string;
+}
+
+export interface Rehearsal {
+  readonly result: RehearsedCase;
+  /** Repeats the case, and expects that the protected VMs run in the end. */
+  readonly scenario: Scenario;
+}
+
+type Fate = Pick<RehearsedVm, 'outcome' | 'runsAfterMs' | 'weakness'>;
+
+const bySeverity: readonly Fate['outcome'][] = [
+  'unaffected',
+  'migrated',
+  'resumed',
+  'restarted',
+  'waits',
+  'down',
+];
+const unaffected: Fate = { outcome: 'unaffected', runsAfterMs: null, weakness: null };
+
+export function* rehearse({ model, id }: RehearsalRequest, engine: Engine): Script<Rehearsal> {
+  const [{ title, faults }] = chooseCases(model, [id]) as [Case];
+  const copy = new ClusterCopy(model, engine);
+  yield* copy.setUp();
+  const fates = new Map<ModelVm, Fate>();
+  for (const { steps, end } of faults) {
+    const faultAtMs = copy.world.time.now();
+    yield* copy.run(steps);
+    noteInterruptions(copy, faultAtMs, fates);
+    if (end === undefined) break;
+    const waiting = copy.stuck().filter((vm) => fates.get(vm)?.outcome !== 'waits');
+    for (const [vm, weakness] of yield* weaknesses(copy, waiting, () => replayed(copy, engine))) {
+      fates.set(vm, { outcome: 'waits', runsAfterMs: null, weakness });
+    }
+    yield* copy.run([end]);
+    noteInterruptions(copy, faultAtMs, fates);
+  }
+  const { problems } = copy;
+  const scenario = scenarioSoFar(copy, title);
+  const places = copy.vms.map((vm) => ({ vm, to: copy.hostOf(vm) }));
+  for (const [vm, weakness] of yield* weaknesses(copy, copy.stuck())) {
+    fates.set(vm, { outcome: 'down', runsAfterMs: null, weakness });
+  }
+  const vms = places.map(({ vm, to }): RehearsedVm => {
+    const { name, isProtected, host } = vm;
+    return { name, isProtected, from: host as string, to, ...(fates.get(vm) ?? unaffected) };
+  });
+  const ok = problems.length === 0 && vms.every((vm) => !vm.isProtected || vm.outcome !== 'down');
+  return { result: { id, title, ok, problems, vms }, scenario };
+}
+
+/** A VM keeps the worst of its outcomes. */
+function noteInterruptions(copy: ClusterCopy, faultAtMs: number, fates: Map<ModelVm, Fate>): void {
+  for (const vm of copy.vms) {
+    const instance = copy.instances.get(vm.name);
+    if (instance === undefined || instance.sinceMs < faultAtMs) continue;
+    const { how: outcome, sinceMs } = instance;
+    if (bySeverity.indexOf(outcome) <= bySeverity.indexOf((fates.get(vm) ?? unaffected).outcome))
+      continue;
+    const runsAfterMs = outcome === 'migrated' ? null : Math.round(sinceMs - faultAtMs);
+    fates.set(vm, { outcome, runsAfterMs, weakness: null });
+  }
+}
+
+/** Cures are tried on `copy` itself, unless `another` provides one in the same state. */
+function* weaknesses(
+  copy: ClusterCopy,
+  vms: readonly ModelVm[],
+  another?: () => Script<ClusterCopy>,
+): Script<Map<ModelVm, Weakness | null>> {
+  const found = new Map(vms.map((vm) => [vm, evidentWeakness(copy, vm)]));
+  const open = vms.filter((vm) => found.get(vm) === null);
+  if (open.length === 0) return found;
+  const diagnosed = yield* diagnose(another === undefined ? copy : yield* another());
+  for (const vm of open) found.set(vm, diagnosed.get(vm.name) ?? null);
+  return found;
+}
+
+/** The simulator is deterministic, so the same steps lead to the same state. */
+function* replayed({ model, steps }: ClusterCopy, engine: Engine): Script<ClusterCopy> {
+  const copy = new ClusterCopy(model, engine);
+  yield* copy.setUp();
+  const rest = steps.slice(copy.steps.length);
+  for (const atMs of new Set(rest.map((step) => step.atMs))) {
+    yield* copy.run(rest.filter((step) => step.atMs === atMs));
+  }
+  return copy;
+}
+
+function scenarioSoFar({ scenario, world, steps, vms }: ClusterCopy, name: string): Scenario {
+  const atMs = Math.round(world.nowMs());
+  const names = vms.filter(({ isProtected }) => isProtected).map((vm) => vm.name);
+  const check: Check = {
+    text: '',
+    kind: 'state',
+    atMs,
+    vms: names,
+    state: 'running',
+    on: null,
+    for: null,
+  };
+  return { ...scenario, name, durationMs: atMs, steps: [...steps], expect: [check] };
+}

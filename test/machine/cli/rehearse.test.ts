@@ -1,0 +1,167 @@
+// `cluster rehearse` finds planted weaknesses, and the commands that it suggests cure them.
+
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, it } from 'vitest';
+import type { RehearsedCase } from '../../../src/model/ha/rehearsal.ts';
+import { hostId } from '../../../src/model/ids.ts';
+import { inOwnTurn, settlePromises } from '../../../src/platform/promises.ts';
+import { readScenario } from '../../../src/scenario/read.ts';
+import { writeScenario } from '../../../src/scenario/write.ts';
+import { rehearse } from '../../../src/simulator/rehearsal/rehearse.ts';
+import { play } from '../../../src/simulator/run/script.ts';
+import { Cluster, GiB, MiB } from '../../support/cluster.ts';
+import { type Served, served } from './served-cluster.ts';
+
+const single = { policy: 'single', objectHosts: { disk0: [hostId('host-2')] } };
+
+/** On this thread, which spares the start of a worker. */
+async function rehearsed({ send }: Served, id: string) {
+  const model = JSON.parse((await send('GET /v1/cluster/model')).body);
+  const { result, scenario } = await inOwnTurn(() =>
+    play(rehearse({ model, id }, { settle: settlePromises() })),
+  );
+  expect(result.problems).toEqual([]);
+  const { cluster, vms, steps } = scenario;
+  expect(readScenario(writeScenario(scenario))).toMatchObject({ cluster, vms, steps });
+  return { ...result, scenario };
+}
+
+const outcomes = ({ vms }: RehearsedCase) =>
+  Object.fromEntries(
+    vms.map((vm) => [vm.name, `${vm.outcome} ${vm.weakness?.cause ?? ''}`.trim()]),
+  );
+
+async function cure({ run, cluster }: Served, { vms }: RehearsedCase): Promise<string[]> {
+  const commands = new Set(
+    vms.flatMap((vm) => vm.weakness?.cures ?? []).flatMap((it) => it.command ?? []),
+  );
+  for (const command of commands)
+    expect(await run(command.split(' ').slice(1))).toMatchObject({ status: 0 });
+  await cluster.run(20_000);
+  return [...commands];
+}
+
+it('finds both replicas at one site, exports the case, and cures it', async () => {
+  const sites = ['west', 'east', 'east', 'third'];
+  const api = await served(
+    new Cluster({ hosts: 4, sites, witnesses: ['host-4'], timings: { repairDelayMs: 60_000 } }),
+  );
+  await api.runVm('db', 'host-2', { hosts: ['host-2', 'host-3', 'host-1'].map(hostId) });
+  const file = join(api.folder, 'east.yaml');
+  const { status, out } = await api.run(`cluster rehearse site:east --check --export ${file}`);
+  expect(out).toContain(
+    'db would stay down after site:east: disk0 would lose all its in-sync replicas',
+  );
+  expect(status).toBe(1);
+  expect(readFileSync(file, 'utf8')).toContain('disk0: [host-2, host-3, host-1]');
+  expect((await api.run(`sim run ${file} --no-trace`)).out).toMatch(/check FAILED: .*db/);
+  expect((await api.run('cluster rehearse site:north')).err).toContain(
+    'site:east, site:third, site:west',
+  );
+  expect((await api.run(`cluster rehearse host --export ${file}`)).status).toBe(2);
+
+  expect(await cure(api, await rehearsed(api, 'site:east'))).toEqual(['holdfast disk unpin db']);
+  expect(outcomes(await rehearsed(api, 'site:east'))).toEqual({ db: 'restarted' });
+  await api.crash('host-2', 'host-3');
+  expect(api.manager.vm('db')).toMatchObject({ power: 'running', host: 'host-1' });
+});
+
+it('cures a lack of memory without giving the same memory to two VMs', async () => {
+  const api = await served();
+  await api.runVm('a', 'host-2', { memoryBytes: 4 * GiB });
+  await api.runVm('b', 'host-2', { memoryBytes: 4 * GiB });
+  await api.runVm('big', 'host-1', { memoryBytes: 5 * GiB });
+  await api.runVm('test', 'host-3', { memoryBytes: 7 * GiB, priority: 'low' });
+  const found = await rehearsed(api, 'host:host-2');
+  expect(outcomes(found)).toMatchObject({
+    a: 'down capacity',
+    b: 'down capacity',
+    big: 'unaffected',
+  });
+  expect(await cure(api, found)).toEqual([
+    'holdfast vm set a --memory 3GiB',
+    'holdfast vm stop test',
+  ]);
+  expect((await rehearsed(api, 'host:host-2')).ok).toBe(true);
+  await api.crash('host-2');
+  expect(['a', 'b'].map((name) => api.manager.vm(name).power)).toEqual(['running', 'running']);
+});
+
+it('names what ties a VM to its host, and cures what a command can', async () => {
+  const api = await served();
+  const { virtual } = api.cluster.machine('host-2');
+  virtual.capabilities = { ...virtual.capabilities, bridges: ['dmz'] };
+  await api.runVm('bound', 'host-2', { affinity: { hosts: ['host-2'], required: true } });
+  await api.runVm('bare', 'host-2', { protected: false });
+  await api.runVm('lone', 'host-1', single);
+  await api.runVm('gate', 'host-2', { nics: [{ bridge: 'dmz' }] });
+  const found = await rehearsed(api, 'host:host-2');
+  const gate = 'down requirement';
+  expect(outcomes(found)).toEqual({
+    bound: 'down rule',
+    bare: 'down unprotected',
+    lone: 'down storage',
+    gate,
+  });
+  expect(JSON.stringify(found.vms)).toContain('host-1 has no bridge dmz');
+  await cure(api, found);
+  expect(outcomes(await rehearsed(api, 'host:host-2'))).toEqual({
+    bound: 'restarted',
+    bare: 'restarted',
+    lone: 'unaffected',
+    gate,
+  });
+});
+
+it('accepts that a VM waits for the end of a split or a reboot', async () => {
+  const api = await served();
+  await api.runVm('web');
+  await api.runVm('bound', 'host-1', { affinity: { hosts: ['host-1'], required: true } });
+  const expected = {
+    'split:ha': { web: 'unaffected', bound: 'unaffected' },
+    'split:storage': { web: 'restarted', bound: 'waits rule' },
+    'split:crossed': { web: 'restarted', bound: 'waits rule' },
+    reboot: { web: 'migrated', bound: 'waits rule' },
+    'vm:web': { web: 'restarted', bound: 'unaffected' },
+  };
+  for (const [id, vms] of Object.entries(expected)) {
+    const found = await rehearsed(api, id);
+    expect([id, found.ok, outcomes(found)]).toEqual([id, true, vms]);
+  }
+});
+
+it('copies the master, settings, missing hosts and external disks, and no secret', async () => {
+  const api = await served(new Cluster({ hosts: 5, ceph: true }));
+  await api.cluster.addCeph();
+  await api.runVm('rbd', 'host-2', {
+    disks: [{ sizeBytes: 4 * MiB, storage: 'ceph' }, { sizeBytes: 4 * MiB }],
+  });
+  await api.runVm('nfs', 'host-2', { disks: [{ path: '/shared/nfs' }] });
+  await api.manager.ha.setTimingProfile('fast');
+  await api.manager.maintenance.set('host-4', { on: true });
+  await api.crash('host-5');
+  const { body } = await api.send('GET /v1/cluster/model');
+  expect(body).not.toMatch(/key|shared/);
+  const found = await rehearsed(api, 'host:host-2');
+  expect(found.scenario.steps.map(({ kind }) => kind)).toEqual([
+    'crash',
+    'maintenance',
+    'timing',
+    'crash',
+  ]);
+  expect(found.vms.map(({ runsAfterMs }) => (runsAfterMs ?? Infinity) < 3000)).toEqual([
+    true,
+    true,
+  ]);
+
+  const model = { ...JSON.parse(body), master: 'host-3', isDisarmed: true };
+  const { result } = await inOwnTurn(() =>
+    play(rehearse({ model, id: 'vm:nfs' }, { settle: settlePromises() })),
+  );
+  expect(result.problems).toEqual([]);
+  expect(result.vms[0]?.weakness).toMatchObject({
+    cause: 'disarmed',
+    cures: [{ command: 'holdfast ha arm' }],
+  });
+});
