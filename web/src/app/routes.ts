@@ -14,6 +14,7 @@ import {
   ScrollText,
   Server,
   Settings,
+  ShieldCheck,
   Users,
 } from 'lucide-preact';
 import type { ComponentType } from 'preact';
@@ -50,6 +51,9 @@ export const pages: Readonly<Record<string, ComponentType>> = {
     async () => (await import('../pages/settings/settings-page.tsx')).SettingsPage,
   ),
   '/users': lazy(async () => (await import('../pages/users/users-page.tsx')).UsersPage),
+  '/rehearsal': lazy(
+    async () => (await import('../pages/simulator/rehearsal/rehearsal-page.tsx')).RehearsalPage,
+  ),
   '/simulator': lazy(
     async () => (await import('../pages/simulator/simulator-page.tsx')).SimulatorPage,
   ),
@@ -68,5 +72,6 @@ export const navigation: readonly { label: string; href: string; icon: LucideIco
   { label: 'Tasks', href: '/tasks', icon: ListChecks },
   { label: 'Users', href: '/users', icon: Users },
   { label: 'Settings', href: '/settings', icon: Settings },
+  { label: 'Rehearsal', href: '/rehearsal', icon: ShieldCheck },
   { label: 'Simulator', href: '/simulator', icon: FlaskConical },
 ];

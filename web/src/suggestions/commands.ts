@@ -70,6 +70,7 @@ const patterns: Readonly<Record<string, (a: string, b: string, c: string) => Sug
   'vm set * --template no': (vm) => change(vm, { template: false }),
   'vm set * --separate-required no': (vm) => change(vm, { separateRequired: false }),
   'vm set * --unset affinity': (vm) => change(vm, { affinity: null }),
+  'vm set * --unset together': (vm) => change(vm, { together: null }),
   'vm set * --boot disk': (vm) => change(vm, { boot: 'disk' }),
   'vm set * --boot counter': (vm) => change(vm, { boot: 'counter' }),
   'vm set * --cpu-model *': (vm, cpuModel) => change(vm, { cpuModel }),
@@ -83,6 +84,7 @@ const patterns: Readonly<Record<string, (a: string, b: string, c: string) => Sug
     operator('Set the policy', () =>
       call('POST /v1/vms/:vm/disks/:disk/policy', { vm, disk, body: { policy } }),
     ),
+  'disk unpin *': (vm) => operator(`Unpin ${vm}`, () => call('POST /v1/vms/:vm/unpin', { vm })),
   'backup schedule run * *': (vm, schedule) =>
     admin('Run it now', () =>
       call('POST /v1/vms/:vm/backup-schedules/:schedule/run', { vm, schedule }),
@@ -134,6 +136,7 @@ const patterns: Readonly<Record<string, (a: string, b: string, c: string) => Sug
   'object show */*': (vm) => path`/storage?search=${vm}`,
   'storage (list|show *|default *)': () => '/storage/storages',
   'cluster status': () => '/',
+  'cluster rehearse': () => '/rehearsal',
   'cluster what-if': () => '/what-if',
   'cluster balance( --only disks)?': () => '/settings/balancing',
   '(cluster admission|ha status)': () => '/settings/ha',

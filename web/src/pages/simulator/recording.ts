@@ -1,6 +1,8 @@
 // A finished simulation as the page plays it, and the messages between the page and its worker.
 
+import type { RehearsedCase } from '../../../../src/model/ha/rehearsal.ts';
 import type { ScenarioResult } from '../../../../src/scenario/scenario.ts';
+import type { RehearsalRequest } from '../../../../src/simulator/rehearsal/rehearse.ts';
 import type { Scene } from '../../picture/scene.ts';
 
 export interface Frame {
@@ -23,8 +25,17 @@ export interface Recording {
   readonly steps: readonly { readonly atMs: number; readonly text: string }[];
 }
 
-/** The worker gets the text of a scenario file. */
+export interface PlayableCase {
+  readonly result: RehearsedCase;
+  /** The case as a scenario file. */
+  readonly text: string;
+}
+
+/** The text of a scenario file to record, or a case to rehearse. */
+export type WorkerRequest = string | RehearsalRequest;
+
 export type WorkerReply =
+  | ({ readonly kind: 'rehearsed' } & PlayableCase)
   | { readonly kind: 'progress'; readonly share: number; readonly scene: Scene }
   | { readonly kind: 'done'; readonly recording: Recording }
   | { readonly kind: 'failed'; readonly message: string };

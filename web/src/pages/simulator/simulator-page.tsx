@@ -5,64 +5,16 @@ import { useEffect, useState } from 'preact/hooks';
 import { useLocation } from 'preact-iso';
 import { path } from '../../api/client.ts';
 import { Button } from '../../components/button.tsx';
-import { Card } from '../../components/card.tsx';
 import { Field, SelectField } from '../../components/fields.tsx';
 import { Page } from '../../components/page.tsx';
-import { Progress } from '../../components/progress.tsx';
-import { Notice, Sentence } from '../../components/states.tsx';
-import { ClusterPicture } from '../../picture/cluster-picture.tsx';
-import { Player } from './player.tsx';
-import type { WorkerReply } from './recording.ts';
+import { Sentence } from '../../components/states.tsx';
+import { Run } from './run.tsx';
 import { descriptionOf, scenarios } from './scenarios.ts';
 import './simulator.css';
 
 /** One that is quick to simulate. */
 const firstScenario = '3-failover-a-host-dies';
 const options = scenarios.map(({ id, name }) => ({ value: id, label: name }));
-
-/** Each run has its own worker, which ends with it. */
-function Run({ text }: { text: string }) {
-  const [reply, setReply] = useState<WorkerReply | null>(null);
-  const [isStopped, setStopped] = useState(false);
-  useEffect(() => {
-    if (isStopped) return undefined;
-    const worker = new Worker(new URL('./worker.ts', import.meta.url), { type: 'module' });
-    const receive = (received: WorkerReply) => {
-      if (received.kind !== 'progress') worker.terminate();
-      setReply(received);
-    };
-    worker.onmessage = ({ data }: MessageEvent<WorkerReply>) => receive(data);
-    worker.onerror = ({ message }) =>
-      receive({ kind: 'failed', message: message || 'The simulator could not be loaded.' });
-    worker.postMessage(text);
-    return () => worker.terminate();
-  }, [text, isStopped]);
-
-  if (reply?.kind === 'done') return <Player recording={reply.recording} />;
-  if (isStopped) return <Notice title="The simulation was stopped" />;
-  if (reply?.kind === 'failed') {
-    return (
-      <div role="alert">
-        <Notice tone="danger" title="The scenario cannot run">
-          <pre class="sim-problems">{reply.message}</pre>
-        </Notice>
-      </div>
-    );
-  }
-  return (
-    <Card>
-      {reply && <ClusterPicture scene={reply.scene} minVms={4} />}
-      <div class="sim-running">
-        <Progress
-          label="Simulation"
-          fraction={reply?.share ?? null}
-          text={reply ? 'Simulating…' : 'Setting up the hosts and VMs…'}
-        />
-        <Button onClick={() => setStopped(true)}>Stop</Button>
-      </div>
-    </Card>
-  );
-}
 
 function Scenario({
   original,

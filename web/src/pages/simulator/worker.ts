@@ -1,8 +1,11 @@
-// The web worker that runs one scenario.
+// The web worker that runs one scenario, or one case of a rehearsal.
 
+import { writeScenario } from '../../../../src/scenario/write.ts';
+import { rehearse } from '../../../../src/simulator/rehearsal/rehearse.ts';
+import { playInTurns } from '../../../../src/simulator/run/script.ts';
 import type { Scene } from '../../picture/scene.ts';
 import { record } from './record.ts';
-import type { WorkerReply } from './recording.ts';
+import type { WorkerReply, WorkerRequest } from './recording.ts';
 
 const reply = (message: WorkerReply) => postMessage(message);
 
@@ -23,18 +26,26 @@ function nextTurn(): Promise<void> {
   });
 }
 
-addEventListener('message', ({ data }: MessageEvent<string>) => {
-  port2.postMessage(null);
+async function carryOut(request: WorkerRequest): Promise<WorkerReply> {
+  if (typeof request !== 'string') {
+    const { result, scenario } = await playInTurns(
+      rehearse(request, { settle: () => {} }),
+      nextTurn,
+    );
+    return { kind: 'rehearsed', result, text: writeScenario(scenario) };
+  }
   let percent = -1;
   const onProgress = (share: number, scene: Scene) => {
     if (share * 100 < percent + 1) return;
     percent = share * 100;
     reply({ kind: 'progress', share, scene });
   };
-  record(data, nextTurn, onProgress).then(
-    (recording) => reply({ kind: 'done', recording }),
-    (error: unknown) => {
-      reply({ kind: 'failed', message: error instanceof Error ? error.message : String(error) });
-    },
-  );
+  return { kind: 'done', recording: await record(request, nextTurn, onProgress) };
+}
+
+addEventListener('message', ({ data }: MessageEvent<WorkerRequest>) => {
+  port2.postMessage(null);
+  carryOut(data).then(reply, (error: unknown) => {
+    reply({ kind: 'failed', message: error instanceof Error ? error.message : String(error) });
+  });
 });

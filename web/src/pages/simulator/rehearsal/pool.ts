@@ -1,0 +1,45 @@
+// Runs the cases of a rehearsal in web workers.
+
+import type { RehearsedCase } from '../../../../../src/model/ha/rehearsal.ts';
+import type { ClusterModel } from '../../../../../src/schema/cluster/model.ts';
+import type { PlayableCase, WorkerReply } from '../recording.ts';
+import { startWorker } from '../start-worker.ts';
+
+const maxWorkers = 4;
+
+function rehearseOne(model: ClusterModel, id: string, signal?: AbortSignal): Promise<PlayableCase> {
+  return new Promise((resolve, reject) => {
+    signal?.throwIfAborted();
+    const stop = startWorker({ model, id }, (reply: WorkerReply) => {
+      if (reply.kind === 'rehearsed') resolve(reply);
+      if (reply.kind === 'failed') reject(new Error(reply.message));
+    });
+    signal?.addEventListener('abort', () => {
+      stop();
+      reject(signal.reason);
+    });
+  });
+}
+
+export async function predict(
+  model: ClusterModel,
+  id: string,
+  signal?: AbortSignal,
+): Promise<RehearsedCase> {
+  return (await rehearseOne(model, id, signal)).result;
+}
+
+export async function rehearseAll(
+  model: ClusterModel,
+  ids: readonly string[],
+  signal: AbortSignal,
+  onDone: (one: PlayableCase) => void,
+): Promise<void> {
+  const queue = ids.values();
+  const work = async () => {
+    for (const id of queue) onDone(await rehearseOne(model, id, signal));
+  };
+  await Promise.all(
+    Array.from({ length: Math.min(navigator.hardwareConcurrency, maxWorkers) }, work),
+  );
+}

@@ -1,0 +1,127 @@
+// Rehearses failures on a simulated copy of this cluster, and plays any of them.
+
+import { Play } from 'lucide-preact';
+import { useEffect, useState } from 'preact/hooks';
+import {
+  type Case,
+  chooseCases,
+  existingTrouble,
+} from '../../../../../src/simulator/rehearsal/cases.ts';
+import { call } from '../../../api/client.ts';
+import { Button } from '../../../components/button.tsx';
+import { Card } from '../../../components/card.tsx';
+import { Page } from '../../../components/page.tsx';
+import { Progress } from '../../../components/progress.tsx';
+import { EmptyState, Notice } from '../../../components/states.tsx';
+import type { PlayableCase } from '../recording.ts';
+import { Run } from '../run.tsx';
+import { rehearseAll } from './pool.ts';
+import { CaseTable, VmTable, Weaknesses } from './results.tsx';
+
+interface State {
+  readonly cases: readonly Case[];
+  readonly notes: readonly string[];
+  readonly done: readonly PlayableCase[];
+  readonly error: string | null;
+}
+
+const nothing: State = { cases: [], notes: [], done: [], error: null };
+
+function useRehearsal() {
+  const [state, setState] = useState(nothing);
+  const [isRunning, setRunning] = useState(false);
+  useEffect(() => {
+    if (!isRunning) return undefined;
+    const stopped = new AbortController();
+    const { signal } = stopped;
+    async function rehearse() {
+      setState(nothing);
+      const model = await call('GET /v1/cluster/model', {}, { signal });
+      const cases = chooseCases(model);
+      setState({ ...nothing, cases, notes: existingTrouble(model) });
+      const add = (one: PlayableCase) =>
+        setState((last) => ({ ...last, done: [...last.done, one] }));
+      await rehearseAll(
+        model,
+        cases.map(({ id }) => id),
+        signal,
+        add,
+      );
+    }
+    void rehearse()
+      .catch(
+        ({ message }: Error) => signal.aborted || setState((last) => ({ ...last, error: message })),
+      )
+      .then(() => signal.aborted || setRunning(false));
+    return () => stopped.abort();
+  }, [isRunning]);
+  return { ...state, isRunning, setRunning };
+}
+
+function Playback({ result, text, onBack }: PlayableCase & { onBack: () => void }) {
+  const actions = (
+    <>
+      <a
+        class="button"
+        download={`${result.id.replace(':', '-')}.yaml`}
+        href={`data:text/yaml,${encodeURIComponent(text)}`}
+      >
+        Export the scenario
+      </a>
+      <Button onClick={onBack}>All cases</Button>
+    </>
+  );
+  return (
+    <Page title="Rehearsal" subtitle={result.title} actions={actions}>
+      <Run text={text} />
+      <Weaknesses cases={[result]} />
+      <VmTable result={result} />
+    </Page>
+  );
+}
+
+export function RehearsalPage() {
+  const { cases, notes, done, error, isRunning, setRunning } = useRehearsal();
+  const [shownId, show] = useState<string | null>(null);
+  const find = (id: string | null) => done.find(({ result }) => result.id === id);
+  const shown = find(shownId);
+  if (shown !== undefined) return <Playback {...shown} onBack={() => show(null)} />;
+  const results = cases.flatMap(({ id }) => find(id)?.result ?? []);
+  const count = `${done.length} of ${cases.length} cases`;
+  const action = isRunning ? (
+    <Button onClick={() => setRunning(false)}>Stop</Button>
+  ) : (
+    <Button variant="primary" icon={Play} onClick={() => setRunning(true)}>
+      Rehearse
+    </Button>
+  );
+  return (
+    <Page
+      title="Rehearsal"
+      subtitle="Tries failures on a simulated copy of this cluster, in your browser. Nothing is changed."
+      actions={action}
+    >
+      {error !== null && (
+        <div role="alert">
+          <Notice tone="danger" title="The rehearsal failed">
+            {error}
+          </Notice>
+        </div>
+      )}
+      {notes.map((note) => (
+        <Notice key={note} tone="warning" title={note} />
+      ))}
+      {isRunning && (
+        <Progress label="Rehearsal" fraction={done.length / (cases.length || 1)} text={count} />
+      )}
+      {!isRunning && done.length < cases.length && <Notice title={`Stopped after ${count}`} />}
+      {!isRunning && cases.length === 0 && (
+        <Card>
+          <EmptyState title="See what becomes of each VM when a host, a site or a network fails" />
+        </Card>
+      )}
+      <Weaknesses cases={results} />
+      {results.length > 0 && <CaseTable cases={results} onPlay={show} />}
+    </Page>
+  );
+}

@@ -1,0 +1,115 @@
+// The results of a rehearsal: its cases, the VMs of one case, and the weaknesses with their cures.
+
+import { Play } from 'lucide-preact';
+import {
+  findingsOf,
+  type RehearsedCase,
+  type RehearsedVm,
+  slowestMs,
+  withOutcome,
+} from '../../../../../src/model/ha/rehearsal.ts';
+import { path } from '../../../api/client.ts';
+import { Badge } from '../../../components/badge.tsx';
+import { Button } from '../../../components/button.tsx';
+import { Card } from '../../../components/card.tsx';
+import { Advice, EmptyState, Notice } from '../../../components/states.tsx';
+import { type Column, Table } from '../../../components/table.tsx';
+import { formatDuration } from '../../../format.ts';
+
+const time = (ms: number | null) => (ms === null ? '–' : formatDuration(ms));
+
+const countOf = (header: string, outcome: RehearsedVm['outcome']): Column<RehearsedCase> => ({
+  header,
+  align: 'end',
+  secondary: outcome !== 'down',
+  cell: (one) => withOutcome(one, outcome).length,
+});
+
+export function CaseTable({
+  cases,
+  onPlay,
+}: {
+  cases: readonly RehearsedCase[];
+  onPlay: (id: string) => void;
+}) {
+  const columns: readonly Column<RehearsedCase>[] = [
+    { header: 'Case', cell: ({ id }) => <strong>{id}</strong> },
+    { header: 'Fault', secondary: true, cell: ({ title }) => <div class="sim-fault">{title}</div> },
+    countOf('Migrated', 'migrated'),
+    countOf('Restarted', 'restarted'),
+    { header: 'Slowest', align: 'end', cell: (one) => time(slowestMs(one)) },
+    countOf('Waiting', 'waits'),
+    countOf('Down', 'down'),
+    {
+      header: 'Result',
+      cell: ({ ok }) => <Badge tone={ok ? 'good' : 'danger'}>{ok ? 'Passed' : 'Failed'}</Badge>,
+    },
+    {
+      header: 'Play',
+      align: 'end',
+      cell: ({ id }) => (
+        <Button variant="quiet" icon={Play} label={`Play ${id}`} onClick={() => onPlay(id)} />
+      ),
+    },
+  ];
+  return (
+    <Card flush>
+      <Table label="Cases" columns={columns} rows={cases} rowKey={({ id }) => id} />
+    </Card>
+  );
+}
+
+const vmColumns: readonly Column<RehearsedVm>[] = [
+  { header: 'VM', cell: ({ name }) => <a href={path`/vms/${name}`}>{name}</a> },
+  { header: 'Outcome', cell: ({ outcome }) => outcome, sortBy: ({ outcome }) => outcome },
+  { header: 'From', cell: ({ from }) => from },
+  { header: 'To', cell: ({ to }) => to ?? '–' },
+  {
+    header: 'Runs after',
+    align: 'end',
+    cell: (vm) => time(vm.runsAfterMs),
+    sortBy: (vm) => vm.runsAfterMs ?? 0,
+  },
+];
+
+export function VmTable({ result }: { result: RehearsedCase }) {
+  return (
+    <Card flush title="Affected VMs">
+      <Table
+        label="Affected VMs"
+        columns={vmColumns}
+        rows={result.vms.filter(({ outcome }) => outcome !== 'unaffected')}
+        rowKey={({ name }) => name}
+        empty={<EmptyState title="No VM is affected" />}
+      />
+    </Card>
+  );
+}
+
+export function Weaknesses({ cases }: { cases: readonly RehearsedCase[] }) {
+  return (
+    <>
+      {[...new Set(cases.flatMap(({ problems }) => problems))].map((problem) => (
+        <Notice key={problem} tone="danger" title="The result is unreliable">
+          In the simulator: {problem}
+        </Notice>
+      ))}
+      {findingsOf(cases).map(({ vms, ids, outcome, weakness: { text, cures } }) => (
+        <Notice
+          key={`${vms[0]} ${ids[0]}`}
+          tone={outcome === 'down' ? 'danger' : 'warning'}
+          title={`${vms.join(', ')} would ${outcome === 'down' ? 'stay down after' : 'be down during'} ${ids.join(', ')}`}
+        >
+          <p>Cause: {text}.</p>
+          {cures.map((cure) => (
+            <p key={cure.command ?? cure.text}>
+              <Advice
+                text={cure.command === null ? `${cure.text}.` : `${cure.text}: \`${cure.command}\``}
+              />
+            </p>
+          ))}
+        </Notice>
+      ))}
+    </>
+  );
+}
