@@ -26,6 +26,7 @@ const mayImport = {
     'runner/life-cycle.ts',
     'platform/linux/flock.ts',
     'platform/linux/boot-id.ts',
+    'platform/linux/link-socket.ts',
     'platform/net/nbd-socket.ts',
   ],
   'process-guest': ['model', 'ports', 'qemu'],

@@ -44,6 +44,7 @@ const sections: Readonly<Record<string, readonly string[]>> = {
   Disks: ['disks', 'policy', 'storageHosts', 'objectHosts', 'cdrom'],
   'Network cards': ['nics'],
   'cloud-init': ['cloudInit'],
+  'Service checks': ['checks', 'checkInterval', 'checkGrace', 'whenFailing'],
   'High availability': [
     'protected',
     'priority',

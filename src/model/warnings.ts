@@ -24,6 +24,8 @@ export const warningCodes = [
   'vm-error',
   'vm-waiting',
   'vm-paused',
+  'vm-service-failing',
+  'vm-service-unknown',
   'vm-degraded',
   'vm-not-redundant',
   'vm-breaks-rule',

@@ -195,7 +195,7 @@ export interface Guest {
   readonly blockCopy?: BlockCopy;
   /** Absent: it has no port for a guest agent. */
   readonly agent?: GuestAgent | undefined;
-  readonly checker?: GuestChecker;
+  readonly checker?: GuestChecker | undefined;
   /** Absent: it cannot be backed up or cloned while it runs. */
   readonly copyBeforeWrite?: CopyBeforeWrite | undefined;
   /** Absent: it can have no snapshots. */

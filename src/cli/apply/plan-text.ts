@@ -2,7 +2,7 @@
 
 import { hostSourcesOf, publicSource } from '../../model/images/image.ts';
 import { policyText, type StoragePolicy } from '../../model/policy.ts';
-import { formatSize } from '../../model/quantities.ts';
+import { formatDuration, formatSize } from '../../model/quantities.ts';
 import { cpusOf } from '../../model/vm/machine-settings.ts';
 import type { HostAffinity } from '../../model/vm/vm.ts';
 import type { VmPlanReply } from '../../schema/vm/plan.ts';
@@ -63,6 +63,8 @@ const fileKeys: Readonly<Record<string, string>> = {
   memoryBytes: 'memory',
   maxMemoryBytes: 'maxMemory',
   separate: 'antiAffinity',
+  checkIntervalMs: 'checkInterval',
+  checkGraceMs: 'checkGrace',
 };
 
 function differenceLine({ key, from, to }: VmPlanReply['differences'][number]): string {
@@ -74,6 +76,7 @@ function valueText(key: string, value: unknown): string {
   if (key === 'topology') return topologyText(value as object);
   if (key.endsWith('.limits')) return limitsText(value);
   if (key.endsWith('Bytes')) return formatSize(value as number);
+  if (key.endsWith('Ms')) return formatDuration(value as number);
   if (key === 'readyWhen' && value === 'heard') return 'heartbeat';
   if (key === 'whenHung' && value === 'leave') return 'ignore';
   if (key.endsWith('.policy')) return `{${policyText(value as StoragePolicy)}}`;

@@ -7,6 +7,7 @@ import type { VmReply } from '../../schema/vm/vm.ts';
 import { AlreadyReported, printVmFailure } from '../shell/failure.ts';
 import type { Session } from '../shell/session.ts';
 import { assertUnused } from '../vm/existing-disks.ts';
+import { waitForService } from './wait-for-service.ts';
 
 /** A guest may take minutes to shut down, so stops overlap. */
 const concurrentStops = 32;
@@ -16,8 +17,9 @@ export function addPowerCommands(vm: Command, session: Session): void {
     .description('Start VMs and wait until they run')
     .argument('<name...>', 'names or ids of the VMs, which start in this order')
     .option('--on <host>', 'host to start them on (default: chosen automatically)')
-    .examples('holdfast vm start db web', 'holdfast vm start web --on h2')
-    .action(async (names, { on }) => {
+    .option('--wait', 'also wait until the service checks of each VM pass')
+    .examples('holdfast vm start db web --wait', 'holdfast vm start web --on h2')
+    .action(async (names, { on, wait }) => {
       const client = await session.client();
       await forEachVm(session, names, {
         doing: 'starting',
@@ -32,9 +34,12 @@ export function addPowerCommands(vm: Command, session: Session): void {
             .catch((error: unknown) => Promise.reject(withWhy(error, name)));
           if (started.warning !== undefined && !session.json)
             session.io.err(`warning: ${printable(started.warning)}.\n`);
-          return started;
+          if (wait && started.spec.checks === undefined && !session.json)
+            session.io.err(`warning: VM ${started.name} has no service check to wait for.\n`);
+          return wait ? waitForService(client, started) : started;
         },
-        text: ({ name, power, host }) => `VM ${name} is ${power} on ${host ?? 'no host'}.\n`,
+        text: ({ name, power, host, service }) =>
+          `VM ${name} is ${service?.state === 'serving' ? 'serving' : power} on ${host ?? 'no host'}.\n`,
       });
     });
 

@@ -13,10 +13,12 @@ import { phaseText } from './migration.ts';
 import { failures } from './policy.ts';
 import { backupCell, backupRows } from './vm-backups.ts';
 import { deviceRows, pendingLines } from './vm-devices.ts';
+import { serviceCell, serviceRows } from './vm-service.ts';
 
 export function vmTable(io: Io, vms: readonly VmReply[]): string {
   if (vms.length === 0) return 'There are no VMs. Create one with `holdfast vm create`.\n';
   const hasTags = vms.some(({ spec }) => spec.tags !== undefined);
+  const hasChecks = vms.some(({ spec }) => spec.checks !== undefined);
   const hasBackups = vms.some(({ backups }) => backups?.lastGoodAt);
   const table = columns(
     io,
@@ -25,6 +27,7 @@ export function vmTable(io: Io, vms: readonly VmReply[]): string {
       'POWER',
       'HOST',
       'READY',
+      ...(hasChecks ? ['SERVICE'] : []),
       'PROTECTION',
       'MEMORY',
       'DISKS',
@@ -38,6 +41,7 @@ export function vmTable(io: Io, vms: readonly VmReply[]): string {
       powerText(io, vm),
       vm.host ?? '-',
       vm.ready ? 'yes' : 'no',
+      ...(hasChecks ? [serviceCell(io, vm)] : []),
       protectionText(io, vm),
       roundSize(vm.spec.memoryBytes),
       vm.spec.disks
@@ -79,6 +83,7 @@ export function vmText(io: Io, vm: VmDetailReply, memoryUse: string | null = nul
           ] as const,
         ]),
     ['Ready', vm.ready ? 'yes' : 'no'],
+    ...serviceRows(io, vm),
     ['Protection', protectionText(io, vm)],
     ['Accessible', vm.accessible ? 'yes' : io.style('red', 'no')],
     ...redundancyRows(vm),

@@ -16,6 +16,7 @@ import { interruption } from '../shell/process/signals.ts';
 import type { Session } from '../shell/session.ts';
 import { defined, withHome } from '../shell/settings.ts';
 import { resultOrCancel } from '../tasks/wait-for-task.ts';
+import { addCheckOptions, type CheckOptions, checkFields } from '../values/check-options.ts';
 import {
   bootArgument,
   bootOrderArgument,
@@ -174,10 +175,12 @@ function withMachineAndPlacement(command: ReturnType<typeof createCommand>) {
   );
 }
 
-type CreateOptions = ReturnType<ReturnType<typeof withMachineAndPlacement>['opts']>;
+type CreateOptions = ReturnType<ReturnType<typeof withMachineAndPlacement>['opts']> & CheckOptions;
 
 export function addCreate(vm: Command, session: Session): void {
-  withMachineAndPlacement(createCommand(vm))
+  const command = withMachineAndPlacement(createCommand(vm));
+  addCheckOptions(command);
+  command
     .addHelpText('after', syntax)
     .examples(
       '# From a cloud image',
@@ -297,6 +300,7 @@ async function sourceOf(name: string | undefined, options: CreateOptions): Promi
     ...defined({ template: options.template, cpuFlags: options.cpuFlags, freeze: options.freeze }),
     ...defined({ maxCpus: options.maxCpus, maxMemoryBytes: options.maxMemory }),
     ...ruleFields(options),
+    ...checkFields(options),
     ...firmwareFields(options),
     ...(unprotected ? { protected: false } : {}),
   };

@@ -3,7 +3,7 @@
 import { type Static, Type } from 'typebox';
 import { limits } from '../../model/limits.ts';
 import { defaultPolicy } from '../../model/policy.ts';
-import { sizeSyntax } from '../../model/quantities.ts';
+import { durationSyntax, sizeSyntax } from '../../model/quantities.ts';
 import { imageFormats } from '../../platform/images/qemu-img.ts';
 import { closed, field, formerName, type KeyNotes, optional } from '../../schema/common.ts';
 import { cloudInit } from '../../schema/vm/devices.ts';
@@ -45,6 +45,11 @@ const FilePolicy = Type.Union([Policy.anyOf[0], FilePolicySchema], {
 function policyKey(like: object) {
   const { meaning = '', defaultText } = notesOf(like);
   return optional(FilePolicy, meaning, defaultText);
+}
+
+function durationKey(like: object) {
+  const { meaning = '', defaultText } = notesOf(like);
+  return optional(Type.String({ description: durationSyntax }), meaning, defaultText);
 }
 
 const DiskKeys = closed({
@@ -158,6 +163,10 @@ export const VmFileSchema = closed({
   protected: api.protected,
   priority: api.priority,
   after: api.after,
+  checks: api.checks,
+  checkInterval: durationKey(api.checkIntervalMs),
+  checkGrace: durationKey(api.checkGraceMs),
+  whenFailing: api.whenFailing,
   readyWhen: optional(
     Type.Enum(['started', 'heartbeat', 'heard'], { description: 'started or heartbeat' }),
     "What VMs that start after this one wait for: its start, or its guest's first heartbeat.",

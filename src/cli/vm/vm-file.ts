@@ -8,15 +8,17 @@ import { isHostSource } from '../../model/images/image.ts';
 import { limits } from '../../model/limits.ts';
 import { foldName } from '../../model/names.ts';
 import { defaultPolicy } from '../../model/policy.ts';
+import { formatDuration } from '../../model/quantities.ts';
 import { bandwidthKeys, bandwidthRange, type DiskLimits } from '../../model/vm/disk-settings.ts';
 import { diskFormats } from '../../model/vm/path-disk.ts';
+import { checkLimits } from '../../model/vm/service-checks.ts';
 import type { CloudInitBody } from '../../schema/vm/devices.ts';
 import type { VmRequestBody } from '../../schema/vm/vm-request.ts';
 import { YamlFile } from '../../yaml/documents.ts';
 import { resolvePath, withHome } from '../../yaml/paths.ts';
 import type { Place } from '../../yaml/place.ts';
 import { fileLabel, InvalidFile } from '../../yaml/problems.ts';
-import { diskSizeAt, memorySizeAt, sizeAt } from '../../yaml/scalars.ts';
+import { diskSizeAt, durationAt, memorySizeAt, sizeAt } from '../../yaml/scalars.ts';
 import { readBySchema } from '../../yaml/schema.ts';
 import { readYamlText } from '../../yaml/text-file.ts';
 import type { DiskSource, VmSource } from '../images/import.ts';
@@ -104,6 +106,8 @@ async function readVm(place: Place, file: string, batch: Batch): Promise<VmSourc
   const {
     memory: _,
     maxMemory,
+    checkInterval,
+    checkGrace,
     disks,
     cdrom,
     cdrom2,
@@ -118,6 +122,14 @@ async function readVm(place: Place, file: string, batch: Batch): Promise<VmSourc
     disks: disks.map((disk, index) => readDisk(place.at(['disks', index]), disk, image)),
     ...defined({
       maxMemoryBytes: maxMemory === undefined ? undefined : memorySizeAt(place.child('maxMemory')),
+      checkIntervalMs:
+        checkInterval === undefined
+          ? undefined
+          : durationIn(place.child('checkInterval'), checkLimits.intervalMs),
+      checkGraceMs:
+        checkGrace === undefined
+          ? undefined
+          : durationIn(place.child('checkGrace'), checkLimits.graceMs),
       policy: wholePolicy(policy),
       cdrom: cdrom && image(place.child('cdrom'), cdrom),
       cdrom2: cdrom2 && image(place.child('cdrom2'), cdrom2),
@@ -160,6 +172,12 @@ function withApiNames({ antiAffinity, storageHosts, readyWhen, whenHung, ...rest
       whenHung: whenHung && whenHungValue(whenHung),
     }),
   };
+}
+
+function durationIn(place: Place, { min, max }: { min: number; max: number }): number | undefined {
+  const ms = durationAt(place) ?? min;
+  if (ms >= min && ms <= max) return Math.round(ms);
+  return place.expected(`a duration from ${formatDuration(min)} to ${formatDuration(max)}`);
 }
 
 function wholePolicy(policy: VmFile['policy']): VmRequestBody['policy'] {

@@ -11,6 +11,7 @@ import { vmName } from '../shell/names.ts';
 import type { Session } from '../shell/session.ts';
 import { defined, oneOf } from '../shell/settings.ts';
 import { changedText, warnOfLag } from '../tables/vm-devices.ts';
+import { addCheckOptions, type CheckOptions, checkFields } from '../values/check-options.ts';
 import { bootArgument, bootOrderArgument, each, nicArgument } from '../values/device-arguments.ts';
 import { machineOptions, tagsArgument } from '../values/machine-options.ts';
 import { accumulated } from '../values/option-rules.ts';
@@ -22,6 +23,7 @@ import { readyWhenValue, ruleFields, ruleOptions, whenHungValue } from './restar
 /** Options that `--unset` takes, and their fields in the request. */
 const removable = {
   after: 'after',
+  check: 'checks',
   'anti-affinity': 'separate',
   together: 'together',
   affinity: 'affinity',
@@ -40,6 +42,7 @@ const removable = {
 const emptyValues: Readonly<Record<string, unknown>> = {
   'cpu-flags': [],
   tags: [],
+  check: [],
   description: '',
 };
 
@@ -177,6 +180,7 @@ function withHaOptions(command: ReturnType<typeof setCommand>) {
 export function addSet(vm: Command, session: Session): void {
   const command = setCommand(vm);
   addGuestOptions(command);
+  addCheckOptions(command);
   withHaOptions(command)
     .option(
       '--unset <option>',
@@ -196,6 +200,7 @@ export function addSet(vm: Command, session: Session): void {
       'holdfast vm set web --memory 2GiB --cpus 4',
       'holdfast vm set web --add-ssh-key alice.pub --ip 192.0.2.51/24,gateway=192.0.2.1',
       'holdfast vm set web --nic nic0,bridge=br1,vlan=20 --add-nic bridge=backup',
+      'holdfast vm set web --check http:8080/health --when-failing restart',
       'holdfast vm set web --watchdog yes --add-tags prod',
       'holdfast vm set web --priority high --after db --unset anti-affinity',
       'holdfast vm set db1 --anti-affinity db --separate-required yes --affinity h1:2,h2,failback=yes',
@@ -206,20 +211,15 @@ export function addSet(vm: Command, session: Session): void {
       const {
         disk,
         required,
-        memory,
-        maxMemory,
-        nic = [],
-        addNic,
-        removeNic = [],
         unset = [],
-        antiAffinity,
-        separate,
-        affinity,
-        ...plain
-      } = await withCloudInitChange<typeof options & GuestOptions>(options);
+        ...given
+      } = await withCloudInitChange<typeof options & GuestOptions & CheckOptions>(options);
+      const { memory, maxMemory, nic = [], addNic, removeNic = [], ...rest } = given;
+      const { antiAffinity, separate, affinity, check, checkInterval, checkGrace, ...plain } = rest;
       const change: VmChangeBody = {
         ...defined({ ...plain, memoryBytes: memory, maxMemoryBytes: maxMemory, addNics: addNic }),
         ...ruleFields({ antiAffinity, separate, affinity }),
+        ...checkFields({ check, checkInterval, checkGrace }),
         ...nicChanges(nic, removeNic),
       };
       const all = withUnset(change, unset);

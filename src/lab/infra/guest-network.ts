@@ -1,5 +1,5 @@
-// The network of a lab's guests: a bridge on each host, all joined to one segment. The only other machine on the
-// segment is the client, in the namespace of the switches (`besideHosts`). No route leads out of it.
+// The network of a lab's guests: a bridge on each host, all joined to one segment. Each host has an address there, for
+// service checks. The only other machine is the client, in the namespace of the switches (`besideHosts`). No route leads out of it.
 
 import { run } from '../program.ts';
 import { besideHosts, inHost, namespaceOf } from './namespaces.ts';
@@ -30,9 +30,10 @@ export async function makeGuestNetwork(lab: string, hosts: readonly string[]): P
     `addr add ${clientAddress}/${segmentPrefixLength} dev guests`,
     ...ports,
   ]);
-  for (const host of hosts) {
+  for (const [index, host] of hosts.entries()) {
     await ip(inHost(lab, host), [
       `link add ${guestBridge} up type bridge`,
+      `addr add ${segmentAddress(254 - index)}/${segmentPrefixLength} dev ${guestBridge}`,
       `link set ${uplink} master ${guestBridge} up`,
     ]);
   }

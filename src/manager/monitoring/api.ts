@@ -4,6 +4,7 @@ import type { EventType } from '../../model/events.ts';
 import type { Migration } from '../../model/ha/migration.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
 import type { DiskIo } from '../../model/monitoring/disk-io.ts';
+import type { ServiceStatus } from '../../model/vm/service-checks.ts';
 import type { GuestUsage } from '../../ports/hypervisor/migration.ts';
 import type { ClusterStatus } from '../replies.ts';
 
@@ -13,6 +14,7 @@ export interface GuestMeasurement {
   readonly cpus: number;
   readonly memoryBytes: number;
   readonly isReady: boolean;
+  readonly service?: ServiceStatus | undefined;
   /** Null: the driver cannot tell, or did not answer in time. */
   readonly usage: GuestUsage | null;
   readonly disks: readonly DiskIo[];

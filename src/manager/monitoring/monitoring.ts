@@ -110,9 +110,18 @@ export class HostMonitoring {
   #measureGuests(): Promise<GuestMeasurement[]> {
     const { runner, clock } = this.#context;
     return Promise.all(
-      runner.running().map(async ({ vm, name, cpus, memoryBytes, ready }) => {
+      runner.running().map(async ({ vm, name, cpus, memoryBytes, ready, service }) => {
         const usage = await within(clock, partTimeoutMs, this.#readUsage(vm));
-        return { vm, name, cpus, memoryBytes, isReady: ready, usage, disks: runner.diskIo(vm) };
+        return {
+          vm,
+          name,
+          cpus,
+          memoryBytes,
+          isReady: ready,
+          service,
+          usage,
+          disks: runner.diskIo(vm),
+        };
       }),
     );
   }

@@ -54,7 +54,7 @@ export class TemporaryVms {
     }
   }
 
-  /** Starts the VM, and resolves with the time until its guest answered. After a timeout the guest still runs. */
+  /** Starts the VM, and resolves with the time until its guest answered and its checks passed. After a timeout the guest still runs. */
   async boot(vm: VmId, task: TaskControl, timeoutMs: number): Promise<number> {
     const { power, views, clock, tasks } = this.#context;
     task.control.assertWanted();
@@ -80,7 +80,26 @@ export class TemporaryVms {
       }
       await tasks.pause();
     }
+    await this.#untilServing(vm, task, startedAtMs + timeoutMs);
     return Math.round(clock.now() - startedAtMs);
+  }
+
+  async #untilServing(vm: VmId, task: TaskControl, deadlineMs: number): Promise<void> {
+    const { views, clock, tasks } = this.#context;
+    for (;;) {
+      const { name, spec, service, power } = views.again(vm);
+      if (spec.checks === undefined || service?.state === 'serving') return;
+      const problem = service?.problem ?? `it is ${power}`;
+      if (service?.state === 'unknown') return task.warn(`Its service was not checked: ${problem}`);
+      if (service?.state === 'failing' || power === 'off' || clock.now() >= deadlineMs) {
+        throw new HoldfastError('timeout', `The guest has booted, but is not serving: ${problem}`, {
+          todo: 'The check must pass without a network, within its grace period and --timeout.',
+        });
+      }
+      task.control.assertWanted();
+      task.progress(`Waiting for the service checks of ${name}`);
+      await tasks.pause();
+    }
   }
 
   /** A PNG file; null if the guest has no display, or no longer runs. */

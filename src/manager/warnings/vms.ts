@@ -11,7 +11,12 @@ export function vmWarnings(vms: readonly VmInfo[], waiting: readonly Waiting[]):
   const all = vms
     .map((vm) => ({
       vm,
-      warnings: [...ofError(vm), ...ofGuest(vm, reasons.get(vm.id)), ...ofObjects(vm)],
+      warnings: [
+        ...ofError(vm),
+        ...ofGuest(vm, reasons.get(vm.id)),
+        ...ofService(vm),
+        ...ofObjects(vm),
+      ],
     }))
     .filter(({ warnings }) => warnings.length > 0)
     .sort((a, b) => mostExposedFirst(a.vm, b.vm))
@@ -54,6 +59,14 @@ function ofGuest({ name, power, host }: VmInfo, wait: Waiting | undefined): Warn
   if (power !== 'paused') return [];
   const fix = `Restore the storage network of ${host}; \`holdfast vm why ${name}\` shows the cause.`;
   return [{ code: 'vm-paused', text: `VM ${name} is paused on ${host}`, fix }];
+}
+
+function ofService({ name, service }: VmInfo): Warning[] {
+  if (service?.state !== 'failing' && service?.state !== 'unknown') return [];
+  const what = service.state === 'failing' ? 'is failing' : 'cannot be checked';
+  const text = `The service of VM ${name} ${what}: ${service.problem}`;
+  const fix = `\`holdfast vm why ${name}\` says what you can do.`;
+  return [{ code: `vm-service-${service.state}`, text, fix }];
 }
 
 function ofObjects({ name, spec, redundancy: { state, text } }: VmInfo): Warning[] {

@@ -1,11 +1,13 @@
 // What makes a VM less safe than it should be, beside its state: missing protection, lost redundancy, a broken rule.
 
+import { haLimits } from '../../ha/limits.ts';
 import { disarmedText } from '../../model/ha/disarm.ts';
 import { drainText } from '../../model/ha/drain.ts';
 import type { VmReason } from '../../model/monitoring/explanation.ts';
 import { roughDuration } from '../../model/text/rough-duration.ts';
+import { checkDefaults } from '../../model/vm/service-checks.ts';
 import type { Finding } from '../../schema/monitoring/why.ts';
-import { finding, inspectHosts, run, sentence } from './finding.ts';
+import { byHand, finding, inspectHosts, run, sentence } from './finding.ts';
 import type { VmFacts } from './vm-facts.ts';
 import { ruleChanges } from './vm-obstacles.ts';
 
@@ -20,6 +22,7 @@ export function risksOf(facts: VmFacts): Risk[] {
   const isRunning = facts.place?.guest.state === 'running';
   if (!isRunning) return [...redundancy(facts), ...basicCpu(facts)];
   return [
+    ...service(facts),
     ...protection(facts),
     ...redundancy(facts),
     ...placement(facts),
@@ -30,6 +33,48 @@ export function risksOf(facts: VmFacts): Risk[] {
 
 function risk(clause: string | null, ...args: Parameters<typeof finding<VmReason>>): Risk[] {
   return [{ clause, finding: finding(...args) }];
+}
+
+function service({ view, info, ref, disarmed }: VmFacts): Risk[] {
+  const { state = 'serving', problem = 'no check has ended yet' } = info.service ?? {};
+  if (state === 'serving') return [];
+  const grace = roughDuration(view.spec.checkGraceMs ?? checkDefaults.checkGraceMs);
+  if (state === 'starting') {
+    return risk(
+      'it is not serving yet',
+      'service-starting',
+      `Its service is starting: ${problem}`,
+      {
+        next: `Its checks have a grace period of ${grace}.`,
+      },
+    );
+  }
+  if (state === 'unknown') {
+    return risk(
+      'its service cannot be checked',
+      'service-unknown',
+      `Its host cannot run ${problem}`,
+      {
+        next: 'The service may well be up. HA does not restart the VM for this.',
+        actions: [
+          byHand(
+            "For tcp and http, give each host an address in the guest's subnet; for exec, run qemu-guest-agent in the guest",
+          ),
+          run('Remove its checks', `vm set ${ref} --unset check`),
+        ],
+      },
+    );
+  }
+  const restarts = view.spec.whenFailing === 'restart' && view.spec.protected && disarmed === null;
+  return risk('its service is failing', 'service-failing', `It fails ${problem}`, {
+    next: restarts
+      ? `HA restarts it when it has been failing for ${grace}, at most ${haLimits.hungRestarts} times in an hour.`
+      : 'HA does not restart it for this.',
+    actions: [
+      run("Read the guest's console", `vm logs ${ref}`),
+      run('Reboot it', `vm reboot ${ref}`),
+    ],
+  });
 }
 
 function basicCpu({ view, ref, betterCpu }: VmFacts): Risk[] {

@@ -51,6 +51,9 @@ export const vmReasons = [
   'not-redundant',
   'disk-detached',
   'basic-cpu',
+  'service-starting',
+  'service-failing',
+  'service-unknown',
 ] as const;
 export type VmReason = (typeof vmReasons)[number];
 

@@ -48,6 +48,7 @@ export const timelinePartNames = [
   'placement',
   'start',
   'guestReady',
+  'service',
   'paused',
   'down',
   'prepare',

@@ -8,7 +8,7 @@ export interface CheckSettings {
   /** As users write them: `tcp:5432`, `http:8080/health`, `exec:pg_isready`. Absent if there is none. */
   readonly checks?: readonly string[];
   readonly checkIntervalMs?: number;
-  /** How long after a boot the checks may fail. */
+  /** How long the checks may fail after a boot, and before a restart. */
   readonly checkGraceMs?: number;
   /** Absent: `report`. */
   readonly whenFailing?: 'report' | 'restart';

@@ -48,6 +48,8 @@ export class AgentPoller {
   #isAsking = false;
   #addresses: readonly string[] = [];
   #questions = 0;
+  /** It outlasts a connection, so that frequent commands do not put off the question for the addresses. */
+  #pingAtMs: number | null = null;
   /** The open question is that for the addresses. */
   #asksAddresses = false;
   /** False once the answer to that question was too long. */
@@ -154,7 +156,9 @@ export class AgentPoller {
     this.#asksAddresses = false;
     this.#listenNoMore();
     this.#options.onAnswer();
-    this.#later(pingMs, () => this.#ping());
+    const nowMs = this.#options.clock.now();
+    this.#pingAtMs ??= nowMs + pingMs;
+    this.#later(Math.max(0, this.#pingAtMs - nowMs), () => this.#ping());
   }
 
   /** Stops reading until the next question, or until the connection ends for want of an answer. */
@@ -166,6 +170,7 @@ export class AgentPoller {
   #ping(): void {
     if (!this.#options.isRunning()) return this.#later(pingMs, () => this.#ping());
     this.#questions += 1;
+    this.#pingAtMs = null;
     const isDue = this.#addresses.length === 0 || this.#questions % addressesEvery === 0;
     this.#ask(this.#tellsAddresses && isDue ? addressesCommand : 'guest-ping');
   }

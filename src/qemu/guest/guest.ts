@@ -25,6 +25,7 @@ import type {
 import { AgentPort } from '../agent/agent-port.ts';
 import { QemuBlockCopy } from '../block-copy/block-copy.ts';
 import { LiveFilters } from '../capture/live-filters.ts';
+import { createChecker } from '../checks/checker.ts';
 import { LiveDisks } from '../devices/live/live-disks.ts';
 import { LiveDevices } from '../devices/live-devices.ts';
 import type { GuestMachine } from '../guest-machine.ts';
@@ -86,6 +87,7 @@ export class QemuGuest implements Guest {
   readonly layers: LiveLayers | undefined;
   readonly copyBeforeWrite: LiveFilters | undefined;
   readonly agent: AgentPort | undefined;
+  readonly checker: Guest['checker'];
   readonly #firstEpoch: Epoch;
   readonly #context: GuestContext;
   readonly #launch: LaunchFile;
@@ -123,6 +125,7 @@ export class QemuGuest implements Guest {
     const access = this.#createAccess(context);
     this.#os = this.#createOs(access);
     this.agent = this.#os.agent;
+    this.checker = this.agent && createChecker(clock, this.agent, access.qmp);
     this.#monitor = this.#createMonitor(context);
     this.#devices = new LiveDevices({
       ...access,

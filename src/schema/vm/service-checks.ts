@@ -22,7 +22,7 @@ export const checkSettings = {
   ),
   checkGraceMs: optional(
     between(graceMs.min, graceMs.max),
-    'How long after a boot the checks may fail.',
+    'How long the checks may fail after a boot, and before a restart.',
     '2 min',
   ),
   whenFailing: optional(

@@ -28,6 +28,7 @@ const partLooks: Readonly<Record<ScaledPart['name'], readonly [string, string]>>
   placement: ['Placement', 'series-3'],
   start: ['Start', 'series-1'],
   guestReady: ['Guest ready', 'good-fill'],
+  service: ['Service ready', 'good-fill'],
   paused: ['Paused', 'warning-fill'],
   down: ['Down', 'danger-fill'],
   prepare: ['Prepare', 'series-3'],

@@ -233,6 +233,12 @@ const vmMetrics: readonly StateMetric[] = [
 
 const guestMetrics: readonly StateMetric[] = [
   perGuest('vm_ready', 'Whether the guest sends heartbeats.', (it) => it.isReady),
+  perGuest(
+    'vm_serving',
+    'Whether its service checks pass. Absent if it has none, or they cannot be run.',
+    ({ service }) =>
+      service === undefined || service.state === 'unknown' ? null : service.state === 'serving',
+  ),
   perGuest('vm_cpus', 'Virtual CPUs of the guest.', (it) => it.cpus),
   perGuest('vm_memory_bytes', 'Configured memory of the guest.', (it) => it.memoryBytes),
   perGuest('vm_cpu_seconds_total', "CPU time of the guest's process.", ({ usage }) =>

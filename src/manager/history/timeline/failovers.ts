@@ -70,9 +70,13 @@ export function failoverEntries(
     const isRestarted = end !== undefined && outcome === 'restarted';
     const to = isRestarted ? targetOf(end) : null;
     const ready = isRestarted ? readyOf(lastReport(failure), to, later) : undefined;
-    if (end !== undefined && ready !== undefined) marks.push({ name: 'guestReady', at: end.at });
-    const span = partsOf(marks, isOngoing ? present.now : ((ready ?? end)?.at ?? null));
-    const bootMs = ready === undefined ? 0 : (span.parts.at(-1)?.durationMs ?? 0);
+    const serving = isRestarted ? servingOf(to, later) : undefined;
+    const boot = isRestarted ? bootMarks(end, ready, serving) : [];
+    marks.push(...boot);
+    const span = partsOf(marks, isOngoing ? present.now : ((serving ?? ready ?? end)?.at ?? null));
+    const bootMs = span.parts
+      .filter(({ name }) => boot.some((mark) => mark.name === name))
+      .reduce((sum, part) => sum + (part.durationMs ?? 0), 0);
     const telling = [end, cause].find(
       (it) => it?.type === 'failover.abandoned' || it?.type === 'vm.shutDown',
     );
@@ -134,6 +138,22 @@ function readyOf(last: Report, to: HostId | null, later: readonly HistoryEvent[]
   const started = ofTarget.findIndex(({ type }) => type === 'vm.started');
   const following = started < 0 ? undefined : ofTarget[started + 1];
   return following?.type === 'vm.ready' ? following : undefined;
+}
+
+/** When the service checks of the restarted guest first passed. */
+function servingOf(to: HostId | null, later: readonly HistoryEvent[]): HistoryEvent | undefined {
+  const started = later.findIndex(({ host, type }) => host === to && type === 'vm.started');
+  const next = later
+    .slice(started + 1)
+    .find(({ type }) => type === 'vm.serving' || type === 'vm.started');
+  return started >= 0 && next?.details?.['afterBoot'] === true ? next : undefined;
+}
+
+function bootMarks(start: HistoryEvent, ready?: HistoryEvent, serving?: HistoryEvent): Mark[] {
+  const booting: Mark = { name: 'guestReady', at: start.at };
+  if (serving === undefined) return ready === undefined ? [] : [booting];
+  if (ready === undefined || ready.at > serving.at) return [{ name: 'service', at: start.at }];
+  return [booting, { name: 'service', at: ready.at }];
 }
 
 function marksOf({ first, reports }: Failure, isStartKnown: boolean): Mark[] {

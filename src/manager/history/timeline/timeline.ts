@@ -12,6 +12,7 @@ export const timelineTypes: readonly (EventType | 'failover')[] = [
   'failover',
   'vm.started',
   'vm.ready',
+  'vm.serving',
   'vm.paused',
   'vm.resumed',
   'vm.exited',

@@ -13,15 +13,15 @@ import './history.css';
 const tones: readonly (readonly [Tone, RegExp])[] = [
   [
     'danger',
-    /\.(failed|exited|panicked|hung|thawFailed|lost|abandoned|damaged|deviceFailed|full|hostFull|unreadable|migrationFailed)$/,
+    /\.(failed|exited|panicked|hung|serviceFailing|thawFailed|lost|abandoned|damaged|deviceFailed|full|hostFull|unreadable|migrationFailed)$/,
   ],
   [
     'warning',
-    /\.(suspected|quarantined|emulating|disarmed|warned|cannot\w+|silent|paused|evacuating|diskDetached|detected|waiting|copyLost|deviceSlow|hostNearFull|pathBlackHole|badBlock|refused)$/,
+    /\.(suspected|quarantined|emulating|disarmed|warned|cannot\w+|silent|serviceUnknown|paused|evacuating|diskDetached|detected|waiting|copyLost|deviceSlow|hostNearFull|pathBlackHole|badBlock|refused)$/,
   ],
   [
     'good',
-    /\.(up|started|ready|resumed|migrated|protected|guestReady|copyRestored|deviceBack|pathRestored|repaired|armed)$/,
+    /\.(up|started|ready|serving|resumed|migrated|protected|guestReady|copyRestored|deviceBack|pathRestored|repaired|armed)$/,
   ],
 ];
 

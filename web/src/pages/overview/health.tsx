@@ -25,6 +25,7 @@ const criticalCodes = new Set([
   'vm-waiting',
   'vm-error',
   'vm-paused',
+  'vm-service-failing',
   'vm-inaccessible',
 ]);
 const isCritical = ({ code }: WarningReply) => criticalCodes.has(code);

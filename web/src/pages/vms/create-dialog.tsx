@@ -29,7 +29,7 @@ import {
   sizesOf,
 } from './form-values.ts';
 import { type Bus, busNames, diskBytes } from './hardware/disk-values.ts';
-import { LabelFields, MachineFields } from './hardware/machine-fields.tsx';
+import { LabelFields, MachineFields, ServiceFields } from './hardware/machine-fields.tsx';
 import { machineOf, machineRequest } from './hardware/machine-values.ts';
 import {
   CardFields,
@@ -208,6 +208,7 @@ export function CreateDialog({ image: chosen = null, onClose }: CreateDialogProp
             {...bindImage('chosenDrivers')}
           />
         </MachineFields>
+        <ServiceFields {...bind('machine')} />
         <LabelFields {...bind('machine')} />
         <CloudInitFields {...bind('cloudInit')} />
         <RuleFields {...bind('rules')} />

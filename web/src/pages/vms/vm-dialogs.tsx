@@ -10,7 +10,7 @@ import { binder, CheckField } from '../../components/fields.tsx';
 import { toastError } from '../../components/toast.tsx';
 import { reportChange } from './change-report.ts';
 import { type Card, cardChanges, cardsOf, ruleChanges, rulesOf } from './form-values.ts';
-import { LabelFields, MachineFields } from './hardware/machine-fields.tsx';
+import { LabelFields, MachineFields, ServiceFields } from './hardware/machine-fields.tsx';
 import { machineChanges, machineOf, replacesVariables } from './hardware/machine-values.ts';
 import { limitsRequest, MigrationFields, TargetField } from './migration-fields.tsx';
 import {
@@ -136,6 +136,7 @@ export function EditDialog({
           />
         )}
       </MachineFields>
+      <ServiceFields {...bind('machine')} />
       <LabelFields {...bind('machine')} />
       <RuleFields {...bind('rules')} />
       <p class="muted">

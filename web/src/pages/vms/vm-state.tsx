@@ -17,9 +17,11 @@ const powers: Readonly<Record<VmReply['power'], Word>> = {
   unknown: ['Unknown', 'warning'],
 };
 
-export function stateOf({ power, protection, migration, note, spec, suspended }: VmReply): Word {
+export function stateOf(vm: VmReply): Word {
+  const { power, protection, migration, note, spec, suspended, service } = vm;
   if (spec.template) return ['Template', 'neutral'];
   if (migration !== undefined) return ['Migrating', 'info'];
+  if (service?.state === 'failing') return ['Service failing', 'danger'];
   if (power === 'unknown' && hostInOtherPartition(note)) return ['Other partition', 'info'];
   // It may be running in another partition.
   if (power === 'off' && protection.status === 'unknown') return powers.unknown;

@@ -3,6 +3,7 @@
 import { lazy } from 'preact-iso';
 import { roundSize } from '../../../../src/model/quantities.ts';
 import { capitalised, protectionWithReason } from '../../../../src/model/text/state-words.ts';
+import { serviceWord } from '../../../../src/model/vm/service-checks.ts';
 import type { VmExplanationReply } from '../../../../src/schema/monitoring/why.ts';
 import type { MigrationReply } from '../../../../src/schema/vm/migration.ts';
 import type { VmReply } from '../../../../src/schema/vm/vm.ts';
@@ -158,6 +159,8 @@ export function VmSummary({ vm }: { vm: VmReply }) {
               ],
               ['Backup', <LastBackup vm={vm} />],
               ['Tested backup', <LastTested vm={vm} />],
+              vm.service !== undefined && ['Service', capitalised(serviceWord(vm.service))],
+              spec.checks !== undefined && ['Service checks', spec.checks.join(', ')],
               ['Guest heartbeat', vm.ready ? 'Received' : 'None'],
               vm.addresses.length > 0 && ['Addresses', vm.addresses.join(', ')],
               vm.pending.length > 0 && ['At the next start', `Changes to ${pendingText(vm)}`],

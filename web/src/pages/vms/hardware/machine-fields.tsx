@@ -1,4 +1,4 @@
-// The folded parts of a VM's form: its firmware and devices, and its tags and description.
+// The folded parts of a VM's form: its firmware and devices, its service checks, and its tags and description.
 
 import type { ComponentChildren } from 'preact';
 import {
@@ -99,6 +99,32 @@ export function MachineFields({ value, onChange, isOpen, isRunning, children }: 
           {...bind('freeze')}
         />
         {children}
+      </div>
+    </details>
+  );
+}
+
+export function ServiceFields({ value, onChange }: Props) {
+  const bind = binder(value, onChange);
+  const seconds = { type: 'number', min: 1, max: 3600, step: 'any' } as const;
+  return (
+    <details class="vm-more">
+      <summary>Service checks</summary>
+      <div class="stack">
+        <TextAreaField
+          label="Checks"
+          hint="One on each line, such as tcp:5432, http:8080/health or exec:pg_isready."
+          {...bind('checks')}
+        />
+        <div class="grid vm-fields">
+          <TextField label="Interval in seconds" {...seconds} {...bind('checkIntervalSeconds')} />
+          <TextField label="Grace period in seconds" {...seconds} {...bind('checkGraceSeconds')} />
+        </div>
+        <SelectField
+          label="When a check keeps failing"
+          options={optionsFrom({ report: 'Report it', restart: 'Restart the guest' })}
+          {...bind('whenFailing')}
+        />
       </div>
     </details>
   );

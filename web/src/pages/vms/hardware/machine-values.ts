@@ -1,5 +1,6 @@
-// Between the API and the form of a VM's firmware, machine settings, tags and description.
+// Between the API and the form of a VM's firmware, machine settings, service checks, tags and description.
 
+import { checkDefaults } from '../../../../../src/model/vm/service-checks.ts';
 import type { VmReply } from '../../../../../src/schema/vm/vm.ts';
 import type { VmChangeBody } from '../../../../../src/schema/vm/vm-change.ts';
 
@@ -20,6 +21,11 @@ export interface Machine {
   readonly balloon: boolean;
   readonly watchdog: boolean;
   readonly freeze: boolean;
+  /** One on each line. */
+  readonly checks: string;
+  readonly checkIntervalSeconds: string;
+  readonly checkGraceSeconds: string;
+  readonly whenFailing: NonNullable<Spec['whenFailing']>;
   readonly tags: string;
   readonly description: string;
 }
@@ -49,6 +55,10 @@ export function machineOf(spec: Spec): Machine {
     maxCpus: `${spec.maxCpus ?? ''}`,
     maxMemoryMiB: spec.maxMemoryBytes === undefined ? '' : `${spec.maxMemoryBytes / MiB}`,
     tags: tags.join(', '),
+    checks: spec.checks?.join('\n') ?? '',
+    checkIntervalSeconds: `${(spec.checkIntervalMs ?? checkDefaults.checkIntervalMs) / 1000}`,
+    checkGraceSeconds: `${(spec.checkGraceMs ?? checkDefaults.checkGraceMs) / 1000}`,
+    whenFailing: spec.whenFailing ?? checkDefaults.whenFailing,
   };
 }
 
@@ -77,6 +87,11 @@ function valuesOf(form: Machine) {
     watchdog,
     description,
     freeze: form.freeze,
+    checks: form.checks.split('\n').flatMap((line) => line.trim() || []),
+    checkIntervalMs:
+      Math.round(Number(form.checkIntervalSeconds) * 1000) || checkDefaults.checkIntervalMs,
+    checkGraceMs: Math.round(Number(form.checkGraceSeconds) * 1000) || checkDefaults.checkGraceMs,
+    whenFailing: form.whenFailing,
     secureBoot: form.secureBoot && firmware === 'uefi',
     topology: topologyOf(form),
     maxCpus: Number(form.maxCpus) || null,

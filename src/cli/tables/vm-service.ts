@@ -1,0 +1,32 @@
+// A VM's service checks and their result, for `vm list` and `vm show`.
+
+import { formatDuration } from '../../model/quantities.ts';
+import { printable } from '../../model/text/printable.ts';
+import { checkDefaults, serviceWord } from '../../model/vm/service-checks.ts';
+import type { VmReply } from '../../schema/vm/vm.ts';
+import type { Io } from '../shell/io.ts';
+
+const colours = {
+  starting: 'yellow',
+  serving: 'green',
+  failing: 'red',
+  unknown: 'yellow',
+} as const;
+
+export function serviceCell(io: Io, { service }: VmReply): string {
+  return service === undefined ? '-' : io.style(colours[service.state], serviceWord(service));
+}
+
+export function serviceRows(io: Io, vm: VmReply): (readonly [string, string])[] {
+  const { checks, checkIntervalMs, checkGraceMs, whenFailing } = { ...checkDefaults, ...vm.spec };
+  if (checks.length === 0) return [];
+  const problem = vm.service?.problem === undefined ? '' : ` (${printable(vm.service.problem)})`;
+  return [
+    ['Service', `${serviceCell(io, vm)}${problem}`],
+    ...checks.map((check, index) => [index === 0 ? 'Checks' : '', printable(check)] as const),
+    [
+      '',
+      `every ${formatDuration(checkIntervalMs)}, grace ${formatDuration(checkGraceMs)}, when failing: ${whenFailing}`,
+    ],
+  ];
+}
