@@ -3,6 +3,7 @@
 import type { JsonValue } from '../model/json.ts';
 import type { StoragePolicy } from '../model/policy.ts';
 import type { FreezeSetting } from '../model/snapshots/consistency.ts';
+import type { StandbyMark } from '../model/standby/standby.ts';
 import type { CloudInit, CloudInitChange } from '../model/vm/cloud-init.ts';
 import type { DiskSettings } from '../model/vm/disk-settings.ts';
 import type { MachineRequest, VmLabels } from '../model/vm/machine-settings.ts';
@@ -69,6 +70,8 @@ export interface VmRequest
   readonly layout?: DeviceLayout;
   /** For a copy that goes with its task. */
   readonly temporary?: TemporaryMark;
+  /** For a standby VM. */
+  readonly follows?: StandbyMark;
 }
 
 type Settable = Pick<VmSpec, 'name' | 'cpus' | 'memoryBytes' | 'boot' | 'protected' | 'priority'>;

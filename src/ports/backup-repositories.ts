@@ -8,6 +8,7 @@ import type {
   BackupDisk,
   BackupHeader,
   BackupList,
+  BackupNews,
   PruneResult,
   RepositoryAddress,
   RepositoryInfo,
@@ -28,6 +29,12 @@ import type { VmSpec } from '../model/vm/vm.ts';
 export interface NbdDisk extends BackupDisk {
   readonly socketPath: string;
   readonly exportName: string;
+}
+
+export interface TargetDisk extends NbdDisk {
+  /** The backup that the export equals. If that is null or gone, the export is read to find the differences. Absent: it
+   * reads as zeros. */
+  readonly base?: string | null;
 }
 
 export interface SourceDisk extends NbdDisk {
@@ -95,6 +102,8 @@ export interface BackupRepositories {
     at: RepositoryAddress,
     detail?: 'with locks',
   ): Promise<BackupList & Pick<PruneResult, 'locked'>>;
+  /** How the readable backups differ from those with these ids. */
+  news(at: RepositoryAddress, known: readonly string[]): Promise<BackupNews>;
   read(at: RepositoryAddress, backup: string): Promise<BackupDetail>;
   /** This and `download` may wait for a small VM to boot. They also reject with `unknown-file` or `files-unreadable`. */
   listFiles(at: RepositoryAddress, backup: string, request: FileListRequest): Promise<FileList>;
@@ -114,12 +123,12 @@ export interface BackupRepositories {
   ): RepositoryJob<VerifyResult>;
   /** Removes these backups and what crashed ones have left, and frees the data that no other backup uses. */
   prune(at: RepositoryAddress, backups: readonly string[]): RepositoryJob<PruneResult>;
-  /** Writes disks of the backup, by name, to exports that read as zeros, and flushes them. Each chunk is checked first.
+  /** Writes disks of the backup, by name, to exports where those differ, and flushes them. Each chunk is checked first.
    * With `salvage`, damage does not fail it. The result is null if nothing was lost. */
   restore(
     at: RepositoryAddress,
     backup: string,
-    targets: readonly NbdDisk[],
+    targets: readonly TargetDisk[],
     onProgress: OnProgress,
     options?: { readonly salvage: boolean },
   ): RepositoryJob<Losses | null>;

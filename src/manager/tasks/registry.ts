@@ -37,6 +37,8 @@ export interface TaskSpec {
   readonly cancelRole?: 'operator' | 'admin';
   /** What is done with the bytes that `control` reports. Absent: `copied`. */
   readonly bytesVerb?: string;
+  /** It recurs often, and replaces the earlier routine task that has ended with the same title and state. */
+  readonly isRoutine?: boolean;
   /** The task has waited on another host so far, and keeps its id. */
   readonly continues?: Pick<Task, 'id' | 'startedAt'> | undefined;
 }
@@ -72,6 +74,7 @@ class Entry implements TaskControl {
   waitsFor: string | null = null;
   successor: TaskAddress | null = null;
   isCancelling = false;
+  isRoutine = false;
   endedAtMs: number | null = null;
 
   constructor(task: Task, { rank = 'user', bytesVerb = 'copied', cancel }: TaskSpec) {
@@ -170,6 +173,7 @@ export class TaskRegistry {
     const end = (fields: Partial<Task>): void => {
       entry.update({ ...fields, cancelRole: null, endedAt: this.#clock.wallTime() });
       entry.endedAtMs = this.#clock.now();
+      if (spec.isRoutine) this.#supersede(entry);
       this.#prune();
     };
     const run = async (): Promise<Result> => {
@@ -256,6 +260,14 @@ export class TaskRegistry {
     const entry = new Entry(task, spec);
     this.#entries.set(task.id, entry);
     return entry;
+  }
+
+  #supersede(entry: Entry): void {
+    const { title, state } = entry.task;
+    for (const { task, isRoutine } of this.#entries.values()) {
+      if (isRoutine && task.title === title && task.state === state) this.#entries.delete(task.id);
+    }
+    entry.isRoutine = true;
   }
 
   #prune(): void {

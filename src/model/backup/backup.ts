@@ -87,6 +87,14 @@ export type BackupList = {
   readonly unreadable: readonly { readonly id: string; readonly text: string }[];
 };
 
+/** With the origin and the tags of its VM. */
+export type LabelledBackup = Backup & { readonly origin: string; readonly tags: readonly string[] };
+
+export type BackupNews = {
+  readonly added: readonly LabelledBackup[];
+  readonly removed: readonly string[];
+};
+
 /** Object Lock keeps it until then, in milliseconds since 1970. */
 export type LockedBackup = { readonly id: string; readonly until: number };
 

@@ -4,6 +4,7 @@ import type {
   Backup,
   BackupDetail,
   BackupList,
+  BackupNews,
   PruneResult,
   RepositoryAccess,
   RepositoryInfo,
@@ -16,8 +17,8 @@ import type { ErrorCode } from '../../model/errors.ts';
 import type {
   BackupSource,
   CopyStep,
-  NbdDisk,
   OnProgress,
+  TargetDisk,
 } from '../../ports/backup-repositories.ts';
 
 /** How this host runs libguestfs. */
@@ -42,6 +43,7 @@ export interface Calls {
     args: { readonly backup: string; readonly folder: string; readonly helper: FileHelper };
     result: never;
   };
+  news: { args: readonly string[]; result: BackupNews };
   read: { args: string; result: BackupDetail };
   readScreenshot: { args: string; result: string | null };
   writeScreenshot: { args: { readonly backup: string; readonly png: string }; result: null };
@@ -52,7 +54,7 @@ export interface Calls {
   restore: {
     args: {
       readonly backup: string;
-      readonly targets: readonly NbdDisk[];
+      readonly targets: readonly TargetDisk[];
       readonly salvage?: boolean;
     };
     result: Losses | null;

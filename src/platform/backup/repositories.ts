@@ -188,6 +188,7 @@ export function createBackupRepositories(
     setKeys: (at, keys) => workers.run('setKeys', at, keys).done,
     copy: (from, to, step, onProgress) => workers.run('copy', to, { ...step, from }, onProgress),
     list: (at, detail) => workers.run('list', at, detail ?? null).done,
+    news: (at, known) => workers.run('news', at, known).done,
     read: (at, backup) => workers.run('read', at, backup).done,
     async readScreenshot(at, backup) {
       const png = await workers.run('readScreenshot', at, backup).done;

@@ -89,6 +89,7 @@ export class SnapshotSteps {
     const away = await revertDisks(this.#context, held, snapshot);
     for (const one of this.#participants) await one.revert?.(held, snapshot);
     await objects.edit((spec) => withState(spec, id, 'reverting', { state: 'ready' }));
+    if (objects.spec.standby !== undefined) return;
     const without = away.length === 0 ? '' : `, without the inaccessible ${away.join(', ')}`;
     const text = `Reverted VM ${held.name} to snapshot ${name}${without}`;
     this.#context.log.info(text, { vm: held.vm });
@@ -111,6 +112,7 @@ export class SnapshotSteps {
     for (const one of this.#participants) await one.remove?.(held, snapshot);
     await objects.drop(partsOf(objects.spec, id));
     await objects.edit((spec) => withoutSnapshot(spec, id));
+    if (snapshot.recovery !== undefined) return; // one goes with every backup
     const text = `Removed snapshot ${name} of VM ${held.name}`;
     this.#context.log.info(text, { vm: held.vm });
     this.#context.emit('snapshot.removed', text, held, { snapshot: name });

@@ -3,14 +3,17 @@
 
 import type { HostId } from '../../../model/ids.ts';
 import type { VmView } from '../../../storage/api/storage.ts';
+import type { HostContext } from '../../context/host.ts';
 import { temporaryMarks } from '../../temporary/mark.ts';
 import { backupAges, readStatuses } from '../status.ts';
 import type { VmAges } from './api.ts';
 import type { ScheduleContext } from './context.ts';
 
+type Subject = Pick<VmView, 'dataHosts'> & { readonly lock: Pick<VmView['lock'], 'holder'> };
+
 /** Returns a test for many VMs. The host on duty is the holder of the lock if that is in reach. Otherwise it is the first
  * host that is in service, and of those one with the VM's data. */
-export function onDutyHere(context: ScheduleContext): (view: VmView) => boolean {
+export function onDutyHere(context: Omit<HostContext, 'repositories'>): (view: Subject) => boolean {
   const { self, storage, ha, runner, isWitness } = context;
   if (runner.hasLeft) return () => false;
   const usable = storage
@@ -21,7 +24,7 @@ export function onDutyHere(context: ScheduleContext): (view: VmView) => boolean 
   const draining = ha.hosts().flatMap(({ host, drain }) => (drain === undefined ? [] : host));
   const inService = usable.filter((host) => !draining.includes(host));
   const candidates = inService.length > 0 ? inService : usable;
-  const hostFor = ({ lock, dataHosts }: VmView): HostId | undefined =>
+  const hostFor = ({ lock, dataHosts }: Subject): HostId | undefined =>
     usable.find((host) => host === lock.holder) ??
     candidates.find((host) => dataHosts.includes(host)) ??
     candidates[0];
@@ -63,7 +66,7 @@ export function agesOnDuty(context: ScheduleContext): VmAges[] {
   const agesOf = backupAges(context);
   return [...new Set([...running, ...readStatuses(context).keys()])].flatMap((vm) => {
     const view = storage.vm(vm);
-    if (view === null || temporary.has(vm) || !isOnDuty(view)) return [];
+    if (view === null || temporary.has(vm) || view.spec.standby || !isOnDuty(view)) return [];
     return { vm, name: view.name, isRunning: running.has(vm), ...agesOf(vm) };
   });
 }

@@ -53,7 +53,10 @@ export function scheduleInfos(
   });
 }
 
-export function infoOf({ vm, name }: VmView, schedule: Schedule, now: number): ScheduleInfo {
+export function infoOf({ vm, name, spec }: VmView, stored: Schedule, now: number): ScheduleInfo {
+  const schedule = spec.standby
+    ? { ...stored, running: null, paused: 'it is a standby VM' }
+    : stored;
   const { plannedAt: _, missedAt: __, ...shown } = schedule;
   return { vm, vmName: name, ...shown, state: stateOf(schedule, now) };
 }

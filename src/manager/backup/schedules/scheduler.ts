@@ -96,7 +96,7 @@ export class Scheduler {
     const isOnDuty = onDutyHere(this.#context);
     for (const { vm, schedule } of pending) {
       const view = storage.vm(vm);
-      if (view === null || !isOnDuty(view)) continue;
+      if (view === null || view.spec.standby !== undefined || !isOnDuty(view)) continue;
       this.#step(view, schedule, foreignBefore).catch((error: unknown) => {
         const { message } = asHoldfastError(error);
         log.debug(`backup schedule ${schedule.name} of VM ${view.name} waits: ${message}`);

@@ -10,6 +10,7 @@ import { listBackups, packsOf, StoredBackup } from './manifest.ts';
 import { Repository } from './repository.ts';
 import { restore } from './restore.ts';
 import { addHandover, lastHandovers } from './standby/handovers.ts';
+import { listNews } from './standby/news.ts';
 import { verify } from './verify.ts';
 import { writeBackup } from './writer.ts';
 
@@ -42,6 +43,8 @@ async function dispatch(
         ...(await listBackups(repository, job)),
         ...(args && { locked: await repository.store.locked(job) }),
       };
+    case 'news':
+      return listNews(repository, args, job);
     case 'read': {
       const stored = await StoredBackup.open(repository, args);
       return { backup: await stored.summary(), definition: stored.manifest.definition };

@@ -3,6 +3,7 @@
 import { chunkBytes } from '../../../model/backup/backup.ts';
 import { HoldfastError } from '../../../model/errors.ts';
 import type { NbdClient } from '../../../ports/nbd/client.ts';
+import { baseAllocation } from '../../../ports/nbd/wire.ts';
 import type { Calls } from '../calls.ts';
 import { ChunkReader, markDamage } from './chunk-reader.ts';
 import { type Entry, MapReader, segmentBytes } from './disk-map.ts';
@@ -13,6 +14,7 @@ import { connectDisk } from './nbd-disk.ts';
 import type { Repository } from './repository.ts';
 import { RunWindow, runsOf } from './runs.ts';
 import { Salvage } from './salvage/salvage.ts';
+import { differences, type SegmentChange } from './standby/difference.ts';
 
 export async function restore(
   repository: Repository,
@@ -29,8 +31,14 @@ export async function restore(
     if (map === null) throw new HoldfastError('backup-damaged', `${id} has no ${target.name}`);
     let client: NbdClient | undefined;
     try {
-      client = await connectDisk({ ...target, sizeBytes: map.disk.sizeBytes }, job.signal);
-      await copy(map, chunks, salvage, client, (offset) => {
+      const { base } = target;
+      const context = base === undefined ? undefined : baseAllocation;
+      client = await connectDisk({ ...target, sizeBytes: map.disk.sizeBytes }, job.signal, context);
+      const changes =
+        base === undefined
+          ? (salvage?.segmentsOf(map.disk) ?? map.segments())
+          : differences(repository, map, base, client);
+      await copy(map, changes, chunks, salvage, client, (offset) => {
         job.progress(doneBytes + offset, totalBytes);
         return job.step();
       });
@@ -54,13 +62,22 @@ export async function restore(
 
 async function copy(
   map: MapReader,
+  changes: AsyncIterable<SegmentChange>,
   chunks: ChunkReader,
   salvage: Salvage | null,
   client: NbdClient,
   reached: (offset: number) => Promise<void>,
 ): Promise<void> {
   const window = new RunWindow();
-  for await (const { index, entries } of salvage?.segmentsOf(map.disk) ?? map.segments()) {
+  for await (const { index, entries, cleared } of changes) {
+    if (cleared !== undefined) await reached(index * segmentBytes);
+    for (const run of runsOf(cleared ?? [])) {
+      const offset = index * segmentBytes + run.first * chunkBytes;
+      const { length } = await window.take(
+        Math.min(run.chunks * chunkBytes, map.disk.sizeBytes - offset),
+      );
+      window.add(client.writeZeros(offset, length), () => reached(offset));
+    }
     chunks.expect(entries);
     for (const run of runsOf(entries.map((entry) => entry !== null))) {
       const offset = index * segmentBytes + run.first * chunkBytes;

@@ -47,6 +47,7 @@ export function virtualRepositories(
       return { done: deliveredTo(daemon, Promise.race([cancelled, write()])), cancel };
     },
     list: async () => notModelled(),
+    news: async () => notModelled(),
     read: async () => notModelled(),
     readScreenshot: notModelled,
     writeScreenshot: notModelled,

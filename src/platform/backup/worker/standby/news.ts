@@ -1,0 +1,37 @@
+// Lists a repository for a host that polls it. Only the manifests that the host does not know are read.
+
+import type { BackupNews, LabelledBackup } from '../../../../model/backup/backup.ts';
+import { isError } from '../../../../model/errors.ts';
+import { Damage } from '../files.ts';
+import type { Job } from '../job.ts';
+import { StoredBackup } from '../manifest.ts';
+import type { Repository } from '../repository.ts';
+import { forEachAtOnce } from '../store/store.ts';
+
+export async function listNews(
+  repository: Repository,
+  known: readonly string[],
+  job: Job,
+): Promise<BackupNews> {
+  const unknown = new Set(await repository.store.backups());
+  const removed = known.filter((id) => !unknown.delete(id));
+  const added: LabelledBackup[] = [];
+  await forEachAtOnce([...unknown], job, async (id) => {
+    try {
+      added.push(await labelled(await StoredBackup.open(repository, id)));
+    } catch (error) {
+      if (!(error instanceof Damage) && !isError(error, 'unknown-backup')) throw error;
+    }
+  });
+  return { added, removed };
+}
+
+async function labelled(stored: StoredBackup): Promise<LabelledBackup> {
+  const { vm, definition } = stored.manifest;
+  const { origin, tags } = (definition ?? {}) as { origin?: unknown; tags?: unknown };
+  return {
+    ...(await stored.summary()),
+    origin: typeof origin === 'string' && /^[\w-]{1,128}$/.test(origin) ? origin : vm,
+    tags: Array.isArray(tags) ? tags.filter((tag) => typeof tag === 'string') : [],
+  };
+}
