@@ -32,7 +32,7 @@ export async function restore(
     let client: NbdClient | undefined;
     try {
       const { base } = target;
-      const context = base === undefined ? undefined : baseAllocation;
+      const context = base === undefined ? undefined : baseAllocation.name;
       client = await connectDisk({ ...target, sizeBytes: map.disk.sizeBytes }, job.signal, context);
       const changes =
         base === undefined
