@@ -12,6 +12,7 @@
 // backup   The faults of `make test-backup`.
 // s3       Backups to a real S3 server, for `make test-s3`.
 // files    Files from a backup with libguestfs, for `make test-files`.
+// checks   Service checks of real guests, for `make test-checks`.
 // mixed    The random sequences of `make test-mixed`.
 // ceph     Faults of a real Ceph, for `make test-ceph`.
 // monitoring  Prometheus and real daemons, for `make test-monitoring`.
@@ -152,6 +153,14 @@ export default defineConfig({
           include: ['test/suites/files/*.run.ts'],
           testTimeout: 10 * MINUTE_MS,
           hookTimeout: 5 * MINUTE_MS,
+        },
+      },
+      {
+        test: {
+          name: 'checks',
+          include: ['test/suites/checks/*.run.ts'],
+          testTimeout: 10 * MINUTE_MS,
+          hookTimeout: 2 * MINUTE_MS,
         },
       },
       { test: { name: 'mixed', include: ['test/suites/mixed/*.run.ts'] } },

@@ -44,6 +44,17 @@ it('has no network, shared disk or protection, and records that its guest did no
   });
 });
 
+it('waits for the command checks, and leaves out those that need a network', async () => {
+  const site = await started();
+  const test = (checks: string[], checkGraceMs: number) => {
+    site.definition = { ...site.definition, checks, checkGraceMs };
+    return site.result(site.manager.backupTests.start({ repository, vm: 'web' }, null));
+  };
+  expect((await test(['exec:true'], 5000)).bootMs).toBeGreaterThan(1900);
+  await expect(test(['exec:true'], 1000)).rejects.toThrow('is not serving');
+  expect((await test(['tcp:80'], 1000)).bootMs).toBeLessThan(1900);
+});
+
 it.each(['cancellation', 'restart of its daemon', 'crash of its host'])(
   'leaves nothing after a %s',
   async (end) => {
