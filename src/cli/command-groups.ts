@@ -14,6 +14,7 @@ const loaders = new Map<string, (word: string) => Promise<CommandGroup>>([
   ['image', async () => (await import('./images/image-commands.ts')).imageCommands],
   ['snapshot', async () => (await import('./snapshots/snapshot-commands.ts')).snapshotCommands],
   ['backup', async () => (await import('./backup/backup-commands.ts')).backupCommands],
+  ['standby', async () => (await import('./standby/standby.ts')).standbyCommands],
   ['object', async () => (await import('./disk/object.ts')).objectCommands],
   ['policy', async () => (await import('./disk/policy.ts')).policyCommands],
   ['storage', async () => (await import('./ceph/storage-commands.ts')).storageCommands],

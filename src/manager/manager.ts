@@ -42,6 +42,7 @@ import { Webhooks } from './monitoring/webhooks.ts';
 import { createHaControl } from './settings/ha-control.ts';
 import { createSnapshots } from './snapshots/snapshots.ts';
 import { assertNotStandby } from './standby/guard.ts';
+import { StandbyVms } from './standby/standbys.ts';
 import { assertNotTemporary } from './temporary/mark.ts';
 import { TemporaryVms } from './temporary/temporary-vms.ts';
 import { createVmRequests } from './vm/life-cycle.ts';
@@ -73,6 +74,7 @@ export function createManager(context: ManagerContext, parts: HostedParts) {
   const temporaryVms = new TemporaryVms(background, { consoles, guestAgents });
   const backupTests = new BackupTests(context, temporaryVms, parts.checkVmRequest);
   const backupCopies = new BackupCopies(context);
+  const standbys = new StandbyVms({ ...background, checkVmRequest: parts.checkVmRequest });
   const scheduling = {
     ...background,
     backupCopies,
@@ -122,6 +124,7 @@ export function createManager(context: ManagerContext, parts: HostedParts) {
     backupSchedules: createSchedules(scheduling, forwarding),
     repository,
     backupTests,
+    standbys,
     backupAges: () => agesOnDuty(scheduling),
 
     // Hosts and the cluster

@@ -8,8 +8,10 @@ import { hostAccess, stateOf } from './ceph/storage-views.ts';
 import type { VmContext } from './context/vm.ts';
 import { byName } from './name-order.ts';
 import type { ClusterStatus, HostInfo } from './replies.ts';
+import { standbyInfo, standbyViews } from './standby/records.ts';
 import type { VmInfo } from './vm/info.ts';
 import { settingWarnings } from './warnings/settings.ts';
+import { standbyWarnings } from './warnings/standbys.ts';
 import { clusterWarnings } from './warnings/warnings.ts';
 
 export function createStatus(context: VmContext) {
@@ -90,6 +92,7 @@ export function createStatus(context: VmContext) {
           schedules: scheduleInfos(context),
           caKeyHolders: context.caKeyHolders(),
         }),
+        ...standbyWarnings(standbyViews(context).map((view) => standbyInfo(context, view))),
       ],
     };
   }

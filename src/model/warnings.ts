@@ -32,6 +32,8 @@ export const warningCodes = [
   'vm-duplicate-identity',
   'backup-failed',
   'backup-missed',
+  'standby-failed',
+  'standby-late',
   'ca-key',
   'reserve-broken',
 ] as const;

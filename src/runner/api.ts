@@ -7,11 +7,13 @@ import type { DrainReason } from '../model/ha/drain.ts';
 import type { Migration, MigrationOrder } from '../model/ha/migration.ts';
 import type { RestartReason } from '../model/ha/restart.ts';
 import type { Epoch, HostId, VmId } from '../model/ids.ts';
+import type { JsonValue } from '../model/json.ts';
 import type { DiskIo } from '../model/monitoring/disk-io.ts';
 import type { OperationKind } from '../model/operations/conflicts.ts';
 import type { Control } from '../model/operations/control.ts';
 import type { SnapshotRequest } from '../model/snapshots/edits.ts';
 import type { Demotion } from '../model/standby/demotion.ts';
+import type { RecoveryPoint, Standby } from '../model/standby/standby.ts';
 import type { MoveDestination } from '../model/storage/disk-move.ts';
 import type { SizeChange } from '../model/storage/disk-resize.ts';
 import type { Offer } from '../model/vm/capabilities.ts';
@@ -25,7 +27,9 @@ import type {
   VmSnapshot,
   VmSpec,
 } from '../model/vm/vm.ts';
+import type { RepositoryJob } from '../ports/backup-repositories.ts';
 import type { Guest, ServedDisk } from '../ports/guests.ts';
+import type { ServedObject } from '../ports/hypervisor/disk-layers.ts';
 import type { GuestUsage } from '../ports/hypervisor/migration.ts';
 import type { RestartPreparationReply } from '../schema/cluster/restart.ts';
 import type { AddedDisk, DiskResized } from '../schema/storage/disk.ts';
@@ -141,6 +145,13 @@ export interface Snapshotter {
   create(vm: VmId, request: SnapshotRequest, control: Control): Promise<VmSnapshot>;
   /** A running guest is killed, and the VM started again. */
   revert(vm: VmId, name: string, removeLater: boolean, control: Control): Promise<void>;
+  /** Applies a backup, if any, to a standby VM, and keeps its recovery points. False: its mark is no longer `seen`. */
+  updateStandby(
+    vm: VmId,
+    seen: Standby,
+    next: NextPoint | null,
+    control: Control,
+  ): Promise<boolean>;
   /** Makes a standby VM an ordinary one with the content of this recovery point, and gives up the later ones. Once its mark
    * is gone, a start completes that even if this rejects. */
   promote(vm: VmId, backup: string, control: Control, seen?: Demotion): Promise<void>;
@@ -151,6 +162,18 @@ export interface Snapshotter {
   read(vm: VmId, request: SnapshotCaptureRequest): Promise<VmCapture>;
   /** Whether this host has a capture of one of the VM's snapshots. */
   isRead(vm: VmId): boolean;
+}
+
+/** A backup, as a standby VM is to get it. */
+export interface NextPoint {
+  readonly point: RecoveryPoint;
+  /** That of a new VM, restored from the backup. */
+  readonly definition: VmSpec;
+  readonly schedules: JsonValue;
+  /** The disks whose content the backup has. */
+  readonly disks: readonly string[];
+  /** `base` is that of a `TargetDisk`. */
+  write(disk: ServedObject, base: string | null | undefined): RepositoryJob<unknown>;
 }
 
 export interface Suspender {

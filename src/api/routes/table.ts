@@ -14,6 +14,7 @@ import { monitoringRoutes } from './monitoring/monitoring.ts';
 import { taskRoutes } from './monitoring/tasks.ts';
 import { webhookRoutes } from './monitoring/webhooks.ts';
 import { whyRoutes } from './monitoring/why.ts';
+import { standbyRoutes } from './standby/standbys.ts';
 import { backupFileRoutes } from './storage/backup-files.ts';
 import { backupRoutes } from './storage/backups.ts';
 import { cephRoutes } from './storage/ceph.ts';
@@ -56,6 +57,7 @@ export const generalRoutes = {
   ...backupFileRoutes,
   ...restoreRoutes,
   ...repositoryRoutes,
+  ...standbyRoutes,
   ...taskRoutes,
   ...historyRoutes,
   ...webhookRoutes,

@@ -24,6 +24,7 @@ import { monitoringHandlers } from './monitoring/monitoring-handlers.ts';
 import { taskHandlers } from './monitoring/task-handlers.ts';
 import { webhookHandlers } from './monitoring/webhook-handlers.ts';
 import { whyHandlers } from './monitoring/why-handlers.ts';
+import { standbyHandlers } from './standby/standby-handlers.ts';
 import { backupFileHandlers } from './storage/backup-file-handlers.ts';
 import { backupHandlers } from './storage/backup-handlers.ts';
 import { cephHandlers } from './storage/ceph-handlers.ts';
@@ -134,6 +135,7 @@ export function addRoutes(
     ...backupFileHandlers(manager),
     ...backupHandlers(manager),
     ...restoreHandlers(manager),
+    ...standbyHandlers(manager),
     ...taskHandlers(manager),
     ...historyHandlers(manager, streams),
     ...webhookHandlers(manager),

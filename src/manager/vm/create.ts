@@ -11,6 +11,7 @@ import type { VmContext } from '../context/vm.ts';
 import { externalDisksOf, identityOf, ownersAmong } from '../identity/identity.ts';
 import { knownFacts, sizedVm } from '../images/lookup.ts';
 import type { VmRequest } from '../requests.ts';
+import { announcing } from '../standby/records.ts';
 import { marking } from '../temporary/mark.ts';
 import { assertCloudInit } from './cloud-init.ts';
 import { hypervisorsOf } from './devices/cpu.ts';
@@ -67,11 +68,18 @@ export function createVmCreation(context: VmContext): VmCreation {
     const values = [...(isGiven ? identityOf(spec) : []), ...externalDisksOf(spec.disks)];
     const claim = { vm: null, name: spec.name, values };
     const vm = await context.identities.holding(claim, () =>
-      storage.createVm({ ...spec, ...keyOf(request) }, request, {
+      storage.createVm({ ...spec, ...keyOf(request), ...request.follows }, request, {
         ...(id === undefined ? {} : { vm: id }),
         ...(fill === undefined
           ? {}
-          : { fill: marking(storage, request.temporary, fill), mayOvercommit }),
+          : {
+              fill: marking(
+                storage,
+                request.temporary,
+                request.follows ? announcing(storage, fill) : fill,
+              ),
+              mayOvercommit,
+            }),
       }),
     );
     emit('vm.created', `Created VM ${spec.name}`, { vm, name: spec.name });
@@ -113,7 +121,7 @@ async function define(
   assertMachineLevel(base, upgrade);
   if (base.uuid !== undefined) {
     await storage.caughtUp();
-    context.identities.check({ vm: null, name: base.name, values: identityOf(base) });
+    context.identities.check({ vm: origin.id ?? null, name: base.name, values: identityOf(base) });
   }
   await assertNotMedium(base.boot, runner);
   if (pathDisks(base.disks).length > 0) await assertPathFormats(request.disks, runner);
@@ -143,7 +151,8 @@ function withDevices(
   const { nics: addNics = [], cloudInit, bootOrder, layout } = request;
   const named = layout?.nics.map((name, index) => [name, addNics[index] ?? null] as const);
   const cards = named === undefined ? { addNics } : { nics: Object.fromEntries(named) };
-  const nics = vm === undefined ? [] : changedNics(vm, [], cards, ownersAmong(storage.vms()));
+  const others = () => storage.vms().filter((one) => one.vm !== vm);
+  const nics = vm === undefined ? [] : changedNics(vm, [], cards, ownersAmong(others()));
   if (cloudInit !== undefined) assertCloudInit(cloudInit, nics);
   const devices = {
     ...(nics.length === 0 ? {} : { nics }),

@@ -6,6 +6,7 @@ import { HoldfastError } from '../../model/errors.ts';
 import { haService } from '../../model/ha/protection.ts';
 import type { VmId } from '../../model/ids.ts';
 import { limits } from '../../model/limits.ts';
+import { standbyService } from '../../model/standby/standby.ts';
 import { runnerService } from '../../model/vm/vm.ts';
 import type { MetadataOutcomeReply, MetadataValuesReply } from '../../schema/storage/storage.ts';
 import type {
@@ -23,6 +24,7 @@ const ownServices: readonly string[] = [
   haService,
   runnerService,
   serveService,
+  standbyService,
   scheduleService,
   temporaryService,
 ];

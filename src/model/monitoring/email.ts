@@ -45,6 +45,7 @@ export const defaultEmailEvents: readonly EventType[] = [
   'storage.unreadable',
   'backup.failed',
   'backup.missed',
+  'standby.failed',
   'backup.damaged',
   'backup.copyFailed',
   'backup.testFailed',

@@ -206,6 +206,15 @@ const rules = {
     content: 'changes',
     finalStep: 'the VM is switching to the restored disks',
   },
+  standbyUpdate: {
+    title: 'update of a standby VM',
+    busy: 'a backup is being applied to it',
+    power: 'off',
+    duration: 'long',
+    content: 'changes',
+    copiesVm: true,
+    yields: true,
+  },
   firmware: {
     title: 'change of firmware or TPM',
     busy: 'its firmware is being changed',

@@ -4,6 +4,7 @@
 import type { NamedRepository } from '../backup/named-repository.ts';
 import type { HostId } from '../ids.ts';
 import type { EmailNotification } from '../monitoring/email.ts';
+import type { StandbyTag } from '../standby/standby.ts';
 import type { StorageDefinition } from '../storage/storage.ts';
 import type { Role, StoredToken } from './access.ts';
 
@@ -41,6 +42,8 @@ export interface SettingValues {
   readonly storage: StorageDefinition;
   /** By name. It holds secrets. */
   readonly backupRepository: NamedRepository;
+  /** By tag. */
+  readonly standbyTag: StandbyTag;
   /** The storage of new disks that name none; not set: the built-in store. */
   readonly defaultStorage: { readonly name: string };
   /** A `cluster shutdown` is under way. */

@@ -40,3 +40,25 @@ export function withPromotion(before: VmSpec, backup: string): VmSpec {
   if (snapshot !== null) return withRevertBegun(spec, snapshot, true);
   return spec.generation === undefined ? spec : withNextGeneration(spec);
 }
+
+/** The id of the backup, unless a snapshot that was given up still has that name. */
+export function pointName(
+  { snapshots = [] }: VmSpec,
+  { backup }: RecoveryPoint,
+  id: number,
+): string {
+  return snapshots.some(({ name }) => name === backup) ? `${backup}-${id}` : backup;
+}
+
+/** Gives up all but the newest recovery points, and resumes the removals that a full device has stopped. */
+export function withOldPointsRemoving(spec: VmSpec): VmSpec {
+  const ready =
+    spec.snapshots?.filter(({ recovery, state }) => recovery && state === 'ready') ?? [];
+  const old = ready.slice(0, -standbyOf(spec).keep);
+  const snapshots = spec.snapshots?.map((one) => {
+    const { stopped: _, ...resumed } = one;
+    if (old.includes(one)) return { ...one, state: 'removing' as const };
+    return one.recovery ? resumed : one;
+  });
+  return snapshots === undefined ? spec : { ...spec, snapshots };
+}

@@ -8,6 +8,10 @@ import type { JsonValue } from '../json.ts';
 /** The entry in a record's `needs`. */
 export const standbyNeed = 'standby';
 
+/** In this service's metadata, the key is true while the VM has the mark, so that hosts find it without reading every VM. */
+export const standbyService = 'holdfast-standby';
+export const standbyKey = 'marked';
+
 export const standbyDefaults = { rpoMs: 15 * 60_000, keep: 5 } as const;
 export const maxRecoveryPoints = 24;
 
@@ -28,6 +32,30 @@ export type StandbySettings = {
   readonly storage?: string;
 };
 
+/** Each VM whose newest backup has the tag gets a standby VM with these settings. */
+export type StandbyTag = StandbySettings & {
+  readonly cluster?: string;
+  /** The origins of the standby VMs that were removed. */
+  readonly except: readonly string[];
+};
+
+const settingKeys: readonly string[] = [
+  'repository',
+  'rpoMs',
+  'keep',
+  'bridges',
+  'vlans',
+  'policies',
+  'policy',
+  'storage',
+] satisfies (keyof StandbySettings)[];
+
+export function settingsOf(from: StandbySettings): StandbySettings {
+  return Object.fromEntries(
+    Object.entries(from).filter(([key]) => settingKeys.includes(key)),
+  ) as StandbySettings;
+}
+
 /** A backup, as the content of a standby VM. `cluster` and `vm` have made it. */
 export type RecoveryPoint = {
   readonly backup: string;
@@ -41,6 +69,8 @@ export type Standby = StandbySettings & {
   readonly at: RecoveryPoint | null;
   /** The backup schedules that the newest applied backup has saved. They are untrusted. */
   readonly schedules?: JsonValue;
+  /** It does not follow a rename. */
+  readonly hasOwnName?: boolean;
   /** The only number in the log of handovers under which its demotion may release it. */
   readonly demotion?: number;
   /** The id of a demotion that has not made its backup yet. Until then nothing may change the disks. */

@@ -29,11 +29,12 @@ import {
 import { hasWork, type SnapshotState, snapshotWorkKey } from '../../model/snapshots/snapshot.ts';
 import { assertSameDemotion, type Demotion } from '../../model/standby/demotion.ts';
 import { snapshotFor, withPromotion } from '../../model/standby/recovery-points.ts';
-import { standbyOf } from '../../model/standby/standby.ts';
+import { type Standby, standbyOf } from '../../model/standby/standby.ts';
 import { objectDisks, type VmSnapshot } from '../../model/vm/vm.ts';
 import { pause } from '../../ports/clock.ts';
 import type { VmView } from '../../storage/api/storage.ts';
-import type { Snapshotter } from '../api.ts';
+import type { NextPoint, Snapshotter } from '../api.ts';
+import type { BackendOf } from '../backends/backend.ts';
 import type { RunnerContext } from '../context.ts';
 import type { DiskSets, HeldVm } from '../disk-changes/disk-set.ts';
 import type { LocalVm, LocalVms } from '../local-vms.ts';
@@ -42,6 +43,7 @@ import { type Operation, withoutGuest } from '../operations/held.ts';
 import type { Operations } from '../operations/operations.ts';
 import type { Sweepable } from '../operations/sweep.ts';
 import { Turn } from '../operations/turn.ts';
+import { StandbyUpdate } from '../standby/update.ts';
 import type { Teardown } from '../teardown.ts';
 import { assertRevertible } from './disk-revert.ts';
 import { GuestChains } from './guest-chains.ts';
@@ -60,6 +62,7 @@ interface Parts {
   readonly operations: Operations;
   readonly teardown: Teardown;
   readonly diskSets: DiskSets;
+  readonly backendOf: BackendOf;
   readonly participants: readonly SnapshotParticipant[];
   /** Kills the guest and starts the VM again here, as a reboot does. `prepare` runs once that start is known to fit. */
   readonly restart: (vm: VmId, prepare: () => Promise<void>) => Promise<void>;
@@ -155,6 +158,18 @@ export class Snapshots implements Snapshotter {
       const what = isBegun ? 'is not complete yet, and will be retried' : 'has failed';
       throw explained(error, `The revert of VM ${spec.name} to snapshot ${name} ${what}`);
     }
+  }
+
+  updateStandby(
+    vm: VmId,
+    seen: Standby,
+    next: NextPoint | null,
+    control: Control,
+  ): Promise<boolean> {
+    const parts = { ...this.#parts, steps: this.#steps };
+    return parts.operations.run(vm, 'standbyUpdate', control, (operation) =>
+      new StandbyUpdate(this.#context, parts, operation).run(seen, next),
+    );
   }
 
   async promote(vm: VmId, backup: string, control: Control, seen?: Demotion): Promise<void> {

@@ -49,6 +49,7 @@ export const standbySettings = {
 
 export const StandbyMarkSchema = closed({
   ...standbySettings,
+  hasOwnName: optional(Type.Boolean(), 'It keeps its name when the original is renamed.'),
   demotion: optional(
     Type.Integer(),
     'The number of the handover by which its demotion releases it.',

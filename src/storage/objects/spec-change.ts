@@ -13,6 +13,7 @@ import {
   savedMemoryOf,
 } from '../../model/snapshots/saved-memory.ts';
 import { hasWork, snapshotWorkKey } from '../../model/snapshots/snapshot.ts';
+import { standbyKey, standbyService } from '../../model/standby/standby.ts';
 import {
   attachmentOf,
   type DiskAttachment,
@@ -98,7 +99,13 @@ function edited(record: NamespaceRecord, change: SpecEditor): NamespaceRecord {
   const files = { ...record.files, 'vm.json': JSON.stringify(spec) };
   const noted = withNeeds(withAttachments(withStartedWith(record, before), before, spec), spec);
   const next = withSnapshotWork({ ...noted, name: spec.name, files }, spec);
-  return bootable(record, withProtection(next, spec));
+  return bootable(record, withProtection(withStandbyKey(next, spec), spec));
+}
+
+function withStandbyKey(record: NamespaceRecord, { standby }: VmSpec): NamespaceRecord {
+  const isMarked = standby !== undefined;
+  if (isMarked === (record.metadata[standbyService]?.[standbyKey] === true)) return record;
+  return withValue(record, standbyService, standbyKey, isMarked);
 }
 
 function withSnapshotWork(record: NamespaceRecord, { snapshots = [] }: VmSpec): NamespaceRecord {

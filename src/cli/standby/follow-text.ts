@@ -1,0 +1,84 @@
+// Standby VMs as tables and sentences.
+
+import { formatDuration } from '../../model/quantities.ts';
+import { mappingText } from '../../model/standby/mappings.ts';
+import { roughDuration } from '../../model/text/rough-duration.ts';
+import type {
+  StandbyReply,
+  StandbysAdded,
+  StandbyTagReply,
+} from '../../schema/standby/standbys.ts';
+import type { Io } from '../shell/io.ts';
+import { columns, pairs } from '../shell/tables.ts';
+import { inline } from '../shell/terminal.ts';
+
+export const ageText = ({ ageMs }: StandbyReply): string =>
+  ageMs === null ? '-' : roughDuration(ageMs);
+
+function stateText(io: Io, { isLate, problem }: StandbyReply): string {
+  if (isLate) return io.style('red', 'late');
+  return problem === null ? io.style('green', 'ok') : io.style('yellow', 'failing');
+}
+
+const lines = (all: readonly string[]): string => all.map((line) => `${inline(line)}\n`).join('');
+
+export function standbyTable(
+  io: Io,
+  all: readonly StandbyReply[],
+  tags: readonly StandbyTagReply[],
+): string {
+  const rows = all.map((one) => [
+    one.name,
+    stateText(io, one),
+    ageText(one),
+    formatDuration(one.rpoMs),
+    one.points.length,
+    one.points.at(-1)?.cluster ?? '-',
+    one.repository,
+  ]);
+  const table =
+    rows.length === 0
+      ? 'There are no standby VMs. Add one with `holdfast standby add`.\n'
+      : columns(io, ['NAME', 'STATE', 'AGE', 'RPO', 'POINTS', 'CLUSTER', 'REPOSITORY'], rows);
+  const notes = [
+    ...all.flatMap(({ name, problem }) => (problem === null ? [] : `${name}: ${problem}`)),
+    ...tags.map(({ tag, repository }) => `VMs with the tag ${tag} are added from ${repository}.`),
+  ];
+  return notes.length === 0 ? table : `${table}\n${lines(notes)}`;
+}
+
+export function standbyDetail(io: Io, one: StandbyReply): string {
+  const facts = Object.entries({
+    Name: one.name,
+    State: stateText(io, one),
+    Problem: one.problem ?? '',
+    Age: ageText(one),
+    RPO: formatDuration(one.rpoMs),
+    Repository: one.repository,
+    'Points to keep': one.keep,
+    Bridges: mappingText(one.bridges),
+    VLANs: mappingText(one.vlans),
+    Policies: mappingText(one.policies, one.policy),
+    Storage: one.storage ?? '',
+  }).filter(([, value]) => value !== '');
+  const rows = one.points.map(({ backup, createdAt, cluster }) => [
+    backup,
+    new Date(createdAt).toISOString().slice(0, 19).replace('T', ' '),
+    cluster,
+  ]);
+  return `${pairs(io, facts)}\n${columns(io, ['RECOVERY POINT', 'TIME (UTC)', 'CLUSTER'], rows)}`;
+}
+
+export function addedText({ added }: StandbysAdded, tag: string | undefined): string {
+  const none = `No new VM of another cluster has the tag ${tag} in its newest backup. If both clusters have the same name, give it with --cluster.`;
+  return lines([
+    ...added.flatMap(({ name, backup, notes }) => [
+      `Added standby VM ${name} at backup ${backup}.`,
+      ...notes.map((note) => `  ${note}.`),
+    ]),
+    ...(added.length === 0 ? [none] : []),
+    ...(tag === undefined
+      ? []
+      : [`VMs that get the tag ${tag} later are added after their next backup.`]),
+  ]);
+}

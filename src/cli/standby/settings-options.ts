@@ -1,0 +1,87 @@
+// The options for the settings of a standby VM.
+
+import { type Command, InvalidArgumentError } from '@commander-js/extra-typings';
+import { asHoldfastError } from '../../model/errors.ts';
+import { labelRule } from '../../model/names.ts';
+import { formatDuration } from '../../model/quantities.ts';
+import { parseBridges, parsePolicies, parseVlans } from '../../model/standby/mappings.ts';
+import { maxRecoveryPoints, standbyDefaults } from '../../model/standby/standby.ts';
+import type { StandbyChange } from '../../schema/standby/standbys.ts';
+import { wholeNumber } from '../shell/arguments.ts';
+import { durationUpTo } from '../values/quantity-arguments.ts';
+
+/** The option may be repeated. */
+function listOf(parse: (text: string) => unknown) {
+  return (text: string, earlier: string | undefined): string => {
+    const all = `${earlier ?? ''},${text}`;
+    try {
+      parse(all);
+      return all;
+    } catch (error) {
+      throw new InvalidArgumentError(`${asHoldfastError(error).message}.`);
+    }
+  };
+}
+
+export function repositoryName(text: string): string {
+  if (labelRule.allows(text)) return text;
+  throw new InvalidArgumentError(
+    'Expected the name of a repository. `holdfast backup repository add` gives it one.',
+  );
+}
+
+export function withSettingsOptions<
+  Args extends unknown[],
+  Options extends Record<string, unknown>,
+>(command: Command<Args, Options>) {
+  const { rpoMs, keep } = standbyDefaults;
+  return command
+    .option(
+      '--rpo <duration>',
+      `warn if the copy is older than this (at first ${formatDuration(rpoMs)})`,
+      durationUpTo(366 * 86_400_000),
+    )
+    .option(
+      '--keep <count>',
+      `number of recovery points (at first ${keep})`,
+      wholeNumber(1, maxRecoveryPoints),
+    )
+    .option('--bridge <from=to>', 'use another bridge here (repeatable)', listOf(parseBridges))
+    .option(
+      '--vlan <from=to>',
+      'use another VLAN here; none is untagged (repeatable)',
+      listOf(parseVlans),
+    )
+    .option(
+      '--policy <[from=]to>',
+      'use another storage policy here (repeatable)',
+      listOf(parsePolicies),
+    )
+    .option('--storage <storage>', 'put new disks into this storage');
+}
+
+interface SettingsOptions
+  extends Partial<Record<'from' | 'bridge' | 'vlan' | 'policy' | 'storage', string>> {
+  readonly rpo?: number;
+  readonly keep?: number;
+}
+
+export function changeOf({
+  from,
+  rpo,
+  keep,
+  bridge,
+  vlan,
+  policy,
+  storage,
+}: SettingsOptions): StandbyChange {
+  return {
+    ...(from !== undefined && { repository: from }),
+    ...(rpo !== undefined && { rpoMs: rpo }),
+    ...(keep !== undefined && { keep }),
+    ...(bridge !== undefined && { bridges: parseBridges(bridge) }),
+    ...(vlan !== undefined && { vlans: parseVlans(vlan) }),
+    ...(policy !== undefined && parsePolicies(policy)),
+    ...(storage !== undefined && { storage }),
+  };
+}

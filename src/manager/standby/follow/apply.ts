@@ -1,0 +1,68 @@
+// Has the runner apply one backup to a standby VM, with the repository's worker as the writer.
+
+import type { Backup } from '../../../model/backup/backup.ts';
+import { HoldfastError } from '../../../model/errors.ts';
+import type { Control } from '../../../model/operations/control.ts';
+import { coveredDisks } from '../../../model/snapshots/chain.ts';
+import { diskIn, sizeOf } from '../../../model/standby/reshape.ts';
+import { pointOf, standbyOf } from '../../../model/standby/standby.ts';
+import type { NextPoint } from '../../../runner/api.ts';
+import type { VmView } from '../../../storage/api/storage.ts';
+import { repositoriesOf } from '../../backup/repository/requests.ts';
+import { identityOf } from '../../identity/identity.ts';
+import { definitionOf, planStandby, type StandbyContext, schedulesIn } from './plan.ts';
+
+/** Resolves with false if the VM's mark is no longer that of `view`. */
+export async function applyBackup(
+  context: StandbyContext,
+  view: VmView,
+  id: string,
+  control: Control,
+): Promise<boolean> {
+  const { vm, spec } = view;
+  const mark = standbyOf(spec);
+  const at = { path: mark.repository };
+  const repositories = repositoriesOf(context);
+  const detail = await repositories.read(at, id);
+  const { backup } = detail;
+  if (backup.damaged)
+    throw new HoldfastError('backup-damaged', `Backup ${id} is damaged`, { todo: '' });
+  // A disk that the original has but could not read keeps its content here, which may be the last copy.
+  const present = coveredDisks(spec).map((disk) => ({ name: disk.name, sizeBytes: sizeOf(disk) }));
+  const whole = { ...detail, backup: { ...backup, disks: [...backup.disks, ...present] } };
+  const copy = await planStandby(context, whole, mark, nameFor(context, view, backup));
+  const definition = await definitionOf(context, copy, vm);
+  const sources = backup.disks.filter(({ name }) => diskIn(definition, name));
+  const totalBytes = sources.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
+  let begunBytes = 0;
+  const next: NextPoint = {
+    point: pointOf(backup),
+    definition,
+    schedules: schedulesIn(detail),
+    disks: sources.map(({ name }) => name),
+    write({ name, socket }, base) {
+      const sizeBytes = sources.find((one) => one.name === name)?.sizeBytes ?? 0;
+      const target = {
+        name,
+        sizeBytes,
+        socketPath: socket,
+        exportName: name,
+        ...(base !== undefined && { base }),
+      };
+      begunBytes += sizeBytes;
+      return repositories.restore(at, id, [target], ({ doneBytes }) =>
+        control.reportBytes(begunBytes - sizeBytes + doneBytes, totalBytes),
+      );
+    },
+  };
+  const claim = { vm, name: view.name, values: identityOf(definition, vm) };
+  return context.identities.holding(claim, () =>
+    context.runner.snapshots.updateStandby(vm, mark, next, control),
+  );
+}
+
+/** A copy follows a rename, unless its user has named it or the name is taken. */
+function nameFor({ storage }: StandbyContext, { name, spec }: VmView, { vmName }: Backup): string {
+  const isOwn = spec.origin === undefined || spec.standby?.hasOwnName === true;
+  return isOwn || storage.vmsNamed(vmName).length > 0 ? name : vmName;
+}

@@ -1,0 +1,211 @@
+// Polls the repositories, and updates the standby VMs for which this host is on duty. It has no timer while the cluster
+// follows nothing. See docs/internals/protocols/standby.md.
+
+import type { LabelledBackup } from '../../../model/backup/backup.ts';
+import { asHoldfastError, HoldfastError, isError } from '../../../model/errors.ts';
+import type { VmId } from '../../../model/ids.ts';
+import { sameJson } from '../../../model/json.ts';
+import type { Control } from '../../../model/operations/control.ts';
+import { type Listing, nextBackup } from '../../../model/standby/choice.ts';
+import {
+  type StandbySettings,
+  type StandbyTag,
+  standbyOf,
+  standbyService,
+} from '../../../model/standby/standby.ts';
+import { pause, type Timer } from '../../../ports/clock.ts';
+import type { VmView } from '../../../storage/api/storage.ts';
+import { onDutyHere } from '../../backup/schedules/duty.ts';
+import type { TaskSpec } from '../../tasks/registry.ts';
+import { markedVms, noteProblem, standbyViews } from '../records.ts';
+import { applyBackup } from './apply.ts';
+import { backupsTagged, createStandby } from './first-copy.ts';
+import { Listings } from './listings.ts';
+import type { StandbyContext } from './plan.ts';
+
+const tickMs = 4000;
+const maxPollMs = 60_000;
+const pollsPerRpo = 30;
+/** A host that has just started does not know yet which hosts are up. */
+const settleMs = 10_000;
+const retryMs = { busy: 500, update: 60_000, firstCopy: 600_000 };
+const updatesAtOnce = 4;
+
+/** Another holder has the VM, or has asked for it. */
+const isDisplaced = (error: unknown): boolean =>
+  isError(error, 'lock-held') || isError(error, 'stopped');
+
+export class Follower {
+  readonly listings: Listings;
+  readonly #context: StandbyContext;
+  /** The VMs and tags that this host is looking after right now. */
+  readonly #busy = new Set<string>();
+  readonly #updates = new Set<VmId>();
+  readonly #controls = new Set<Control>();
+  /** The VMs and origins that rest after a failure. */
+  readonly #resting = new Set<string>();
+  #ticks = 0;
+  #timer: Timer | null = null;
+  #isStopped = false;
+
+  constructor(context: StandbyContext) {
+    this.#context = context;
+    this.listings = new Listings(context);
+    context.storage.watchMetadata(standbyService, () => this.#wake());
+    context.settings.onChange(() => this.#wake());
+    context.onStop(() => {
+      this.#isStopped = true;
+      this.#timer?.cancel();
+      for (const control of this.#controls) control.cancel('the daemon is stopping');
+    });
+    this.#wake();
+  }
+
+  /** Applies the newest backup now, on this host. It waits for whoever else works on the VM. */
+  async catchUp(vm: VmId, control: Control): Promise<void> {
+    const { views, clock } = this.#context;
+    for (; !this.#isStopped; await pause(clock, retryMs.busy)) {
+      control.assertWanted();
+      const view = views.find(vm);
+      const listing = await this.listings.read(standbyOf(view.spec).repository);
+      const { backup, problem } = nextBackup(listing, vm, view.spec);
+      const isDone = await this.#applyIfFree(view, backup, control);
+      control.reportWait(isDone ? null : 'it is being updated, repaired or read');
+      if (!isDone) continue;
+      await noteProblem(this.#context, view, problem);
+      if (problem === null) return;
+      throw new HoldfastError('conflict', `Standby VM ${view.name} is not updated: ${problem}`, {
+        todo: '',
+      });
+    }
+    throw new HoldfastError('stopped', 'The daemon is stopping');
+  }
+
+  async #applyIfFree(
+    view: VmView,
+    backup: LabelledBackup | null,
+    control: Control,
+  ): Promise<boolean> {
+    if (this.#updates.has(view.vm)) return false;
+    if (backup === null) return true;
+    control.reportWait(null);
+    return this.#apply(view, backup, control.step()).catch((error: unknown) => {
+      if (isDisplaced(error)) return false;
+      throw error;
+    });
+  }
+
+  async #apply(view: VmView, { id }: LabelledBackup, control: Control): Promise<boolean> {
+    this.#updates.add(view.vm);
+    try {
+      return await applyBackup(this.#context, view, id, control);
+    } catch (error) {
+      if (isError(error, 'backup-damaged')) this.listings.forget(standbyOf(view.spec).repository);
+      throw error;
+    } finally {
+      this.#updates.delete(view.vm);
+    }
+  }
+
+  #wake(): void {
+    const { settings, clock } = this.#context;
+    if (this.#timer !== null || this.#isStopped) return;
+    if (markedVms(this.#context).length + settings.all('standbyTag').size === 0) return;
+    this.#timer = clock.after(tickMs, () => {
+      this.#timer = null;
+      this.#wake();
+      if (clock.now() - this.#context.upSinceMs() >= settleMs) this.#tick();
+    });
+  }
+
+  #tick(): void {
+    const context = this.#context;
+    const isOnDuty = onDutyHere(context);
+    const listings = new Map<string, Promise<Listing>>();
+    this.#ticks += 1;
+    const visit = (
+      key: string,
+      { repository, rpoMs }: StandbySettings,
+      work: (listing: Promise<Listing>) => Promise<void>,
+    ): void => {
+      const period = Math.ceil(Math.min(maxPollMs, rpoMs / pollsPerRpo) / tickMs);
+      if (this.#ticks % period !== 0 || this.#busy.has(key) || this.#resting.has(key)) return;
+      const listing = listings.get(repository) ?? this.listings.read(repository);
+      listings.set(repository, listing);
+      this.#busy.add(key);
+      void work(listing)
+        .catch((error: unknown) =>
+          context.log.debug(`standby ${key} waits: ${asHoldfastError(error).message}`),
+        )
+        .finally(() => this.#busy.delete(key));
+    };
+    for (const view of standbyViews(context).filter(isOnDuty)) {
+      if (view.accessible.accessible)
+        visit(view.vm, standbyOf(view.spec), (listing) => this.#follow(view, listing));
+    }
+    if (!isOnDuty({ lock: { holder: null }, dataHosts: [] })) return;
+    for (const [tag, rule] of context.settings.all('standbyTag')) {
+      visit(`tag ${tag}`, rule, async (listing) => this.#addTagged(tag, rule, await listing));
+    }
+  }
+
+  /** `view` is older than the listing, and the runner checks that it is still true. */
+  async #follow(view: VmView, listing: Promise<Listing>): Promise<void> {
+    const { clock, storage } = this.#context;
+    const { vm, name, spec } = view;
+    try {
+      const { backup, problem } = nextBackup(await listing, vm, spec);
+      if (backup !== null) {
+        while (this.#updates.size >= updatesAtOnce) await pause(clock, retryMs.busy);
+        if (this.#updates.has(vm) || this.#isStopped || storage.vm(vm) === null) return;
+        const task = {
+          kind: 'standby.update',
+          title: `Update standby VM ${name}`,
+          vm: view,
+          bytesVerb: 'compared',
+        };
+        if (!(await this.#run(task, (control) => this.#apply(view, backup, control)))) return;
+      }
+      await noteProblem(this.#context, view, problem);
+    } catch (error) {
+      if (isDisplaced(error) || isError(error, 'unknown-backup') || this.#isStopped) return;
+      this.#rest(vm, Math.min(retryMs.update, standbyOf(spec).rpoMs / 4));
+      await noteProblem(this.#context, view, asHoldfastError(error).message);
+    }
+  }
+
+  async #addTagged(tag: string, rule: StandbyTag, listing: Listing): Promise<void> {
+    const context = this.#context;
+    await context.storage.caughtUp();
+    if (!sameJson(context.settings.get('standbyTag', tag), rule) || this.#isStopped) return;
+    const backup = backupsTagged(context, listing, tag, rule).find(
+      ({ origin }) => !this.#resting.has(origin),
+    );
+    if (backup === undefined) return;
+    const { vmName: name, origin } = backup;
+    const task = { kind: 'standby.add', title: `Add standby VM ${name}`, vm: { vm: null, name } };
+    await this.#run(task, (control) => createStandby(context, backup, rule, control)).catch(
+      (error: unknown) => {
+        this.#rest(origin, retryMs.firstCopy);
+        this.listings.forget(rule.repository);
+        const text = `VM ${name} has the tag ${tag}, but gets no standby VM: ${asHoldfastError(error).message}`;
+        context.emit('standby.failed', text, undefined, { tag });
+      },
+    );
+  }
+
+  #run<Result>(spec: TaskSpec, work: (control: Control) => Promise<Result>): Promise<Result> {
+    return this.#context.tasks.start(
+      { ...spec, rank: 'scheduled', isRoutine: true },
+      ({ control }) => {
+        this.#controls.add(control);
+        return work(control).finally(() => this.#controls.delete(control));
+      },
+    ).done;
+  }
+
+  #rest(key: string, forMs: number): void {
+    this.#resting.add(key);
+    this.#context.clock.after(forMs, () => this.#resting.delete(key));
+  }
+}

@@ -1,0 +1,84 @@
+// The definition that a backup gives a standby VM: that of a restore, which takes no path from the repository, with the
+// mappings applied.
+
+import type { BackupDetail } from '../../../model/backup/backup.ts';
+import { asHoldfastError, HoldfastError } from '../../../model/errors.ts';
+import type { VmId } from '../../../model/ids.ts';
+import type { JsonValue } from '../../../model/json.ts';
+import { policyText } from '../../../model/policy.ts';
+import type { StandbySettings } from '../../../model/standby/standby.ts';
+import { builtInStorage } from '../../../model/storage/storage.ts';
+import type { VmSpec } from '../../../model/vm/vm.ts';
+import type { RequestCheck } from '../../../schema/vm/vm-request-check.ts';
+import { planRestore } from '../../backup/repository/restore-plan.ts';
+import type { VmCopy } from '../../clone/vm-copy.ts';
+import type { ManagerContext } from '../../context/manager.ts';
+import type { VmRequest } from '../../requests.ts';
+import type { NicRequest } from '../../vm/nics.ts';
+
+const maxSchedulesLength = 8192;
+
+export type StandbyContext = ManagerContext & { readonly checkVmRequest: RequestCheck };
+
+export async function planStandby(
+  { ha, runner, policies, checkVmRequest }: StandbyContext,
+  detail: BackupDetail,
+  settings: StandbySettings,
+  name: string,
+): Promise<VmCopy> {
+  const { repository, storage } = settings;
+  const hasStorage = (one: string): boolean => !runner.cephPools.isUndefined(one);
+  const wanted = { repository, name, ...(storage && { storage }) };
+  const { request, ...copy } = planRestore(
+    detail,
+    wanted,
+    { hosts: ha.hosts(), hasStorage },
+    checkVmRequest,
+  );
+  // A disk has the values of its policy, and not the name.
+  const byValues = new Map<string, string>();
+  for (const [from, to] of Object.entries(settings.policies ?? {})) {
+    byValues.set(policyText(await policies.resolve('policies', from)), to);
+  }
+  function mapped<Owner extends Pick<VmRequest, 'policy'>>(owner: Owner, isInStore = false): Owner {
+    const own = typeof owner.policy === 'object' ? policyText(owner.policy) : null;
+    const policy = byValues.get(own ?? '') ?? settings.policy;
+    return policy !== undefined && (own !== null || isInStore) ? { ...owner, policy } : owner;
+  }
+  const disks = request.disks.map((disk) =>
+    mapped(disk, !disk.scratch && (disk.storage ?? builtInStorage) === builtInStorage),
+  );
+  const nics = request.nics?.map((nic) => mappedNic(nic, settings)) ?? [];
+  return { ...copy, request: { ...mapped(request), disks, nics, skipRuleCheck: true } };
+}
+
+function mappedNic(nic: NicRequest, { bridges = {}, vlans = {} }: StandbySettings): NicRequest {
+  const { bridge, vlan: own = null, ...rest } = nic;
+  if (bridge === undefined) return nic;
+  const { [own ?? 'none']: vlan = own } = vlans;
+  return {
+    ...rest,
+    bridge: new Map(Object.entries(bridges)).get(bridge) ?? bridge,
+    ...(vlan !== null && { vlan }),
+  };
+}
+
+/** Rejects if this cluster could not run it. `id`: the standby VM exists. */
+export function definitionOf(
+  { creation }: ManagerContext,
+  { request, layout }: VmCopy,
+  id?: VmId,
+): Promise<VmSpec> {
+  return creation.check({ ...request, layout }, id && { id }).catch((cause: unknown) => {
+    const { code, message } = asHoldfastError(cause);
+    const todo = message.includes('no bridge')
+      ? 'Create the bridge on the hosts, or map it with --bridge FROM=TO.'
+      : '';
+    throw new HoldfastError(code, message, { cause, todo });
+  });
+}
+
+export function schedulesIn({ definition }: BackupDetail): JsonValue {
+  const { backupSchedules = null } = definition as { readonly backupSchedules?: JsonValue };
+  return JSON.stringify(backupSchedules).length > maxSchedulesLength ? null : backupSchedules;
+}

@@ -1,0 +1,74 @@
+// Reads the standby VMs from the directory, and notes why one is not updated.
+
+import type { VmId } from '../../model/ids.ts';
+import { recoveryPoints } from '../../model/standby/recovery-points.ts';
+import { settingsOf, standbyKey, standbyOf, standbyService } from '../../model/standby/standby.ts';
+import type { StandbyReply } from '../../schema/standby/standbys.ts';
+import type { Creation, VmView } from '../../storage/api/storage.ts';
+import type { HostContext } from '../context/host.ts';
+
+const problemKey = 'problem';
+const maxProblemLength = 400;
+
+type Context = Pick<HostContext, 'storage' | 'clock'>;
+
+function read({ storage }: Context, key: string, vms?: readonly VmId[]) {
+  const { values, lastKnown } = storage.getMetadata(standbyService, key, vms);
+  return [...values, ...lastKnown];
+}
+
+type Fill = NonNullable<Creation['fill']>;
+
+/** Lets the hosts find a new standby VM, as the first step of filling it. */
+export function announcing(storage: Context['storage'], fill: Fill): Fill {
+  return async (vm, epoch) => {
+    await storage.setMetadata(vm, standbyService, standbyKey, true);
+    await fill(vm, epoch);
+  };
+}
+
+/** With those that are being created or removed. */
+export function markedVms(context: Context): VmId[] {
+  return read(context, standbyKey).flatMap(({ vm, value }) => (value === true ? vm : []));
+}
+
+export function standbyViews(context: Context): VmView[] {
+  return markedVms(context)
+    .flatMap((vm) => context.storage.vm(vm) ?? [])
+    .filter(({ lifecycle, spec }) => lifecycle === 'ready' && spec.standby !== undefined);
+}
+
+function problemOf(context: Context, vm: VmId): string | null {
+  return (read(context, problemKey, [vm])[0]?.value as string | undefined) ?? null;
+}
+
+export function standbyInfo(
+  context: Context,
+  { vm, name, spec, accessible }: VmView,
+): StandbyReply {
+  const settings = settingsOf(standbyOf(spec));
+  const points = recoveryPoints(spec);
+  const newest = points.at(-1);
+  const ageMs = newest
+    ? Math.max(0, Math.round(context.clock.wallTime() - newest.createdAt))
+    : null;
+  const isLate = ageMs === null || ageMs > settings.rpoMs;
+  const problem = accessible.accessible ? problemOf(context, vm) : accessible.text;
+  return { vm, name, tags: spec.tags ?? [], ...settings, ageMs, isLate, points, problem };
+}
+
+/** Only the beginning and the end of trouble are events. */
+export async function noteProblem(
+  context: HostContext,
+  view: VmView,
+  text: string | null,
+): Promise<void> {
+  const { storage, emit } = context;
+  const [before, problem] = [problemOf(context, view.vm), text?.slice(0, maxProblemLength) ?? null];
+  if (problem === before || storage.vm(view.vm)?.spec.standby === undefined) return;
+  await storage.setMetadata(view.vm, standbyService, problemKey, problem);
+  if (problem === null)
+    emit('standby.resumed', `Standby VM ${view.name} follows its backups again`, view);
+  else if (before === null)
+    emit('standby.failed', `Standby VM ${view.name} is not updated: ${problem}`, view);
+}

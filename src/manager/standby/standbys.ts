@@ -1,0 +1,217 @@
+// What users ask of standby VMs: to add, show, change, update and remove them.
+
+import type { LabelledBackup } from '../../model/backup/backup.ts';
+import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
+import { Control } from '../../model/operations/control.ts';
+import {
+  originOf,
+  type StandbyTag,
+  settingsOf,
+  standbyDefaults,
+  standbyOf,
+} from '../../model/standby/standby.ts';
+import { builtInStorage } from '../../model/storage/storage.ts';
+import type {
+  StandbyChange,
+  StandbyReply,
+  StandbyRequest,
+  StandbysAdded,
+  StandbyTagReply,
+} from '../../schema/standby/standbys.ts';
+import type { Task } from '../../schema/tasks.ts';
+import type { VmView } from '../../storage/api/storage.ts';
+import { repositoryNamed } from '../backup/named/resolving.ts';
+import { byName } from '../name-order.ts';
+import { removeVm } from '../vm/life-cycle.ts';
+import { refused } from '../vm/refused.ts';
+import { backupNamed, backupsTagged, createStandby } from './follow/first-copy.ts';
+import { Follower } from './follow/follower.ts';
+import type { StandbyContext } from './follow/plan.ts';
+import { standbyInfo, standbyViews } from './records.ts';
+
+export class StandbyVms {
+  readonly #context: StandbyContext;
+  readonly #follower: Follower;
+
+  constructor(context: StandbyContext) {
+    this.#context = context;
+    this.#follower = new Follower(context);
+  }
+
+  list(): StandbyReply[] {
+    return standbyViews(this.#context)
+      .map((view) => standbyInfo(this.#context, view))
+      .sort(byName);
+  }
+
+  async show(nameOrId: string): Promise<StandbyReply> {
+    return standbyInfo(this.#context, await this.#find(nameOrId));
+  }
+
+  async add(request: StandbyRequest, user: string | null): Promise<Task<StandbysAdded>> {
+    const context = this.#context;
+    const { storage, tasks } = context;
+    const { vm, tag, name, cluster } = request;
+    if ((vm === undefined) === (tag === undefined))
+      throw refused('vm', 'expected either a VM or a tag');
+    if (tag !== undefined && name !== undefined)
+      throw refused('name', 'only a single VM can be given a name');
+    await this.#check(request);
+    await storage.caughtUp();
+    const wanted = { ...standbyDefaults, ...request };
+    this.#follower.listings.forget(wanted.repository);
+    const listing = await this.#follower.listings.read(wanted.repository);
+    const spec = { kind: 'standby.add', user };
+    if (tag === undefined) {
+      const backup = backupNamed(context, listing, request);
+      const about = { vm: null, name: name ?? backup.vmName };
+      const started = tasks.start(
+        { ...spec, title: `Add standby VM ${about.name}`, vm: about },
+        async ({ control }) => ({
+          added: [await createStandby(context, backup, wanted, control)],
+        }),
+      );
+      return tasks.stateOf(started);
+    }
+    if (context.settings.get('standbyTag', tag) !== null) {
+      const todo = `Change its settings with \`holdfast standby set --tag ${tag}\`.`;
+      throw new HoldfastError('name-in-use', `The tag ${tag} is followed already`, { todo });
+    }
+    const rule = { ...settingsOf(wanted), ...(cluster && { cluster }), except: [] };
+    const backups = backupsTagged(context, listing, tag, rule);
+    const title = `Add standby VMs for the tag ${tag}`;
+    return tasks.stateOf(
+      tasks.start({ ...spec, title }, ({ control }) => this.#addAll(backups, tag, rule, control)),
+    );
+  }
+
+  /** The tag is saved last, so that the host on duty does not copy the same VMs, and a failed request can be repeated. */
+  async #addAll(
+    backups: readonly LabelledBackup[],
+    tag: string,
+    rule: StandbyTag,
+    control: Control,
+  ): Promise<StandbysAdded> {
+    const added: StandbysAdded['added'][number][] = [];
+    const failures: { readonly name: string; readonly error: HoldfastError }[] = [];
+    for (const backup of backups) {
+      await createStandby(this.#context, backup, rule, control).then(
+        (one) => added.push(one),
+        (error: unknown) => failures.push({ name: backup.vmName, error: asHoldfastError(error) }),
+      );
+      control.assertWanted();
+    }
+    const [first] = failures;
+    if (first !== undefined) {
+      const { code, message, todo } = first.error;
+      const text = `Added ${added.length} of ${backups.length} standby VMs, and the tag is not followed yet. ${first.name}: ${message}`;
+      throw new HoldfastError(code, text, {
+        todo: `${todo || 'Remove the cause.'} Then add the tag again.`,
+      });
+    }
+    await this.#context.settings.set('standbyTag', rule, tag);
+    return { added };
+  }
+
+  async set(nameOrId: string, change: StandbyChange): Promise<StandbyReply> {
+    const { vm } = await this.#find(nameOrId);
+    await this.#check(change);
+    await this.#context.storage.changeSpec(vm, (spec) => ({
+      ...spec,
+      standby: { ...standbyOf(spec), ...change },
+    }));
+    return this.show(vm);
+  }
+
+  /** Resolves when the VM has the newest backup, and rejects if that cannot be applied. */
+  async catchUp(nameOrId: string, control = new Control()): Promise<void> {
+    await this.#follower.catchUp((await this.#find(nameOrId)).vm, control);
+  }
+
+  /** `catchUp` as a task. */
+  async update(nameOrId: string, user: string | null): Promise<Task<StandbyReply>> {
+    const { tasks } = this.#context;
+    const view = await this.#find(nameOrId);
+    const title = `Update standby VM ${view.name}`;
+    const spec = {
+      kind: 'standby.update',
+      title,
+      vm: view,
+      user,
+      bytesVerb: 'compared',
+      cancelRole: 'operator',
+    } as const;
+    return tasks.stateOf(
+      tasks.start(spec, ({ control }) =>
+        this.catchUp(view.vm, control).then(() => this.show(view.vm)),
+      ),
+    );
+  }
+
+  async remove(nameOrId: string): Promise<void> {
+    const { settings } = this.#context;
+    const { vm, spec } = await this.#find(nameOrId);
+    for (const [tag, rule] of settings.all('standbyTag')) {
+      if (spec.tags?.includes(tag) !== true) continue;
+      await settings.set(
+        'standbyTag',
+        { ...rule, except: [...new Set([...rule.except, originOf(vm, spec)])] },
+        tag,
+      );
+    }
+    await removeVm(this.#context, vm);
+  }
+
+  tags(): StandbyTagReply[] {
+    return [...this.#context.settings.all('standbyTag')].map(([tag, rule]) => ({ tag, ...rule }));
+  }
+
+  async setTag(tag: string, change: StandbyChange): Promise<StandbyTagReply> {
+    await this.#check(change);
+    const before = this.#rule(tag);
+    for (const { vm, tags, repository } of this.list()) {
+      if (tags.includes(tag) && repository === before.repository) await this.set(vm, change);
+    }
+    const rule = { ...this.#rule(tag), ...change };
+    await this.#context.settings.set('standbyTag', rule, tag);
+    return { tag, ...rule };
+  }
+
+  async removeTag(tag: string): Promise<void> {
+    this.#rule(tag);
+    await this.#context.settings.set('standbyTag', null, tag);
+  }
+
+  #rule(tag: string): StandbyTag {
+    const rule = this.#context.settings.get('standbyTag', tag);
+    if (rule !== null) return rule;
+    const todo = '`holdfast standby list` shows the tags that are.';
+    throw new HoldfastError('unknown-object', `The tag ${tag} is not followed`, { todo });
+  }
+
+  async #find(nameOrId: string): Promise<VmView> {
+    const view = await this.#context.dispatcher.find('A standby VM', nameOrId);
+    standbyOf(view.spec);
+    return view;
+  }
+
+  async #check({
+    repository,
+    storage,
+    policy,
+    policies = {},
+    vlans = {},
+    bridges = {},
+  }: StandbyChange): Promise<void> {
+    const context = this.#context;
+    if (repository !== undefined) repositoryNamed(context.settings, repository);
+    if (storage !== undefined && storage !== builtInStorage)
+      context.runner.cephPools.access(storage);
+    for (const name of [policy ?? [], ...Object.entries(policies)].flat())
+      await context.policies.resolve('policy', name);
+    if (Object.keys(vlans).some((vlan) => !/^(none|[1-9]\d{0,3})$/.test(vlan)))
+      throw refused('vlans', 'expected VLAN ids or `none` as keys');
+    if (Object.keys(bridges).some((bridge) => !/^[\w.-]{1,15}$/.test(bridge)))
+      throw refused('bridges', 'expected names of bridges as keys');
+  }
+}

@@ -1,0 +1,228 @@
+// Applies a backup to a standby VM, under its lock. The safety argument is in docs/internals/protocols/standby.md.
+
+import { HoldfastError } from '../../model/errors.ts';
+import { sameJson } from '../../model/json.ts';
+import { coveredDisks, withoutSnapshots } from '../../model/snapshots/chain.ts';
+import { newSnapshot, withRevertBegun } from '../../model/snapshots/edits.ts';
+import {
+  pointName,
+  recoveryPoints,
+  withContent,
+  withOldPointsRemoving,
+} from '../../model/standby/recovery-points.ts';
+import {
+  diskIn,
+  disksToCreate,
+  needsNewDisks,
+  sizeOf,
+  withCreatedDisk,
+  withDefinition,
+  withSettingsOf,
+} from '../../model/standby/reshape.ts';
+import { type RecoveryPoint, type Standby, standbyOf } from '../../model/standby/standby.ts';
+import { isScratch, type VmSpec } from '../../model/vm/vm.ts';
+import type { NextPoint } from '../api.ts';
+import type { BackendOf } from '../backends/backend.ts';
+import type { RunnerContext } from '../context.ts';
+import type { DiskSets } from '../disk-changes/disk-set.ts';
+import { fillTarget } from '../disk-changes/fill.ts';
+import { pendingResize, Resizer } from '../disk-resize/resizer.ts';
+import type { Operation } from '../operations/held.ts';
+import { VmObjects } from '../snapshots/objects.ts';
+import type { SnapshotVm } from '../snapshots/participant.ts';
+import type { SnapshotSteps } from '../snapshots/steps.ts';
+import { writeDisk } from './write-disk.ts';
+
+interface Parts {
+  readonly steps: SnapshotSteps;
+  readonly diskSets: DiskSets;
+  readonly backendOf: BackendOf;
+}
+
+export class StandbyUpdate {
+  readonly #context: RunnerContext;
+  readonly #parts: Parts;
+  #held: SnapshotVm;
+
+  constructor(context: RunnerContext, parts: Parts, operation: Operation) {
+    this.#context = context;
+    this.#parts = parts;
+    // It has no final step: a promotion may interrupt it anywhere.
+    const objects = new VmObjects(context, parts.diskSets, operation);
+    this.#held = { ...operation, commit: operation.assertWanted, objects };
+  }
+
+  get #spec(): VmSpec {
+    return this.#held.objects.spec;
+  }
+
+  /** Does nothing, and resolves with false, unless the VM still has the mark from which the caller has decided. */
+  async run(seen: Standby, next: NextPoint | null): Promise<boolean> {
+    if (!sameJson(this.#spec.standby ?? null, seen)) return false;
+    try {
+      await this.#parts.steps.abandonCreations(this.#held);
+      if (next !== null) await this.#advance(next, seen.at !== null);
+      await this.#snapshot();
+      await this.#prune();
+      return true;
+    } finally {
+      await this.#held.objects.close();
+    }
+  }
+
+  async #advance(next: NextPoint, wasClean: boolean): Promise<void> {
+    await this.#rollBack();
+    // What is left to merge may take the space, or the last free snapshot.
+    await this.#prune().catch(() => this.#held.assertWanted());
+    if (needsNewDisks(this.#spec, next.definition)) return this.#replaceDisks(next);
+    await this.#snapshot();
+    const base = standbyOf(this.#spec).at?.backup ?? null;
+    await this.#setContent(null);
+    try {
+      const created = await this.#reshape(next.definition);
+      for (const disk of this.#spec.disks.filter(({ name }) => next.disks.includes(name))) {
+        // A rollback does not restore a CD-ROM.
+        const known = 'media' in disk && !wasClean ? null : base;
+        await writeDisk(this.#context, this.#parts.backendOf, this.#held, disk, (served) =>
+          next.write(served, created.includes(disk.name) ? undefined : known),
+        );
+      }
+      this.#held.objects.assertWanted();
+      await this.#held.objects.change((spec) =>
+        reached(withDefinition(spec, next.definition), next),
+      );
+    } catch (error) {
+      await this.#freeSpace().catch(() => undefined); // the next update or a promotion does the same
+      throw error;
+    }
+  }
+
+  /** The content stays unknown, because of the CD-ROMs. */
+  async #freeSpace(): Promise<void> {
+    const { vm, obstacle } = this.#held;
+    if (obstacle() !== null || pendingResize(this.#context.storage, vm) !== null) return;
+    await this.#reopen();
+    await this.#parts.steps.abandonCreations(this.#held); // it also settles a commit whose outcome is unknown
+    await this.#revert();
+  }
+
+  async #rollBack(): Promise<void> {
+    const point = await this.#revert();
+    if (point !== null) await this.#setContent(point);
+  }
+
+  /** Returns disks of unknown content to the last snapshot, if that is a recovery point. */
+  async #revert(): Promise<RecoveryPoint | null> {
+    const last = this.#spec.snapshots?.findLast(({ state }) => state !== 'removing');
+    if (standbyOf(this.#spec).at !== null || last === undefined) return null;
+    if (last.recovery === undefined && last.state === 'ready') return null;
+    await this.#held.objects.edit((spec) => withRevertBegun(spec, last.name, false));
+    await this.#parts.steps.completeRevert(this.#held, last);
+    return last.recovery ?? null;
+  }
+
+  /** Adds and grows disks. Resolves with the names of the new ones. */
+  async #reshape(wanted: VmSpec): Promise<string[]> {
+    const { diskSets, backendOf } = this.#parts;
+    const create = disksToCreate(this.#spec, wanted);
+    if (create.length > 0) {
+      await this.#reopen();
+      const edit = (spec: VmSpec) => create.reduce(withCreatedDisk, spec);
+      await diskSets.change(this.#held, { create, edit, placement: this.#placement() });
+      await diskSets.collect(this.#held);
+    }
+    const locked = this.#held;
+    const object = (name: string) => locked.objects.growable(name);
+    const resizer = new Resizer(this.#context, backendOf, {
+      locked,
+      guest: null,
+      object,
+      isRelayed: () => false,
+    });
+    for (const own of coveredDisks(this.#spec)) {
+      await backendOf(own).takeOver?.(locked);
+      const sizeBytes = sizeOf(diskIn(wanted, own.name) ?? own);
+      if (sizeBytes > sizeOf(own)) await resizer.resize(own.name, { sizeBytes });
+    }
+    return create.map(({ name }) => name);
+  }
+
+  /** Restores the backup beside the present disks. One commit swaps them, and drops all snapshots. */
+  async #replaceDisks(next: NextPoint): Promise<void> {
+    const { diskSets, backendOf } = this.#parts;
+    const { definition, disks } = next;
+    const missing = coveredDisks(definition).find(({ name }) => !disks.includes(name));
+    if (missing !== undefined) {
+      throw new HoldfastError(
+        'conflict',
+        `its disks must be replaced, and the backup has no ${missing.name}`,
+      );
+    }
+    await this.#reopen();
+    await diskSets.change(this.#held, {
+      create: definition.disks,
+      edit: (spec) => reached(withSettingsOf(withoutSnapshots(spec), definition), next),
+      placement: this.#placement(),
+      prepare: async (target) => {
+        if (!disks.includes(target.disk.name) || isScratch(target.disk)) return;
+        let job: ReturnType<NextPoint['write']> | undefined;
+        await fillTarget(
+          this.#context,
+          { backendOf, disks: null },
+          this.#held,
+          target,
+          async (served, flush) => {
+            job = next.write(served, undefined);
+            await job.done;
+            await flush();
+          },
+        ).finally(() => job?.cancel());
+      },
+    });
+    await diskSets.collect(this.#held);
+  }
+
+  /** Preserves the recovery point that only the present disks have. */
+  async #snapshot(): Promise<void> {
+    const { storage, clock } = this.#context;
+    const recovery = standbyOf(this.#spec).at;
+    if (recovery === null || recoveryPoints(this.#spec).at(-1)?.snapshot !== null) return;
+    const id = storage.vm(this.#held.vm)?.revision ?? 0;
+    const facts = { id, createdAtMs: clock.wallTime(), guest: 'off', recovery } as const;
+    const request = { name: pointName(this.#spec, recovery, id) };
+    await this.#parts.steps.create(this.#held, newSnapshot(this.#spec, request, facts));
+  }
+
+  async #prune(): Promise<void> {
+    await this.#held.objects.edit(withOldPointsRemoving);
+    for (const one of this.#spec.snapshots ?? []) {
+      if (one.state === 'removing' && one.stopped === undefined)
+        await this.#parts.steps.completeRemoval(this.#held, one);
+    }
+  }
+
+  #setContent(at: RecoveryPoint | null): Promise<void> {
+    return this.#held.objects.edit((spec) => withContent(spec, at));
+  }
+
+  /** Closes all objects. Each is opened again when it is needed. */
+  async #reopen(): Promise<void> {
+    await this.#held.objects.close();
+    this.#held = {
+      ...this.#held,
+      objects: new VmObjects(this.#context, this.#parts.diskSets, this.#held),
+    };
+  }
+
+  #placement() {
+    const objects = this.#context.storage.objects(this.#held.vm);
+    return {
+      preferred: objects.find(({ kind }) => kind === 'namespace')?.voters ?? [],
+      isCopy: true,
+    } as const;
+  }
+}
+
+function reached(spec: VmSpec, { point: at, schedules }: NextPoint): VmSpec {
+  return { ...spec, standby: { ...standbyOf(spec), at, schedules } };
+}
