@@ -23,7 +23,11 @@ const hosts = Array.from({ length: Number(values.hosts) }, (_, index) => ({
   memory: values.memory,
   accelerator: 'kvm',
 }));
-const vms = [{ name: 'vm', count: Number(values.vms), memory: '4GiB' }];
+const vms = Array.from({ length: Number(values.vms) }, (_, index) => ({
+  name: `vm${index}`,
+  on: hosts[index % hosts.length]?.name,
+  memory: '4GiB',
+}));
 const scenario = readScenario(
   JSON.stringify({ name: 'Benchmark', duration: '2s', cluster: { hosts }, vms }),
 );

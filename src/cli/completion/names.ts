@@ -26,7 +26,7 @@ export async function clusterNames(
         vm,
       );
       // The shell inserts them into the line unquoted.
-      return names.filter((name) => /^[\w./-]+$/.test(name));
+      return names.filter((name) => /^[\w.:/-]+$/.test(name));
     } catch (error) {
       if (!(error instanceof ApiError) || performance.now() > deadline) break;
     }
@@ -49,6 +49,10 @@ async function namesOf(kind: NameKind, client: ApiClient, vm?: string): Promise<
   if (kind === 'webhook') return (await client.call('GET /v1/webhooks')).map(({ name }) => name);
   if (kind === 'email')
     return (await client.call('GET /v1/email-notifications')).map(({ name }) => name);
+  if (kind === 'case') {
+    const { chooseCases } = await import('../../simulator/rehearsal/cases.ts');
+    return chooseCases(await client.call('GET /v1/cluster/model')).map(({ id }) => id);
+  }
   if (kind === 'snapshot') {
     const snapshots = vm === undefined ? [] : ((await client.vm(vm)).spec.snapshots ?? []);
     return snapshots.map(({ name }) => name);

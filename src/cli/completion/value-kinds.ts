@@ -13,6 +13,7 @@ export type NameKind =
   | 'policy'
   | 'storage'
   | 'snapshot'
+  | 'case'
   | 'task'
   | 'repository'
   | 'webhook'
@@ -36,6 +37,7 @@ const argumentKinds: Readonly<Record<string, NameKind>> = {
   disk: 'disk',
   object: 'object',
   snapshot: 'snapshot',
+  cases: 'case',
   task: 'task',
   repository: 'repository',
   user: 'user',

@@ -16,7 +16,7 @@ import { addCeph } from './ceph.ts';
 import { type DemoCluster, hostNames, killAtExit, socketsOf, startCluster } from './cluster.ts';
 import { makeFolder, removeFolder, saveLogs, writeContext } from './folder.ts';
 import { assertDebianImage, counterGuest, debianGuest } from './guests.ts';
-import { type KeptDemo, keptText } from './keep-hints.ts';
+import { type KeptDemo, keptText, rehearsalHint } from './keep-hints.ts';
 import { loginLink } from './login-link.ts';
 import { type DemoNetwork, makeNetwork, removeNetwork } from './network.ts';
 import { type Observation, observe } from './observer.ts';
@@ -91,6 +91,7 @@ export async function runDemo(session: Session, options: DemoOptions): Promise<b
   if (outcome !== null && failure === null) {
     const { result } = outcome;
     if (keep) reporter.say(keptText(outcome, context));
+    if (result.ok) reporter.say(rehearsalHint(keep ? context : null));
     if (options.json) io.out(recordText(session.format, keep ? { ...result, context } : result));
     return result.ok;
   }

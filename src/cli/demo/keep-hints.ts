@@ -1,4 +1,4 @@
-// The hints that `--keep` prints: commands for using the cluster that keeps running.
+// The hints with which the demo ends, mostly commands for the cluster that `--keep` leaves running.
 
 import { dirname, join } from 'node:path';
 import type { DemoHost } from './cluster.ts';
@@ -10,6 +10,12 @@ export interface KeptDemo {
   readonly workload: Workload;
   readonly victim: DemoHost;
   readonly uiLink: string | null;
+}
+
+/** `context`: that of the cluster, if it keeps running. */
+export function rehearsalHint(context: string | null): string {
+  const [cluster, option] = context === null ? ['your own', ''] : ['this', ` --context ${context}`];
+  return `\nTo see what other failures would do to ${cluster} cluster, without causing them:\n  holdfast${option} cluster rehearse`;
 }
 
 export function keptText({ network, workload, victim, uiLink }: KeptDemo, context: string): string {

@@ -1,4 +1,4 @@
-// The results of a rehearsal: what becomes of each VM when a fault hits a simulated copy of the cluster.
+// The results of a rehearsal: what becomes of each VM when a fault hits a model of the cluster.
 
 import type { VmReason } from '../monitoring/explanation.ts';
 
@@ -34,7 +34,7 @@ export interface RehearsedCase {
   readonly title: string;
   /** No protected VM is `down`, and there is no problem. */
   readonly ok: boolean;
-  /** What the simulator could not reproduce, and violated invariants. */
+  /** What the model could not reproduce, and violated invariants. */
   readonly problems: readonly string[];
   readonly vms: readonly RehearsedVm[];
 }
