@@ -16,6 +16,7 @@ import type {
   StorageRelocation,
 } from '../storage/api/storage.ts';
 import type { HaMigrations } from './migration/api.ts';
+import type { Measurement } from './placement/measured-load.ts';
 import type { Target } from './placement/placement.ts';
 
 export type { RunningVm };
@@ -90,6 +91,8 @@ export interface Ha {
   /** Chooses the host on which to start a VM now, by capacity, access to its objects, its placement rules, data
    * locality and load. Null if no host can run it. */
   place(vm: VmId, except?: readonly HostId[]): HostId | null;
+  /** Tells placement what the guests of this host use. */
+  measured(measurement: Measurement): void;
   /** Frees what `place` has set aside for a start that is not made. */
   unplace(vm: VmId): void;
   /** Runs `query`, and undoes what `place` and `ruleObstacle` have set aside or freed for the VM in it. */

@@ -44,6 +44,7 @@ import { StallDetector } from './membership/stall-detector.ts';
 import type { HaMessages, Heartbeat, ProtectReport, VmList } from './messages.ts';
 import type { MigrationMessages } from './migration/messages.ts';
 import { MigrationModule } from './migration/module.ts';
+import { MeasuredLoad, type Measurement } from './placement/measured-load.ts';
 import { lessStarts, Targets } from './placement/targets.ts';
 import { Evacuation } from './quarantine/evacuation.ts';
 import { QuarantineEvents } from './quarantine/quarantine-events.ts';
@@ -91,6 +92,7 @@ class HaModule implements Ha {
   readonly #election: ElectionState;
   readonly #detector: FailureDetector;
   readonly #stalls: StallDetector;
+  readonly #load: MeasuredLoad;
   readonly #targets: Targets;
   readonly #view: ProtectionView;
   readonly #own: VmAccess;
@@ -125,7 +127,10 @@ class HaModule implements Ha {
     this.#membership = new Membership(self, timings, this.#inForce);
     const instance = random.stream('ha').id();
     this.#pacer = this.#createPacer();
+    const load = new MeasuredLoad(runner);
+    this.#load = load;
     this.#heartbeats = new HeartbeatSender({
+      load,
       pacer: this.#pacer,
       peer: options.peer,
       membership: this.#membership,
@@ -148,7 +153,14 @@ class HaModule implements Ha {
       reachableHosts: () => storage.reachableHosts(),
       emit: this.#emit,
     });
-    this.#targets = new Targets({ self, kind, membership: this.#membership, runner, storage });
+    this.#targets = new Targets({
+      self,
+      kind,
+      membership: this.#membership,
+      runner,
+      storage,
+      load,
+    });
     this.#view = new ProtectionView(storage, clock);
     this.#own = ownVmAccess(storage, this.#view);
     this.#reachability = new ReachabilityReport({
@@ -219,6 +231,12 @@ class HaModule implements Ha {
 
   targets() {
     return this.#targets.reported();
+  }
+
+  measured(measurement: Measurement): void {
+    if (!this.#load.update(measurement)) return;
+    this.#heartbeats.loadChanged();
+    this.#turns.schedule();
   }
 
   unplace(vm: VmId): void {
@@ -342,6 +360,7 @@ class HaModule implements Ha {
         if (storage.vm(vm) !== null) return;
         this.#membership.vms.forgetVm(vm);
         this.migrations.forgetVm(vm);
+        this.#targets.rulesChanged([vm]);
       },
     });
     storage.watchAccessibility((vms) => {

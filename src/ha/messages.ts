@@ -9,6 +9,7 @@ import type { HostKind } from '../model/host.ts';
 import type { Epoch, HostId, Term, VmId } from '../model/ids.ts';
 import type { LinkHealth } from '../model/link-health.ts';
 import type { Offer } from '../model/vm/capabilities.ts';
+import type { VmSize } from '../model/vm/machine-settings.ts';
 import type { Pace } from '../peer/pacer.ts';
 import type { Message } from '../peer/typed-peer.ts';
 import type { IncomingVm } from '../runner/api.ts';
@@ -91,6 +92,8 @@ export interface VmList {
   readonly vms: readonly RunningVm[];
   /** VMs that are migrating to the sender; absent: none. */
   readonly incoming?: readonly IncomingVm[];
+  /** What its guests were measured to leave unused. Absent if none was measured, and in lists of older releases. */
+  readonly unused?: VmSize;
   /** Hosts of the storage network that the sender reaches, itself included. */
   readonly reaches: readonly HostId[];
   readonly offer?: Offer;

@@ -10,6 +10,10 @@ import type { Message } from '../peer/typed-peer.ts';
 export interface ManagerMessages {
   /** Starts the VM on the receiver. The response is the epoch of its lock. */
   'manager.start': Message<VmAction, Epoch>;
+  /** Asks the master for the best host but these, and has it count the VM there. Release 0.3.0 does not know it. */
+  'manager.place': Message<VmAction & { readonly except: readonly HostId[] }, HostId | null>;
+  /** The start after `manager.place` has ended. */
+  'manager.unplace': Message<{ readonly vm: VmId }>;
   /** Ends or awaits the receiver's operation on a stopped VM that is about to be started. The response has the record
    * with the released lock. Release 0.3.0 does not know it. */
   'manager.makeWay': Message<{ readonly vm: VmId }, VmAction>;

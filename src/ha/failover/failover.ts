@@ -16,6 +16,7 @@ import type { Probe } from '../../ports/probe.ts';
 import type { Random } from '../../ports/random.ts';
 import type { Waiting } from '../api.ts';
 import { haLimits } from '../limits.ts';
+import type { AbsentMember, FailoverState } from '../migration/context.ts';
 import { AttemptLog, type AttemptsToSave, type Protection } from './attempts.ts';
 import type { Candidate } from './candidate.ts';
 import { Entry, type Stage } from './entry.ts';
@@ -169,14 +170,22 @@ export class Failover {
   }
 
   /** What migrations must yield to. `isBusy`: a VM is about to be restarted. */
-  pressure(): { isBusy: boolean; lackingCapacity: Candidate[] } {
+  pressure(): Omit<FailoverState, 'isReady'> {
     let isBusy = false;
     const lackingCapacity: Candidate[] = [];
+    const absentMembers: AbsentMember[] = [];
     for (const { stage, candidate } of this.#entries.all()) {
       if (stage.name !== 'waiting' || stage.wait.reason === 'lock') isBusy = true;
       else if (stage.wait.reason === 'capacity') lackingCapacity.push(candidate);
+      if (candidate.together === undefined) continue;
+      const wait = stage.name === 'waiting' ? stage.wait.reason : null;
+      absentMembers.push({
+        candidate,
+        wait,
+        failedHosts: this.#attempts.failedHosts(candidate.vm),
+      });
     }
-    return { isBusy, lackingCapacity };
+    return { isBusy, lackingCapacity, absentMembers };
   }
 
   get isIdle(): boolean {

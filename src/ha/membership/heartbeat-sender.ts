@@ -12,6 +12,7 @@ import { type TypedPeer, typedPeer } from '../../peer/typed-peer.ts';
 import type { VmRunner } from '../../runner/api.ts';
 import { haLimits } from '../limits.ts';
 import type { HaMessages, Heartbeat, VmList } from '../messages.ts';
+import type { MeasuredLoad } from '../placement/measured-load.ts';
 import type { Claim } from './election.ts';
 import { type Membership, saysTheSame } from './membership.ts';
 
@@ -19,6 +20,7 @@ export class HeartbeatSender {
   readonly #peer: TypedPeer<HaMessages>;
   readonly #membership: Membership;
   readonly #runner: VmRunner;
+  readonly #load: MeasuredLoad | undefined;
   readonly #instance: string;
   readonly #pacer: Pacer | undefined;
   /** Hosts that get the current list with their next heartbeat. */
@@ -36,6 +38,7 @@ export class HeartbeatSender {
     readonly peer: Peer;
     readonly membership: Membership;
     readonly runner: VmRunner;
+    readonly load?: MeasuredLoad;
     readonly instance: string;
     readonly pacer?: Pacer;
   }) {
@@ -43,6 +46,7 @@ export class HeartbeatSender {
     this.#membership = options.membership;
     this.#pacer = options.pacer;
     this.#runner = options.runner;
+    this.#load = options.load;
     this.#instance = options.instance;
     this.#sent = { instance: options.instance, version: 0, vms: [], reaches: [] };
   }
@@ -118,6 +122,10 @@ export class HeartbeatSender {
     this.#isListDue = true;
   }
 
+  loadChanged(): void {
+    this.#isListDue = true;
+  }
+
   setLinkHealth(link: LinkHealth): void {
     this.#link = link;
   }
@@ -139,6 +147,7 @@ export class HeartbeatSender {
     const vms = this.#runner.running();
     const offer = this.#runner.offer();
     const incoming = this.#runner.incoming();
+    const unused = this.#load?.unused();
     const cpuVersion =
       offer?.cpu === this.#sent.offer?.cpu ? (this.#sent.cpuVersion ?? version) : version;
     this.#sent = {
@@ -149,6 +158,7 @@ export class HeartbeatSender {
       ...(offer === undefined ? {} : { offer }),
       ...(offer?.cpu === undefined ? {} : { cpuVersion }),
       ...(incoming.length === 0 ? {} : { incoming }),
+      ...(unused === undefined ? {} : { unused }),
     };
     const isNews = this.#isListNews || cpuVersion === version;
     this.#isListNews = false;

@@ -1,15 +1,17 @@
 // What the parts of the migration queue get from the rest of HA.
 
 import type { EventType } from '../../model/events.ts';
+import type { WaitReason } from '../../model/ha/recovery.ts';
 import type { HostKind } from '../../model/host.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
-import type { ClusterSettings } from '../../model/settings/settings.ts';
+import { type ClusterSettings, isDisarmed } from '../../model/settings/settings.ts';
 import type { TypedPeer } from '../../peer/typed-peer.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { Log } from '../../ports/log.ts';
 import type { Random } from '../../ports/random.ts';
 import type { VmRunner } from '../../runner/api.ts';
 import type { HaStorage, Waiting } from '../api.ts';
+import type { Candidate } from '../failover/candidate.ts';
 import type { Membership } from '../membership/membership.ts';
 import type { Target } from '../placement/placement.ts';
 import type { Targets } from '../placement/targets.ts';
@@ -47,6 +49,22 @@ export interface FailoverState {
   /** VMs are about to be restarted. */
   readonly isBusy: boolean;
   readonly lackingCapacity: readonly Pick<Waiting, 'vm' | 'name'>[];
+  readonly absentMembers: readonly AbsentMember[];
+}
+
+/** A member of a `together` group that is under failover. */
+export interface AbsentMember {
+  readonly candidate: Candidate;
+  /** Null: it is not on the wait list. */
+  readonly wait: WaitReason | null;
+  /** Hosts where it failed to start or to keep running. */
+  readonly failedHosts: readonly HostId[];
+}
+
+/** Why nothing is migrated automatically; null if VMs may be. */
+export function standstillOf({ settings, clock }: MigrationContext): string | null {
+  if (isDisarmed(settings, clock.wallTime())) return 'HA is disarmed';
+  return settings.get('shutdown') === null ? null : 'the cluster is shutting down';
 }
 
 /** The daemon that runs on a host of this partition; null if the host has failed, or has sent no VM list yet. */

@@ -46,6 +46,10 @@ export const migrationLimits = {
   dwellMs: 60_000,
   /** How many VMs one check of the rules tries to migrate. */
   forRulesAtOnce: 8,
+  /** How many hosts a group leaves because one member cannot start there. The member may be broken on all. */
+  groupRelocations: 3,
+  /** How long a member waits for capacity before its group is migrated. */
+  capacityWaitMs: 10_000,
   violationsKept: 50,
 } as const;
 

@@ -16,6 +16,7 @@ import type { OrderedStart } from '../failover/io.ts';
 import { unknownOutcomes } from '../messages.ts';
 import type { HaMigrations, RuleViolation } from './api.ts';
 import type { FailoverState, MigrationContext } from './context.ts';
+import { GroupRelocation } from './group-relocation.ts';
 import { migrationLimits } from './limits.ts';
 import type { MigrationMessages, MigrationsUpdate } from './messages.ts';
 import { isRunning, type MigrationOrder, reservationOf } from './order.ts';
@@ -34,6 +35,7 @@ interface Mastership {
   readonly queue: MigrationQueue;
   readonly publisher: Publisher;
   readonly ruleMigrations: RuleMigrations;
+  readonly relocation: GroupRelocation;
   readonly preemption: Preemption;
   /** Since when the failovers have been busy; null if they are not. */
   busySinceMs: number | null;
@@ -154,6 +156,7 @@ export class MigrationModule implements HaMigrations {
       queue,
       publisher,
       ruleMigrations,
+      relocation: new GroupRelocation(this.#context, queue),
       preemption,
       busySinceMs: null,
       isReady: false,
@@ -183,7 +186,8 @@ export class MigrationModule implements HaMigrations {
       this.#table.active().filter(isRunning),
     );
     mastership.queue.advance(nowMs, !isHeld);
-    mastership.ruleMigrations.advance(nowMs, !isHeld);
+    mastership.relocation.advance(nowMs, !isHeld, failovers.absentMembers);
+    mastership.ruleMigrations.advance(nowMs, !isHeld, failovers.absentMembers);
     mastership.publisher.advance(this.violations(), nowMs);
   }
 

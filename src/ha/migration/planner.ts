@@ -9,7 +9,7 @@ import { unmetRequirement } from '../../model/vm/capabilities.ts';
 import { requirementsOf } from '../../model/vm/vm.ts';
 import type { VmView } from '../../storage/api/storage.ts';
 import type { RunningVm } from '../api.ts';
-import { compareHosts, type Target } from '../placement/placement.ts';
+import { compareHosts, jointSize, type Target } from '../placement/placement.ts';
 import type { RuleCheck } from '../placement/rule-check.ts';
 import { lessStarts } from '../placement/targets.ts';
 import type { MigrationContext } from './context.ts';
@@ -99,7 +99,7 @@ export class MigrationPlanner {
       if (refusal === null) able.push(this.#targets.get(host) as Target);
       else refusals.push(refusal);
     }
-    const best = this.#best(own, able, options.failedHosts ?? []);
+    const best = this.#best(own, group, able, options.failedHosts ?? []);
     if (best !== undefined) {
       return { to: best.host, migrants: group.filter(({ from }) => from !== best.host) };
     }
@@ -191,9 +191,18 @@ export class MigrationPlanner {
     }
   }
 
-  #best(own: Migrant, able: Target[], failedHosts: readonly HostId[]): Target | undefined {
+  #best(
+    own: Migrant,
+    group: readonly Migrant[],
+    able: Target[],
+    failedHosts: readonly HostId[],
+  ): Target | undefined {
     const { vm, dataHosts } = own.view;
     const preferences = {
+      ...jointSize(
+        group.map(({ row }) => row),
+        able,
+      ),
       prefer: null,
       failedHosts,
       dataHosts,

@@ -6,12 +6,12 @@
 
 import { asHoldfastError } from '../../model/errors.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
-import { isDisarmed } from '../../model/settings/settings.ts';
+import { append } from '../../model/primitives/multimap.ts';
 import { affinityScore } from '../../model/vm/vm.ts';
 import type { BrokenRule, RuleCheck, RuledVm, Unit } from '../placement/rule-check.ts';
 import type { VmRules } from '../placement/rule-index.ts';
 import type { RuleViolation } from './api.ts';
-import type { MigrationContext } from './context.ts';
+import { type AbsentMember, type MigrationContext, standstillOf } from './context.ts';
 import { HostStability } from './host-stability.ts';
 import { migrationLimits } from './limits.ts';
 import type { MigrationQueue, QueueRequest } from './queue.ts';
@@ -43,6 +43,7 @@ export class RuleMigrations {
   #suspects = new Map<VmId, Suspect>();
   #attempts = 0;
   #moving = new Set<VmId>();
+  #absent: readonly AbsentMember[] = [];
   #checkAtMs = 0;
   #isChecking = false;
   violations: readonly RuleViolation[] = [];
@@ -55,7 +56,8 @@ export class RuleMigrations {
   }
 
   /** `mayMove`: false while a failover is under way. */
-  advance(nowMs: number, mayMove: boolean): void {
+  advance(nowMs: number, mayMove: boolean, absent: readonly AbsentMember[]): void {
+    this.#absent = absent;
     this.#stability.observe(nowMs);
     if (!mayMove || this.#isChecking || nowMs < this.#checkAtMs) return;
     this.#isChecking = true;
@@ -87,19 +89,29 @@ export class RuleMigrations {
     );
     this.#suspects = new Map(suspects);
     // Planning is costly, so a check makes few attempts, and those that have waited longest get them.
-    const due = suspects
-      .filter(([vm]) => before.has(vm))
-      .sort(([, a], [, b]) => a.attempt - b.attempt);
+    const suspectOf = ({ ruled }: Offender) => this.#suspects.get(ruled.vm) as Suspect;
+    const due = offenders.toSorted((a, b) => suspectOf(a).attempt - suspectOf(b).attempt);
+    const byHost = new Map<HostId, Offender[]>();
+    for (const offender of offenders) append(byHost, offender.host, offender);
+    const tried = new Set<Offender>();
     const budget = this.#attempts + migrationLimits.forRulesAtOnce;
-    for (const [vm, suspect] of due) {
+    for (const next of due) {
       if (this.#attempts >= budget) break;
-      const offender = this.#offender(vm, check); // the migration of a rival may have settled it
-      const requests = offender === null ? [] : this.#requests(offender, check);
-      if (requests.length === 0) continue;
-      this.#attempts += 1;
-      suspect.attempt = this.#attempts;
-      suspect.obstacle = await this.#order(requests);
-      if (suspect.obstacle === null) check = this.#rulesAfterMigrations(ruled);
+      const turn = [...rivalsBefore(next, byHost.get(next.host) ?? []), next].filter(
+        (it) => !tried.has(it),
+      );
+      if (!turn.every((it) => before.has(it.ruled.vm))) continue;
+      for (const one of turn) {
+        tried.add(one);
+        const offender = this.#offender(one.ruled.vm, check); // the migration of a rival may have settled it
+        const requests = offender === null ? [] : this.#requests(offender, check);
+        if (requests.length === 0) continue;
+        const suspect = suspectOf(one);
+        this.#attempts += 1;
+        suspect.attempt = this.#attempts;
+        suspect.obstacle = await this.#order(requests);
+        if (suspect.obstacle === null) check = this.#rulesAfterMigrations(ruled);
+      }
     }
     const violations = suspects.flatMap(([vm, { obstacle }]) => {
       const offender = obstacle === null ? null : this.#offender(vm, check);
@@ -118,8 +130,8 @@ export class RuleMigrations {
     return placement.rules(ruled, clock.now(), (vm) => targets.get(vm) ?? null);
   }
 
-  /** One for each unit. Of two rivals, the one that comes first leaves: one that prefers another host anyway, then the
-   * one that has not just arrived, then the smaller one. */
+  /** One for each unit. Of two rivals, the one that comes first leaves: one that prefers another host anyway, then one
+   * without an affinity, then the one that has not just arrived, then the smaller one. */
   #offenders(vms: readonly VmRules[], check: RuleCheck): Offender[] {
     const byUnit = new Map<Unit | undefined, Offender>();
     for (const { vm } of vms) {
@@ -129,11 +141,11 @@ export class RuleMigrations {
     const ranked = [...byUnit.values()].map((offender) => {
       const { unit, host, broken } = offender;
       const isHard = broken.some((it) => it.isHard);
-      const isAtHome =
-        unit.affinity !== undefined && !broken.some(({ rule }) => rule === 'affinity');
+      const isAway = broken.some(({ rule }) => rule === 'affinity');
       const rank = [
         Number(!isHard),
-        Number(isAtHome),
+        Number(!isAway),
+        Number(!isAway && unit.affinity !== undefined),
         this.#arrivedAtMs(unit),
         this.#bytesOn(unit, host),
       ];
@@ -160,13 +172,6 @@ export class RuleMigrations {
     return isSettled && !isMigrating ? { ruled, unit, host, broken } : null;
   }
 
-  /** Why nothing is migrated automatically; null if VMs may be. */
-  #standstill(): string | null {
-    const { settings, clock } = this.#context;
-    if (isDisarmed(settings, clock.wallTime())) return 'HA is disarmed';
-    return settings.get('shutdown') === null ? null : 'the cluster is shutting down';
-  }
-
   /** The migrations that would make the rule hold, the best first. */
   #requests(offender: Offender, check: RuleCheck): QueueRequest[] {
     const isHard = offender.broken.some((it) => it.isHard);
@@ -175,7 +180,7 @@ export class RuleMigrations {
 
   /** Queues the first of these migrations that is possible. Returns why none is. */
   async #order(requests: readonly QueueRequest[]): Promise<string | null> {
-    let obstacle = this.#standstill();
+    let obstacle = standstillOf(this.#context);
     if (obstacle !== null) return obstacle;
     for (const request of requests) {
       try {
@@ -208,6 +213,10 @@ export class RuleMigrations {
     const { clock, self, membership } = this.#context;
     const nowMs = clock.now();
     if (nowMs - this.#arrivedAtMs(unit) < migrationLimits.dwellMs) return [];
+    // The group may have left a host for the sake of a member that does not run yet.
+    const isDueToStart = ({ candidate, wait }: AbsentMember): boolean =>
+      wait !== 'storage' && check.unitOf(candidate.vm) === unit;
+    if (this.#absent.some(isDueToStart)) return [];
     const stable = [self, ...membership.hosts()].filter((it) =>
       this.#stability.isStable(it, nowMs),
     );
@@ -237,4 +246,15 @@ export class RuleMigrations {
     const { vms } = this.#context.membership;
     return here.reduce((sum, { vm }) => sum + (vms.report(vm)?.row.memoryBytes ?? 0), 0);
   }
+}
+
+/** The first few offenders that should leave rather than this one. `onHost`: all of its host, in that order. */
+function rivalsBefore(offender: Offender, onHost: readonly Offender[]): Offender[] {
+  const labels = [...offender.unit.labels.keys()];
+  const rivals: Offender[] = [];
+  for (const other of onHost) {
+    if (other === offender || rivals.length === migrationLimits.forRulesAtOnce) break;
+    if (labels.some((label) => other.unit.labels.has(label))) rivals.push(other);
+  }
+  return rivals;
 }

@@ -10,8 +10,6 @@ import type { RuleCheck, Unit } from './rule-check.ts';
 /** A VM that needs a host. */
 export interface Demand extends Omit<Preferences, 'antiAffinityCounts'> {
   readonly vm: VmId;
-  readonly cpus: number;
-  readonly memoryBytes: number;
   /** The targets that could run it if they had the memory, and no rule involved other VMs. */
   readonly hosts: readonly HostId[];
 }

@@ -5,12 +5,13 @@
 // Among the possible hosts, those where the VM has not failed come first, then the one where it failed longest ago, so
 // that each gets a turn. Ties are broken by: no quarantine, hardware acceleration, the host on which the guest exited,
 // the VM's host affinity by rank, the fewest VMs of its anti-affinity groups, data locality, the lowest load of memory
-// and CPUs, and last the host's name. `plan.ts` applies this order to many VMs together, and `rule-check.ts` has the
-// hard rules between VMs.
+// and CPUs after the start, and last the host's name. `plan.ts` applies this order to many VMs together, and
+// `rule-check.ts` has the hard rules between VMs.
 
-import { footprintBytes } from '../../model/ha/footprint.ts';
+import { footprintBytes, hypervisorOf } from '../../model/ha/footprint.ts';
 import type { HostId } from '../../model/ids.ts';
 import { type Offer, type Requirements, unmetRequirement } from '../../model/vm/capabilities.ts';
+import type { VmSize } from '../../model/vm/machine-settings.ts';
 import { affinityScore, type HostAffinity } from '../../model/vm/vm.ts';
 import type { RunningVm } from '../../runner/api.ts';
 
@@ -22,6 +23,8 @@ export interface Target {
   readonly freeMemoryBytes: number;
   /** The sum of its VMs' CPUs, which may exceed `cpus`. */
   readonly usedCpus: number;
+  /** What its guests have and were measured not to use. It lowers the load, and frees no memory for a start. */
+  readonly unused?: VmSize | undefined;
   /** The VMs that it lists, including those that are migrating to it. */
   readonly running: readonly Pick<RunningVm, 'vm'>[];
   /** How many hosts it reaches on the storage network. */
@@ -40,7 +43,8 @@ export interface Need {
   readonly requires?: Requirements | undefined;
 }
 
-export interface Preferences {
+/** The size is what the VM, or its group, adds to a host, with the hypervisor's overhead. */
+export interface Preferences extends VmSize {
   /** The live host on which the VM's guest exited; null if there is none. */
   readonly prefer: HostId | null;
   /** Hosts where the VM failed to start or to keep running, the latest last. */
@@ -68,6 +72,15 @@ export function targetOf(
     usedCpus: running.reduce((sum, vm) => sum + vm.cpus, 0),
     running,
     reachableHosts,
+  };
+}
+
+/** What these VMs take of one of the targets together. */
+export function jointSize(vms: readonly VmSize[], targets: readonly Target[]): VmSize {
+  const hypervisor = hypervisorOf(targets);
+  return {
+    cpus: vms.reduce((sum, { cpus }) => sum + cpus, 0),
+    memoryBytes: vms.reduce((sum, vm) => sum + footprintBytes(vm, hypervisor), 0),
   };
 }
 
@@ -124,13 +137,17 @@ export function compareHosts(a: Target, b: Target, preferences: Preferences): nu
   return (
     compareByRules(a, b, preferences) ||
     isIn(preferences.dataHosts, b) - isIn(preferences.dataHosts, a) ||
-    load(a) - load(b) ||
+    loadWith(preferences, a) - loadWith(preferences, b) ||
     (a.host < b.host ? -1 : 1)
   );
 }
 
 /** The part of `compareHosts` for which a VM waits if the better host is busy with other starts. */
-export function compareByRules(a: Target, b: Target, preferences: Preferences): number {
+export function compareByRules(
+  a: Target,
+  b: Target,
+  preferences: Omit<Preferences, keyof VmSize>,
+): number {
   const { prefer, failedHosts, affinity, antiAffinityCounts } = preferences;
   return (
     failedHosts.indexOf(a.host) - failedHosts.indexOf(b.host) || // -1: never failed there
@@ -150,8 +167,12 @@ function emulates({ offer }: Target): boolean {
   return offer?.accelerator === 'tcg';
 }
 
-/** The used share of the host's memory plus that of its CPUs. */
-function load({ memoryBytes, freeMemoryBytes, cpus, usedCpus }: Target): number {
+/** The used share of the host's memory plus that of its CPUs, once it runs the VM. A guest that has not been measured
+ * counts with its full size. */
+function loadWith(vm: VmSize, target: Target): number {
+  const { memoryBytes, freeMemoryBytes, cpus, usedCpus, unused } = target;
   if (memoryBytes === 0 || cpus === 0) return Number.MAX_VALUE;
-  return 1 - freeMemoryBytes / memoryBytes + usedCpus / cpus;
+  const spareBytes = freeMemoryBytes + (unused?.memoryBytes ?? 0) - vm.memoryBytes;
+  const busyCpus = usedCpus - (unused?.cpus ?? 0) + vm.cpus;
+  return 1 - spareBytes / memoryBytes + busyCpus / cpus;
 }

@@ -6,7 +6,7 @@ import { SeededRandom } from '../../../test/support/seeded-random.ts';
 import { type HostId, hostId, vmId } from '../../model/ids.ts';
 import { separateLabels } from '../../model/vm/vm.ts';
 import type { Demand as PlainDemand } from './bundles.ts';
-import { compareHosts, type Target } from './placement.ts';
+import { compareHosts, jointSize, type Target } from './placement.ts';
 import { Plan } from './plan.ts';
 import { type PlacementRules, RuleCheck, type RuledVm } from './rule-check.ts';
 
@@ -113,6 +113,7 @@ function bruteForce(
         (it) => isFree(vm) && (!chosen.has(it as Demand) || isFree(it as Demand)),
       );
     const preferences = {
+      ...jointSize(vms, targets),
       prefer: vms.find((it) => it.prefer)?.prefer ?? null,
       failedHosts: [...new Set(vms.flatMap((it) => it.failedHosts))],
       dataHosts: vms.flatMap((it) => it.dataHosts),

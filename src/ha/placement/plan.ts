@@ -218,11 +218,12 @@ export class Plan {
     return null;
   }
 
-  #preferences({ prefer, failedHosts, affinity, dataHosts, labels }: Bundle): Preferences {
+  #preferences(bundle: Bundle): Preferences {
+    const { cpus, memoryBytes, prefer, failedHosts, affinity, dataHosts, labels } = bundle;
     const all = labels.size === 0 ? [] : [...labels.keys()].map((label) => this.#countsOf(label));
     const antiAffinityCounts =
       all.length === 0 ? noCounts : all.reduce<typeof noCounts>(summed, noCounts);
-    return { prefer, failedHosts, affinity, dataHosts, antiAffinityCounts };
+    return { cpus, memoryBytes, prefer, failedHosts, affinity, dataHosts, antiAffinityCounts };
   }
 
   #countsOf(label: string): Map<HostId, number> {

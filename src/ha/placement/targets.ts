@@ -1,7 +1,7 @@
 // The hosts on which a VM could be started now, with the capacity that they report. A user's VM that this host has just
 // placed counts on its target, with its memory, CPUs and rules, until that VM is reported.
 
-import { footprintBytes, hypervisorOf } from '../../model/ha/footprint.ts';
+import { footprintBytes } from '../../model/ha/footprint.ts';
 import { restartFacts } from '../../model/ha/protection.ts';
 import type { HostKind } from '../../model/host.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
@@ -15,7 +15,16 @@ import type {
 } from '../../storage/api/storage.ts';
 import { haLimits } from '../limits.ts';
 import type { Membership } from '../membership/membership.ts';
-import { choose, fits, type Need, placeable, type Target, targetOf } from './placement.ts';
+import type { MeasuredLoad } from './measured-load.ts';
+import {
+  choose,
+  fits,
+  jointSize,
+  type Need,
+  placeable,
+  type Target,
+  targetOf,
+} from './placement.ts';
 import { obstacleText, type RuleCheck } from './rule-check.ts';
 import { hasLabels, RuleIndex, type VmRules } from './rule-index.ts';
 
@@ -37,6 +46,7 @@ export class Targets {
   readonly #membership: Membership;
   readonly #runner: VmRunner;
   readonly #storage: StorageAccess & StorageCatalog & StorageInventory;
+  readonly #load: MeasuredLoad | undefined;
   readonly #index: RuleIndex;
   readonly #placed = new Map<VmId, Placed>();
 
@@ -45,6 +55,7 @@ export class Targets {
     readonly kind: HostKind;
     readonly membership: Membership;
     readonly runner: VmRunner;
+    readonly load?: MeasuredLoad;
     readonly storage: StorageAccess & StorageCatalog & StorageInventory;
   }) {
     this.#self = options.self;
@@ -52,6 +63,7 @@ export class Targets {
     this.#membership = options.membership;
     this.#runner = options.runner;
     this.#storage = options.storage;
+    this.#load = options.load;
     this.#index = new RuleIndex(options.storage, (host) => options.membership.has(host));
   }
 
@@ -93,6 +105,7 @@ export class Targets {
       const vms = [...runner.running(), ...runner.incoming()];
       targets.push({
         ...targetOf(this.#self, runner.capacity(), vms, runner.offer(), reaches),
+        unused: this.#load?.unused(),
         isQuarantined: this.#storage.linkHealth().quarantine !== null,
         isDraining: this.isDraining(this.#self),
       });
@@ -103,6 +116,7 @@ export class Targets {
       const vms = list.incoming === undefined ? list.vms : [...list.vms, ...list.incoming];
       targets.push({
         ...targetOf(host, beat, vms, list.offer, list.reaches.length),
+        unused: list.unused,
         isQuarantined: beat.link?.quarantine != null,
         isDraining: this.isDraining(host),
       });
@@ -155,13 +169,17 @@ export class Targets {
     // The first member of a group decides for the others.
     const unit = rules.unitOf(vm);
     const members = unit?.members.flatMap((it) => this.#storage.vm(it.vm) ?? []) ?? [view];
-    const hypervisor = hypervisorOf(allowed);
-    const groupBytes = members.reduce((sum, { spec }) => sum + footprintBytes(spec, hypervisor), 0);
+    const size = jointSize(
+      members.map(({ spec }) => spec),
+      allowed,
+    );
     const forAll = allowed.filter(
       (target) =>
-        groupBytes <= target.freeMemoryBytes && members.every((it) => fits(this.#need(it), target)),
+        size.memoryBytes <= target.freeMemoryBytes &&
+        members.every((it) => fits(this.#need(it), target)),
     );
     const host = choose(forAll.length > 0 ? forAll : allowed, {
+      ...size,
       prefer: null,
       failedHosts: [],
       affinity: unit?.affinity,

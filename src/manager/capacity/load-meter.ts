@@ -22,12 +22,14 @@ interface Series {
 export class LoadMeter {
   readonly #runner: Runner;
   readonly #clock: Clock;
+  readonly #onMeasured: (loads: readonly VmLoad[]) => void;
   #series = new Map<VmId, Series>();
   /** When each guest that migrated to this host was last seen incoming. */
   readonly #arrivals = new Map<VmId, number>();
   #timer: Timer;
 
-  constructor(runner: Runner, clock: Clock) {
+  constructor(runner: Runner, clock: Clock, onMeasured: (loads: readonly VmLoad[]) => void) {
+    this.#onMeasured = onMeasured;
     this.#runner = runner;
     this.#clock = clock;
     this.#timer = atTick(clock, sampleIntervalMs, () => this.#sample());
@@ -67,12 +69,14 @@ export class LoadMeter {
     this.#timer = atTick(this.#clock, sampleIntervalMs, () => this.#sample());
     const before = this.#series;
     this.#series = new Map();
+    const reads: Promise<void>[] = [];
     for (const { vm, epoch } of this.#runner.running()) {
       const known = before.get(vm);
       const series = known?.epoch === epoch ? known : { epoch, samples: [], isReading: false };
       this.#series.set(vm, series);
-      if (!series.isReading) void this.#read(vm, series);
+      if (!series.isReading) reads.push(this.#read(vm, series));
     }
+    if (reads.length > 0) void Promise.all(reads).then(() => this.#onMeasured(this.report()));
     for (const vm of this.#arrivals.keys()) if (!this.#series.has(vm)) this.#arrivals.delete(vm);
     this.#noteArrivals();
   }

@@ -17,7 +17,9 @@ export class Loads {
   constructor(context: VmContext) {
     this.#context = context;
     this.#peer = typedPeer<LoadMessages>(context.peer);
-    this.#meter = new LoadMeter(context.runner, context.clock);
+    this.#meter = new LoadMeter(context.runner, context.clock, (loads) =>
+      context.ha.measured(new Map(loads.map((it) => [it.vm, it]))),
+    );
     this.#peer.serve('capacity.load', () => this.#meter.report());
     context.onStop(() => this.#meter.stop());
   }

@@ -1,4 +1,4 @@
-// The load protocol, on the HA network. Load is sent only on request, so it costs nothing while nobody looks.
+// The load protocol, on the HA network. The load of single VMs is sent only on request.
 
 import type { VmId } from '../../model/ids.ts';
 import type { Message } from '../../peer/typed-peer.ts';

@@ -281,10 +281,12 @@ function newCase(candidate: Candidate, nowMs: number): Case {
 function preferred(
   able: readonly Target[],
   own: Target,
-  { prefer }: Candidate,
+  { cpus, memoryBytes, prefer }: Candidate,
   dataHosts: readonly HostId[],
 ): HostId[] {
   const preferences = {
+    cpus,
+    memoryBytes,
     prefer,
     failedHosts: [],
     affinity: undefined,

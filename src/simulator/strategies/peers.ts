@@ -150,6 +150,9 @@ class PeersHa implements Ha {
     return null;
   }
 
+  /** This design places VMs by their sizes alone. */
+  measured(): void {}
+
   unplace(vm: VmId): void {
     this.#targets.unplace(vm);
   }

@@ -64,6 +64,7 @@ export function changed(ha: RunningHa, changes: Partial<Omit<RunningHa, 'state'>
     hosts: () => ha.hosts(),
     protectionStatus: (vm) => ha.protectionStatus(vm),
     place: (vm, except) => ha.place(vm, except),
+    measured: (measurement) => ha.measured(measurement),
     unplace: (vm) => ha.unplace(vm),
     dryRun: (vm, query) => ha.dryRun(vm, query),
     failoverOf: (vm) => ha.failoverOf(vm),

@@ -30,6 +30,13 @@ export function servePowerRequests(context: HostContext): void {
     return await runner.start(vm, { byHa: false, isWanted });
   });
 
+  peer.serve('manager.place', ({ vm, knowledge, except }) => {
+    storage.importEntries(knowledge);
+    return ha.place(vm, except);
+  });
+
+  peer.serve('manager.unplace', async ({ vm }) => ha.unplace(vm));
+
   peer.serve('manager.makeWay', async ({ vm }) => {
     await runner.operations.makeWay(vm, 'start');
     return { vm, knowledge: storage.exportEntries(vm) };

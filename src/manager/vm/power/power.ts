@@ -25,6 +25,7 @@ import { assertAwakeSince } from '../../stalls.ts';
 import { assertAccessible } from '../in-use.ts';
 import type { VmInfo } from '../info.ts';
 import { isOnline } from '../views.ts';
+import { StartPlacement } from './start-placement.ts';
 
 const responseTimeoutMs = haLimits.longestStartMs;
 /** A resume is given the time to load its memory at this speed. */
@@ -64,23 +65,33 @@ export class VmPower {
     await this.#awaitFirstProbes(view);
     if (on !== undefined)
       return this.#startOn(view.vm, on, this.#admission.isOn ? await this.#admit(view, on) : null);
-    // A host refuses the VM if it has just admitted a rival that this host does not know of yet, or if its
-    // processor cannot continue from the VM's saved memory.
-    const refusing: HostId[] = [];
-    const place: Placement = (except) => ha.place(view.vm, [...refusing, ...except]);
-    let refusal: HoldfastError | null = null;
+    const placement = new StartPlacement(this.#context, view);
+    let info: VmInfo | undefined;
+    try {
+      info = await this.#startAnywhere(view, placement);
+      return info;
+    } finally {
+      placement.end(info !== undefined);
+    }
+  }
+
+  async #startAnywhere(view: VmView, placement: StartPlacement): Promise<VmInfo> {
+    const { ha, clock } = this.#context;
     for (;;) {
-      const best = place([]);
-      if (best === null) throw refusal ?? withDrains(noHost(view, ha), ha);
-      const admitted = this.#admission.isOn ? await this.#admit(view, best, place) : null;
+      const beganAtMs = clock.now();
+      const best = await placement.next();
+      if (best === null) throw placement.problem() ?? withDrains(noHost(view, ha), ha);
+      const admitted = this.#admission.isOn ? await this.#admit(view, best, placement.place) : null;
       const target = admitted?.host ?? best;
       try {
-        return await this.#startOn(view.vm, target, admitted);
+        const info = await this.#startOn(view.vm, target, admitted);
+        const problem = placement.problem();
+        if (problem === null || problem.code === 'rule-violation') return info;
+        const detour = `An attempt on another host failed: ${problem.message}`;
+        return { ...info, warning: [info.warning ?? [], detour].flat().join('. ') };
       } catch (error) {
-        const cannotResume = savedMemoryOf(view.spec) !== null && isError(error, 'conflict');
-        if (!isError(error, 'rule-violation') && !cannotResume) throw error;
-        refusing.push(target);
-        refusal = asHoldfastError(error);
+        placement.failedOn(target, asHoldfastError(error));
+        assertAwakeSince(this.#context, beganAtMs);
       }
     }
   }
