@@ -6,6 +6,7 @@ import { separateLabels, specOf, type VmSpec } from '../../model/vm/vm.ts';
 import type { VirtualGuest } from '../world/guest/guest.ts';
 import type { Machine } from '../world/machine.ts';
 import type { Ledger } from './ledger.ts';
+import { freeBytesOf, neededBytesOf } from './memory.ts';
 import type { Report } from './violation.ts';
 
 type Ruled = Partial<VmSpec> & { readonly vm: VmId };
@@ -42,13 +43,14 @@ export class HardRules {
     this.#report('hard-rules-kept', `${guest.name} was ${how} ${host}, although ${problem}`);
   }
 
-  /** Whether the rules let the VM start on this host now. */
+  /** Whether the rules and the free memory let the VM start on this host now. */
   allows(vm: VmId, host: HostId): boolean {
     const all = this.#all();
     const partnersOn = groupOf(all, vm).flatMap((one) =>
       one.vm === vm ? [] : this.#hostsOf(one.vm),
     );
     if (partnersOn.length > 0 && !partnersOn.includes(host)) return false;
+    if (!this.#hasFree(host, neededBytesOf(vm, this.#ledger, this.#machines))) return false;
     return this.#exclusion(all, vm, host) === null;
   }
 
@@ -58,7 +60,13 @@ export class HardRules {
     const problems = all.flatMap(({ vm, together }) => {
       const running = groupOf(all, vm).filter((one) => this.#hostsOf(one.vm).length > 0);
       const hosts = [...new Set(running.flatMap((one) => this.#hostsOf(one.vm)))];
-      const canJoin = (host: HostId) => this.#exclusion(all, vm, host) === null;
+      const awayBytes = (host: HostId) =>
+        this.#machines
+          .filter(({ name }) => name !== host)
+          .flatMap(({ guests }) => running.flatMap((one) => guests.get(one.vm) ?? []))
+          .reduce((sum, guest) => sum + (guest.state === 'running' ? guest.memoryBytes : 0), 0);
+      const canJoin = (host: HostId) =>
+        this.#exclusion(all, vm, host) === null && this.#hasFree(host, awayBytes(host));
       return hosts.length > 1 && hosts.some(canJoin)
         ? [`the group ${together} runs on ${hosts.join(' and ')}`]
         : [];
@@ -81,6 +89,10 @@ export class HardRules {
         areRivals(group, groupOf(all, other.vm)),
     );
     return rival === undefined ? null : `it must run apart from ${rival.name}, which runs there`;
+  }
+
+  #hasFree(host: HostId, bytes: number): boolean {
+    return this.#machines.some((one) => one.name === host && freeBytesOf(one) >= bytes);
   }
 
   #all(): Ruled[] {

@@ -24,6 +24,7 @@ import {
   snapshotProblems,
 } from './ending/expected-state.ts';
 import { endOperations, MigrationLeftovers } from './ending/maintenance.ts';
+import { MemoryAudit } from './ending/memory-audit.ts';
 import { OperationAudit } from './ending/operation-audit.ts';
 import { SnapshotAudit } from './ending/snapshot-audit.ts';
 import { type Done, Faults } from './faults.ts';
@@ -67,6 +68,8 @@ export function explore(plan: Plan, options: ExploreOptions): Exploration {
   for (const network of world.networks('both')) network.manners.redialMs = redialMs;
   const invariants = new Invariants(world);
   const operations = new OperationAudit(world, invariants.ledger);
+  const memory = new MemoryAudit();
+  world.observe(memory);
   const faults = new Faults(world, plan);
   const violations = () => relevant(plan, invariants.violations);
   const isBroken = () => violations().length > 0;
@@ -83,7 +86,7 @@ export function explore(plan: Plan, options: ExploreOptions): Exploration {
   return {
     seed: scenario.seed,
     violations: violations(),
-    livenessProblems: isBroken() ? [] : livenessProblems,
+    livenessProblems: isBroken() ? [] : [...memory.problems, ...livenessProblems],
     simulatedMs: world.time.now(),
     events: world.time.events,
     done: faults.done,

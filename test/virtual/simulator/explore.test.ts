@@ -10,7 +10,7 @@ import { hostsNeeded } from '../../../src/model/policy.ts';
 import { inOwnTurn, settlePromises } from '../../../src/platform/promises.ts';
 import { readScenario } from '../../../src/scenario/read.ts';
 import { writeScenario } from '../../../src/scenario/write.ts';
-import { planOf } from '../../../src/simulator/explore/draw/plan-of-seed.ts';
+import { planOf, roomyPlanOf } from '../../../src/simulator/explore/draw/plan-of-seed.ts';
 import { type Exploration, explore } from '../../../src/simulator/explore/explore-run.ts';
 import { type Plan } from '../../../src/simulator/explore/plan.ts';
 import { reduce, shrink } from '../../../src/simulator/explore/shrink.ts';
@@ -49,12 +49,12 @@ describe('a run', () => {
     ['restarts the target daemon just after a migration on Ceph', 2768],
     ['loses a replica again just after it has lost writes', 3159],
   ])('that %s finds nothing', async (_what, seed) => {
-    const { run } = await story(planOf(seed));
+    const { run } = await story(roomyPlanOf(seed));
     expect([...run.violations, ...run.livenessProblems]).toEqual([]);
   });
 
   it('begins when all hosts reach each other, also where first words are lost', async () => {
-    const plan = { ...planOf(996103), faultPoints: [] };
+    const plan = { ...roomyPlanOf(996103), faultPoints: [] };
     const { cluster } = plan.scenario;
     const lossy = { ...cluster, loss: { storage: 0.05, ha: 0 } };
     const scenario = { ...plan.scenario, cluster: lossy, steps: [], durationMs: 1 };
@@ -81,8 +81,8 @@ describe('a plan', () => {
             );
             continue;
           }
-          if (vm.cephDisks !== undefined && vm.components === null) continue;
-          const placed = vm.components ?? [];
+          const placed = vm.components;
+          if (placed === null) continue;
           expect(new Set(placed).size).toBe(hostsNeeded(vm.policy));
           const data = placed.slice(0, vm.policy.failuresToTolerate + 1);
           expect(data.filter((host) => !full.includes(host))).toEqual([]);
@@ -122,6 +122,20 @@ describe('a plan', () => {
     );
   });
 
+  it('sometimes has balancing, admission control, restart limits, sites or little memory', () => {
+    const all = Array.from({ length: 60 }, (_, seed) => planOf(seed).scenario);
+    for (const some of [
+      all.filter(({ cluster }) => cluster.balance),
+      all.filter(({ cluster }) => cluster.admission),
+      all.filter(({ vms }) => vms.some(({ maxRestarts }) => maxRestarts !== undefined)),
+      all.filter(({ cluster }) => cluster.hosts.some(({ site }) => site !== null)),
+      all.filter(({ cluster }) => cluster.hosts.some(({ memoryBytes }) => memoryBytes < 2 ** 30)),
+    ]) {
+      expect(some.length).toBeGreaterThan(0);
+      expect(some.length).toBeLessThan(all.length / 2);
+    }
+  });
+
   it('leaves kinds of faults out, and has all of them over many seeds', () => {
     // Operations on VMs are added to any mix of faults.
     const faultsOf = (seed: number) =>
@@ -136,7 +150,7 @@ describe('a plan', () => {
 });
 
 describe('a budget', () => {
-  const base = planOf(1);
+  const base = roomyPlanOf(1);
   const host = (name: string) => ({
     name,
     kind: 'full' as const,
@@ -208,7 +222,7 @@ describe('shrinking', () => {
   });
 
   it('drops faults, VMs, hosts and oddities that a failure does not need', () => {
-    const plan = planOf(9);
+    const plan = roomyPlanOf(9);
     const [step] = plan.scenario.steps.filter((one) => 'host' in one);
     if (step === undefined) throw new Error('the plan has no step for a host');
     const fails = (candidate: Plan) =>
@@ -225,7 +239,7 @@ describe('shrinking', () => {
   });
 
   it('drops a VM that another one is to start after', () => {
-    const plan = planOf(12);
+    const plan = roomyPlanOf(12);
     const [waits] = plan.scenario.vms.filter(({ after }) => after.length > 0);
     if (waits === undefined) throw new Error('no VM of the plan waits for another');
     const fails = (candidate: Plan) =>
@@ -239,7 +253,7 @@ describe('shrinking', () => {
       runs += 1;
       return null;
     };
-    expect(shrink(planOf(9), fails, 7).runs).toBe(7);
+    expect(shrink(roomyPlanOf(9), fails, 7).runs).toBe(7);
     expect(runs).toBe(7);
   });
 });

@@ -57,7 +57,7 @@ function withLull(random: SeededRandom, plan: Plan): Plan {
 }
 
 /** Delays everything from `fromMs` on. */
-function delayed(plan: Plan, fromMs: number, byMs: number): Plan {
+export function delayed(plan: Plan, fromMs: number, byMs: number): Plan {
   const { scenario, faultPoints } = plan;
   const later = (atMs: number) => (atMs < fromMs ? atMs : atMs + byMs);
   return {

@@ -16,6 +16,7 @@ import type { Workload } from '../../world/guest/program.ts';
 import { SeededRandom } from '../../world/random.ts';
 import type { FaultBound } from '../budget.ts';
 import { type Plan } from '../plan.ts';
+import { withCapacityLimits } from './capacity.ts';
 import { withCeph } from './ceph.ts';
 import { type Scope } from './choices.ts';
 import { drawClasses, drawDeviceFaults, drawDevices } from './devices.ts';
@@ -35,12 +36,20 @@ import { withMixedOperations } from './mixed.ts';
 import { drawPolicyChanges, possibleFailures, withExtraReplicas } from './policies.ts';
 import { drawHostRemovals, drawRemovals } from './removals.ts';
 import { withPlannedRestarts } from './restarts.ts';
+import { withSites } from './sites.ts';
 import { drawSlowDevices } from './slow-devices.ts';
 import { withSnapshots } from './snapshots.ts';
 import { withWorkers } from './workers.ts';
 
 /** The same seed gives the same plan. Each part draws from a stream of its own. */
 export function planOf(seed: number): Plan {
+  const random = new SeededRandom(`plan ${seed}`);
+  const plan = withSites(random.stream('sites'), roomyPlanOf(seed));
+  return withCapacityLimits(random.stream('capacity'), plan);
+}
+
+/** The plan on hosts that have ample memory and no sites, without balancing, admission control or restart limits. */
+export function roomyPlanOf(seed: number): Plan {
   const random = new SeededRandom(`plan ${seed}`);
   let plan = drawBasicPlan(random, seed);
   plan = withPlannedRestarts(random.stream('planned restarts'), plan);

@@ -15,6 +15,7 @@ import { diskMovesKey, readMoveState } from '../../../model/storage/disk-move.ts
 import { hardDisks, objectDisks, runnerService, specOf } from '../../../model/vm/vm.ts';
 import type { Ledger } from '../../checkers/ledger.ts';
 import type { Expected } from '../../checkers/liveness.ts';
+import { isGivenUp } from '../../checkers/restart-limits.ts';
 import type { World } from '../../world/world.ts';
 
 /** Returns a function that says whether the hosts that answer can decide about an object, and have its data. `lost`:
@@ -42,7 +43,7 @@ export function reachable(
   };
 }
 
-/** `hasPlace`: whether the VM runs, or its placement rules allow a host that is up. */
+/** `hasPlace`: whether the VM runs, or its placement rules allow a host that is up and has the memory. */
 export function expectedVms(
   ledger: Ledger,
   isReachable: (record: ObjectRecord) => boolean,
@@ -50,7 +51,7 @@ export function expectedVms(
 ): Expected[] {
   const wanted = ledger.namespaces().flatMap((record) => {
     const state = protectionOf(record);
-    return state?.protected === true ? [{ record, state }] : [];
+    return state?.protected === true && !isGivenUp(record) ? [{ record, state }] : [];
   });
   const able = wanted.filter(
     ({ record }) =>
@@ -61,7 +62,7 @@ export function expectedVms(
   // VMs that start after one that cannot run wait for it, for longer than a run lasts. That one may also have been
   // powered off by a host that has been unreachable since.
   for (const record of ledger.namespaces()) {
-    const isOff = protectionOf(record)?.protected !== true && isReachable(record);
+    const isOff = !wanted.some((it) => it.record.vm === record.vm) && isReachable(record);
     if (!isOff && !names.has(record.name)) dropFollowers(record.name);
   }
   // A VM that was made twice, by hosts that did not know of each other's, cannot be asked for by name.

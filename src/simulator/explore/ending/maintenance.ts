@@ -24,6 +24,10 @@ export function endOperations(world: World): string[] {
     if (settings.get('shutdown') !== null) {
       ends.set('the cluster shutdown', () => manager.shutdown.cancelCluster());
     }
+    // It would keep suspended VMs from being resumed.
+    if (settings.get('admission')?.action === 'refuse') {
+      ends.set('admission control', () => manager.capacity.admission.set({ hostFailures: 0 }));
+    }
     for (const [what, end] of ends) {
       void ask(world, 'the administrator', name, () => end().then(() => `${what} has ended`));
     }

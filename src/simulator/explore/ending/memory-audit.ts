@@ -1,0 +1,15 @@
+// Notes each host whose guests ever had more memory than the host.
+
+import { freeBytesOf } from '../../checkers/memory.ts';
+import type { VirtualGuest } from '../../world/guest/guest.ts';
+import type { Machine } from '../../world/machine.ts';
+import type { Observer } from '../../world/world.ts';
+
+export class MemoryAudit implements Observer {
+  readonly problems = new Set<string>();
+
+  guestChanged(machine: Machine, { name, state }: VirtualGuest): void {
+    if (state !== 'running' || freeBytesOf(machine) >= 0) return;
+    this.problems.add(`${name} ran on ${machine.name}, which lacked the memory`);
+  }
+}
