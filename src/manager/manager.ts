@@ -42,6 +42,10 @@ import { Webhooks } from './monitoring/webhooks.ts';
 import { createHaControl } from './settings/ha-control.ts';
 import { createSnapshots } from './snapshots/snapshots.ts';
 import { assertNotStandby } from './standby/guard.ts';
+import { Demotions } from './standby/promotion/demotions.ts';
+import { Promotions } from './standby/promotion/promotions.ts';
+import { StandbyTests } from './standby/promotion/standby-tests.ts';
+import { TakeoverWatch } from './standby/promotion/takeover-watch.ts';
 import { StandbyVms } from './standby/standbys.ts';
 import { assertNotTemporary } from './temporary/mark.ts';
 import { TemporaryVms } from './temporary/temporary-vms.ts';
@@ -74,6 +78,7 @@ export function createManager(context: ManagerContext, parts: HostedParts) {
   const temporaryVms = new TemporaryVms(background, { consoles, guestAgents });
   const backupTests = new BackupTests(context, temporaryVms, parts.checkVmRequest);
   const backupCopies = new BackupCopies(context);
+  const watch = new TakeoverWatch(background);
   const standbys = new StandbyVms({ ...background, checkVmRequest: parts.checkVmRequest });
   const scheduling = {
     ...background,
@@ -125,6 +130,9 @@ export function createManager(context: ManagerContext, parts: HostedParts) {
     repository,
     backupTests,
     standbys,
+    standbyTests: new StandbyTests(context, temporaryVms),
+    promotions: new Promotions(context, { watch, catchUp: standbys.catchUp.bind(standbys) }),
+    demotions: new Demotions(context, { watch, runBackup: backups.run }),
     backupAges: () => agesOnDuty(scheduling),
 
     // Hosts and the cluster

@@ -8,6 +8,7 @@ import { hostAccess, stateOf } from './ceph/storage-views.ts';
 import type { VmContext } from './context/vm.ts';
 import { byName } from './name-order.ts';
 import type { ClusterStatus, HostInfo } from './replies.ts';
+import { supersededWarnings } from './standby/promotion/ownership.ts';
 import { standbyInfo, standbyViews } from './standby/records.ts';
 import type { VmInfo } from './vm/info.ts';
 import { settingWarnings } from './warnings/settings.ts';
@@ -84,6 +85,7 @@ export function createStatus(context: VmContext) {
       hosts: all.map(withoutCpu),
       warnings: [
         ...settingWarnings(context.settings, self, context.clock.wallTime()),
+        ...supersededWarnings(context),
         ...clusterWarnings({
           isShutDown: context.settings.get('shutdown') !== null,
           status,

@@ -147,6 +147,12 @@ export const eventTypes = {
   'snapshot.removed': 'A snapshot is gone, and its layers are merged.',
   'backup.tested': 'A backup has booted in a temporary VM.',
   'backup.testFailed': 'The test of a backup has failed.',
+  'standby.tested': 'A standby VM has passed a test failover.',
+  'standby.testFailed': 'The test failover of a standby VM has failed.',
+  'standby.promoted': 'A standby VM has become an ordinary VM.',
+  'standby.demoted': 'A VM was stopped and backed up, and has become a standby VM.',
+  'standby.superseded':
+    'Another cluster has promoted its copy of a VM, which no longer starts here.',
   'standby.added': 'A standby VM has its first recovery point.',
   'standby.failed': 'A standby VM cannot be updated, or a VM with a followed tag gets none.',
   'standby.resumed': 'A standby VM is updated again.',

@@ -30,6 +30,8 @@ export const warningCodes = [
   'vm-not-redundant',
   'vm-breaks-rule',
   'vm-duplicate-identity',
+  'vm-runs-twice',
+  'vm-superseded',
   'backup-failed',
   'backup-missed',
   'standby-failed',

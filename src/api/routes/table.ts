@@ -14,6 +14,7 @@ import { monitoringRoutes } from './monitoring/monitoring.ts';
 import { taskRoutes } from './monitoring/tasks.ts';
 import { webhookRoutes } from './monitoring/webhooks.ts';
 import { whyRoutes } from './monitoring/why.ts';
+import { promotionRoutes } from './standby/promotion.ts';
 import { standbyRoutes } from './standby/standbys.ts';
 import { backupFileRoutes } from './storage/backup-files.ts';
 import { backupRoutes } from './storage/backups.ts';
@@ -58,6 +59,7 @@ export const generalRoutes = {
   ...restoreRoutes,
   ...repositoryRoutes,
   ...standbyRoutes,
+  ...promotionRoutes,
   ...taskRoutes,
   ...historyRoutes,
   ...webhookRoutes,

@@ -24,6 +24,7 @@ import { monitoringHandlers } from './monitoring/monitoring-handlers.ts';
 import { taskHandlers } from './monitoring/task-handlers.ts';
 import { webhookHandlers } from './monitoring/webhook-handlers.ts';
 import { whyHandlers } from './monitoring/why-handlers.ts';
+import { promotionHandlers } from './standby/promotion-handlers.ts';
 import { standbyHandlers } from './standby/standby-handlers.ts';
 import { backupFileHandlers } from './storage/backup-file-handlers.ts';
 import { backupHandlers } from './storage/backup-handlers.ts';
@@ -136,6 +137,7 @@ export function addRoutes(
     ...backupHandlers(manager),
     ...restoreHandlers(manager),
     ...standbyHandlers(manager),
+    ...promotionHandlers(manager),
     ...taskHandlers(manager),
     ...historyHandlers(manager, streams),
     ...webhookHandlers(manager),

@@ -2,6 +2,7 @@
 
 import type { HostId } from '../../model/ids.ts';
 import type { VmExplanationReply } from '../../schema/monitoring/why.ts';
+import { supersededWarning } from '../standby/promotion/ownership.ts';
 import { finding, run } from './finding.ts';
 import { viewpointOf } from './survey.ts';
 import type { VmFacts } from './vm-facts.ts';
@@ -47,6 +48,15 @@ function verdictOf(facts: VmFacts): Verdict & { readonly wouldStartOn?: HostId }
       actions: [run('If this lasts, see which of its objects are left', `vm show ${ref}`)],
     });
     return { state: 'removing', main };
+  }
+  if (facts.successor !== null) {
+    const { text } = supersededWarning(view.name, facts.successor, place !== null);
+    const actions = [
+      run('Make this copy the standby', `standby demote ${ref}`),
+      run('Or stop the other copy, and use this one', `standby promote ${ref} --force`),
+    ];
+    const state = place === null ? 'off' : guestVerdict(facts, place).state;
+    return { state, main: finding('superseded', text, { actions }) };
   }
   return place === null ? guestlessVerdict(facts) : guestVerdict(facts, place);
 }

@@ -49,6 +49,7 @@ export const defaultEmailEvents: readonly EventType[] = [
   'backup.damaged',
   'backup.copyFailed',
   'backup.testFailed',
+  'standby.superseded',
 ];
 
 export function selectionText(events: readonly string[]): string {

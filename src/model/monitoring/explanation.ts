@@ -51,6 +51,7 @@ export const vmReasons = [
   'not-redundant',
   'disk-detached',
   'basic-cpu',
+  'superseded',
   'service-starting',
   'service-failing',
   'service-unknown',

@@ -1,7 +1,7 @@
 // The part of a standby's mark that keeps a demotion and a promotion of one VM from overtaking each other.
 
 import { HoldfastError } from '../errors.ts';
-import type { Standby, StandbyMark, StandbySettings } from './standby.ts';
+import type { Standby, StandbyMark } from './standby.ts';
 
 export type Demotion = Pick<Standby, 'demotion' | 'demoting'>;
 
@@ -12,15 +12,4 @@ export function assertSameDemotion(
   if (standby && standby.demotion === seen.demotion && standby.demoting === seen.demoting) return;
   const text = `Another command has promoted or demoted VM ${name} meanwhile`;
   throw new HoldfastError('conflict', text, { todo: '`holdfast task list` shows it.' });
-}
-
-export function settingsOf(standby: Standby): StandbySettings {
-  const {
-    at: _at,
-    schedules: _schedules,
-    demotion: _demotion,
-    demoting: _demoting,
-    ...settings
-  } = standby;
-  return settings;
 }

@@ -30,7 +30,9 @@ export async function applyBackup(
   // A disk that the original has but could not read keeps its content here, which may be the last copy.
   const present = coveredDisks(spec).map((disk) => ({ name: disk.name, sizeBytes: sizeOf(disk) }));
   const whole = { ...detail, backup: { ...backup, disks: [...backup.disks, ...present] } };
-  const copy = await planStandby(context, whole, mark, nameFor(context, view, backup));
+  // Without mappings, a VM that has run here stays on its networks.
+  const ownNics = mark.demotion === undefined || (mark.bridges ?? mark.vlans) ? [] : spec.nics;
+  const copy = await planStandby(context, whole, mark, nameFor(context, view, backup), ownNics);
   const definition = await definitionOf(context, copy, vm);
   const sources = backup.disks.filter(({ name }) => diskIn(definition, name));
   const totalBytes = sources.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);

@@ -25,6 +25,7 @@ export async function planStandby(
   detail: BackupDetail,
   settings: StandbySettings,
   name: string,
+  ownNics: readonly NicRequest[] = [],
 ): Promise<VmCopy> {
   const { repository, storage } = settings;
   const hasStorage = (one: string): boolean => !runner.cephPools.isUndefined(one);
@@ -48,11 +49,21 @@ export async function planStandby(
   const disks = request.disks.map((disk) =>
     mapped(disk, !disk.scratch && (disk.storage ?? builtInStorage) === builtInStorage),
   );
-  const nics = request.nics?.map((nic) => mappedNic(nic, settings)) ?? [];
+  const nics =
+    request.nics?.map((nic) => mappedNic(nic, mappingTo(ownNics, nic) ?? settings)) ?? [];
   return { ...copy, request: { ...mapped(request), disks, nics, skipRuleCheck: true } };
 }
 
-function mappedNic(nic: NicRequest, { bridges = {}, vlans = {} }: StandbySettings): NicRequest {
+type NicMapping = Pick<StandbySettings, 'bridges' | 'vlans'>;
+
+/** The mapping that puts a card where the own one with its MAC address is. */
+function mappingTo(ownNics: readonly NicRequest[], nic: NicRequest): NicMapping | undefined {
+  const { bridge, vlan = null } = ownNics.find(({ mac }) => mac === nic.mac) ?? {};
+  if (bridge === undefined || nic.bridge === undefined) return undefined;
+  return { bridges: { [nic.bridge]: bridge }, vlans: { [nic.vlan ?? 'none']: vlan } };
+}
+
+function mappedNic(nic: NicRequest, { bridges = {}, vlans = {} }: NicMapping): NicRequest {
   const { bridge, vlan: own = null, ...rest } = nic;
   if (bridge === undefined) return nic;
   const { [own ?? 'none']: vlan = own } = vlans;

@@ -1,0 +1,197 @@
+// `standby test`, `promote` and `demote`.
+
+import { type Command, Option } from '@commander-js/extra-typings';
+import { backupIdPattern } from '../../model/backup/backup.ts';
+import { HoldfastError } from '../../model/errors.ts';
+import { forcedWarning, lossText } from '../../model/standby/loss-text.ts';
+import type { Outcomes, PlanRequest, PromotionPlan } from '../../schema/standby/promotion.ts';
+import type { TaskReply } from '../../schema/tasks.ts';
+import { pointInTime, timeText } from '../history/time-argument.ts';
+import { confirm, isInteractive } from '../shell/confirm.ts';
+import { AlreadyReported, Interrupted, UsageError } from '../shell/failure.ts';
+import type { Io } from '../shell/io.ts';
+import type { Session } from '../shell/session.ts';
+import { columns } from '../shell/tables.ts';
+import { inline } from '../shell/terminal.ts';
+import { resultOrCancel } from '../tasks/wait-for-task.ts';
+import { durationUpTo } from '../values/quantity-arguments.ts';
+import { changeOf, repositoryName, withSettingsOptions } from './settings-options.ts';
+
+export function addPromotionCommands(group: Command, session: Session): void {
+  for (const add of [addTest, addPromote, addDemote]) add(group, session);
+}
+
+function forVms(group: Command, name: string, all = 'all standby VMs') {
+  return group
+    .command(name)
+    .argument('[vms...]', 'names or ids of the VMs')
+    .option('--tag <tag>', 'those with this tag')
+    .option('--all', all);
+}
+
+function selectionOf(vms: string[], { tag, all }: Pick<PlanRequest, 'tag' | 'all'>): PlanRequest {
+  if ([vms.length > 0, tag, all].filter(Boolean).length !== 1)
+    throw new UsageError('Give either VMs, --tag or --all.');
+  if (all) return { all };
+  return tag ? { tag } : { vms };
+}
+
+function atOption() {
+  return new Option(
+    '--at <point>',
+    'an earlier recovery point: its id, or a time such as 30min or "2027-01-31 14:30"',
+  ).argParser(
+    (text): PlanRequest =>
+      new RegExp(backupIdPattern).test(text) ? { backup: text } : { before: pointInTime(text) },
+  );
+}
+
+function addTest(group: Command, session: Session): void {
+  forVms(group, 'test')
+    .description('Boot temporary copies of standby VMs, cut off from their networks')
+    .addOption(atOption())
+    .option(
+      '--bridge <name>',
+      'an isolated bridge on which the copies reach each other (default: no network)',
+    )
+    .option(
+      '--timeout <duration>',
+      'how long each guest may take to answer (default: 10min)',
+      durationUpTo(86_400_000),
+    )
+    .note(
+      'The copies start in order. Each passes when its guest agent answers and its service checks pass. Then all are removed.',
+    )
+    .examples('holdfast standby test --tag prod')
+    .action(async (vms, options) => {
+      const body = {
+        ...selectionOf(vms, options),
+        ...options.at,
+        bridge: options.bridge,
+        timeoutMs: options.timeout,
+      };
+      await report(session, await session.call('POST /v1/standbys/test', { body }), 'passed');
+    });
+}
+
+function addPromote(group: Command, session: Session): void {
+  forVms(group, 'promote')
+    .description('Turn standby VMs into ordinary VMs, and start them in order')
+    .addOption(atOption())
+    .option('--force', 'also those that the other cluster has not released')
+    .option('--no-start', 'leave them powered off')
+    .option('--dry-run', 'only say what would be lost')
+    .option('-y, --yes', 'do not ask for confirmation at a terminal')
+    .note(
+      'After `standby demote` in the other cluster, nothing is lost. With --force it needs neither that cluster nor the repository. In the cluster that has demoted the VMs, it calls the switchover off.',
+    )
+    .examples('holdfast standby promote db', 'holdfast standby promote --all --force')
+    .action(async (names, options) => {
+      const { io } = session;
+      const { at, force, start, dryRun, yes } = options;
+      const plan = await session.call('POST /v1/standbys/plan', {
+        body: { ...selectionOf(names, options), ...at },
+      });
+      if (dryRun) return session.print(plan, () => planTable(io, plan.vms));
+      if (!session.json || isInteractive(io)) io.err(`${planTable(io, plan.vms)}\n`);
+      assertPossible(plan.vms, force === true);
+      const isForced = plan.vms.some(({ mode }) => mode === 'forced');
+      if (!yes && plan.vms.some(({ lossMs }) => lossMs !== 0))
+        await ask(io, `${isForced ? `${forcedWarning}\n` : ''}Promote, and lose these writes?`);
+      const vms = plan.vms.map(({ vm, mode, backup }) => ({
+        vm,
+        force: mode === 'forced',
+        ...(at && backup !== null && { backup }),
+      }));
+      await report(
+        session,
+        await session.call('POST /v1/standbys/promote', { body: { vms, start } }),
+        'promoted',
+      );
+    });
+}
+
+function assertPossible(plans: readonly PromotionPlan[], force: boolean): void {
+  const impossible = plans.find(({ mode }) => mode === 'impossible');
+  if (impossible !== undefined) {
+    throw new HoldfastError('unknown-object', `Nothing was promoted: ${impossible.text}`, {
+      todo: `\`holdfast standby show ${impossible.name}\` lists its recovery points.`,
+    });
+  }
+  const unsafe = plans.filter(({ mode }) => mode === 'forced').map(({ name }) => name);
+  if (force || unsafe.length === 0) return;
+  throw new HoldfastError(
+    'conflict',
+    `Nothing was promoted: ${unsafe.join(', ')} may be running in another cluster`,
+    {
+      todo: 'Run `holdfast standby demote` there first. If that cluster is down, use --force.',
+    },
+  );
+}
+
+function addDemote(group: Command, session: Session): void {
+  const command = forVms(group, 'demote', 'all VMs with backups in a named repository')
+    .description('Shut VMs down and make them standby VMs, so that another cluster can take over')
+    .option(
+      '--to <repository>',
+      'the repository that both clusters use (default: that of their backups)',
+      repositoryName,
+    )
+    .option('-y, --yes', 'do not ask for confirmation at a terminal');
+  withSettingsOptions(command)
+    .note(
+      'Each VM gets a last backup. Then run `standby promote` in the other cluster, or in this one to call it off. If it is interrupted, run it again.',
+    )
+    .examples('holdfast standby demote --tag prod')
+    .action(async (vms, options) => {
+      const { tag, to, yes } = options;
+      const body = { ...selectionOf(vms, options), ...changeOf(options), repository: to };
+      const which =
+        vms.join(', ') || (tag ? `the VMs with the tag ${tag}` : 'all VMs with backups');
+      if (!yes)
+        await ask(session.io, inline(`Shut down ${which}, for another cluster to take over?`));
+      await report(session, await session.call('POST /v1/standbys/demote', { body }), 'demoted');
+    });
+}
+
+async function ask(io: Io, question: string): Promise<void> {
+  if (isInteractive(io) && !(await confirm(io, question)))
+    throw new Interrupted('It was not confirmed.', 'Nothing was changed.');
+}
+
+const pointText = (createdAt: number | null): string =>
+  createdAt === null ? '-' : timeText(createdAt).slice(0, 19);
+
+function planTable(io: Io, plans: readonly PromotionPlan[]): string {
+  const rows = plans.map(({ name, mode, createdAt, lossMs, text }) => [
+    name,
+    pointText(createdAt),
+    mode === 'impossible' ? '-' : lossText(lossMs),
+    inline(`${mode}: ${text}`),
+  ]);
+  return columns(io, ['NAME', 'DATA OF (UTC)', 'LOSES', 'PROMOTION'], rows);
+}
+
+async function report(
+  session: Session,
+  begun: TaskReply<Outcomes>,
+  success: string,
+): Promise<void> {
+  const { io } = session;
+  const result = await resultOrCancel(session, await session.client(), begun);
+  const rows = result.vms.map(({ name, error, createdAt, elapsedMs }) => [
+    name,
+    error === null ? io.style('green', success) : io.style('red', 'failed'),
+    pointText(createdAt),
+    `${(elapsedMs / 1000).toFixed(1)} s`,
+  ]);
+  const remarks = [
+    ...result.vms.flatMap(({ name, notes }) => notes.map((note) => `${name}: ${note}.`)),
+    ...result.vms.flatMap(({ name, error }) =>
+      error ? `${name}: ${error.message}. ${error.todo}`.trim() : [],
+    ),
+  ].map((line) => `${inline(line)}\n`);
+  const table = columns(io, ['NAME', 'RESULT', 'DATA OF (UTC)', 'AFTER'], rows);
+  session.print(result, () => (remarks.length === 0 ? table : `${table}\n${remarks.join('')}`));
+  if (result.vms.some(({ error }) => error !== null)) throw new AlreadyReported();
+}

@@ -1,0 +1,213 @@
+// `standby demote`: stops each VM, marks it as a standby, backs it up, and releases it in the repository. Each step can be
+// repeated. See docs/internals/protocols/switchover.md.
+
+import type { Handover } from '../../../model/backup/handover.ts';
+import { HoldfastError, isError, reworded } from '../../../model/errors.ts';
+import { assertSameDemotion } from '../../../model/standby/demotion.ts';
+import {
+  pointOf,
+  type Standby,
+  type StandbySettings,
+  standbyDefaults,
+  standbyOf,
+} from '../../../model/standby/standby.ts';
+import type { DemoteRequest, Outcomes } from '../../../schema/standby/promotion.ts';
+import type { Task } from '../../../schema/tasks.ts';
+import type { VmView } from '../../../storage/api/storage.ts';
+import { requireRepositories } from '../../backup/create/backup-job.ts';
+import { repositoryNamed } from '../../backup/named/resolving.ts';
+import type { RunBackup } from '../../backup/order.ts';
+import { endStaleLock } from '../../clone/template-mark.ts';
+import type { ManagerContext } from '../../context/manager.ts';
+import { assertAccessible } from '../../vm/in-use.ts';
+import { Group, type Report, selected, titleOf } from './group.ts';
+import { changeOwnership, namedAddress, newEntry, ownershipOf, takeoverText } from './ownership.ts';
+import { isOwner } from './plan.ts';
+import { repositoriesOf, type TakeoverWatch } from './takeover-watch.ts';
+
+interface Parts {
+  readonly watch: TakeoverWatch;
+  readonly runBackup: RunBackup;
+}
+
+export class Demotions {
+  readonly #context: ManagerContext;
+  readonly #parts: Parts;
+
+  constructor(context: ManagerContext, parts: Parts) {
+    this.#context = context;
+    this.#parts = parts;
+  }
+
+  async start(request: DemoteRequest, user: string | null): Promise<Task<Outcomes>> {
+    const context = this.#context;
+    const { vms: _vms, tag: _tag, all: _all, ...wanted } = request;
+    if (wanted.repository !== undefined) repositoryNamed(context.settings, wanted.repository);
+    const applies = (view: VmView): boolean =>
+      view.spec.standby
+        ? view.spec.standby.demotion !== undefined
+        : this.#candidates(view, wanted.repository).length > 0;
+    // A tag stands for VMs that belong together, so one without backups is refused and not left behind.
+    const views = request.all
+      ? await selected(context, request, 'VM with backups in a named repository', applies)
+      : await selected(context, request, 'VM', () => true);
+    const settings = new Map(views.map((view) => [view.vm, this.#settings(view, wanted)]));
+    const spec = { kind: 'standby.demote', title: titleOf('Demote', views), user };
+    const started = context.tasks.start(spec, async (task) => {
+      const group = new Group(context, task, views);
+      // No guest is stopped for a repository that cannot take its backup.
+      for (const path of new Set([...settings.values()].map(({ repository }) => repository))) {
+        group.step(`Checking repository ${path}`);
+        await requireRepositories(context).probe({ path });
+      }
+      return group.run((view, report) =>
+        this.#demote(group, view, settings.get(view.vm) as StandbySettings, report),
+      );
+    });
+    return context.tasks.stateOf(started);
+  }
+
+  #candidates({ vm }: VmView, wanted: string | undefined): string[] {
+    const used = repositoriesOf(this.#context, vm).map(({ id }) => id);
+    const named = [...this.#context.settings.all('backupRepository')];
+    return named.flatMap(([name, { id }]) =>
+      used.includes(id) && name === (wanted ?? name) ? name : [],
+    );
+  }
+
+  #settings(view: VmView, wanted: Partial<StandbySettings>): StandbySettings {
+    assertAccessible(view);
+    if (view.spec.standby) return view.spec.standby;
+    const known = ownershipOf(this.#context, view.vm);
+    const names = this.#candidates(view, wanted.repository);
+    const former = names.find(
+      (name) => namedAddress(this.#context, name).id === known?.repository.id,
+    );
+    const repository = names.length === 1 ? names[0] : former;
+    if (repository !== undefined)
+      return { ...standbyDefaults, ...known?.settings, ...wanted, repository };
+    if (names.length > 1) {
+      throw new HoldfastError(
+        'bad-request',
+        `VM ${view.name} has backups in ${names.join(' and ')}`,
+        {
+          todo: 'Name the repository that its standby follows, with --to.',
+        },
+      );
+    }
+    const text = `VM ${view.name} has no backup in ${wanted.repository ?? 'a named repository'}, so no standby follows it`;
+    throw new HoldfastError('bad-request', text, {
+      todo: 'Back it up, and run `holdfast standby add` in the other cluster.',
+    });
+  }
+
+  async #demote(
+    group: Group,
+    view: VmView,
+    settings: StandbySettings,
+    report: Report,
+  ): Promise<void> {
+    const context = this.#context;
+    const { vm, name } = view;
+    const repository = namedAddress(context, settings.repository);
+    await group.limited(() => this.#parts.watch.settle(vm));
+    const last = await this.#parts.watch.last(repository, view);
+    const number = (last?.number ?? 0) + 1;
+    const known = ownershipOf(context, vm)?.entry;
+    // Where the log is damaged or new, the VM's record says who has won the last number.
+    const isKnownOwner = known?.vm === vm && known.number >= number - 1;
+    const isReadable = last !== null && last.kind !== 'damaged';
+    const isOwn = isReadable || known === undefined ? isOwner(view, last) : isKnownOwner;
+    if (!isOwn && isReadable)
+      await changeOwnership(context, vm, (now) => ({ ...now, repository, entry: last }));
+    let mark = view.spec.standby ?? (await this.#stopAndMark(group, view, settings, number));
+    try {
+      const isNew = mark.demoting !== undefined;
+      if (isNew) mark = await group.limited(() => this.#backUp(group, view, mark));
+      report.point = mark.at;
+      if (!isOwn) report.notes.push(notOwnerText(last, isNew));
+      else if (last?.kind !== 'released' || mark.demotion !== last.number)
+        await group.limited(() => this.#release(view, mark));
+      if (isOwn)
+        report.notes.push(
+          'It is released. Promote it in the other cluster, or here to call that off',
+        );
+      if (isNew)
+        context.emit('standby.demoted', `VM ${name} was demoted to a standby VM`, view, {
+          backup: mark.at?.backup ?? null,
+          released: isOwn,
+        });
+    } catch (cause) {
+      const todo = `Run the command again, or call it off with \`holdfast standby promote ${name}\` in this cluster.`;
+      throw reworded(cause, (why) => `The demotion of VM ${name} is not complete: ${why}`, todo);
+    }
+  }
+
+  async #stopAndMark(
+    group: Group,
+    view: VmView,
+    settings: StandbySettings,
+    demotion: number,
+  ): Promise<Standby> {
+    const { power, storage, views, random, timings } = this.#context;
+    const { vm, name } = view;
+    await group.awaitDependants(view);
+    group.step(`Shutting down ${name}`);
+    await power.stop(vm, false).catch((error: unknown) => {
+      // Taking the lock below shows whether the guest on an unreachable host has ended.
+      if (!isError(error, 'not-running') && !isError(error, 'unreachable')) throw error;
+    });
+    await group.until(() => views.running(views.find(vm)) === null, timings.changeTimeoutMs);
+    await endStaleLock(storage, vm);
+    const standby = { ...settings, at: null, demotion, demoting: random.id() };
+    await storage.changeSpec(vm, (spec) => {
+      if (spec.standby) assertSameDemotion(spec, standby);
+      return { ...spec, standby };
+    });
+    return standby;
+  }
+
+  /** Returns the mark that has the backup as its content. */
+  async #backUp(group: Group, { vm, name }: VmView, seen: Standby): Promise<Standby> {
+    const { storage, settings } = this.#context;
+    const { repository: path, demoting: _, ...rest } = seen;
+    group.step(`Making the last backup of ${name}`);
+    const { id: repositoryId } = repositoryNamed(settings, path);
+    const order = { vm, directory: path, repositoryId, keyFile: null, schedule: null, user: null };
+    const { id, missingDisks } = await group.follow(this.#parts.runBackup(order));
+    if (missingDisks.length > 0)
+      throw new HoldfastError('inaccessible', `its last backup has no ${missingDisks.join(', ')}`);
+    const { backup } = await requireRepositories(this.#context).read({ path }, id);
+    const standby = { ...rest, repository: path, at: pointOf(backup) };
+    await storage.changeSpec(vm, (spec) => {
+      if (spec.standby?.at?.backup === id) return spec;
+      assertSameDemotion(spec, seen);
+      return { ...spec, standby };
+    });
+    return standby;
+  }
+
+  async #release(view: VmView, { demotion: number, at, repository: path }: Standby): Promise<void> {
+    const context = this.#context;
+    const overtaken = new HoldfastError('conflict', 'a promotion has begun meanwhile');
+    if (number === undefined || at?.vm !== view.vm) throw overtaken;
+    const repository = namedAddress(context, path);
+    const entry = {
+      ...newEntry(context, view, { number, kind: 'released', backup: at.backup }),
+      at: at.createdAt,
+    };
+    await changeOwnership(context, view.vm, (now) => {
+      standbyOf(context.views.find(view.vm).spec);
+      return { ...now, repository, entry, isUnfinished: false };
+    });
+    const winner = await requireRepositories(context).addHandover(repository, entry);
+    if (winner.kind !== 'released' || winner.backup !== at.backup) throw overtaken;
+  }
+}
+
+function notOwnerText(last: Handover | null, hasBackedUp: boolean): string {
+  if (!hasBackedUp) return 'It was a standby VM already';
+  if (last === null || last.kind === 'damaged')
+    return 'It was not released, because the repository does not show that it is the owner. The other cluster needs --force';
+  return `It follows the other copy from now on: ${takeoverText(last)}. This backup keeps the writes that the other copy never got`;
+}

@@ -1,0 +1,151 @@
+// `standby test`: clones a recovery point of each standby as a temporary VM, and boots the copies in their start order.
+
+import type { VmId } from '../../../model/ids.ts';
+import { recoveryPoints } from '../../../model/standby/recovery-points.ts';
+import { standbyOf } from '../../../model/standby/standby.ts';
+import { isBridged } from '../../../model/vm/nic.ts';
+import type { Outcomes, StandbyTestRequest } from '../../../schema/standby/promotion.ts';
+import type { Task } from '../../../schema/tasks.ts';
+import type { CloneResult } from '../../../schema/vm/clone.ts';
+import type { VmView } from '../../../storage/api/storage.ts';
+import { CloneJob } from '../../clone/clone-job.ts';
+import type { VmCopy } from '../../clone/vm-copy.ts';
+import type { ManagerContext } from '../../context/manager.ts';
+import type { DefinedTask } from '../../tasks/definition.ts';
+import { isolated } from '../../temporary/isolation.ts';
+import type { TemporaryMark } from '../../temporary/mark.ts';
+import type { TemporaryVms } from '../../temporary/temporary-vms.ts';
+import { refused } from '../../vm/refused.ts';
+import { Group, type Report, selected, titleOf } from './group.ts';
+import { chosenPoint, noPoint } from './plan.ts';
+
+const defaultTimeoutMs = 600_000;
+
+type CopyOrder = {
+  readonly snapshot: string;
+  readonly mark: TemporaryMark;
+  readonly bridge: string | null;
+};
+
+export class StandbyTests {
+  readonly #context: ManagerContext;
+  readonly #temporaryVms: TemporaryVms;
+  readonly #copy: DefinedTask<CopyOrder, CloneResult>;
+
+  constructor(context: ManagerContext, temporaryVms: TemporaryVms) {
+    this.#context = context;
+    this.#temporaryVms = temporaryVms;
+    this.#copy = context.dispatcher.define({
+      kind: 'standby.copy',
+      feature: 'A standby VM',
+      message: 'manager.copyStandby',
+      whileOff: 'lockHolder',
+      endsWithDaemon: true,
+      describe: ({ name }) => ({
+        title: `Copy standby VM ${name} for a test`,
+        cancelRole: 'admin',
+      }),
+      work(view, order, task) {
+        const name = `test-${view.name.slice(0, 40)}-${context.random.id().slice(0, 6)}`;
+        const request = { name, snapshot: order.snapshot, keepTpm: true };
+        return new CloneJob(context, request, task, (copy) => testCopy(view, copy, order)).run(
+          view,
+        );
+      },
+    });
+  }
+
+  async start(request: StandbyTestRequest, user: string | null): Promise<Task<Outcomes>> {
+    const context = this.#context;
+    const views = await selected(context, request);
+    for (const { spec } of views) standbyOf(spec);
+    if (request.bridge !== undefined) this.#assertUnused(request.bridge);
+    const spec = { kind: 'standby.test', title: titleOf('Test the failover of', views), user };
+    const started = context.tasks.start(spec, (task) =>
+      this.#temporaryVms.during(task, async () => {
+        const group = new Group(context, task, views);
+        const outcomes = await group.run((view, report) =>
+          this.#test(group, view, request, report),
+        );
+        for (const { vm, name, backup, elapsedMs, error } of outcomes.vms) {
+          const text = `Standby VM ${name} has ${error ? `failed its test: ${error.message}` : 'passed its test'}`;
+          context.emit(
+            error ? 'standby.testFailed' : 'standby.tested',
+            text,
+            { vm: vm as VmId, name },
+            { backup, elapsedMs },
+          );
+        }
+        return outcomes;
+      }),
+    );
+    return context.tasks.stateOf(started);
+  }
+
+  #assertUnused(bridge: string): void {
+    const { storage } = this.#context;
+    for (const { name, spec, activeSpec } of storage
+      .vmIds()
+      .flatMap((vm) => storage.vm(vm) ?? [])) {
+      const nics = [...(spec.nics ?? []), ...(activeSpec.nics ?? [])];
+      if (nics.some((nic) => isBridged(nic) && nic.bridge === bridge))
+        throw refused('bridge', `VM ${name} uses ${bridge}, so it is not isolated`);
+    }
+  }
+
+  async #test(
+    group: Group,
+    view: VmView,
+    request: StandbyTestRequest,
+    report: Report,
+  ): Promise<void> {
+    const { self, storage, views, timings } = this.#context;
+    const { bridge = null, timeoutMs = defaultTimeoutMs } = request;
+    const { vm } = await group.limited(() => {
+      const points = recoveryPoints(views.find(view.vm).spec).filter(
+        ({ snapshot }) => snapshot !== null,
+      );
+      const point = chosenPoint(points, request);
+      if (!point?.snapshot) throw noPoint(view.name, request);
+      report.point = point;
+      group.step(`Copying ${view.name}`);
+      const mark = { host: self, task: group.task.id };
+      return group.follow(
+        this.#copy.startHere(view.vm, { snapshot: point.snapshot, mark, bridge }),
+      );
+    });
+    await group.until(() => storage.vm(vm)?.lifecycle === 'ready', timings.changeTimeoutMs);
+    await group.awaitDependencies(view, () => true);
+    const bootMs = await this.#temporaryVms.boot(vm, group.task, timeoutMs);
+    const { spec, service } = views.again(vm);
+    const isServing = service?.state === 'serving';
+    const passed = isServing ? 'Its service checks passed' : 'Its guest answered';
+    report.notes.push(`${passed} ${Math.ceil(bootMs / 1000)} s after its start`);
+    const skipped =
+      view.spec.checks?.filter((check) => !isServing || !spec.checks?.includes(check)) ?? [];
+    if (skipped.length > 0)
+      report.notes.push(`${skipped.length} of its service checks could not be run`);
+  }
+}
+
+/** On a bridge, the copy keeps its bridged cards and their static addresses, with new MAC addresses and no VLAN. */
+function testCopy({ spec }: VmView, copy: VmCopy, { mark, bridge }: CopyOrder): VmCopy {
+  const { request, layout, notes } = isolated(copy, mark);
+  if (bridge === null) return { request, layout, notes };
+  const cards = (spec.nics ?? []).filter(isBridged);
+  const names = cards.map(({ name }) => name);
+  const addresses = Object.entries(spec.cloudInit?.ip ?? {}).filter(([nic]) => names.includes(nic));
+  const cloudInit = addresses.length > 0 && {
+    cloudInit: { ...request.cloudInit, ip: Object.fromEntries(addresses) },
+  };
+  return {
+    request: {
+      ...request,
+      ...cloudInit,
+      ...(cards.length > 0 && spec.checks && { checks: spec.checks }),
+      nics: cards.map(({ model }) => ({ bridge, model })),
+    },
+    layout: { ...layout, nics: names },
+    notes,
+  };
+}

@@ -1,0 +1,11 @@
+// What a promotion loses, in the words of the command line and the web UI.
+
+import { roughDuration } from '../text/rough-duration.ts';
+
+export function lossText(lossMs: number | null): string {
+  if (lossMs === null) return "the other copy's writes";
+  return lossMs === 0 ? 'nothing' : `up to ${roughDuration(lossMs)} of writes`;
+}
+
+export const forcedWarning =
+  'Make sure that the other cluster is down or cut off from its clients. Otherwise a VM runs twice, and the two copies diverge.';
