@@ -42,7 +42,8 @@ export class Host {
 
   async boot(): Promise<void> {
     const command = [program, 'host', 'run', '--config', join(this.dir, 'config.yaml')];
-    this.daemon = start(command, `${this.dir}.log`, { cwd: this.dir });
+    const env = { NODE_COMPILE_CACHE: join(this.dir, '../compile-cache') };
+    this.daemon = start(command, `${this.dir}.log`, { cwd: this.dir, env });
     const answers = async () => (await this.client.hosts()).length > 0;
     await waitFor(`${this.name} answers`, answers, this.daemon, 200);
   }
@@ -112,7 +113,7 @@ export class Cluster {
 
   async addGuests(hosts: readonly Host[], each: number): Promise<void> {
     const places = Array.from({ length: each }, () => hosts).flat();
-    await inParallel(places, 4, async ({ name: on, client }) => {
+    await inParallel(places, 3, async ({ name: on, client }) => {
       this.#lastVm += 1;
       const name = `v${this.#lastVm}`;
       const disks = [{ sizeBytes: mebibyte }];

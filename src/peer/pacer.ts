@@ -66,6 +66,8 @@ export interface PacerOptions {
   readonly inForce: () => FailoverTimings;
   /** The end of the sorted members at which the observers are. It differs by network, to spread their work. */
   readonly observers: 'first' | 'last';
+  /** A host that hears all others anyway, and so is the first choice as an observer. */
+  readonly hub?: () => HostId | null;
   /** The hosts with which this one needs the full rate. */
   readonly partners: () => Iterable<HostId>;
   /** Sends these hosts a heartbeat now. */
@@ -236,7 +238,10 @@ export class Pacer {
     const { heartbeatIntervalMs, suspectAfterMs } = this.#options.inForce();
     let missing = observerCount;
     let isChosen = false;
-    for (const host of this.#roster) {
+    const hub = this.#options.hub?.() ?? null;
+    const order =
+      hub === null ? this.#roster : [hub, ...this.#roster.filter((host) => host !== hub)];
+    for (const host of order) {
       const pair = this.#pairs.get(host);
       if (host === this.#options.peer.self) missing -= 1;
       if (pair?.theirs == null || nowMs - pair.heardAtMs >= suspectAfterMs) continue;

@@ -192,7 +192,10 @@ export interface WorkerProcedures extends DiskProcedures, ComponentProcedures {
   /** The first call. */
   setUp(setup: WorkerSetup): void;
   /** The watchdog's call. `delayedCosts`: by grant, what other workers have reported since the last one. */
-  poll(hosts: HostsView, delayedCosts: readonly (readonly [Handle, number])[]): WorkerReport;
+  poll(
+    changedHosts: HostsView | null,
+    delayedCosts: readonly (readonly [Handle, number])[],
+  ): WorkerReport;
   /** The control thread's session with this host has begun or ended. */
   sessionChanged(host: HostId, connected: HostsView['connected']): void;
   /** From now on the worker sends and answers no request. */

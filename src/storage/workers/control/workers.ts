@@ -12,9 +12,9 @@ import type { DataPlane } from '../../export/data-plane.ts';
 import type { HostPresence } from '../../export/host-presence.ts';
 import type { OwnLink } from '../../link/path-probes.ts';
 import type { LeaseHolder } from '../../lock/holder.ts';
-import type { HostsView } from '../procedures.ts';
 import { ComponentsInWorkers } from './components-in-workers.ts';
 import { DeviceGrants } from './device-grants.ts';
+import { HostsViews } from './hosts-views.ts';
 import { startRelay } from './relay.ts';
 import { RemoteDisks } from './remote-disks.ts';
 import { WorkerPool, type WorkerPoolOptions } from './worker-pool.ts';
@@ -47,17 +47,7 @@ export function createWorkers(options: WorkersOptions): Workers {
     !isDisconnected && (host === self || (peer.isConnected(host) && !options.isRemoved(host)));
   const connected = () => peer.connected().filter(admits);
 
-  function hosts(): HostsView {
-    const members = options.members();
-    return {
-      connected: connected(),
-      reachable: members.filter((host) => options.presence.isReachable(host)),
-      mayReturn: members.filter((host) => options.presence.mayReturn(host)),
-      presumedDown: members.filter((host) => options.presence.isPresumedDown(host)),
-      blackHoles: members.filter((host) => options.ownLink.isBlackHole(host)),
-    };
-  }
-
+  const views = new HostsViews(options, connected);
   const pool: WorkerPool = new WorkerPool(options, {
     procedures: (worker) => ({
       ...disks.procedures(),
@@ -67,7 +57,7 @@ export function createWorkers(options: WorkersOptions): Workers {
       deviceError: (grant, kind, message) => grants.failed(grant, kind, message),
     }),
     started: (worker) => grants.started(worker),
-    pollArguments: (worker) => [hosts(), grants.takeCredits(worker)],
+    pollArguments: (worker) => [views.forPoll(worker), grants.takeCredits(worker)],
     reported(worker, report) {
       disks.reported(report);
       grants.reported(worker, report.devices);
@@ -80,7 +70,7 @@ export function createWorkers(options: WorkersOptions): Workers {
     },
   });
   const grants = new DeviceGrants(devices, pool);
-  const disks = new RemoteDisks({ pool, threads, holder, directory, hosts });
+  const disks = new RemoteDisks({ pool, threads, holder, directory, hosts: () => views.current() });
   const components = new ComponentsInWorkers({ self, pool, devices, grants, admits });
   const relay = startRelay({
     peer,
@@ -92,6 +82,7 @@ export function createWorkers(options: WorkersOptions): Workers {
   });
 
   peer.onSession((host) => {
+    views.invalidate();
     for (const { calls } of pool.started) calls.notify('sessionChanged', host, connected());
   });
   failingReplicas.onChange = (component) =>

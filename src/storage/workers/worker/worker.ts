@@ -43,8 +43,8 @@ function assemble(
     ...components.procedures(),
     ...disks.procedures(),
     poll(hosts, delayedCosts) {
-      disks.hosts = hosts;
-      lanes.keepOnly(hosts.connected);
+      disks.hosts = hosts ?? disks.hosts;
+      lanes.keepOnly(disks.hosts.connected);
       const devices = components.exchange(delayedCosts);
       return { ...disks.report(), devices, isBusy: components.isBusy };
     },

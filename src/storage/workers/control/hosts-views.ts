@@ -1,0 +1,61 @@
+// What the workers are told about the other hosts. A poll carries it only after a change, because copying the names of
+// a large cluster to another thread costs more than the rest of the poll.
+
+import type { HostId } from '../../../model/ids.ts';
+import type { HostPresence } from '../../export/host-presence.ts';
+import type { OwnLink } from '../../link/path-probes.ts';
+import type { HostsView } from '../procedures.ts';
+import type { Worker } from './worker-pool.ts';
+
+interface Sources {
+  readonly members: () => readonly HostId[];
+  readonly presence: HostPresence;
+  readonly ownLink: OwnLink;
+}
+
+export class HostsViews {
+  readonly #sources: Sources;
+  readonly #connected: () => HostId[];
+  /** The workers that have `#last`. */
+  readonly #told = new Set<Worker>();
+  #last: HostsView | null = null;
+
+  constructor(sources: Sources, connected: () => HostId[]) {
+    this.#sources = sources;
+    this.#connected = connected;
+  }
+
+  current(): HostsView {
+    const { presence, ownLink } = this.#sources;
+    const members = this.#sources.members();
+    const view = {
+      connected: this.#connected(),
+      reachable: members.filter((host) => presence.isReachable(host)),
+      mayReturn: members.filter((host) => presence.mayReturn(host)),
+      presumedDown: members.filter((host) => presence.isPresumedDown(host)),
+      blackHoles: members.filter((host) => ownLink.isBlackHole(host)),
+    };
+    if (this.#last === null || !isSame(this.#last, view)) this.invalidate();
+    this.#last = view;
+    return view;
+  }
+
+  /** Null: the worker has the current view. */
+  forPoll(worker: Worker): HostsView | null {
+    const view = this.current();
+    if (this.#told.has(worker)) return null;
+    this.#told.add(worker);
+    return view;
+  }
+
+  invalidate(): void {
+    this.#told.clear();
+  }
+}
+
+function isSame(a: HostsView, b: HostsView): boolean {
+  return (Object.keys(a) as (keyof HostsView)[]).every((key) => {
+    const [ofA, ofB] = [a[key], b[key]];
+    return ofA.length === ofB.length && ofA.every((host, index) => host === ofB[index]);
+  });
+}
