@@ -1,6 +1,7 @@
 // Watches a running lab: its guest processes, the guests' reports, and the hosts' logs. It polls ten times a second,
 // and checks only the invariants.
 
+import { readdirSync } from 'node:fs';
 import type { LabHost } from '../host.ts';
 import { type Entry, type HostLogs, isTraced } from './host-logs.ts';
 import { type Change, Instances } from './instances.ts';
@@ -38,19 +39,18 @@ export class Watch {
   readonly #options: WatchOptions;
   readonly #nameOf: ReadonlyMap<string, string>;
   readonly #numbers = new Map<string, WriteLedger>();
-  readonly #consoles: { readonly vm: string; readonly host: string; readonly tail: Tail }[] = [];
+  /** By host, then by the VM's id. */
+  readonly #consoles = new Map<LabHost, ReadonlyMap<string, Tail>>();
   readonly #timer: NodeJS.Timeout;
 
   constructor(options: WatchOptions) {
     this.#options = options;
     const { hosts, vms } = options;
     this.#nameOf = new Map(vms.map(({ id, name }) => [id, name]));
-    for (const { id, name } of vms) {
-      this.#numbers.set(name, new WriteLedger(name));
-      for (const host of hosts) {
-        const tail = new Tail(`${host.runDir}/${id}/serial.log`);
-        this.#consoles.push({ vm: name, host: host.name, tail });
-      }
+    for (const { name } of vms) this.#numbers.set(name, new WriteLedger(name));
+    for (const host of hosts) {
+      const tails = vms.map(({ id }) => [id, new Tail(`${host.runDir}/${id}/serial.log`)] as const);
+      this.#consoles.set(host, new Map(tails));
     }
     this.observer = new Observer(
       {
@@ -103,8 +103,14 @@ export class Watch {
         : entry.message;
       this.#options.onEntry({ ...entry, message });
     }
-    const spoken = this.#consoles
-      .map(({ vm, host, tail }) => ({ vm, host, lines: tail.lines() }))
+    const spoken = [...this.#consoles]
+      .flatMap(([{ name: host, runDir }, tails]) =>
+        namesIn(runDir).map((id) => ({
+          vm: this.#name(id),
+          host,
+          lines: tails.get(id)?.lines() ?? [],
+        })),
+      )
       .filter(({ lines }) => lines.length > 0);
     // If a guest has moved since the last poll, its output on the earlier host comes first.
     spoken.sort((a, b) => this.#turn(a.vm, a.host) - this.#turn(b.vm, b.host));
@@ -124,5 +130,15 @@ export class Watch {
       const violation = { at: Date.now(), invariant: 'no-lost-write' as const };
       this.#options.onViolation({ ...violation, text: `the guest of ${vm} on ${host} ${text}` });
     }
+  }
+}
+
+/** One listing is much cheaper than looking for each VM's console on each host. */
+function namesIn(runDir: string): string[] {
+  try {
+    return readdirSync(runDir);
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === 'ENOENT') return [];
+    throw error;
   }
 }
