@@ -70,6 +70,7 @@ export const featureLevels = {
   'A network card with `queues`': 3,
   'A policy with extra replicas': 3,
   'A paused backup schedule': 3,
+  'A queue of standby guests': 3,
   'A schedule that verifies or tests': 3,
   'A service check': 3,
   'A standby VM': 3,

@@ -2,6 +2,7 @@
 // standby guests. That only saves time: the start is ordered and checked as without them.
 
 import type { HostId, VmId } from '../../model/ids.ts';
+import { featureLevels } from '../../model/older-releases.ts';
 import { haLimits } from '../limits.ts';
 import { accessibilityOf, type FailoverContext } from './context.ts';
 import { isHeldByDisarm } from './disarm.ts';
@@ -27,7 +28,10 @@ export class StandbyOrders {
     const { world, entries } = this.#context;
     this.#withdraw();
     if (entries.size === 0) return this.#plan.discard();
-    if (!mayPlace || world.allowsStandbys?.() !== true) return;
+    const level = world.level?.() ?? 0;
+    if (!mayPlace || level < featureLevels['A standby guest']) return;
+    const isQueued = level >= featureLevels['A queue of standby guests'];
+    const perHost = isQueued ? haLimits.standbysPerHost : haLimits.unqueuedStandbysPerHost;
     const due = entries.inOrder().filter((it) => awaitsExpiry(it) && !this.#considered.has(it));
     if (due.length === 0) return;
     const plan = this.#plan.current(this.#restartList.capacities(), nowMs);
@@ -38,7 +42,7 @@ export class StandbyOrders {
       const host = plan.hostOf(entry.vm);
       if (host === null) continue;
       const count = counts.get(host) ?? 0;
-      if (count >= haLimits.standbysPerHost || !this.#couldStart(entry)) continue;
+      if (count >= perHost || !this.#couldStart(entry)) continue;
       counts.set(host, count + 1);
       this.#order(entry, host, nowMs);
     }

@@ -4,7 +4,6 @@
 
 import { asHoldfastError, isError } from '../../model/errors.ts';
 import type { HostId, Term, VmId } from '../../model/ids.ts';
-import { featureLevels } from '../../model/older-releases.ts';
 import type { FailoverTimings } from '../../model/settings/timing-profile.ts';
 import { noPayload } from '../../peer/frame.ts';
 import type { Peer } from '../../peer/peer.ts';
@@ -119,7 +118,7 @@ export class Master {
         accessibility: (vms) => this.#images.narrow(vmAccess.accessibility(vms)),
         lock: (vm) => this.#lock(vm),
         disarm: options.disarm,
-        allowsStandbys: () => options.level() >= featureLevels['A standby guest'],
+        level: () => options.level(),
         targets: () => targets.list(clock.now(), self),
         dataHosts: (vm) => vmAccess.vm(vm)?.dataHosts ?? [],
         condition: (host) => this.#condition(host),

@@ -19,6 +19,8 @@ import { launchOf } from './launch.ts';
 const guardedForMs = 60_000;
 /** How long a discard waits for the process. One that hangs must hold up no start, and is killed when it can be. */
 const killTimeoutMs = 2000;
+/** More at once would delay the first VMs of a failover, which have the highest priority. */
+const launchesAtOnce = 16;
 
 /** The process must neither read nor open a disk before it runs. So it cannot have a disk at a path or on Ceph, UEFI
  * variables or a TPM, nor any need that is not listed here. */
@@ -38,7 +40,7 @@ export class Standby {
   /** The epoch that the next lock will have, unless another host takes one first. */
   readonly #epoch: Epoch;
   /** Never rejects. */
-  readonly #launching: Promise<void>;
+  readonly launching: Promise<void>;
   #parked: ParkedDisks | null = null;
   #guest: Guest | null = null;
   #discarding: Promise<void> | null = null;
@@ -48,14 +50,14 @@ export class Standby {
     this.#view = view;
     this.#epoch = (view.lock.epoch + 1) as Epoch;
     this.memoryBytes = footprintBytes(view.spec, context.guests.capabilities());
-    this.#launching = this.#launch(admission).catch((error: unknown) => {
+    this.launching = this.#launch(admission).catch((error: unknown) => {
       context.log.debug(`${view.name}: no standby guest: ${String(error)}`, { vm: view.vm });
     });
   }
 
   /** The parked disks, if the guest is what a start with this lock and specification would launch; otherwise null. */
   async disksFor(epoch: Epoch, spec: VmSpec): Promise<ParkedDisks | null> {
-    await this.#launching;
+    await this.launching;
     const isSame =
       epoch === this.#epoch && JSON.stringify(spec) === JSON.stringify(this.#view.spec);
     return isSame && this.#isUsable() ? this.#parked : null;
@@ -71,7 +73,7 @@ export class Standby {
   /** Does nothing after `release`. Never rejects. */
   discard(): Promise<void> {
     this.#discarding ??= (async () => {
-      const killed = this.#launching.then(() => this.#kill());
+      const killed = this.launching.then(() => this.#kill());
       await settlesWithin(this.#context.clock, killTimeoutMs, killed);
       await this.#parked?.close().catch((error: unknown) => this.#context.log.debug(String(error)));
     })();
@@ -121,6 +123,9 @@ export class Standbys {
   readonly #admission: Admission;
   /** An entry stays until its guest and its exports are gone. */
   readonly #all = new Map<VmId, { readonly standby: Standby; readonly expiry: Timer }>();
+  /** Orders that wait for their launch, with the time at which each expires. */
+  readonly #queued = new Map<VmId, number>();
+  #launchCount = 0;
 
   constructor(context: RunnerContext, vms: LocalVms, admission: Admission) {
     this.#context = context;
@@ -130,17 +135,36 @@ export class Standbys {
 
   /** See `VmRunner.standbys`. */
   prepare(vm: VmId, forMs: number): void {
-    if (this.#all.has(vm) || this.#vms.isClosed) return;
+    this.#queued.set(vm, this.#context.clock.now() + forMs);
+    this.#launchQueued();
+  }
+
+  #launchQueued(): void {
+    for (const [vm, expiresAtMs] of this.#queued) {
+      if (this.#launchCount >= launchesAtOnce) return;
+      this.#queued.delete(vm);
+      this.#launch(vm, expiresAtMs - this.#context.clock.now());
+    }
+  }
+
+  #launch(vm: VmId, forMs: number): void {
+    if (forMs <= 0 || this.#all.has(vm) || this.#vms.isClosed) return;
     const view = this.#admitted(vm);
     if (view === null || !allowsStandby(view)) return;
     if (footprintBytes(view.spec, this.#context.guests.capabilities()) > this.#freeBytes()) return;
     const standby = new Standby(this.#context, this.#admission, view);
     const expiry = this.#context.clock.after(forMs, () => void this.discard(vm));
     this.#all.set(vm, { standby, expiry });
+    this.#launchCount += 1;
+    void standby.launching.then(() => {
+      this.#launchCount -= 1;
+      this.#launchQueued();
+    });
   }
 
   /** The caller must release or discard it. */
   take(vm: VmId): Standby | null {
+    this.#queued.clear(); // from now on the starts need the processors
     const known = this.#all.get(vm);
     known?.expiry.cancel();
     this.#all.delete(vm);
@@ -148,6 +172,7 @@ export class Standbys {
   }
 
   async discard(vm: VmId): Promise<void> {
+    this.#queued.delete(vm);
     const known = this.#all.get(vm);
     if (known === undefined) return;
     known.expiry.cancel();
@@ -156,6 +181,7 @@ export class Standbys {
   }
 
   async discardAll(): Promise<void> {
+    this.#queued.clear();
     await Promise.all([...this.#all.keys()].map((vm) => this.discard(vm)));
   }
 

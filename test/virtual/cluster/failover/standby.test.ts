@@ -58,3 +58,19 @@ it('does not keep its exports or a stopping daemon waiting if its process hangs'
   expect(target.streams.paths).toEqual([]);
   await cluster.wait(target.host?.stop() ?? Promise.reject(new Error('no daemon')));
 });
+
+it('is launched for many VMs, sixteen at a time', async () => {
+  const cluster = await QuietCluster.started({ hosts: 3 });
+  const names = Array.from({ length: 36 }, (_, index) => `vm-${index}`);
+  for (const name of names) await cluster.runVm(name, 3, { memoryBytes: 16 * MiB });
+  for (const machine of cluster.world.machines) machine.comesUpMs = 400;
+  cluster.world.isolate('both', 'host-3');
+  const standbys = () => cluster.world.machines.flatMap(({ incoming }) => [...incoming.keys()]);
+  await cluster.until(() => standbys().length > 0, 3000, 10);
+  await cluster.run(300);
+  expect(standbys()).toHaveLength(32);
+  await cluster.run(500);
+  const all = standbys();
+  await cluster.until(() => names.every((name) => cluster.boots(name) === 2), 15_000);
+  expect(all.map(({ state }) => state)).toEqual(names.map(() => 'running'));
+});
