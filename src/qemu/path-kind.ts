@@ -1,7 +1,9 @@
 // Finds out whether a path is a file or a block device, in a child process. If an NFS server is down the `stat` may
 // block forever, and would occupy one of this process's few file threads.
 
-import { execFile } from 'node:child_process';
+import { text } from 'node:stream/consumers';
+import { spawnDetached } from '../platform/linux/spawn.ts';
+import type { Clock } from '../ports/clock.ts';
 
 export type PathKind = 'file' | 'device';
 
@@ -13,25 +15,22 @@ const typeMask = 0o170_000;
 const kindOfType: Readonly<Record<number, PathKind>> = { 0o100_000: 'file', 0o060_000: 'device' };
 
 /** The kind of disk that lies at the path, or why a guest cannot have it as a disk. Symbolic links are followed. */
-export function pathKind(path: string): Promise<PathKind | { readonly problem: string }> {
-  const kind = new Promise<PathKind | { readonly problem: string }>((resolve) => {
-    execFile(
-      'stat',
-      ['--dereference', '--format=%f %F', '--', path],
-      { env: { ...process.env, LC_ALL: 'C' }, timeout: killedAfterMs, killSignal: 'SIGKILL' },
-      (error, out, said) => {
-        if (error?.killed === true) return resolve({ problem: notResponding });
-        if (error !== null) return resolve({ problem: reasonOf(said) ?? error.message });
-        const [mode = '', ...type] = out.trim().split(' ');
-        const kind = kindOfType[Number.parseInt(mode, 16) & typeMask];
-        resolve(
-          kind ?? { problem: `it is a ${type.join(' ')}, not a regular file or block device` },
-        );
-      },
-    );
-  });
-  // `execFile` throws if there is no memory for another process.
-  return kind.catch((error: unknown) => ({ problem: String(error) }));
+export async function pathKind(
+  path: string,
+  clock: Clock,
+): Promise<PathKind | { readonly problem: string }> {
+  try {
+    const command = ['stat', '--dereference', '--format=%f %F', '--', path];
+    const child = spawnDetached(command, { env: { ...process.env, LC_ALL: 'C' } });
+    const timer = clock.after(killedAfterMs, () => child.kill());
+    const said = await text(child.output).finally(() => timer.cancel());
+    const [, mode, type] = /^([0-9a-f]+) (.+)$/m.exec(said) ?? [];
+    if (mode === undefined) return { problem: reasonOf(said) ?? notResponding };
+    const kind = kindOfType[Number.parseInt(mode, 16) & typeMask];
+    return kind ?? { problem: `it is a ${type}, not a regular file or block device` };
+  } catch (error) {
+    return { problem: String(error) };
+  }
 }
 
 /** The system's error message, from the end of `stat: cannot statx 'PATH': No such file or directory`. */

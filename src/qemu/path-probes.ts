@@ -28,7 +28,7 @@ export class PathProbes {
   }
 
   #begin(path: string): Promise<Answer> {
-    const probe = pathKind(path);
+    const probe = pathKind(path, this.#clock);
     this.#probes.set(path, probe);
     void probe.then((answer) => {
       const forget = () => void this.#probes.delete(path);

@@ -1,8 +1,8 @@
 // The daemon's client for the guard: starts guards and speaks their line protocol (docs/internals/protocols/guard.md). Replies
 // arrive in the order of the commands. Unsolicited events begin with a word that no reply begins with.
 
-import { type ChildProcess, spawn } from 'node:child_process';
 import { HoldfastError } from '../../model/errors.ts';
+import { type Spawned, spawnDetached } from '../../platform/linux/spawn.ts';
 import type { Clock, Timer } from '../../ports/clock.ts';
 import { LineSocket } from '../line-socket.ts';
 import { guestFailed } from '../run-files.ts';
@@ -199,47 +199,30 @@ export interface GuardStart {
   readonly command: readonly string[];
 }
 
-/** A guard that has been started. Until it is ready, whoever started it has to take care of its process. */
-export interface StartedGuard {
-  readonly pid: number;
-  /** Resolves when the guest's program has begun; rejects with the guard's reason. */
-  readonly ready: Promise<void>;
-}
-
-/** Starts a guard with its guest, in a session of its own, because it must survive this process. */
-export function startGuard(start: GuardStart): StartedGuard {
-  // If there are no file descriptors left, the child has no pipes and emits `error`.
-  const child: ChildProcess = spawn(
+/** Starts a guard with its guest, in a session of its own, because it must survive this process. Resolves when the
+ * guest's program has begun; rejects with the guard's reason. */
+export async function startGuard(start: GuardStart): Promise<void> {
+  const command = [
     start.guardPath,
-    [
-      ...['--socket', start.socket, '--vm', start.vm, '--name', start.name],
-      ...['--epoch', String(start.epoch), '--deadline-ms', String(Math.floor(start.deadlineMs))],
-      ...(start.firmwareOptions ?? []),
-      ...['--log', start.log, ...(start.jailOptions ?? []), '--', ...start.command],
-    ],
-    { detached: true, stdio: ['ignore', 'pipe', 'pipe'], cwd: start.cwd },
-  );
-  const ready = new Promise<void>((resolve, reject) => {
-    let said = '';
-    let complaint = '';
-    child.stdout?.on('data', (bytes: Buffer) => {
-      said += bytes.toString('latin1');
-      if (!/^ready \d+\n/.test(said)) return;
-      child.unref();
-      child.stdout?.destroy();
-      child.stderr?.destroy();
-      resolve();
-    });
-    child.stderr?.on('data', (bytes: Buffer) => {
-      if (complaint.length < 4096) complaint += bytes.toString('utf8');
-    });
-    child.on('error', (error) =>
-      reject(guestFailed(`cannot start the guard ${start.guardPath}: ${error.message}`, error)),
+    ...['--socket', start.socket, '--vm', start.vm, '--name', start.name],
+    ...['--epoch', String(start.epoch), '--deadline-ms', String(Math.floor(start.deadlineMs))],
+    ...(start.firmwareOptions ?? []),
+    ...['--log', start.log, ...(start.jailOptions ?? []), '--', ...start.command],
+  ];
+  let child: Spawned;
+  try {
+    child = spawnDetached(command, { cwd: start.cwd });
+  } catch (error) {
+    throw guestFailed(
+      `cannot start the guard ${start.guardPath}: ${(error as Error).message}`,
+      error,
     );
-    child.on('close', (code, signal) => {
-      const reason = complaint.trim() || `it exited with ${signal ?? `status ${code}`}`;
-      reject(guestFailed(`the guard could not start VM ${start.name}: ${reason}`));
-    });
-  });
-  return { pid: child.pid ?? 0, ready };
+  }
+  let said = '';
+  for await (const text of child.output as AsyncIterable<string>) {
+    said = (said + text).slice(-4096);
+    if (/^ready \d+\n/m.test(said)) return;
+  }
+  const reason = said.trim() || `it exited with ${await child.exited}`;
+  throw guestFailed(`the guard could not start VM ${start.name}: ${reason}`);
 }

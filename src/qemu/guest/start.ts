@@ -123,7 +123,7 @@ export async function launchGuest(
       jailOptions: command.jailOptions,
       firmwareOptions: firmwareGuardOptions(launch, files, record.jail !== undefined),
       command: [table.machine.program, ...command.argv],
-    }).ready;
+    });
     const nowMs = clock.now();
     const status = await guest.connectGuard();
     if (nowMs >= status.nowMs + 1) {

@@ -73,7 +73,7 @@ async function namedFile(path: string, search: Search): Promise<ImageFile> {
   );
   const within = forbidden.find((folder) => isWithin(real, folder));
   if (within !== undefined) throw new Error(`guests get no access to ${within}`);
-  const kind = await inTime(pathKind(real), search.clock);
+  const kind = await inTime(pathKind(real, search.clock), search.clock);
   if (typeof kind !== 'string') throw new Error(kind.problem);
   return { path: real, kind };
 }

@@ -73,7 +73,7 @@ async function grant(
   jail: JailSettings | null,
   home: string,
 ): Promise<{ image: ImageLayer; jailOptions: readonly string[]; fdSets: readonly string[] }> {
-  const kind = await pathKind(disk.path);
+  const kind = await pathKind(disk.path, clock);
   if (typeof kind !== 'string') throw new Error(kind.problem);
   if (jail === null) return { image: { ...disk, kind }, jailOptions: [], fdSets: [] };
   const privatePaths = [runDir, ...(jail.privatePaths ?? [])];

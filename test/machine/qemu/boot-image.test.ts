@@ -1,7 +1,6 @@
 // Boot images may be on storage that all hosts see. Where that hangs, a start that waits for it keeps the VM from every
 // other host.
 
-import type { ExecFileOptions } from 'node:child_process';
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test, vi } from 'vitest';
@@ -16,12 +15,6 @@ vi.mock('node:fs/promises', async (original) => {
   // A thread that waits for what was mounted there waits on when something else is.
   const access = (path: string) => (storage.hangs ? new Promise(() => {}) : real.access(path));
   return { ...real, access };
-});
-vi.mock('node:child_process', async (original) => {
-  const real = await original<typeof import('node:child_process')>();
-  const execFile = (file: string, args: string[], options: ExecFileOptions, done: () => void) =>
-    real.execFile(file, args, { ...options, timeout: (options.timeout ?? 0) / 10 }, done);
-  return { ...real, execFile };
 });
 
 test('a boot image whose storage does not answer is a problem, until something else is mounted there', async () => {

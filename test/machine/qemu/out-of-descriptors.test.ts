@@ -11,7 +11,7 @@ const script = `
   console.log('begin');
   try { for (;;) openSync('/dev/null'); } catch {}
   let said = 'nothing';
-  try { await startGuard(start).ready; } catch (error) { said = error.code + ' ' + error.message; }
+  try { await startGuard(start); } catch (error) { said = error.code + ' ' + error.message; }
   await new Promise((resolve) => setTimeout(resolve, 300));
   console.log('lives on: ' + said);
   process.exit(0);

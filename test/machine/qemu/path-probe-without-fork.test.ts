@@ -1,12 +1,11 @@
-// Where the kernel has no memory for another process, Node does not report that as other errors: it throws.
+// The kernel has no memory for another process.
 
 import { expect, test, vi } from 'vitest';
 import { PathProbes } from '../../../src/qemu/path-probes.ts';
 import { clock } from '../../support/guests.ts';
 
-vi.mock('node:child_process', async (original) => ({
-  ...(await original<typeof import('node:child_process')>()),
-  execFile: () => {
+vi.mock('../../../src/platform/linux/spawn.ts', () => ({
+  spawnDetached: () => {
     throw new Error('spawn ENOMEM');
   },
 }));

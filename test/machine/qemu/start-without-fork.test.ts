@@ -15,6 +15,12 @@ vi.mock('node:child_process', async (original) => {
     real.spawn(host.hasProcesses ? program : '/nonexistent/EAGAIN', ...rest);
   return { ...real, spawn };
 });
+vi.mock('../../../src/platform/linux/spawn.ts', async (original) => {
+  const real = await original<typeof import('../../../src/platform/linux/spawn.ts')>();
+  const spawnDetached = (command: string[], ...rest: []) =>
+    real.spawnDetached(host.hasProcesses ? command : ['/nonexistent/EAGAIN'], ...rest);
+  return { spawnDetached };
+});
 
 test.each([
   ['that never ran there', false],
