@@ -249,6 +249,17 @@ groups:
           runbook: >-
             It runs as soon as it can. `holdfast events --vm {{ $labels.vm }}` shows what it waits for.
 
+      - alert: HoldfastStandbyLate
+        expr: max by (job, vm) (holdfast_standby_late) == 1
+        for: 2m
+        labels:
+          severity: warning
+        annotations:
+          summary: Standby VM {{ $labels.vm }} is older than its recovery point objective
+          runbook: >-
+            `holdfast standby show {{ $labels.vm }}` gives its age and any error. If there is none, check the backup
+            schedule in the other cluster.
+
       - alert: HoldfastBackupPaused
         expr: max by (job, vm, schedule) (holdfast_backup_schedule_paused) == 1
         for: 1d

@@ -3,6 +3,7 @@
 import type { Command } from '@commander-js/extra-typings';
 import { type ApiClient, ApiError } from '../../api/client/client.ts';
 import { isRepositoryName } from '../../model/backup/named-repository.ts';
+import { isFrequent } from '../../model/backup/schedule.ts';
 import { plainName } from '../shell/arguments.ts';
 import { UsageError } from '../shell/failure.ts';
 import type { Session } from '../shell/session.ts';
@@ -21,6 +22,9 @@ export function addScheduleCommands(backup: Command, session: Session): void {
   addOthers(group, session);
   addPauseAndResume(group, session);
 }
+
+const keepsAllWarning =
+  'warning: This schedule makes many backups, and keeps them all. Add, for example, `--keep-last 10 --keep-daily 7`.\n';
 
 function addSet(group: Command, session: Session): void {
   withRetentionOptions(group.command('set'))
@@ -75,6 +79,7 @@ function addSet(group: Command, session: Session): void {
         },
       });
       session.print(schedule, scheduleSetText);
+      if (schedule.keep === undefined && isFrequent(schedule)) session.io.err(keepsAllWarning);
     });
 }
 

@@ -1,5 +1,6 @@
 // Reads the standby VMs from the directory, and notes why one is not updated.
 
+import { HoldfastError } from '../../model/errors.ts';
 import type { VmId } from '../../model/ids.ts';
 import { recoveryPoints } from '../../model/standby/recovery-points.ts';
 import { settingsOf, standbyKey, standbyOf, standbyService } from '../../model/standby/standby.ts';
@@ -36,6 +37,24 @@ export function standbyViews(context: Context): VmView[] {
   return markedVms(context)
     .flatMap((vm) => context.storage.vm(vm) ?? [])
     .filter(({ lifecycle, spec }) => lifecycle === 'ready' && spec.standby !== undefined);
+}
+
+export function assertNotFollowed(
+  context: Context & Pick<HostContext, 'settings'>,
+  repository: string,
+): void {
+  const users = [
+    ...standbyViews(context).map(({ spec }) => standbyOf(spec)),
+    ...context.settings.all('standbyTag').values(),
+  ];
+  if (users.every((one) => one.repository !== repository)) return;
+  throw new HoldfastError(
+    'conflict',
+    `Repository ${repository} is followed by standby VMs or tags`,
+    {
+      todo: 'Change or remove them first: `holdfast standby list`.',
+    },
+  );
 }
 
 function problemOf(context: Context, vm: VmId): string | null {

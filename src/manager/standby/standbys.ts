@@ -21,6 +21,7 @@ import type {
 import type { Task } from '../../schema/tasks.ts';
 import type { VmView } from '../../storage/api/storage.ts';
 import { repositoryNamed } from '../backup/named/resolving.ts';
+import { onDutyHere } from '../backup/schedules/duty.ts';
 import { byName } from '../name-order.ts';
 import { removeVm } from '../vm/life-cycle.ts';
 import { refused } from '../vm/refused.ts';
@@ -42,6 +43,13 @@ export class StandbyVms {
     return standbyViews(this.#context)
       .map((view) => standbyInfo(this.#context, view))
       .sort(byName);
+  }
+
+  /** Those for which this host is on duty. */
+  own(): StandbyReply[] {
+    return standbyViews(this.#context)
+      .filter(onDutyHere(this.#context))
+      .map((view) => standbyInfo(this.#context, view));
   }
 
   async show(nameOrId: string): Promise<StandbyReply> {

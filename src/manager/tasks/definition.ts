@@ -25,7 +25,7 @@ export interface TaskDefinition<Order extends object, Result> {
   describe(
     view: VmView,
     order: Order,
-  ): Pick<TaskSpec, 'title' | 'user' | 'rank' | 'cancelRole' | 'bytesVerb'>;
+  ): Pick<TaskSpec, 'title' | 'user' | 'rank' | 'cancelRole' | 'bytesVerb' | 'isRoutine'>;
   /** Refuses a mistake before there is a task. It is called again if the VM moves or stops while the task waits. */
   check?(view: VmView, order: Order, isRunning: boolean): void | Promise<void>;
   /** The same, for what only the host that runs the task can tell. */

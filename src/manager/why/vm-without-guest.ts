@@ -212,6 +212,13 @@ function awaitingDependency(
 /** `holder`: the host whose lease has not expired. */
 function off(facts: VmFacts, holder: HostId | null): Verdict & { readonly wouldStartOn?: HostId } {
   const { view, ref, start, leaseLeftMs, survey } = facts;
+  if (view.spec.standby !== undefined) {
+    const main = finding('off', `VM ${view.name} is a standby VM`, {
+      next: 'It follows the backups of its original, and runs only after a promotion.',
+      actions: [run('Show its recovery points', `standby show ${ref}`)],
+    });
+    return { state: 'off', main };
+  }
   if (view.spec.template === true) {
     const main = finding('off', `VM ${view.name} is a template`, {
       next: 'It cannot be started.',

@@ -71,6 +71,24 @@ export function isCheckDue(schedule: Schedule, check: ScheduledCheck, now: numbe
   return last === undefined || last > now || nextOccurrence(parseCalendar(calendar), last) <= now;
 }
 
+/** Whether it runs more than 12 times in an hour. */
+export function isFrequent({ calendar }: Pick<ScheduleSettings, 'calendar'>): boolean {
+  const { minutesOfDay } = parseCalendar(calendar);
+  return minutesOfDay.some((minute, at) => (minutesOfDay[at + 12] ?? Infinity) - minute < 60);
+}
+
+/** The last run of a frequent schedule, if it began in the same period of so many minutes as this one. */
+export function runInSamePeriod(
+  schedule: Schedule,
+  run: ScheduledRun,
+  minutes: number,
+): RunResult | null {
+  const { last } = schedule;
+  const periodOf = ({ startedAt }: ScheduledRun): number =>
+    Math.floor(startedAt / (minutes * 60_000));
+  return last !== null && periodOf(last) === periodOf(run) && isFrequent(schedule) ? last : null;
+}
+
 export const isDue = ({ nextAt, paused }: Schedule, now: number): boolean =>
   paused === undefined && nextAt <= now;
 

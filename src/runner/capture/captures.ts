@@ -34,6 +34,11 @@ interface Parts {
 export class Captures {
   readonly #context: RunnerContext;
   readonly #parts: Parts;
+  /** The last capture that was kept of each stopped VM. Its disks are unchanged if no lock has come between. */
+  readonly #keptWhileOff = new Map<
+    VmId,
+    { epoch: number; trackFor: string | undefined; name: string }
+  >();
 
   constructor(context: RunnerContext, parts: Parts) {
     this.#context = context;
@@ -77,7 +82,11 @@ export class Captures {
   ): Promise<void> {
     const { clock } = this.#context;
     const entry = held.running?.entry;
-    const opened = new OpenCapture(this.#context, this.#parts.backendOf, held, request);
+    const { trackFor } = request;
+    const kept = entry === undefined ? this.#keptWhileOff.get(held.vm) : undefined;
+    const since = kept?.epoch === held.epoch - 1 && kept.trackFor === trackFor ? kept.name : null;
+    this.#keptWhileOff.delete(held.vm);
+    const opened = new OpenCapture(this.#context, this.#parts.backendOf, held, request, since);
     try {
       this.#admit(held.vm, held.name, request); // it may have started during the wait
       await this.#prepare(held);
@@ -94,7 +103,10 @@ export class Captures {
       const end = await held.objects
         .unlessOver(Promise.race([closing, opened.broken]))
         .catch((error: unknown) => opened.fail(asHoldfastError(error)));
-      if (typeof end === 'string') await opened.keep(end);
+      if (typeof end !== 'string') return;
+      await opened.keep(end);
+      if (entry === undefined)
+        this.#keptWhileOff.set(held.vm, { epoch: held.epoch, trackFor, name: end });
     } catch (error) {
       throw held.obstacle() ?? error;
     } finally {

@@ -23,6 +23,7 @@ import type { DiskReader } from '../../storage/api/local-nbd.ts';
 import type { BackendOf } from '../backends/backend.ts';
 import type { RunnerContext } from '../context.ts';
 import type { SnapshotVm } from '../snapshots/participant.ts';
+import { ClusterSet } from './cluster-set.ts';
 import { GuestInstant, type WhileHeld } from './guest-instant.ts';
 import { CaptureScope } from './scope.ts';
 
@@ -32,6 +33,7 @@ const leasePollMs = 100;
 export class OpenCapture extends CaptureScope {
   readonly #backendOf: BackendOf;
   readonly #request: CaptureRequest;
+  readonly #unchangedSince: string | null;
   #instant: GuestInstant | null = null;
   #verified: Promise<unknown> = Promise.resolve();
 
@@ -40,10 +42,12 @@ export class OpenCapture extends CaptureScope {
     backendOf: BackendOf,
     held: SnapshotVm,
     request: CaptureRequest,
+    unchangedSince: string | null,
   ) {
     super(context, held);
     this.#backendOf = backendOf;
     this.#request = request;
+    this.#unchangedSince = unchangedSince;
   }
 
   async open(whileHeld: WhileHeld): Promise<Omit<VmCapture, 'close'>> {
@@ -109,11 +113,15 @@ export class OpenCapture extends CaptureScope {
     return chains;
   }
 
-  async #serve({ name }: DiskSpec, live: DiskReader): Promise<CapturedDisk> {
+  async #serve(disk: DiskSpec, live: DiskReader): Promise<CapturedDisk> {
+    const { name } = disk;
     const { trackFor } = this.#request;
     const reader = this.#instant?.readerOf(name, live) ?? live;
-    const known = trackFor === undefined ? null : await this.#instant?.changesOf(name, trackFor);
+    const tracked = trackFor === undefined ? null : await this.#instant?.changesOf(name, trackFor);
     const { sizeBytes } = reader;
+    // Files and RBD images can be written without the lock.
+    const since = isObjectDisk(disk) ? this.#unchangedSince : null;
+    const known = since === null ? tracked : { since, clusters: new ClusterSet(sizeBytes) };
     const address = { socket: this.newSocket(), exportName: name };
     const failed = (error: unknown): never => {
       const { code, message } = asHoldfastError(error, 'disk-error');

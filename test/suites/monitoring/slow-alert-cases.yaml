@@ -11,16 +11,20 @@ tests:
         values: "-600000+0x25"
       - series: 'holdfast_backup_test_failed{job="holdfast",instance="h1",vm="web"}'
         values: "1+0x25"
+      - series: 'holdfast_standby_late{job="holdfast",instance="h1",vm="mail"}'
+        values: "1+0x25"
       - series: 'holdfast_backup_schedule_paused{job="holdfast",instance="h1",vm="web",schedule="nightly"}'
         values: "1+0x25"
     promql_expr_test:
       - expr: &firing sum without (alertstate, job, severity) (ALERTS{alertstate="firing"})
         eval_time: 2h
         exp_samples:
+          - { labels: '{alertname="HoldfastStandbyLate",vm="mail"}', value: 1 }
           - { labels: '{alertname="HoldfastBackupTestFailed",vm="web"}', value: 1 }
       - expr: *firing
         eval_time: 50h
         exp_samples:
+          - { labels: '{alertname="HoldfastStandbyLate",vm="mail"}', value: 1 }
           - { labels: '{alertname="HoldfastBackupTestFailed",vm="web"}', value: 1 }
           - { labels: '{alertname="HoldfastBackupOld",vm="web"}', value: 1 }
           - { labels: '{alertname="HoldfastBackupPaused",vm="web",schedule="nightly"}', value: 1 }

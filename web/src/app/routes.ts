@@ -3,6 +3,7 @@
 import {
   Activity,
   Archive,
+  DatabaseBackup,
   Disc3,
   FlaskConical,
   HardDrive,
@@ -40,6 +41,7 @@ export const pages: Readonly<Record<string, ComponentType>> = {
   '/storage': storage,
   '/storage/storages': storage,
   '/backups': lazy(async () => (await import('../pages/backups/backups-page.tsx')).BackupsPage),
+  '/standby': lazy(async () => (await import('../pages/standby/standby-page.tsx')).StandbyPage),
   '/failovers': failovers,
   '/failovers/migrations': failovers,
   '/availability/:tab?': lazy(
@@ -66,6 +68,7 @@ export const navigation: readonly { label: string; href: string; icon: LucideIco
   { label: 'Hosts', href: '/hosts', icon: Server },
   { label: 'Storage', href: '/storage', icon: HardDrive },
   { label: 'Backups', href: '/backups', icon: Archive },
+  { label: 'Standby', href: '/standby', icon: DatabaseBackup },
   { label: 'Failovers', href: '/failovers', icon: LifeBuoy },
   { label: 'Availability', href: '/availability', icon: Activity },
   { label: 'Events', href: '/events', icon: ScrollText },

@@ -29,6 +29,7 @@ export function monitoringHandlers(manager: Manager, app: App): Handlers<typeof 
         emails: manager.email.list(),
         schedules: manager.backupSchedules.own(),
         backupAges: manager.backupAges(),
+        standbys: manager.standbys.own(),
       });
       return reply.type(prometheusContentType).send(text);
     },

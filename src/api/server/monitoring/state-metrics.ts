@@ -9,6 +9,7 @@ import { eventTypes } from '../../../model/events.ts';
 import type { DiskIo } from '../../../model/monitoring/disk-io.ts';
 import { redundancyStates } from '../../../model/redundancy.ts';
 import { warningCodes } from '../../../model/warnings.ts';
+import type { StandbyReply } from '../../../schema/standby/standbys.ts';
 import type { StorageReply } from '../../../schema/storage/ceph.ts';
 import type { DeviceView } from '../../../storage/api/storage.ts';
 
@@ -20,6 +21,7 @@ export interface State extends Snapshot {
   /** Only those for which this host is on duty. */
   readonly schedules: readonly ScheduleInfo[];
   readonly backupAges: readonly VmAges[];
+  readonly standbys: readonly StandbyReply[];
   /** Only those on Ceph. */
   readonly storages: readonly StorageReply[];
 }
@@ -332,6 +334,29 @@ const backupMetrics: readonly StateMetric[] = [
   ),
 ];
 
+const perStandby = per<StandbyReply>(['vm', 'vm_id'], ({ standbys }) =>
+  standbys.map((it) => [[it.name, it.vm], it]),
+);
+
+const standbyMetrics: readonly StateMetric[] = [
+  perStandby('standby_age_seconds', "The age of the standby VM's newest recovery point.", (it) =>
+    seconds(it.ageMs),
+  ),
+  perStandby('standby_rpo_seconds', "The standby VM's recovery point objective.", (it) =>
+    seconds(it.rpoMs),
+  ),
+  perStandby(
+    'standby_late',
+    'Whether the standby VM has no recovery point within its objective.',
+    (it) => it.isLate,
+  ),
+  perStandby(
+    'standby_failed',
+    'Whether the newest backup cannot be applied to the standby VM.',
+    (it) => it.problem !== null,
+  ),
+];
+
 function channelMetrics(channel: string, label: string, key: 'webhooks' | 'emails'): StateMetric[] {
   const perReceiver = per<Receiver>([label], (state) => state[key].map((it) => [[it.name], it]));
   return [
@@ -375,6 +400,7 @@ export const stateMetrics: readonly StateMetric[] = [
   ...guestMetrics,
   ...storageMetrics,
   ...backupMetrics,
+  ...standbyMetrics,
   ...channelMetrics('webhook', 'webhook', 'webhooks'),
   ...channelMetrics('email', 'notification', 'emails'),
   ...processMetrics,

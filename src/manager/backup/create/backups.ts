@@ -52,17 +52,20 @@ function backupTask(
       rank: order.schedule === null ? 'user' : 'scheduled',
       cancelRole: 'admin',
       bytesVerb: 'backed up',
+      isRoutine: order.reported !== undefined,
     }),
     async work({ vm, name }, { order }, task) {
       const made = await new BackupJob(context, order).run(task);
       const { id: backup, consistency, readBytes, storedBytes } = made;
       const details = { backup, schedule: order.schedule, consistency, readBytes, storedBytes };
-      emit('backup.created', createdText(made), { vm, name }, details);
+      if (order.reported !== 'success')
+        emit('backup.created', createdText(made), { vm, name }, details);
       return made;
     },
     onFailure({ vm, name }, { order }, { code, message }) {
       const text = `The backup of VM ${name} to ${order.directory} failed: ${message}`;
-      emit('backup.failed', text, { vm, name }, { schedule: order.schedule, code });
+      if (order.reported !== 'failure')
+        emit('backup.failed', text, { vm, name }, { schedule: order.schedule, code });
     },
   };
 }

@@ -11,6 +11,7 @@ import type {
   RepositorySavedReply,
 } from '../../../schema/backup/repositories.ts';
 import type { HostContext } from '../../context/host.ts';
+import { assertNotFollowed } from '../../standby/records.ts';
 import { refused } from '../../vm/refused.ts';
 import { requireRepositories } from '../create/backup-job.ts';
 import type { ScheduleInfo } from '../schedules/api.ts';
@@ -130,6 +131,7 @@ export class NamedRepositories {
       const todo = 'Change or remove the schedules first: `holdfast backup schedule list`.';
       throw new HoldfastError('conflict', text, { todo });
     }
+    assertNotFollowed(this.#context, name);
     const write = await settings.set('backupRepository', null, name);
     emit('backup.repositoryRemoved', `Removed repository ${name}`, undefined, { repository: name });
     return { ...info, ...write };

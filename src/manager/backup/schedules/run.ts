@@ -5,6 +5,7 @@ import { expiredBackups } from '../../../model/backup/retention.ts';
 import {
   finished,
   type RunResult,
+  runInSamePeriod,
   type Schedule,
   type ScheduledRun,
 } from '../../../model/backup/schedule.ts';
@@ -20,6 +21,8 @@ import type { ScheduledCopies } from './copies.ts';
 import { changeSchedule, readSchedules } from './records.ts';
 
 const recordAgainAfterMs = 5000;
+/** A frequent schedule repeats an event once in this period. It also prunes less often, because that reads every manifest. */
+const periodMinutes = { event: 60, prune: 10 };
 
 export interface Run {
   readonly view: VmView;
@@ -41,7 +44,11 @@ export async function carryOut(context: ScheduleContext, run: Run): Promise<void
   let made: MadeBackup;
   try {
     const order = { vm: view.vm, directory, repositoryId, keyFile, schedule: name, user: null };
-    made = await context.runBackup(order).done.finally(run.onBackupEnded);
+    const recent = runInSamePeriod(schedule, claim, periodMinutes.event);
+    const reported = recent?.backup === null ? 'failure' : 'success';
+    made = await context
+      .runBackup(recent === null ? order : { ...order, reported })
+      .done.finally(run.onBackupEnded);
   } catch (error) {
     return record(context, run, { ...claim, backup: null, error: asHoldfastError(error).message });
   }
@@ -130,6 +137,8 @@ async function prune(
 ): Promise<void> {
   const { view } = run;
   const { name } = run.schedule;
+  if (runInSamePeriod(run.schedule, run.claim, periodMinutes.prune)?.error === null) return;
+  const recent = runInSamePeriod(run.schedule, run.claim, periodMinutes.event);
   try {
     const expired = retentions.every((keep) => keep !== undefined)
       ? await expiredIn(context, run, made, at, retentions)
@@ -137,14 +146,15 @@ async function prune(
     if (expired.length === 0) return await cleanUp(context, at);
     const { freedBytes, locked = [] } = await requireRepositories(context).prune(at, expired).done;
     const removed = expired.length - locked.length;
-    if (removed === 0) return;
+    if (removed === 0 || recent !== null) return;
     const count = removed === 1 ? '1 backup' : `${removed} backups`;
     const text = `Schedule ${name} removed ${count} of VM ${view.name} from ${at.path}`;
     context.emit('backup.pruned', text, view, { schedule: name, removed, freedBytes });
   } catch (cause) {
     const { code, message } = asHoldfastError(cause);
     const text = `Schedule ${name} of VM ${view.name} could not prune ${at.path}: ${message}`;
-    if (!run.isStopped()) context.emit('backup.pruneFailed', text, view, { schedule: name, code });
+    if (!run.isStopped() && !recent?.error?.includes('Pruning'))
+      context.emit('backup.pruneFailed', text, view, { schedule: name, code });
     throw cause;
   }
 }

@@ -1,4 +1,4 @@
-// Serves a simulated chain of layers, read-only, from a process that ends with the daemon.
+// Serves a simulated chain of layers from a process that ends with the daemon.
 
 import { HoldfastError } from '../../../model/errors.ts';
 import type { ChainExport, ChainExportRequest } from '../../../ports/hypervisor/disk-layers.ts';
@@ -14,20 +14,19 @@ import { Chain, type Link } from './chain.ts';
 const ioError = 5;
 const silent: Log = { debug() {}, info() {}, warn() {}, error() {}, child: () => silent };
 
-/** Only `usedBlocks` can hold data. Reads are whole blocks. */
+/** Only `usedBlocks` can hold data. Requests are whole blocks. */
 export async function serveChain(
   streams: LocalStreams,
   daemon: Process,
   usedBlocks: readonly number[],
   request: ChainExportRequest,
 ): Promise<ChainExport> {
-  if (!request.readOnly) throw new HoldfastError('bad-request', 'A chain is served read-only');
   const links: Link[] = [];
   let sizeBytes = 0;
   for (const { name, socket } of request.chain) {
     const connection = await connectOnce(streams, socket, name, daemon);
     sizeBytes = connection.sizeBytes - (links.length === 0 ? 0 : blockBytes);
-    links.push({ name, client: readerOf(connection) });
+    links.push({ name, client: clientOf(connection) });
   }
   const chain = new Chain(links, () => {});
   const within = (offset: number, length: number) =>
@@ -42,11 +41,15 @@ export async function serveChain(
       return bytes;
     },
     zeroBytes: async (offset, length) => Math.min(length, ...within(offset, length)),
+    ...(!request.readOnly && {
+      write: (offset, length, bytes) =>
+        answered((done) => chain.write(offset, bytes ?? new Uint8Array(length), false, done)),
+    }),
   });
   let onEnded: (reason: HoldfastError) => void;
   return {
     ended: new Promise((resolve) => (onEnded = resolve)),
-    flush: async () => {},
+    flush: () => answered((done) => chain.flush(done)),
     async close() {
       chain.close();
       await server.close();
@@ -55,15 +58,31 @@ export async function serveChain(
   };
 }
 
-function readerOf(connection: Connection): DiskClient {
+function answered(request: (done: (error: number) => void) => void): Promise<void> {
+  return new Promise((resolve, reject) =>
+    request((error) =>
+      error === 0 ? resolve() : reject(new HoldfastError('disk-error', 'a write has failed')),
+    ),
+  );
+}
+
+function clientOf(connection: Connection): DiskClient {
   return {
     read: (offset, length, done) =>
       void connection.read(offset, length).then(
         (data) => done(data, 0),
         () => done(new Uint8Array(0), ioError),
       ),
-    write: (_offset, _data, _fua, done) => done(ioError),
-    flush: (done) => done(0),
+    write: (offset, data, _fua, done) =>
+      void connection.write(offset, data).then(
+        () => done(0),
+        () => done(ioError),
+      ),
+    flush: (done) =>
+      void connection.flush().then(
+        () => done(0),
+        () => done(ioError),
+      ),
     isMissed: () => false,
     close: () => connection.close(),
   };

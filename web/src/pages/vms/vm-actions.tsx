@@ -99,6 +99,7 @@ function SuspendedActions({ vm: { id, name } }: { vm: VmReply }) {
 export function VmActions({ vm }: { vm: VmReply }) {
   const { route } = useLocation();
   const [dialog, setDialog] = useState<'edit' | 'migrate' | 'clone' | null>(null);
+  if (vm.spec.standby) return <Button onClick={() => route('/standby')}>Standby VMs</Button>;
   const isOff = vm.power === 'off';
   const isTemplate = vm.spec.template === true;
   const isDown = isOff && vm.protection.status !== 'protected';

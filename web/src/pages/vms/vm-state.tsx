@@ -19,6 +19,7 @@ const powers: Readonly<Record<VmReply['power'], Word>> = {
 
 export function stateOf(vm: VmReply): Word {
   const { power, protection, migration, note, spec, suspended, service } = vm;
+  if (spec.standby) return ['Standby', 'neutral'];
   if (spec.template) return ['Template', 'neutral'];
   if (migration !== undefined) return ['Migrating', 'info'];
   if (service?.state === 'failing') return ['Service failing', 'danger'];
@@ -47,7 +48,9 @@ export function storageOf({ accessible, redundancy: { state } }: VmReply): Word 
 /** Both in one word: the state of the storage unless that is healthy, and then that of HA if the VM can run. */
 export function safetyOf(vm: VmReply): Word {
   const storage = storageOf(vm);
-  return storage[1] === 'good' && !vm.spec.template ? protectionOf(vm) : storage;
+  return storage[1] === 'good' && !vm.spec.template && !vm.spec.standby
+    ? protectionOf(vm)
+    : storage;
 }
 
 export const badge = ([word, tone]: Word) => <Badge tone={tone}>{word}</Badge>;

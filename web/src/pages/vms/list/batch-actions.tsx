@@ -45,7 +45,8 @@ export interface BatchAction {
 }
 
 const unlessRunning = (vm: VmReply) => vm.power !== 'running' && 'Not running';
-const ifTemplate = (vm: VmReply) => vm.spec.template === true && 'A template';
+const ifNeverRuns = (vm: VmReply) =>
+  vm.spec.standby ? 'A standby VM' : vm.spec.template === true && 'A template';
 /** A suspended VM is always skipped, because a forced stop would discard its memory. */
 const ifDown = (vm: VmReply) =>
   vm.power === 'off' &&
@@ -79,7 +80,7 @@ export const batchActions: readonly BatchAction[] = [
     name: 'Start',
     icon: Play,
     effect: 'Each starts on the best host. Suspended VMs resume.',
-    skipReason: (vm) => ifTemplate(vm) || (vm.power === 'running' && 'Already running'),
+    skipReason: (vm) => ifNeverRuns(vm) || (vm.power === 'running' && 'Already running'),
     run: ({ id }) => callAsTask('POST /v1/vms/:vm/start', { vm: id }),
   },
   {
@@ -118,7 +119,7 @@ export const batchActions: readonly BatchAction[] = [
     name: 'Snapshot',
     icon: Camera,
     effect: 'Each gets a snapshot of its disks. The snapshots are not of the same instant.',
-    skipReason: ifTemplate,
+    skipReason: ifNeverRuns,
     fields: (form, onChange) => (
       <TextField label="Name" placeholder="Automatic" {...binder(form, onChange)('snapshot')} />
     ),

@@ -1,0 +1,154 @@
+// The standby VMs, with the age of each against its recovery point objective.
+
+import { DatabaseBackup, Pencil, Plus, RefreshCw, Trash2 } from 'lucide-preact';
+import { useState } from 'preact/hooks';
+import type { StandbyReply, StandbyTagReply } from '../../../../src/schema/standby/standbys.ts';
+import { call } from '../../api/client.ts';
+import { useResource } from '../../api/resource.ts';
+import { Badge } from '../../components/badge.tsx';
+import { Button } from '../../components/button.tsx';
+import { Card } from '../../components/card.tsx';
+import { DialogButton } from '../../components/dialog-button.tsx';
+import { Page } from '../../components/page.tsx';
+import { EmptyState, Loaded } from '../../components/states.tsx';
+import { type Column, Table } from '../../components/table.tsx';
+import { formatDuration, formatTime } from '../../format.ts';
+import { ActiveTasks } from '../images/active-tasks.tsx';
+import { reportTask } from '../vms/change-report.ts';
+import { AddDialog, askToRemove, SettingsDialog, type Subject } from './standby-dialogs.tsx';
+
+function stateOf({ isLate, problem }: StandbyReply) {
+  if (isLate) return <Badge tone="danger">Late</Badge>;
+  return problem === null ? (
+    <Badge tone="good">Within RPO</Badge>
+  ) : (
+    <Badge tone="warning">Failing</Badge>
+  );
+}
+
+const settingColumns: readonly Column<Subject>[] = [
+  { header: 'RPO', cell: ({ rpoMs }) => formatDuration(rpoMs) },
+  { header: 'Repository', secondary: true, cell: ({ repository }) => repository },
+];
+
+const columns: readonly Column<StandbyReply>[] = [
+  {
+    header: 'Name',
+    cell: ({ vm, name }) => <a href={`/vms/${vm}`}>{name}</a>,
+    sortBy: ({ name }) => name,
+  },
+  {
+    header: 'State',
+    cell: (one) => (
+      <>
+        {stateOf(one)} <small class="muted">{one.problem}</small>
+      </>
+    ),
+  },
+  {
+    header: 'Age',
+    cell: ({ ageMs }) =>
+      ageMs === null ? 'No recovery point' : formatDuration(1000 * Math.ceil(ageMs / 1000)),
+    sortBy: ({ ageMs }) => ageMs ?? Number.MAX_VALUE,
+  },
+  ...settingColumns,
+  { header: 'Cluster', secondary: true, cell: ({ points }) => points.at(-1)?.cluster },
+  {
+    header: 'Recovery points',
+    secondary: true,
+    cell: ({ points }) => points[0] && `${points.length}, since ${formatTime(points[0].createdAt)}`,
+  },
+];
+
+const tagColumns: readonly Column<StandbyTagReply>[] = [
+  { header: 'Tag', cell: ({ tag }) => tag },
+  ...settingColumns,
+];
+
+async function update({ vm, name }: StandbyReply): Promise<void> {
+  reportTask(
+    await call('POST /v1/standbys/:vm/update', { vm }),
+    () => `${name} has the newest backup`,
+  );
+}
+
+function Actions({ subject, onEdit }: { subject: Subject; onEdit: () => void }) {
+  const name = 'tag' in subject ? `the tag ${subject.tag}` : subject.name;
+  return (
+    <span style={{ display: 'inline-flex' }}>
+      {'vm' in subject && (
+        <Button
+          variant="quiet"
+          needs="operator"
+          icon={RefreshCw}
+          label={`Update ${name} now`}
+          onClick={() => update(subject)}
+        />
+      )}
+      <Button variant="quiet" needs="admin" icon={Pencil} label={`Edit ${name}`} onClick={onEdit} />
+      <Button
+        variant="quiet"
+        needs="admin"
+        icon={Trash2}
+        label={`Remove ${name}`}
+        onClick={() => askToRemove(subject)}
+      />
+    </span>
+  );
+}
+
+export function StandbyPage() {
+  const standbys = useResource('GET /v1/standbys', { everyMs: 5000 });
+  const tags = useResource('GET /v1/standby-tags', {}).data ?? [];
+  const [edited, setEdited] = useState<Subject | null>(null);
+  const actions: Column<Subject> = {
+    header: 'Actions',
+    align: 'end',
+    cell: (subject) => <Actions subject={subject} onEdit={() => setEdited(subject)} />,
+  };
+  const add = (
+    <DialogButton
+      variant="primary"
+      icon={Plus}
+      needs="admin"
+      dialog={(onClose) => <AddDialog onClose={onClose} />}
+    >
+      Add standby VMs
+    </DialogButton>
+  );
+  const empty = (
+    <EmptyState icon={DatabaseBackup} title="No standby VMs yet">
+      A standby VM is a stopped copy of another cluster's VM, kept up to date from its backups.
+    </EmptyState>
+  );
+  return (
+    <Page title="Standby VMs" actions={add}>
+      <ActiveTasks kind="standby.add" />
+      <Card flush>
+        <Loaded resource={standbys}>
+          {(rows) => (
+            <Table
+              label="Standby VMs"
+              columns={[...columns, actions]}
+              rows={rows}
+              rowKey={({ vm }) => vm}
+              empty={empty}
+            />
+          )}
+        </Loaded>
+      </Card>
+      {tags.length > 0 && (
+        <Card title="Followed tags" flush>
+          <Table
+            label="Followed tags"
+            columns={[...tagColumns, actions]}
+            rows={tags}
+            rowKey={({ tag }) => tag}
+            empty={null}
+          />
+        </Card>
+      )}
+      {edited && <SettingsDialog subject={edited} onClose={() => setEdited(null)} />}
+    </Page>
+  );
+}
