@@ -53,12 +53,12 @@ function service({ view, info, ref, disarmed }: VmFacts): Risk[] {
     return risk(
       'its service cannot be checked',
       'service-unknown',
-      `Its host cannot run ${problem}`,
+      `A service check cannot be run: ${problem}`,
       {
         next: 'The service may well be up. HA does not restart the VM for this.',
         actions: [
           byHand(
-            "For tcp and http, give each host an address in the guest's subnet; for exec, run qemu-guest-agent in the guest",
+            "For tcp and http, give each host an address in the guest's subnet, or forward the port of a user-mode card; for exec, run qemu-guest-agent in the guest",
           ),
           run('Remove its checks', `vm set ${ref} --unset check`),
         ],
@@ -66,7 +66,7 @@ function service({ view, info, ref, disarmed }: VmFacts): Risk[] {
     );
   }
   const restarts = view.spec.whenFailing === 'restart' && view.spec.protected && disarmed === null;
-  return risk('its service is failing', 'service-failing', `It fails ${problem}`, {
+  return risk('its service is failing', 'service-failing', `A service check fails: ${problem}`, {
     next: restarts
       ? `HA restarts it when it has been failing for ${grace}, at most ${haLimits.hungRestarts} times in an hour.`
       : 'HA does not restart it for this.',

@@ -35,7 +35,6 @@ it('reaches its own guest, and nothing else', async ({ signal }) => {
   await expect
     .poll(() => vm('timeline web'), { timeout: 120_000, interval: 3000 })
     .toMatch(/service/);
-  console.log(await vm('timeline web'), await vm('show web'), await vm('list'));
   await vm('stop web --force');
 
   await vm(
@@ -44,8 +43,6 @@ it('reaches its own guest, and nothing else', async ({ signal }) => {
   expect(await vm('start user --wait')).toContain('is serving');
   await expectOf('user', 'tcp:81', /^failing.*refused/);
   await expectOf('user', 'http:81', /^failing.*closed/);
-  console.log(await vm('why user'));
   await expectOf('user', 'tcp:82', /^unknown.*no forward/);
-  console.log(await vm('why user'));
   expect(lab.daemonExits).toEqual([]);
 });
