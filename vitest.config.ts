@@ -14,6 +14,7 @@
 // files    Files from a backup with libguestfs, for `make test-files`.
 // checks   Service checks of real guests, for `make test-checks`.
 // mixed    The random sequences of `make test-mixed`.
+// drill    Drills against their rehearsals, for `make test-drill`.
 // ceph     Faults of a real Ceph, for `make test-ceph`.
 // monitoring  Prometheus and real daemons, for `make test-monitoring`.
 
@@ -169,6 +170,14 @@ export default defineConfig({
           name: 'kvm',
           include: ['test/suites/kvm/*.run.ts'],
           testTimeout: 20 * MINUTE_MS,
+          hookTimeout: 2 * MINUTE_MS,
+        },
+      },
+      {
+        test: {
+          name: 'drill',
+          include: ['test/suites/drill/*.run.ts'],
+          testTimeout: 10 * MINUTE_MS,
           hookTimeout: 2 * MINUTE_MS,
         },
       },

@@ -32,7 +32,7 @@ function othersText(active: OperationKind): string {
 
 function conflictRow(active: OperationKind): string[] {
   const { title, power } = operationRules[active];
-  const ofGuest = (['stop', 'reboot', 'devices'] as const).map((request) =>
+  const ofGuest = (['stop', 'reboot', 'devices', 'drill'] as const).map((request) =>
     power === 'off' ? '-' : verbs[requestOutcome(request, active)],
   );
   const start = power === 'running' ? '-' : verbs[requestOutcome('start', active)];
@@ -44,7 +44,15 @@ export function operationsPage(): string {
   return page('What excludes what', 'src/model/operations/conflicts.ts', [
     'A VM is busy with one operation at a time. Others wait, and `holdfast task list` shows for what. An evacuation goes first, then what users have asked for, then scheduled work. A failover waits for none of them.',
     table(
-      ['during', 'another operation', 'a start', 'a stop', 'a reboot', 'a reset or device change'],
+      [
+        'during',
+        'another operation',
+        'a start',
+        'a stop',
+        'a reboot',
+        'a reset or device change',
+        'a drill',
+      ],
       kinds.map(conflictRow),
     ),
     'A merge, backup or clone that was ended in this way begins again by itself. An automatic migration waits where that of a user is refused.',

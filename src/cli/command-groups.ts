@@ -9,6 +9,7 @@ const loaders = new Map<string, (word: string) => Promise<CommandGroup>>([
   ['host', async (word) => (await import('./host/host.ts')).hostCommands(word)],
   ['vm', async (word) => (await import('./vm/vm.ts')).vmCommands(word)],
   ['ha', async () => (await import('./cluster/ha.ts')).haCommands],
+  ['drill', async () => (await import('./drill/drill-commands.ts')).drillCommands],
   ['apply', async () => (await import('./apply/apply-command.ts')).applyCommand],
   ['disk', async () => (await import('./disk/disk.ts')).diskCommands],
   ['image', async () => (await import('./images/image-commands.ts')).imageCommands],

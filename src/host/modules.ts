@@ -147,7 +147,8 @@ export function createModules(
     level,
     peer: networks.ha,
     log: log.child('ha'),
-    emit: (event) => base.events.add(event),
+    // A host that has cut itself off would report all others as failed.
+    emit: (event) => void (networks.isOffline || base.events.add(event)),
   });
   const policies = createPolicies({
     ...base,
@@ -170,6 +171,10 @@ export function createModules(
     exportDisks: exporterOf(base, runner),
     copyExport: createExportCopier(ports.streams),
     isWitness: (name) => members.list().some((it) => it.name === name && it.kind === 'witness'),
+    setOffline(isOffline) {
+      base.storage.excuseOutage();
+      networks.setOffline(isOffline);
+    },
     isLastIssuer: (name) => members.isLastIssuer(name),
     caKeyHolders: () => options.caKey?.holders() ?? null,
   });

@@ -15,6 +15,7 @@ export class Networks {
   readonly #self: HostId;
   readonly #ports: HostPorts;
   readonly #members: MemberList;
+  #isOffline = false;
 
   constructor(self: HostId, ports: HostPorts, members: MemberList, log: Log) {
     this.#self = self;
@@ -44,6 +45,16 @@ export class Networks {
     for (const transport of [this.#ports.storageNetwork, this.#ports.haNetwork]) {
       transport.admit((host, level) => level >= floor() || this.#members.isRemoved(host));
     }
+  }
+
+  get isOffline(): boolean {
+    return this.#isOffline;
+  }
+
+  setOffline(isOffline: boolean): void {
+    this.#isOffline = isOffline;
+    this.#ports.storageNetwork.setOffline(isOffline);
+    this.#ports.haNetwork.setOffline(isOffline);
   }
 
   /** Closes the transports of a removed host. Its peers keep running, for requests to itself. */

@@ -27,6 +27,7 @@ import { findObject, listObjects } from './disk/objects.ts';
 import { createPolicySetting } from './disk/policy.ts';
 import { createDiskResizing } from './disk/resize.ts';
 import { serveDisk } from './disk/serve.ts';
+import { Drills } from './drill/drills.ts';
 import { routedMetadata } from './forward/metadata.ts';
 import { GuestAgents } from './guest-agent/guest-agents.ts';
 import type { ClusterHistory } from './history/history.ts';
@@ -144,6 +145,7 @@ export function createManager(context: ManagerContext, parts: HostedParts) {
     shutdown: parts.downtime.shutdown,
     upgrade: context.upgrade,
     ha: createHaControl(context),
+    drills: new Drills(context, capacity, parts.history),
     capacity,
 
     // Observation

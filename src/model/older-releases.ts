@@ -64,6 +64,7 @@ export const featureLevels = {
   'A backup test': 3,
   'A default limit for migrations': 3,
   'A downtime limit': 3,
+  'A drill': 3,
   'A generation id': 3,
   'A maximum of vCPUs or memory': 3,
   'A named repository': 3,

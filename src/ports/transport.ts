@@ -33,5 +33,7 @@ export interface Transport {
    * is on its way, and others pass it. `sent` is called when the frame no longer waits. The transport
    * gets one reference to each chunk (`buffers.ts`). */
   send(to: HostId, chunks: readonly Uint8Array[], sent?: () => void): boolean;
+  /** While it is offline, a host has no sessions, and neither seeks nor accepts any. */
+  setOffline(isOffline: boolean): void;
   stop(): Promise<void>;
 }

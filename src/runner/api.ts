@@ -59,6 +59,8 @@ export interface RunningVm {
   readonly addresses?: readonly string[];
   /** The target of its live migration, from the order until the migration has ended. */
   readonly migratingTo?: HostId;
+  /** A drill is about to kill the guest, so its exit is no failure of its own. */
+  readonly isDrilled?: true;
 }
 
 /** A VM that is migrating to this host. It is listed until it appears among the running VMs, and never in both. */
@@ -258,7 +260,15 @@ export interface FirmwareEdit {
   readonly edit: (current: VmSpec) => VmSpec;
 }
 
-export interface Runner extends VmRunner, GuestControl {
+export interface DrillControl {
+  /** Rejects if this host could not start the VM again, with its present definition. */
+  assertRestartable(vm: VmId): Promise<void>;
+  markForDrill(vm: VmId, isDrilled: boolean): void;
+  /** Kills the guest as if it had crashed. */
+  killForDrill(vm: VmId): void;
+}
+
+export interface Runner extends VmRunner, GuestControl, DrillControl {
   /** Sets a check that each start passes before it takes the lock. */
   checkStarts(check: StartCheck): void;
   readonly cephPools: CephPools;

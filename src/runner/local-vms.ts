@@ -46,6 +46,7 @@ export interface LocalVm extends GuestWatch {
   operation: OperationRule | null;
   /** Its memory is being saved, so its silence is no hang. */
   isSavingMemory: boolean;
+  isDrilled: boolean;
   /** The RBD images that this daemon serves to the guest, by the id of the move that has made each. */
   readonly relays: Map<string, { readonly disk: string; close(): Promise<void> }>;
   /** The guest is paused for a hand-over, and must not be resumed before its ticket is revoked. */
@@ -157,6 +158,7 @@ export class LocalVms {
       migratingTo: null,
       operation: null,
       isSavingMemory: false,
+      isDrilled: false,
       relays: new Map(),
       isYielded: false,
       yieldTimer: null,
@@ -314,6 +316,7 @@ export class LocalVms {
       ...(service.status === null ? {} : { service: service.status }),
       ...(service.failedForMs === null ? {} : { serviceFailedForMs: service.failedForMs }),
       ...(entry.addresses.length === 0 ? {} : { addresses: entry.addresses }),
+      ...(entry.isDrilled && { isDrilled: true }),
       ...(entry.migratingTo === null ? {} : { migratingTo: entry.migratingTo }),
     };
     // A row without a specification is not cached: nothing would invalidate it when the directory shows one.

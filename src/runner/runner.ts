@@ -34,6 +34,7 @@ import { changeFirmware } from './disk-changes/firmware-objects.ts';
 import { DiskMoves } from './disk-move/disk-moves.ts';
 import { MoveGarbage } from './disk-move/garbage.ts';
 import { DiskResizes } from './disk-resize/disk-resizes.ts';
+import { createDrillControl } from './drill-control.ts';
 import { Fencing } from './fencing.ts';
 import { createGuestControl } from './guest-control.ts';
 import { GuestDisks } from './guest-disks.ts';
@@ -137,6 +138,7 @@ export function createRunner(context: RunnerContext): Runner {
   return {
     ...parts.control,
     ...parts.features,
+    ...createDrillControl(context, parts),
     cephPools: context.cephPools,
     imageWriters: parts.writers,
     start: (vm, options) => starter.start(vm, options),

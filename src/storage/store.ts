@@ -41,6 +41,8 @@ interface Lifecycle {
   /** Starts the work that has to wait until this host's guests were adopted: releasing stale locks, garbage collection
    * and repair. */
   startBackgroundWork(): void;
+  /** The link is down on purpose, which does not count towards a quarantine. */
+  excuseOutage(): void;
   stop(): Promise<void>;
 }
 
@@ -197,6 +199,7 @@ function lifecycle(parts: StoreParts): Lifecycle {
       parts.link.start();
       parts.tombstones.start();
     },
+    excuseOutage: () => parts.link.excuseOutage(),
     startBackgroundWork() {
       parts.locks.start();
       parts.janitor.start();

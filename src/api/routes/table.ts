@@ -5,6 +5,7 @@ import { accessRoutes } from './access/access.ts';
 import { browserSessionRoutes } from './access/browser-session.ts';
 import { capacityRoutes } from './cluster/capacity.ts';
 import { clusterRoutes } from './cluster/cluster.ts';
+import { drillRoutes } from './cluster/drills.ts';
 import { haRoutes } from './cluster/ha.ts';
 import { hostRoutes } from './cluster/hosts.ts';
 import { maintenanceRoutes } from './cluster/maintenance.ts';
@@ -40,6 +41,7 @@ export const generalRoutes = {
   ...hostRoutes,
   ...maintenanceRoutes,
   ...haRoutes,
+  ...drillRoutes,
   ...whyRoutes,
   ...vmRoutes,
   ...powerRoutes,

@@ -12,6 +12,7 @@ import { type App, createApp } from './app.ts';
 import { bindRoutes } from './bind.ts';
 import { capacityHandlers } from './cluster/capacity-handlers.ts';
 import { clusterHandlers } from './cluster/cluster-handlers.ts';
+import { drillHandlers } from './cluster/drill-handlers.ts';
 import { haHandlers } from './cluster/ha-handlers.ts';
 import { type HostCommands, hostHandlers } from './cluster/host-handlers.ts';
 import { maintenanceHandlers } from './cluster/maintenance-handlers.ts';
@@ -139,6 +140,7 @@ export function addRoutes(
     ...standbyHandlers(manager),
     ...promotionHandlers(manager),
     ...taskHandlers(manager),
+    ...drillHandlers(manager),
     ...historyHandlers(manager, streams),
     ...webhookHandlers(manager),
     ...emailHandlers(manager),

@@ -24,6 +24,8 @@ export interface Candidate extends Need, HaRules {
   readonly hasHung: boolean;
   /** `from` killed the guest because its lease lapsed, as the VM's isolation response demands. */
   readonly hasLeaseLapsed: boolean;
+  /** `from` killed the guest in a drill. */
+  readonly isDrilled?: true;
   /** The master has never reached the VM's namespace object and has only its last known state. The VM may be powered
    * off, or running in the partition that has the object. */
   readonly isLastKnown: boolean;
@@ -32,6 +34,7 @@ export interface Candidate extends Need, HaRules {
 /** The text of the `failover.detected` event. */
 export function failureText(candidate: Candidate): string {
   const { name, from, prefer, isCutOff, hasHung, hasLeaseLapsed } = candidate;
+  if (candidate.isDrilled) return `The guest of VM ${name} was killed on ${from} in a drill`;
   if (hasHung) return `The guest of VM ${name} hung on ${from} and was killed`;
   if (hasLeaseLapsed) return `The lease of VM ${name} lapsed on ${from}, and its guest was killed`;
   if (prefer !== null) return `The guest of VM ${name} exited on ${prefer}`;

@@ -200,7 +200,7 @@ export class Failover {
     if (this.#attempts.settleError(vm, { protected: true, epoch: candidate.epoch }, nowMs)) return;
     const entry = new Entry(candidate, nowMs, this.#log);
     this.#entries.add(entry);
-    const hasGuestFailed = prefer !== null && !hasLeaseLapsed;
+    const hasGuestFailed = prefer !== null && !hasLeaseLapsed && !candidate.isDrilled;
     // A hang is detected late, so for a guest's own failure its last sign of life counts.
     const pauseMs = hasGuestFailed
       ? this.#attempts.missing(vm, 'guest', candidate.failedAtMs, prefer, candidate)

@@ -196,7 +196,10 @@ export class Monitor {
     vm: VmId,
     holder: HostId | null,
     nowMs: number,
-  ): Pick<Candidate, 'from' | 'failedAtMs' | 'prefer' | 'isCutOff' | 'hasHung' | 'hasLeaseLapsed'> {
+  ): Pick<
+    Candidate,
+    'from' | 'failedAtMs' | 'prefer' | 'isCutOff' | 'hasHung' | 'hasLeaseLapsed' | 'isDrilled'
+  > {
     const cutOffMs = this.#cutOffSince(vm);
     if (cutOffMs !== null) {
       const from = this.#membership.vms.runsOn(vm);
@@ -210,7 +213,10 @@ export class Monitor {
     vm: VmId,
     holder: HostId | null,
     nowMs: number,
-  ): Pick<Candidate, 'from' | 'failedAtMs' | 'prefer' | 'hasHung' | 'hasLeaseLapsed'> {
+  ): Pick<
+    Candidate,
+    'from' | 'failedAtMs' | 'prefer' | 'hasHung' | 'hasLeaseLapsed' | 'isDrilled'
+  > {
     const seen = this.#membership.vms.lastSeen(vm);
     const isLater = holder !== null && holder !== seen?.host; // it moved to the holder, unseen
     const from = isLater ? holder : (seen?.host ?? null);
@@ -223,7 +229,14 @@ export class Monitor {
       // A host that is being emptied shuts its guests down: that is no crash of theirs.
       const prefer = isAlive && !this.#isDraining(from) ? from : null;
       const { hasHung = false, hasLeaseLapsed = false } = seen ?? {};
-      return { from, failedAtMs: goneAtMs, prefer, hasHung, hasLeaseLapsed };
+      return {
+        from,
+        failedAtMs: goneAtMs,
+        prefer,
+        hasHung,
+        hasLeaseLapsed,
+        ...(seen?.isDrilled && { isDrilled: true }),
+      };
     }
     const failedAtMs = isAlive ? nowMs : (member?.lastHeartbeatAtMs ?? nowMs);
     return { from, failedAtMs, ...unknown };

@@ -2,10 +2,10 @@
 // failed. The storage network is the second opinion that tells a partitioned host from one that is down. The results are
 // host states and events. They may be wrong: only a VM's lock proves that its guest has stopped.
 
-import type { EventType } from '../../model/events.ts';
 import type { HostId } from '../../model/ids.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { Log } from '../../ports/log.ts';
+import type { Emit } from '../events.ts';
 import type { Heartbeat } from '../messages.ts';
 import type { ElectionState } from './election-state.ts';
 import type { HeartbeatSender } from './heartbeat-sender.ts';
@@ -23,7 +23,7 @@ interface FailureDetectorOptions {
   readonly log: Log;
   /** Hosts that answer on the storage network, this one included. */
   readonly reachableHosts: () => readonly HostId[];
-  readonly emit: (type: EventType, text: string) => void;
+  readonly emit: Emit;
 }
 
 export class FailureDetector {
@@ -91,6 +91,8 @@ export class FailureDetector {
       emit(
         'host.failed',
         `${host} is marked failed: no heartbeat on the HA network for ${silence}.`,
+        undefined,
+        { host, lastSeenAt: Math.round(clock.wallTime() - clock.now() + lastHeartbeatAtMs) },
       );
     }
   }

@@ -14,6 +14,8 @@ interface LastSeen {
   readonly hasHung: boolean;
   /** The guest was paused without a lease when it left the list: its host killed it, it did not exit by itself. */
   readonly hasLeaseLapsed: boolean;
+  /** A drill has killed the guest. */
+  readonly isDrilled?: true;
 }
 
 interface Paused {
@@ -64,7 +66,8 @@ export class VmLocations {
 
   /** Takes over a host's list, which may be this host's own. */
   update(host: HostId, vms: readonly RunningVm[], nowMs: number): void {
-    const change = difference(this.#listed.get(host) ?? [], vms);
+    const before = this.#listed.get(host) ?? [];
+    const change = difference(before, vms);
     const wasDropped = this.#dropped.delete(host);
     this.#updateReporters(host, wasDropped ? difference([], vms) : change);
     this.#listed.set(host, vms);
@@ -90,6 +93,7 @@ export class VmLocations {
         goneAtMs: lastSignMs ?? nowMs,
         hasHung: lastSignMs !== undefined,
         hasLeaseLapsed: lapsed?.has(vm) === true,
+        ...(before.some((row) => row.isDrilled && row.vm === vm) && { isDrilled: true }),
       });
     }
   }

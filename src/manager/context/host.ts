@@ -58,6 +58,8 @@ export interface HostContext extends Ports {
   /** The hosts that have the key of the cluster CA; null if the cluster has no CA. */
   readonly caKeyHolders: () => readonly HostId[] | null;
   readonly removeHost: (host: HostId) => Promise<void>;
+  /** Takes this host off both networks for a drill, or brings it back. */
+  readonly setOffline: (isOffline: boolean) => void;
   /** Since when this host listens to the others. */
   readonly upSinceMs: () => number;
   /** Calls back when the daemon stops. The runner and the store stay up until the result has settled. */

@@ -238,7 +238,7 @@ export const operationRules: Readonly<Record<OperationKind, OperationRule>> = ru
 
 /** What a user asks of the guest itself. It takes no turn, and does not keep the VM busy. `devices`: a reset, or a change
  * of vCPUs, memory, network cards, CD-ROMs or I/O limits. */
-export type GuestRequest = 'start' | 'stop' | 'reboot' | 'devices';
+export type GuestRequest = 'start' | 'stop' | 'reboot' | 'devices' | 'drill';
 
 /** `cancel`: the active operation is ended in favour of the new one. */
 export type Outcome = 'overlap' | 'wait' | 'cancel' | 'refuse';
@@ -264,6 +264,7 @@ export function isRepeatable(kind: OperationKind): boolean {
 export function requestOutcome(request: GuestRequest, active: OperationKind): Outcome {
   const { copiesMemory, yields, duration } = operationRules[active];
   if (request === 'stop') return 'cancel';
+  if (request === 'drill') return yields ? 'cancel' : 'refuse';
   if (copiesMemory) return 'refuse';
   if (request === 'devices') return 'overlap';
   if (duration === 'short') return 'wait';

@@ -101,6 +101,7 @@ export function createTlsTransport(options: TlsTransportOptions): TlsTransport {
     admit: (isAdmitted) => transport.admit(isAdmitted),
     vouch: (silentForMs) => transport.vouch(silentForMs),
     send: (to, chunks, sent) => transport.send(to, chunks, sent),
+    setOffline: (isOffline) => transport.setOffline(isOffline),
     stop: () => transport.stop(),
   };
 }
@@ -136,6 +137,7 @@ class MutualTlsTransport implements TlsTransport {
   #secureContext: SecureContext;
   #events: TransportEvents | null = null;
   #isStopped = false;
+  #isOffline = false;
   #isAdmitted: (host: HostId, level: number) => boolean = () => true;
   #silentForMs: (host: HostId) => number = () => Number.POSITIVE_INFINITY;
   #refusalLoggedAt = Number.NEGATIVE_INFINITY;
@@ -238,17 +240,26 @@ class MutualTlsTransport implements TlsTransport {
     return this.#sessions.get(to)?.send(chunks, sent) ?? false;
   }
 
+  setOffline(isOffline: boolean): void {
+    this.#isOffline = isOffline;
+    if (isOffline) this.#disconnectAll('this host has gone offline');
+    else if (this.#isRunning()) this.#addRoutes();
+  }
+
   async stop(): Promise<void> {
     this.#isStopped = true;
-    for (const host of [...this.#dialer.hosts(), ...this.#sessions.keys()]) {
-      this.#disconnect(host, 'this host is shutting down');
-    }
-    for (const socket of this.#sockets) socket.destroy();
+    this.#disconnectAll('this host is shutting down');
     if (this.#listener.listening) await new Promise((resolve) => this.#listener.close(resolve));
   }
 
+  #disconnectAll(reason: string): void {
+    for (const host of [...this.#dialer.hosts(), ...this.#sessions.keys()])
+      this.#disconnect(host, reason);
+    for (const socket of this.#sockets) socket.destroy();
+  }
+
   #isRunning(): boolean {
-    return this.#events !== null && !this.#isStopped;
+    return this.#events !== null && !this.#isStopped && !this.#isOffline;
   }
 
   #isTooOld(host: HostId, socket: TLSSocket): boolean {
@@ -371,7 +382,7 @@ class MutualTlsTransport implements TlsTransport {
     }
     if (this.#dialer.hasDialled(session)) session.greet(hello);
     this.#sessions.get(host)?.close('a newer session replaces it');
-    if (this.#isStopped || session.isClosed) return;
+    if (!this.#isRunning() || session.isClosed) return;
     session.markUp();
     this.#sessions.set(host, session);
     this.#dialer.onSessionUp(host);

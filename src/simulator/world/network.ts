@@ -70,6 +70,7 @@ interface Endpoint {
   isAdmitted: (host: HostId, level: number) => boolean;
   /** See `Transport.vouch`. */
   silentForMs: (host: HostId) => number;
+  isOffline: boolean;
   events: TransportEvents | null;
   peers: ReadonlySet<HostId>;
   former: ReadonlySet<HostId>;
@@ -82,6 +83,7 @@ function newEndpoint(host: HostId, receiver: Listener, level: number): Endpoint 
     receiver,
     level,
     isAdmitted: () => true,
+    isOffline: false,
     silentForMs: () => Number.POSITIVE_INFINITY,
     events: null,
     peers: new Set(),
@@ -176,6 +178,12 @@ export class VirtualNetwork {
           if (session !== undefined) this.#breakSession(session, 'closed');
         }
         this.#connectAll(endpoint);
+      },
+      setOffline: (isOffline) => {
+        endpoint.isOffline = isOffline;
+        if (!isOffline) return this.#connectAll(endpoint);
+        for (const session of [...endpoint.sessions.values()])
+          this.#breakSession(session, 'closed');
       },
       admit: (isAdmitted) => {
         endpoint.isAdmitted = isAdmitted;
@@ -377,7 +385,7 @@ export class VirtualNetwork {
       if (old.isBetween(a, b)) return;
       this.#breakSession(old);
     }
-    if (!admitEachOther(a, b)) return;
+    if (a.isOffline || b.isOffline || !admitEachOther(a, b)) return;
     const session = new Session(a, b);
     a.sessions.set(hostB, session);
     b.sessions.set(hostA, session);

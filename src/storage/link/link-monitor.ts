@@ -46,6 +46,10 @@ export class LinkMonitor {
     this.#timer?.cancel();
   }
 
+  excuseOutage(): void {
+    this.#outages.excuse();
+  }
+
   health(): LinkHealth {
     const quarantine = this.#quarantine(this.#options.clock.now());
     const suspects = this.paths.suspects();

@@ -38,6 +38,11 @@ export class Outages {
     );
   }
 
+  /** The present outage, if there is one, does not count. */
+  excuse(): void {
+    this.#contactAtMs = null;
+  }
+
   /** Call it once per heartbeat interval. */
   poll(nowMs: number): void {
     const { inForce, heartbeats, members } = this.#options;

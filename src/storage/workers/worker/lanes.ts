@@ -141,7 +141,14 @@ export class Lanes {
 
   #peerOn(send: Transport['send'], start: Transport['start']): ReturnType<typeof createPeer> {
     const { self, clock, log } = this.#options;
-    const transport: Transport = { send, start, setPeers() {}, admit() {}, stop: async () => {} };
+    const transport: Transport = {
+      send,
+      start,
+      setPeers() {},
+      setOffline() {},
+      admit() {},
+      stop: async () => {},
+    };
     const peer = createPeer({ self, network: 'storage', transport, clock, log });
     peer.start();
     return peer;

@@ -1,7 +1,8 @@
 // The uptime and downtime of each VM over a period.
 
-import { Activity, Download } from 'lucide-preact';
+import { Activity, Download, Zap } from 'lucide-preact';
 import { useMemo, useState } from 'preact/hooks';
+import { useRoute } from 'preact-iso';
 import {
   availabilityCsv,
   causesText,
@@ -15,12 +16,15 @@ import { path } from '../../api/client.ts';
 import { useResource } from '../../api/resource.ts';
 import { Button } from '../../components/button.tsx';
 import { Card } from '../../components/card.tsx';
+import { DialogButton } from '../../components/dialog-button.tsx';
 import { SelectField } from '../../components/fields.tsx';
 import { Gaps } from '../../components/gaps.tsx';
-import { Page } from '../../components/page.tsx';
+import { Page, Tabs } from '../../components/page.tsx';
 import { EmptyState, Loaded } from '../../components/states.tsx';
 import { type Column, Table } from '../../components/table.tsx';
 import { formatDuration, plural } from '../../format.ts';
+import { DrillDialog } from './drill-dialog.tsx';
+import { Drills } from './drills.tsx';
 
 const periods = [1, 7, 30, 90].map((days) => ({ value: String(days), label: plural(days, 'day') }));
 
@@ -71,7 +75,7 @@ function Report() {
   const { data } = resource;
   return (
     <>
-      <div class="toolbar">
+      <div style={{ display: 'flex', alignItems: 'end', gap: 'var(--gap)' }}>
         <SelectField label="Period" value={days} options={periods} onChange={setDays} />
         {data && (
           <Button icon={Download} onClick={() => download(data)}>
@@ -104,9 +108,20 @@ function Report() {
 }
 
 export function AvailabilityPage() {
+  const showsDrills = useRoute().params['tab'] === 'drills';
+  const tabs = [
+    { label: 'Report', href: '/availability', isCurrent: !showsDrills },
+    { label: 'Drills', href: '/availability/drills', isCurrent: showsDrills },
+  ];
+  const drill = (
+    <DialogButton icon={Zap} needs="admin" dialog={(onClose) => <DrillDialog onClose={onClose} />}>
+      Run a drill
+    </DialogButton>
+  );
   return (
-    <Page title="Availability">
-      <Report />
+    <Page title="Availability" actions={drill}>
+      <Tabs label="View" tabs={tabs} />
+      {showsDrills ? <Drills /> : <Report />}
     </Page>
   );
 }

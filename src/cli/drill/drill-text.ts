@@ -1,0 +1,55 @@
+// Plans and reports of drills, for people.
+
+import { differenceText, subjectText } from '../../model/ha/drill.ts';
+import { formatDuration } from '../../model/quantities.ts';
+import type { DrillPlan, DrillReport } from '../../schema/cluster/drills.ts';
+import type { Io } from '../shell/io.ts';
+import { columns } from '../shell/tables.ts';
+import { inline } from '../shell/terminal.ts';
+import { counted, spanText, timeText } from '../shell/texts.ts';
+
+const span = (ms: number | null): string => (ms === null ? '-' : spanText(ms));
+
+export function planText({ kind, host, guests, awayMs }: DrillPlan): string {
+  const away = kind === 'host' ? `cuts ${host} off for ${formatDuration(awayMs)}, and ` : '';
+  const names = guests.map(({ name }) => name).join(', ');
+  const killed =
+    names === '' ? 'no guest' : `${counted(guests.length, 'guest')} as a power cut would: ${names}`;
+  return inline(`The drill ${away}kills ${killed}.`);
+}
+
+export function reportText(io: Io, report: DrillReport): string {
+  const { id, startedAt, outcome, problems, vms } = report;
+  const title = `Drill ${id} of ${subjectText(report)}, at ${timeText(startedAt)} UTC: ${outcome}`;
+  const head = ['VM', 'RESULT', 'HOST', 'STARTED', 'REHEARSAL', 'DIFFERENCE', 'SERVING'];
+  const rows = vms.map((vm) => [
+    vm.name,
+    vm.outcome === 'notServing' ? 'not serving' : vm.outcome,
+    vm.to ?? '-',
+    span(vm.runsAfterMs),
+    span(vm.predictedMs),
+    differenceText(vm, spanText),
+    vm.outcome === 'running' ? 'no checks' : span(vm.servesAfterMs),
+  ]);
+  const lines = [title, ...problems].map((line) => `${inline(line)}\n`).join('');
+  return rows.length === 0 ? lines : `${lines}\n${columns(io, head, rows)}`;
+}
+
+export function listText(io: Io, drills: readonly DrillReport[]): string {
+  if (drills.length === 0) return 'The history has no drill.\n';
+  const rows = drills.map((drill) => {
+    const { id, startedAt, outcome, vms, user } = drill;
+    const times = vms.map((vm) => vm.servesAfterMs ?? vm.runsAfterMs ?? 0);
+    const slowestMs = outcome === 'passed' && times.length > 0 ? Math.max(...times) : null;
+    return [
+      id,
+      timeText(startedAt),
+      subjectText(drill),
+      outcome,
+      vms.length,
+      span(slowestMs),
+      user ?? '-',
+    ];
+  });
+  return columns(io, ['ID', 'STARTED (UTC)', 'OF', 'RESULT', 'VMS', 'SLOWEST', 'USER'], rows);
+}

@@ -1,0 +1,137 @@
+// Which guests a drill would kill, and the reasons to refuse it.
+
+import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
+import { drillLimits } from '../../model/ha/drill.ts';
+import { haService } from '../../model/ha/protection.ts';
+import { attemptsKey, readAttempts } from '../../model/ha/restart.ts';
+import { hasTaskEnded } from '../../model/operations/task.ts';
+import type { WarningCode } from '../../model/warnings.ts';
+import { typedPeer } from '../../peer/typed-peer.ts';
+import type { DrillPlan, DrillSubject } from '../../schema/cluster/drills.ts';
+import type { Capacity } from '../capacity/capacity.ts';
+import type { ManagerContext } from '../context/manager.ts';
+import { findHost, stopBlockers } from '../maintenance/stop-check.ts';
+import { byName } from '../name-order.ts';
+import type { VmInfo } from '../vm/info.ts';
+import { type DrillMessages, type Fault, requestTimeoutMs } from './messages.ts';
+
+export const anotherDrill = 'Another drill is under way';
+
+const degradations: readonly WarningCode[] = [
+  'ha-disarmed',
+  'settings-damaged',
+  'no-master',
+  'cluster-shutdown',
+  'host-maintenance',
+  'host-shutting-down',
+  'host-down',
+  'host-partitioned',
+  'host-quarantined',
+  'path-black-hole',
+  'store-failed',
+  'device-failed',
+  'storage-unavailable',
+  'storage-unreachable',
+  'vm-inaccessible',
+  'vm-waiting',
+  'vm-paused',
+  'vm-degraded',
+];
+
+/** A host that came back earlier would release its locks itself. */
+export function shortestAwayMs({ timings }: ManagerContext): number {
+  return Math.min(timings.leaseDurationMs + timings.failAfterMs, drillLimits.awayMs.max);
+}
+
+export function faultOf(
+  context: ManagerContext,
+  { kind, name }: DrillSubject,
+): Fault & DrillSubject {
+  const { views, ha, upgrade } = context;
+  upgrade.require('A drill');
+  if (kind === 'vm') {
+    const view = views.find(name);
+    const host = views.running(view)?.host;
+    if (host === undefined)
+      throw new HoldfastError('not-running', `VM ${view.name} is not running`);
+    return { kind, name: view.name, host, guests: [{ vm: view.vm, name: view.name }], awayMs: 0 };
+  }
+  const host = findHost(context, name);
+  const rows = ha.hosts().find((it) => it.host === host)?.running ?? [];
+  const guests = rows.map(({ vm }) => ({ vm, name: views.find(vm).name })).sort(byName);
+  return {
+    kind,
+    name,
+    host,
+    guests,
+    awayMs: Math.max(drillLimits.awayMs.usual, shortestAwayMs(context)),
+  };
+}
+
+export async function refusalsOf(
+  context: ManagerContext,
+  capacity: Capacity,
+  fault: Fault,
+): Promise<DrillPlan['refusals']> {
+  const { tasks } = await context.tasks.list();
+  const active = tasks.filter((task) => !hasTaskEnded(task));
+  if (active.some(({ kind }) => kind === 'drill')) return [anotherDrill];
+  const vms = context.views.infos();
+  const status = context.status(vms);
+  const degraded = [
+    ...status.warnings.filter(({ code }) => degradations.includes(code)).map(({ text }) => text),
+    ...status.hosts
+      .filter(({ diskFill }) => diskFill === 'full')
+      .map(({ name }) => `The storage of ${name} is full`),
+  ];
+  if (degraded.length > 0) return degraded.map(withoutStop);
+
+  const isOfHost = fault.kind === 'host';
+  const killed = new Set<string | null>(fault.guests.map(({ vm }) => vm));
+  const lostWork = active.filter(
+    ({ vm, host }) => killed.has(vm) || (isOfHost && host === fault.host),
+  );
+  const reasons = [
+    ...vms.filter(({ id }) => killed.has(id)).flatMap((vm) => restartRefusals(context, vm)),
+    ...(isOfHost ? await hostRefusals(context, capacity, fault) : []),
+    ...lostWork.map(({ id, title }) => `Task ${id} would be lost (${title})`),
+  ];
+  if (reasons.length > 0) return reasons.map(withoutStop);
+  return typedPeer<DrillMessages>(context.peer)
+    .ask(fault.host, 'drill.check', fault, requestTimeoutMs)
+    .catch((error: unknown) => [asHoldfastError(error).message]);
+}
+
+const withoutStop = (text: string): string => text.replace(/\.$/, '');
+
+function restartRefusals(
+  { storage }: ManagerContext,
+  { id, name, protection, spec }: VmInfo,
+): string[] {
+  if (protection.status !== 'protected')
+    return [`VM ${name} would not come back: it is not protected`];
+  const { values } = storage.getMetadata(haService, attemptsKey, [id], 'namespace');
+  const { spent = 0 } = readAttempts(values[0]?.value);
+  return spent < (spec.maxRestarts ?? Infinity)
+    ? []
+    : [`VM ${name} would not come back: it has no restarts left`];
+}
+
+async function hostRefusals(
+  context: ManagerContext,
+  capacity: Capacity,
+  { host }: Fault,
+): Promise<string[]> {
+  const { failures } = await capacity.whatIf({ hosts: [host] });
+  const lost = failures.flatMap((it) => it.lost).filter(({ cause }) => cause !== 'unprotected');
+  if (lost.length > 0)
+    return lost.map(({ name, text }) => `VM ${name} would not come back: ${text}`);
+  // A stopped VM may be out of reach for a while, unless somebody is working on it.
+  const inUse = context.storage
+    .vms()
+    .filter(({ lock }) => lock.holder !== null && lock.use !== undefined);
+  const blocked = new Set(stopBlockers(context, [host]).map(({ object }) => object.split('/')[0]));
+  return inUse
+    .filter(({ name, lock }) => lock.holder === host || blocked.has(name))
+    .map(({ name, lock }) => `The work of ${lock.holder} on the disks of VM ${name} would be lost`);
+}

@@ -1,0 +1,156 @@
+// The availability report, against what the test has done to a VM and when.
+
+import { expect, it } from 'vitest';
+import type { VmRequest } from '../../../../src/manager/api.ts';
+import { Coverage } from '../../../../src/manager/history/availability/coverage.ts';
+import { availabilityCsv } from '../../../../src/model/monitoring/availability.ts';
+import { VirtualHistoryFiles } from '../../../../src/simulator/world/disk/history-files.ts';
+import { Cluster, MiB } from '../../../support/cluster.ts';
+
+const counters = async () => ({
+  cpuMs: 0,
+  readBytes: 0,
+  writtenBytes: 0,
+  receivedBytes: 0,
+  transmittedBytes: 0,
+  memory: null,
+});
+
+async function withWeb(web: Partial<VmRequest> = {}) {
+  const cluster = new Cluster({ hosts: 3, writeIntervalMs: 5000 });
+  for (const { virtual } of cluster.machines) {
+    virtual.history = new VirtualHistoryFiles();
+    const saved = new Map<string, string>();
+    const files = {
+      list: async () => [...saved.keys()],
+      read: async (name: string) => saved.get(name) ?? '',
+      append: async (name: string, text: string) =>
+        void saved.set(name, (saved.get(name) ?? '') + text),
+      remove: async (name: string) => void saved.delete(name),
+    };
+    virtual.load = { counters, files };
+  }
+  await cluster.start();
+  await cluster.runWeb({ disks: [{ sizeBytes: 4 * MiB }], ...web });
+  await cluster.run(2000);
+  const asked = cluster.machine('host-3');
+  const since = Math.round(asked.virtual.wallTimeMs);
+  async function report() {
+    const { until, vms } = await cluster.wait(
+      asked.manager.history.availability(asked.manager.vms(), { since }),
+    );
+    const vm = vms[0]!;
+    expect(vm.upMs + vm.plannedMs + vm.unplannedMs + vm.offMs + vm.unknownMs).toBe(until - since);
+    return vm;
+  }
+  return { cluster, manager: asked.manager, first: cluster.machine('host-1'), report };
+}
+
+/** To within a second. */
+const about = (ms: number) => expect.closeTo(ms, -3.3);
+
+it('counts from the last sign of the host until the service answers', async () => {
+  const { cluster, manager, first, report } = await withWeb({ checks: ['exec:true'] });
+  await cluster.run(20_000);
+  const failedMs = cluster.now();
+  first.crash();
+  await cluster.until(
+    () => manager.vm('web').host !== 'host-1' && manager.vm('web').service?.state === 'serving',
+    20_000,
+  );
+  const downMs = about(cluster.now() - failedMs);
+  await cluster.run(10_000);
+  expect(await report()).toMatchObject({
+    upMs: about(30_000),
+    unknownMs: 0,
+    causes: [{ cause: 'hostFailure', count: 1, downMs }],
+  });
+});
+
+it('tells planned downtime, a failing check and a stop apart', async () => {
+  const { cluster, manager, first, report } = await withWeb({
+    checks: ['exec:true'],
+    checkIntervalMs: 1000,
+  });
+  await cluster.wait(manager.rebootVm('web'));
+  await cluster.run(5000);
+  for (const isBroken of [true, false]) {
+    first.guest('web').isServiceBroken = isBroken;
+    await cluster.run(8000);
+  }
+  await cluster.wait(manager.stopVm('web', { force: true }));
+  await cluster.run(6000);
+  expect(await report()).toMatchObject({
+    unplannedMs: about(8000),
+    offMs: about(6000),
+    unknownMs: 0,
+    causes: [
+      { cause: 'reboot', isPlanned: true, count: 1 },
+      { cause: 'serviceFailure', count: 1 },
+    ],
+  });
+});
+
+it('counts an unprotected VM as down from the death of its host', async () => {
+  const { cluster, first, report } = await withWeb({ protected: false });
+  await cluster.run(10_000);
+  first.crash();
+  await cluster.run(10_000);
+  await first.boot();
+  await cluster.run(10_000);
+  expect(await report()).toMatchObject({ upMs: about(10_000), unplannedMs: about(20_000) });
+});
+
+it('does not know the time in which all hosts were off', async () => {
+  const { cluster, report } = await withWeb();
+  await cluster.run(70_000);
+  for (const machine of cluster.machines) machine.crash();
+  await cluster.run(3_600_000);
+  await cluster.start();
+  await cluster.until(() => cluster.running('web').length === 1, 30_000);
+  const { upMs, unknownMs, causes } = await report();
+  expect(unknownMs).toBeGreaterThanOrEqual(3_600_000);
+  expect(upMs).toBeGreaterThan(30_000);
+  expect(upMs).toBeLessThan(70_000);
+  expect(causes).toMatchObject([{ cause: 'hostFailure', count: 1 }]);
+});
+
+it('does not know the time whose events are gone', async () => {
+  const { cluster, report } = await withWeb();
+  await cluster.run(20_000);
+  for (const machine of cluster.machines) {
+    machine.killDaemon();
+    machine.virtual.history = new VirtualHistoryFiles();
+  }
+  for (const machine of cluster.machines) await machine.boot();
+  await cluster.run(10_000);
+  expect(await report()).toMatchObject({ unknownMs: about(20_000), upMs: about(10_000) });
+});
+
+it('bridges a quiet time only if no event is missing', () => {
+  const stretch = (first: number, last: number) => ({
+    host: 'a',
+    run: '1',
+    first,
+    last,
+    from: 10 * first,
+    to: 10 * last,
+  });
+  const coverage = new Coverage([stretch(8, 9), stretch(2, 3), stretch(4, 6)], []);
+  expect(coverage.of('a')).toEqual([
+    { from: 20, to: 60 },
+    { from: 80, to: 90 },
+  ]);
+  expect(coverage.trimmedUntil).toBe(20);
+});
+
+it.each([
+  ['=1+1', `"'=1+1"`],
+  ['-a', `"'-a"`],
+  ['\t@a', `"' @a"`],
+  ['a",\n+b', '"a"", +b"'],
+])('keeps the name %j a text in the CSV', (name, cell) => {
+  const times = { upMs: 1500, unplannedMs: 0, plannedMs: 0, offMs: 0, unknownMs: 0 };
+  const vm = { vm: 'id', name, isRemoved: false, uptimePercent: 100, causes: [], ...times };
+  expect(availabilityCsv({ since: 0, until: 1, vms: [vm] })).toContain(`\r\n${cell},id,`);
+});
