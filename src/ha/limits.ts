@@ -65,6 +65,8 @@ export const haLimits = {
   settleMs: 2000,
   /** A VM that starts after others is started without them after this time: something keeps them from running. */
   dependencyMs: 600_000,
+  /** A VM that has been down for longer may have been promoted in another cluster. */
+  outageMs: 120_000,
   /** How often the directory is polled for a change of a lock: one that should expire soon, and one held in another
    * partition. */
   lockPollMs: 500,

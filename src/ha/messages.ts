@@ -120,6 +120,8 @@ export interface ReachQuestion {
 export interface StartOrder {
   readonly vm: VmId;
   readonly proof: RestartReason;
+  /** The master has not seen the VM running lately. */
+  readonly isAfterOutage?: boolean;
 }
 
 export interface StartAnswer {

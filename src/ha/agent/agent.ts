@@ -39,11 +39,11 @@ export function serveMasterRequests(options: {
     if (admits(from, reply)) reply.ok(reachability.answer(from, question));
   });
 
-  forMaster('ha.start', async ({ vm, proof }, from) => {
+  forMaster('ha.start', async ({ vm, proof, isAfterOutage = false }, from) => {
     log.debug(`starting ${storage.vm(vm)?.name ?? vm} for ${from}`, { vm });
     const refusal = options.ruleRefusal(vm);
     if (refusal !== null) throw new HoldfastError('no-capacity', refusal);
-    return { epoch: await runner.start(vm, { byHa: true, proof }) };
+    return { epoch: await runner.start(vm, { byHa: true, proof, isAfterOutage }) };
   });
 
   peer.on('ha.standby', (from, { vm, forMs }) => {

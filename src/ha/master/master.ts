@@ -375,6 +375,9 @@ export class Master {
       term,
       at: clock.wallTime(),
     });
+    const isAfterOutage =
+      membership.vms.lastSeen(vm) === null ||
+      clock.now() - candidate.failedAtMs > haLimits.outageMs;
     probe.reached({ at: 'ha.restarting', vm, on: host });
     const onAnswer = awaitStart(clock, {
       host,
@@ -397,7 +400,7 @@ export class Master {
     this.#peer.request(
       host,
       'ha.start',
-      { vm, proof },
+      { vm, proof, ...(isAfterOutage && { isAfterOutage }) },
       noPayload,
       haLimits.longestStartMs,
       onAnswer,
