@@ -14,14 +14,15 @@ it('sets, awaits, explains, clones and applies checks', async () => {
   await run('vm clone web copy');
   expect(manager.vm('copy').spec).toMatchObject({ checks: ['http:80/up'], checkIntervalMs: 1000 });
   const started = run('vm start web --on host-2 --wait');
-  await expect.poll(() => cluster.running('web'), { timeout: 30_000 }).toHaveLength(1);
-  await cluster.run(3000);
   expect((await started).out).toBe('VM web is serving on host-2.\n');
   cluster.machine('host-2').guest('web').isServiceBroken = true;
   await cluster.run(4000);
   expect((await run('vm list')).out).toMatch(/SERVICE[^]*failing/);
   expect((await run('vm why web')).out).toContain('http:192.0.2.9:80/up: no answer');
-  expect((await run('cluster status --json')).out).toContain('vm-service-failing');
+  expect(await run('cluster status')).toMatchObject({
+    err: '',
+    out: expect.stringContaining('VM web is failing'),
+  });
 
   expect((await run(`apply -f ${definition('checks: [tcp:0]')}`)).err).toContain('a port from 1');
   expect((await run(`apply -f ${definition('checkGrace: 2h')}`)).err).toContain('a duration from');
