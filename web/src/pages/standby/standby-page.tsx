@@ -15,6 +15,7 @@ import { type Column, Table } from '../../components/table.tsx';
 import { formatDuration, formatTime } from '../../format.ts';
 import { ActiveTasks } from '../images/active-tasks.tsx';
 import { reportTask } from '../vms/change-report.ts';
+import { PromotionButtons } from './promotion-dialogs.tsx';
 import { AddDialog, askToRemove, SettingsDialog, type Subject } from './standby-dialogs.tsx';
 
 function stateOf({ isLate, problem }: StandbyReply) {
@@ -122,8 +123,18 @@ export function StandbyPage() {
     </EmptyState>
   );
   return (
-    <Page title="Standby VMs" actions={add}>
-      <ActiveTasks kind="standby.add" />
+    <Page
+      title="Standby VMs"
+      actions={
+        <>
+          <PromotionButtons standbys={standbys.data ?? []} />
+          {add}
+        </>
+      }
+    >
+      {['add', 'test', 'promote', 'demote'].map((verb) => (
+        <ActiveTasks key={verb} kind={`standby.${verb}`} />
+      ))}
       <Card flush>
         <Loaded resource={standbys}>
           {(rows) => (

@@ -1,0 +1,232 @@
+// The buttons and dialogs that test and promote standby VMs, and demote others.
+
+import { ArrowDownToLine, ArrowUpFromLine, MonitorCheck } from 'lucide-preact';
+import { useState } from 'preact/hooks';
+import { forcedWarning, lossText } from '../../../../src/model/standby/loss-text.ts';
+import type { Outcomes, PlanRequest } from '../../../../src/schema/standby/promotion.ts';
+import type { StandbyReply } from '../../../../src/schema/standby/standbys.ts';
+import type { TaskReply } from '../../../../src/schema/tasks.ts';
+import { call } from '../../api/client.ts';
+import { useResource } from '../../api/resource.ts';
+import { resultOf } from '../../api/task.ts';
+import { confirm, Dialog } from '../../components/dialog.tsx';
+import { DialogButton } from '../../components/dialog-button.tsx';
+import {
+  binder,
+  CheckField,
+  type Option,
+  SelectField,
+  TextField,
+} from '../../components/fields.tsx';
+import { toast, toastError } from '../../components/toast.tsx';
+import { formatDuration, formatTime, plural } from '../../format.ts';
+
+interface Props {
+  readonly standbys: readonly StandbyReply[];
+  readonly onClose: () => void;
+}
+
+/** `vms` is `all`, `tag TAG` or `vm ID`. */
+const everything = { vms: 'all', backup: '' };
+type Choice = typeof everything;
+
+const maxRemarks = 8;
+
+function vmOptions(
+  vms: readonly Pick<StandbyReply, 'vm' | 'name' | 'tags'>[],
+  all: string,
+): Option<string>[] {
+  const tags = [...new Set(vms.flatMap((one) => one.tags))].sort();
+  return [
+    { value: 'all', label: all },
+    ...tags.map((tag) => ({ value: `tag ${tag}`, label: `With the tag ${tag}` })),
+    ...vms.map(({ vm, name }) => ({ value: `vm ${vm}`, label: name })),
+  ];
+}
+
+function requestOf({ vms, backup }: Choice): PlanRequest {
+  const [kind, value = ''] = vms.split(' ');
+  if (kind === 'vm') return { vms: [value], ...(backup && { backup }) };
+  return kind === 'tag' ? { tag: value } : { all: true };
+}
+
+function report(begun: TaskReply<Outcomes>, success: string): void {
+  toast(`${begun.title}: the task has begun`);
+  resultOf(begun).then(({ vms }) => {
+    const errors = vms.flatMap(({ name, error }) =>
+      error ? `${name}: ${error.message}. ${error.todo}` : [],
+    );
+    const notes = vms.flatMap((one) => one.notes.map((note) => `${one.name}: ${note}.`));
+    const time = formatDuration(vms.at(-1)?.elapsedMs ?? 0);
+    const text = `${vms.length - errors.length} of ${plural(vms.length, 'VM')} ${success} after ${time}`;
+    toast(
+      text,
+      errors.length > 0 ? 'danger' : 'good',
+      [...errors, ...notes].slice(0, maxRemarks).join(' '),
+    );
+  }, toastError);
+}
+
+function ChoiceFields({
+  standbys,
+  value,
+  onChange,
+}: Pick<Props, 'standbys'> & { value: Choice; onChange: (value: Choice) => void }) {
+  const points = standbys.find(({ vm }) => value.vms === `vm ${vm}`)?.points ?? [];
+  const earlier = points.map(({ backup, createdAt }) => ({
+    value: backup,
+    label: formatTime(createdAt),
+  }));
+  return (
+    <>
+      <SelectField
+        label="VMs"
+        options={vmOptions(standbys, 'All standby VMs')}
+        value={value.vms}
+        onChange={(vms) => onChange({ vms, backup: '' })}
+      />
+      <SelectField
+        label="Recovery point"
+        hint="For an earlier one, choose a single VM."
+        options={[{ value: '', label: 'The newest' }, ...earlier.reverse()]}
+        {...binder(value, onChange)('backup')}
+      />
+    </>
+  );
+}
+
+function TestDialog({ standbys, onClose }: Props) {
+  const [choice, setChoice] = useState(everything);
+  const [bridge, setBridge] = useState('');
+  const body = { ...requestOf(choice), ...(bridge && { bridge }) };
+  const test = async (): Promise<void> =>
+    report(await call('POST /v1/standbys/test', { body }), 'passed');
+  return (
+    <Dialog title="Test the failover" submitLabel="Test" onSubmit={test} onClose={onClose}>
+      <p>Temporary copies boot in their start order, and are removed again.</p>
+      <ChoiceFields standbys={standbys} value={choice} onChange={setChoice} />
+      <TextField
+        label="Isolated bridge"
+        placeholder="No network"
+        hint="The copies reach each other on it. It must not lead to production."
+        value={bridge}
+        onChange={setBridge}
+      />
+    </Dialog>
+  );
+}
+
+async function askToPromote(body: PlanRequest, start: boolean): Promise<void> {
+  const { vms: plans } = await call('POST /v1/standbys/plan', { body });
+  const isForced = plans.some(({ mode }) => mode === 'forced');
+  const vms = plans.map(({ vm, mode }) => ({
+    vm,
+    force: mode === 'forced',
+    ...(body.backup && { backup: body.backup }),
+  }));
+  confirm({
+    title: `Promote ${plural(plans.length, 'VM')}${isForced ? ' by force' : ''}?`,
+    body: (
+      <div class="stack">
+        {plans.map(({ vm, name, mode, lossMs, createdAt, text }) => (
+          <p key={vm}>
+            <strong>
+              {name} {mode === 'impossible' ? 'cannot be promoted' : `loses ${lossText(lossMs)}`}
+            </strong>
+            : {text}.{createdAt !== null && ` Its data is of ${formatTime(createdAt)}.`}
+          </p>
+        ))}
+        {isForced && <p>{forcedWarning}</p>}
+      </div>
+    ),
+    action: 'Promote',
+    isDestructive: plans.some(({ lossMs }) => lossMs !== 0),
+    ...(isForced && { typeToConfirm: 'force' }),
+    run: async () =>
+      report(await call('POST /v1/standbys/promote', { body: { vms, start } }), 'promoted'),
+  });
+}
+
+function PromoteDialog({ standbys, onClose }: Props) {
+  const [choice, setChoice] = useState(everything);
+  const [start, setStart] = useState(true);
+  return (
+    <Dialog
+      title="Promote standby VMs"
+      submitLabel="Continue"
+      onSubmit={() => askToPromote(requestOf(choice), start)}
+      onClose={onClose}
+    >
+      <p>They become ordinary VMs of this cluster. The next step says what would be lost.</p>
+      <ChoiceFields standbys={standbys} value={choice} onChange={setChoice} />
+      <CheckField label="Start them in order" value={start} onChange={setStart} />
+    </Dialog>
+  );
+}
+
+function DemoteDialog({ onClose }: Pick<Props, 'onClose'>) {
+  const [form, setForm] = useState({ vms: '', repository: '' });
+  const bind = binder(form, setForm);
+  const { vms, repository } = form;
+  const all = (useResource('GET /v1/vms', {}).data ?? []).map(({ id, name, spec }) => ({
+    vm: id,
+    name,
+    tags: spec.tags ?? [],
+  }));
+  const body = { ...requestOf({ vms, backup: '' }), ...(repository && { repository }) };
+  return (
+    <Dialog
+      title="Demote VMs for a switchover"
+      submitLabel="Shut down and demote"
+      isDestructive
+      disabledReason={vms === '' ? 'Choose the VMs first.' : null}
+      onSubmit={async () => report(await call('POST /v1/standbys/demote', { body }), 'demoted')}
+      onClose={onClose}
+    >
+      <p>
+        They are shut down, get a last backup, and become standby VMs. Then promote them in the
+        other cluster, or here to call it off.
+      </p>
+      <SelectField
+        label="VMs"
+        options={[
+          { value: '', label: 'Choose', disabled: true },
+          ...vmOptions(all, 'All VMs with backups'),
+        ]}
+        {...bind('vms')}
+      />
+      <TextField label="Repository" placeholder="That of their backups" {...bind('repository')} />
+    </Dialog>
+  );
+}
+
+export function PromotionButtons({ standbys }: Pick<Props, 'standbys'>) {
+  const disabledReason = standbys.length === 0 ? 'There are no standby VMs.' : null;
+  return (
+    <>
+      <DialogButton
+        needs="admin"
+        icon={MonitorCheck}
+        disabledReason={disabledReason}
+        dialog={(close) => <TestDialog standbys={standbys} onClose={close} />}
+      >
+        Test
+      </DialogButton>
+      <DialogButton
+        needs="admin"
+        icon={ArrowUpFromLine}
+        disabledReason={disabledReason}
+        dialog={(close) => <PromoteDialog standbys={standbys} onClose={close} />}
+      >
+        Promote
+      </DialogButton>
+      <DialogButton
+        needs="admin"
+        icon={ArrowDownToLine}
+        dialog={(close) => <DemoteDialog onClose={close} />}
+      >
+        Demote
+      </DialogButton>
+    </>
+  );
+}
