@@ -113,8 +113,8 @@ test-%:
 $(BENCHMARKS:%=bench-%): bench-%: build
 	@$(RUN) $(NODE_FLAGS) bench/$*.ts $(ARGS)
 
-bench-api bench-failover bench-neighbour bench-snapshots bench-web: packages-test
-bench-failover bench-neighbour bench-resize bench-snapshots: guest
+bench-api bench-failover bench-neighbour bench-snapshots bench-standby bench-web: packages-test
+bench-failover bench-neighbour bench-resize bench-snapshots bench-standby: guest
 bench-storage: packages-bench $(if $(filter guest,$(ARGS)),guest)
 ifneq ($(filter --s3,$(ARGS)),)
 bench-backup: packages-bench minio

@@ -75,7 +75,7 @@ export async function addLoadImages(cluster: LabCluster): Promise<void> {
   await run([process.execPath, join(root, 'guest/cpio.mjs'), initrd, `load=${load}`]);
   writeFileSync(initrd, Buffer.concat([readFileSync(counter.initrd), readFileSync(initrd)]));
   const images: Record<string, object> = { counter };
-  for (const name of ['neighbour', 'greedy', 'iops', 'memory']) {
+  for (const name of ['neighbour', 'greedy', 'iops', 'steady', 'memory']) {
     images[name] = { ...counter, initrd, append: `${counter.append} rdinit=/load -- ${name}` };
   }
   for (const host of cluster.hosts) {

@@ -4,6 +4,7 @@
  * With `neighbour`, it writes and flushes 4 KiB every 10 ms, and prints each latency in microseconds.
  * With `greedy`, eight processes write 128 KiB at random offsets without a pause, and it prints how many writes that made.
  * With `iops`, eight processes do random 4 KiB writes for a second, then reads, and it prints their kind and rate.
+ * With `steady`, it writes 1 MiB of new data a second, in pieces of 128 KiB at random offsets, and prints the MiB so far.
  * With `memory`, it fills the memory in whole steps of 256 MiB, and prints how many MiB that is.
  */
 #define _GNU_SOURCE
@@ -46,6 +47,21 @@ static void be_greedy(int disk)
 	}
 	for (;; sleep(1))
 		printf("load: %ld\n", __atomic_exchange_n(writes, 0, __ATOMIC_RELAXED));
+}
+
+static void be_steady(int disk)
+{
+	for (long mebibytes = 1, start = now_us();; mebibytes++) {
+		for (int piece = 0; piece < 8; piece++) {
+			for (size_t at = 0; at < sizeof block; at += sizeof(int))
+				memcpy(block + at, &(int){random()}, sizeof(int));
+			write_somewhere(disk, sizeof block);
+		}
+		printf("load: %ld\n", mebibytes);
+		long left = start + mebibytes * 1000000 - now_us();
+		if (left > 0)
+			usleep(left);
+	}
 }
 
 static void be_neighbour(int disk)
@@ -118,5 +134,7 @@ int main(int count, char **values)
 		count_iops(disk);
 	if (strcmp(values[count - 1], "memory") == 0)
 		fill_memory();
+	if (strcmp(values[count - 1], "steady") == 0)
+		be_steady(disk);
 	be_neighbour(disk);
 }
