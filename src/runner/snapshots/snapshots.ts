@@ -177,6 +177,7 @@ export class Snapshots implements Snapshotter {
     await this.hold(vm, 'revert', control, async (held) => {
       const { objects } = held;
       standbyOf(objects.spec);
+      if (seen) assertSameDemotion(objects.spec, seen);
       await this.#steps.abandonCreations(held);
       await this.#revertNow(held);
       const snapshot = snapshotFor(objects.spec, backup);

@@ -19,6 +19,7 @@ async function withTwoRepositories(more = {}) {
   const facts = { disks: [], readBytes: 0, storedBytes: 0, incremental: false, damaged: false };
   const port: Partial<BackupRepositories> = {
     open: async ({ path }) => ({ id: path, encrypted: false }),
+    handovers: async () => [],
     list: async ({ path }, detail) => ({
       ...(detail && { locked: lists[path]!.map(({ id }) => ({ id, until: 1 })) }),
       repository: { id: path, encrypted: false },

@@ -72,6 +72,7 @@ export class ListedCluster {
         this.backups.push(backup);
         return finished(backup);
       },
+      handovers: async () => [],
       list: async () => ({ repository: info, backups: this.backups, unreadable: [] }),
       read: async (_at, id) => ({
         backup: this.backups.find((one) => one.id === id)!,
