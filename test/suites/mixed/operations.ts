@@ -200,6 +200,16 @@ const table = {
     boots: true,
     run: async ({ client }) => void (await client.call('POST /v1/vms/:vm/reboot', { vm: vmName })),
   },
+  drill: {
+    weight: 1,
+    isPossible: runs,
+    boots: true,
+    needsAllHosts: true,
+    async run({ client, follow, random, vm }) {
+      const subject = random.chance(0.5) ? ({ kind: 'vm', name: vmName } as const) : ({ kind: 'host', name: vm.host as string } as const);
+      await follow(client.call('POST /v1/drills', { body: { ...subject, guests: [vmName] } }));
+    },
+  },
   migrate: {
     weight: 4,
     isPossible: runs,

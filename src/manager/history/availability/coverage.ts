@@ -11,6 +11,10 @@ export interface Span {
 
 /** Two reports of the end of one daemon are at most this far apart: load samples are saved once a minute. */
 const sameEndMs = 90_000;
+/** Hosts stamp one heartbeat with slightly different times. */
+const jitterMs = 10;
+/** A host may record an event after its last heartbeat. */
+const lastWordsMs = 1000;
 
 /** Joins the stretches of a run that touch or overlap. */
 export function joinStretches(stretches: readonly Stretch[]): Stretch[] {
@@ -74,8 +78,9 @@ export class Coverage {
 /** Only the first end that was reported counts. A later one is that of a run whose events are missing. */
 function endOf({ run, to }: Stretch, next: Stretch | undefined, seen: readonly number[]): number {
   if (next?.run === run) return to;
-  const ends = seen.filter((at) => at > to && at < (next?.from ?? Number.POSITIVE_INFINITY));
-  return ends.findLast((at) => at < (ends[0] ?? 0) + sameEndMs) ?? to;
+  const ends = seen.filter((at) => at > to - lastWordsMs && at < (next?.from ?? Number.POSITIVE_INFINITY));
+  const end = ends.findLast((at) => at < (ends[0] ?? 0) + sameEndMs) ?? 0;
+  return Math.max(to, end + jitterMs);
 }
 
 function union(spans: readonly Span[]): Span[] {
