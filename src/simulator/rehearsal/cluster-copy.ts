@@ -34,6 +34,7 @@ const limitMs = 3_600_000;
 
 export class ClusterCopy implements Observer {
   readonly model: ClusterModel;
+  readonly engine: Engine;
   readonly scenario: Scenario;
   readonly world: World;
   /** The VMs that run before the first fault. */
@@ -47,6 +48,7 @@ export class ClusterCopy implements Observer {
 
   constructor(model: ClusterModel, engine: Engine) {
     this.model = model;
+    this.engine = engine;
     this.scenario = scenarioOf(model);
     this.world = createWorld(this.scenario, { ...engine, workload, log: null });
     this.#invariants = new Invariants(this.world);

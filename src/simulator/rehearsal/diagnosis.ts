@@ -6,9 +6,10 @@ import { byHand, run } from '../../manager/why/finding.ts';
 import type { Cure, Weakness } from '../../model/ha/rehearsal.ts';
 import { parseSize } from '../../model/quantities.ts';
 import { restartPriorities } from '../../model/vm/vm.ts';
+import type { StepKind } from '../../scenario/scenario.ts';
 import type { ModelVm } from '../../schema/cluster/model.ts';
 import { advanceUntil, type Script } from '../run/script.ts';
-import type { ClusterCopy } from './cluster-copy.ts';
+import { ClusterCopy } from './cluster-copy.ts';
 import { storageWeakness } from './storage-cures.ts';
 
 const maxCommands = 4;
@@ -40,8 +41,63 @@ const actions: readonly (readonly [RegExp, Action])[] = [
   ],
 ];
 
+/** Of VMs that `fault` has stopped in `copy`. The cures are tried on another copy, where those for storage have worked. */
+export function* weaknesses(
+  copy: ClusterCopy,
+  vms: readonly ModelVm[],
+  fault: readonly StepKind[],
+): Script<Map<ModelVm, Weakness>> {
+  const found = new Map<ModelVm, Weakness>();
+  const evident = new Map(vms.map((vm) => [vm, evidentWeakness(copy, vm)]));
+  const cured = vms.filter((vm) => evident.get(vm)?.cures.some(({ command }) => command !== null));
+  let tried = new Map<string, Weakness>();
+  if (cured.length > 0 || vms.some((vm) => evident.get(vm) === null)) {
+    const models = copy.model.vms.map((vm) =>
+      cured.includes(vm) ? withSurvivingStorage(copy, vm) : vm,
+    );
+    const trial = new ClusterCopy({ ...copy.model, vms: models }, copy.engine);
+    yield* trial.setUp();
+    yield* trial.run(fault);
+    tried = yield* diagnose(trial);
+  }
+  // A VM whose storage survives may take the memory of one that would have run.
+  const stuck = new Set(copy.stuck().map(({ name }) => name));
+  const forDisplaced = [...tried].flatMap(([name, { cures }]) =>
+    stuck.has(name)
+      ? []
+      : cures.map((it) => ({ ...it, text: `Then ${name} would be down. ${it.text}` })),
+  );
+  for (const vm of vms) {
+    const weakness = evident.get(vm) ?? tried.get(vm.name) ?? (yield* explain(copy, vm));
+    const more = cured.includes(vm)
+      ? [...(tried.get(vm.name)?.cures ?? []), ...forDisplaced.splice(0)]
+      : [];
+    found.set(vm, { ...weakness, cures: [...weakness.cures, ...more] });
+  }
+  return found;
+}
+
+/** Puts the VM's objects on the surviving host that reaches the most others. */
+function withSurvivingStorage(copy: ClusterCopy, vm: ModelVm): ModelVm {
+  const hosts = copy.world.machines
+    .filter(({ isPowered, member }) => isPowered && member.kind === 'full')
+    .map(({ name }) => name)
+    .sort((a, b) => copy.unreachable(a).size - copy.unreachable(b).size)
+    .slice(0, 1);
+  return {
+    ...vm,
+    objects: vm.objects.map((it) => ({
+      ...it,
+      failuresToTolerate: 0,
+      replicas: hosts,
+      voters: hosts,
+    })),
+    quorums: [{ disk: null, of: 'voters', hosts, spare: hosts.length - 1 }],
+  };
+}
+
 /** The weakness that is known without asking the simulated hosts; null if there is none. */
-export function evidentWeakness(copy: ClusterCopy, vm: ModelVm): Weakness | null {
+function evidentWeakness(copy: ClusterCopy, vm: ModelVm): Weakness | null {
   const instance = copy.instances.get(vm.name);
   if (instance?.guest.state !== 'running' && managerFor(copy, vm) !== null) return null;
   const from = instance && copy.world.machine(instance.host).isPowered ? instance.host : null;
@@ -55,7 +111,7 @@ export function evidentWeakness(copy: ClusterCopy, vm: ModelVm): Weakness | null
 }
 
 /** Changes the cluster, which is of no further use. */
-export function* diagnose(copy: ClusterCopy): Script<Map<string, Weakness>> {
+function* diagnose(copy: ClusterCopy): Script<Map<string, Weakness>> {
   const vms = copy
     .stuck()
     .filter((vm) => evidentWeakness(copy, vm) === null)

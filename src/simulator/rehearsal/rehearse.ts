@@ -1,12 +1,12 @@
 // Rehearses one case on a simulated copy of a cluster, and says what becomes of each VM.
 
-import type { RehearsedCase, RehearsedVm, Weakness } from '../../model/ha/rehearsal.ts';
+import type { RehearsedCase, RehearsedVm } from '../../model/ha/rehearsal.ts';
 import type { Check, Scenario } from '../../scenario/scenario.ts';
 import type { ClusterModel, ModelVm } from '../../schema/cluster/model.ts';
 import type { Script } from '../run/script.ts';
 import { type Case, chooseCases } from './cases.ts';
 import { ClusterCopy, type Engine } from './cluster-copy.ts';
-import { diagnose, evidentWeakness } from './diagnosis.ts';
+import { weaknesses } from './diagnosis.ts';
 
 export interface RehearsalRequest {
   readonly model: ClusterModel;
@@ -42,7 +42,7 @@ export function* rehearse({ model, id }: RehearsalRequest, engine: Engine): Scri
     noteInterruptions(copy, faultAtMs, fates);
     if (end === undefined) break;
     const waiting = copy.stuck().filter((vm) => fates.get(vm)?.outcome !== 'waits');
-    for (const [vm, weakness] of yield* weaknesses(copy, waiting, () => replayed(copy, engine))) {
+    for (const [vm, weakness] of yield* weaknesses(copy, waiting, steps)) {
       fates.set(vm, { outcome: 'waits', runsAfterMs: null, weakness });
     }
     yield* copy.run([end]);
@@ -51,7 +51,7 @@ export function* rehearse({ model, id }: RehearsalRequest, engine: Engine): Scri
   const { problems } = copy;
   const scenario = scenarioSoFar(copy, title);
   const places = copy.vms.map((vm) => ({ vm, to: copy.hostOf(vm) }));
-  for (const [vm, weakness] of yield* weaknesses(copy, copy.stuck())) {
+  for (const [vm, weakness] of yield* weaknesses(copy, copy.stuck(), faults.at(-1)?.steps ?? [])) {
     fates.set(vm, { outcome: 'down', runsAfterMs: null, weakness });
   }
   const vms = places.map(({ vm, to }): RehearsedVm => {
@@ -73,31 +73,6 @@ function noteInterruptions(copy: ClusterCopy, faultAtMs: number, fates: Map<Mode
     const runsAfterMs = outcome === 'migrated' ? null : Math.round(sinceMs - faultAtMs);
     fates.set(vm, { outcome, runsAfterMs, weakness: null });
   }
-}
-
-/** Cures are tried on `copy` itself, unless `another` provides one in the same state. */
-function* weaknesses(
-  copy: ClusterCopy,
-  vms: readonly ModelVm[],
-  another?: () => Script<ClusterCopy>,
-): Script<Map<ModelVm, Weakness | null>> {
-  const found = new Map(vms.map((vm) => [vm, evidentWeakness(copy, vm)]));
-  const open = vms.filter((vm) => found.get(vm) === null);
-  if (open.length === 0) return found;
-  const diagnosed = yield* diagnose(another === undefined ? copy : yield* another());
-  for (const vm of open) found.set(vm, diagnosed.get(vm.name) ?? null);
-  return found;
-}
-
-/** The simulator is deterministic, so the same steps lead to the same state. */
-function* replayed({ model, steps }: ClusterCopy, engine: Engine): Script<ClusterCopy> {
-  const copy = new ClusterCopy(model, engine);
-  yield* copy.setUp();
-  const rest = steps.slice(copy.steps.length);
-  for (const atMs of new Set(rest.map((step) => step.atMs))) {
-    yield* copy.run(rest.filter((step) => step.atMs === atMs));
-  }
-  return copy;
 }
 
 function scenarioSoFar({ scenario, world, steps, vms }: ClusterCopy, name: string): Scenario {

@@ -48,6 +48,11 @@ it('finds both replicas at one site, exports the case, and cures it', async () =
     new Cluster({ hosts: 4, sites, witnesses: ['host-4'], timings: { repairDelayMs: 60_000 } }),
   );
   await api.runVm('db', 'host-2', { hosts: ['host-2', 'host-3', 'host-1'].map(hostId) });
+  await api.runVm('web', 'host-3', {
+    memoryBytes: 8 * GiB,
+    priority: 'low',
+    hosts: ['host-1', 'host-2', 'host-4'].map(hostId),
+  });
   const file = join(api.folder, 'east.yaml');
   const { status, out } = await api.run(`cluster rehearse site:east --check --export ${file}`);
   expect(out).toContain(
@@ -61,8 +66,14 @@ it('finds both replicas at one site, exports the case, and cures it', async () =
   );
   expect((await api.run(`cluster rehearse host --export ${file}`)).status).toBe(2);
 
-  expect(await cure(api, await rehearsed(api, 'site:east'))).toEqual(['holdfast disk unpin db']);
-  expect(outcomes(await rehearsed(api, 'site:east'))).toEqual({ db: 'restarted' });
+  expect(await cure(api, await rehearsed(api, 'site:east'))).toEqual([
+    'holdfast disk unpin db',
+    'holdfast vm set web --memory 8064MiB',
+  ]);
+  expect(outcomes(await rehearsed(api, 'site:east'))).toEqual({
+    db: 'restarted',
+    web: 'restarted',
+  });
   await api.crash('host-2', 'host-3');
   expect(api.manager.vm('db')).toMatchObject({ power: 'running', host: 'host-1' });
 });
