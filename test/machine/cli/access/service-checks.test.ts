@@ -47,7 +47,7 @@ it('lets only an operator set checks, validates them, and hides their secrets', 
     'tcp:127.0.0.1:80',
     'exec: ',
   ]) {
-    expect(await set(operator, check), check).toBe(400);
+    expect([check, await set(operator, check)]).toEqual([check, 400]);
   }
   expect(await set(viewer, 'exec:true')).toBe(403);
   expect(await set(operator, 'exec:login secret', 'http:80/?key=secret')).toBe(200);
