@@ -52,7 +52,7 @@ export async function send(
   { method, path: url, body }: ApiRequest,
   { headers, signal }: RequestOptions = {},
 ): Promise<Response> {
-  const isBytes = body instanceof Uint8Array;
+  const isBytes = body instanceof Uint8Array || body instanceof Blob;
   const type = isBytes ? binaryType : 'application/json';
   const response = await fetch(url, {
     method,
@@ -62,7 +62,7 @@ export async function send(
       ...headers,
     },
     // Chromium copies an array several times, and once more as text for an attached debugger.
-    body: isBytes ? new Blob([body as Uint8Array<ArrayBuffer>]) : (JSON.stringify(body) ?? null),
+    body: isBytes ? new Blob([body as BlobPart]) : (JSON.stringify(body) ?? null),
     signal: signal ?? null,
   }).catch(() => {
     throw noAnswer(method);

@@ -3,7 +3,7 @@
 import { tpmStateBytes } from '../../../src/model/vm/firmware.ts';
 import { efivarsSize, tpmStateKind } from '../../../src/model/vm/firmware-signature.ts';
 import { imageOf } from '../../../src/model/vm/image-signature.ts';
-import { type Image, openImage, rawImage } from './image.ts';
+import { bytesOf, type Image, openImage, rawImage } from './image.ts';
 
 const sectorBytes = 512;
 
@@ -12,7 +12,8 @@ async function open(file: File): Promise<{ image: Image; head: Uint8Array }> {
   const image = imageOf(magic) === 'qcow2' ? await openImage(file) : rawImage(file);
   const first = await image.parts().next();
   const head = new Uint8Array(sectorBytes);
-  if (!first.done && first.value.offset === 0) head.set(first.value.bytes.subarray(0, sectorBytes));
+  if (!first.done && first.value.offset === 0)
+    head.set((await bytesOf(first.value.bytes)).subarray(0, sectorBytes));
   return { image, head };
 }
 
@@ -24,7 +25,7 @@ function cut(image: Image, sizeBytes: number): Image {
     async *parts() {
       for await (const { offset, bytes } of image.parts()) {
         if (offset >= sizeBytes) return;
-        const kept = bytes.subarray(0, sizeBytes - offset);
+        const kept = (await bytesOf(bytes)).subarray(0, sizeBytes - offset);
         const padded = new Uint8Array(Math.ceil(kept.length / sectorBytes) * sectorBytes);
         padded.set(kept);
         yield { offset, bytes: padded };

@@ -6,7 +6,8 @@ import { maxPartBytes } from '../../../src/schema/protocol.ts';
 
 export interface Part {
   readonly offset: number;
-  readonly bytes: Uint8Array;
+  /** A blob is a range of the file that has not been read. */
+  readonly bytes: Uint8Array | Blob;
 }
 
 export interface Image {
@@ -19,10 +20,28 @@ export interface Image {
 }
 
 const convertFirst = 'Convert it with `qemu-img convert -O qcow2`, or use the command line.';
+const sampleBytes = 16 * 1024;
 const offsetMask = 0x00ff_ffff_ffff_fe00n;
 
 async function read(file: Blob, offset: number, length: number): Promise<Uint8Array<ArrayBuffer>> {
   return new Uint8Array(await file.slice(offset, offset + length).arrayBuffer());
+}
+
+/** The browser sends a range of a file far faster than the page can read it. So a range is only read, to leave out its
+ * zeros, if it begins or ends with some. The host stores no long runs of zeros either way. */
+async function rangeOf(file: Blob, offset: number, length: number): Promise<Part['bytes']> {
+  const range = file.slice(offset, offset + length);
+  const ends = [range.slice(0, sampleBytes), range.slice(-sampleBytes)];
+  const samples = await Promise.all(ends.map(bytesOf));
+  return samples.every((sample) => sample.some(Boolean)) ? range : bytesOf(range);
+}
+
+export async function bytesOf(bytes: Part['bytes']): Promise<Uint8Array> {
+  return bytes instanceof Blob ? read(bytes, 0, bytes.size) : bytes;
+}
+
+export function lengthOf(bytes: Part['bytes']): number {
+  return bytes instanceof Blob ? bytes.size : bytes.length;
 }
 
 async function readAll(file: Blob, offset: number, length: number) {
@@ -61,7 +80,7 @@ export function rawImage(file: Blob): Image {
     sizeBytes: file.size,
     async *parts() {
       for (let offset = 0; offset < file.size; offset += maxPartBytes) {
-        yield { offset, bytes: await read(file, offset, maxPartBytes) };
+        yield { offset, bytes: await rangeOf(file, offset, maxPartBytes) };
       }
     },
   };
@@ -139,7 +158,7 @@ async function readClusters(
   clusters: readonly Cluster[],
   length: number,
   clusterBytes: number,
-): Promise<Uint8Array> {
+): Promise<Part['bytes']> {
   if (clusters.some(({ to, isCompressed }) => !isCompressed && to > file.size)) {
     throw new Error('The image is truncated or damaged.');
   }
@@ -147,7 +166,7 @@ async function readClusters(
   const isAsStored = clusters.every(
     ({ at, from, isCompressed }) => !isCompressed && from === start + at,
   );
-  if (isAsStored && clusters.length * clusterBytes === length) return read(file, start, length);
+  if (isAsStored && clusters.length * clusterBytes === length) return rangeOf(file, start, length);
 
   const runs: { readonly from: number; to: number; readonly members: Cluster[] }[] = [];
   for (const one of [...clusters].sort((a, b) => a.from - b.from)) {

@@ -5,7 +5,7 @@ import { imageDisk } from '../../../src/model/images/image.ts';
 import type { ImportBegun, ImportEnded } from '../../../src/schema/vm/vm-change.ts';
 import type { VmRequestBody } from '../../../src/schema/vm/vm-request.ts';
 import { ApiError, call, send } from '../api/client.ts';
-import type { Image, Part } from './image.ts';
+import { type Image, lengthOf, type Part } from './image.ts';
 import { PartSizer } from './part-sizer.ts';
 
 const partsInFlight = 3;
@@ -97,7 +97,7 @@ async function runImport(
           shownAt = performance.now();
           onProgress({ disk, fraction });
         }
-        if (bytes.length === 0) continue;
+        if (lengthOf(bytes) === 0) continue;
         const write = requestOf('PUT /v1/imports/:vm/disks/:disk', {
           vm: id,
           disk,
@@ -105,7 +105,7 @@ async function runImport(
         });
         const sentAt = performance.now();
         await (await send({ ...write, body: bytes }, { signal })).text();
-        sizer.sent(bytes.length, performance.now() - sentAt);
+        sizer.sent(lengthOf(bytes), performance.now() - sentAt);
       }
     };
     await Promise.race([outcome, Promise.all(Array.from({ length: partsInFlight }, upload))]);

@@ -15,6 +15,17 @@ export class PartSizer {
 
   /** A run of zeros becomes a part without bytes, which only marks the progress. */
   *split({ offset, bytes }: Part): Generator<Part> {
+    if (bytes instanceof Blob) {
+      for (let from = 0; from < bytes.size; ) {
+        const to = Math.min(
+          bytes.size,
+          from + Math.ceil(this.#limitBytes / grainBytes) * grainBytes,
+        );
+        yield { offset: offset + from, bytes: bytes.slice(from, to) };
+        from = to;
+      }
+      return;
+    }
     const isZero = (at: number): boolean => isAllZero(bytes.subarray(at, at + grainBytes));
     for (let from = 0; from < bytes.length; ) {
       const isHole = isZero(from);
