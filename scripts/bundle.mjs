@@ -56,6 +56,36 @@ const lazyBuiltIns = {
     ),
 };
 
+/**
+ * Replaces a chunk with a loader that uses V8's code cache, which Node 20 cannot do by itself. Run as a program, the
+ * loader writes the cache. Under another release of Node or other V8 flags, the chunk is compiled as usual.
+ * @param {string} chunk
+ */
+function addCodeCache(chunk) {
+  const file = join(`${program}.new`, chunk);
+  renameSync(file, join(`${program}.new`, `code-${chunk}`));
+  writeFileSync(
+    file,
+    `const fs = require('node:fs');
+const { Script } = require('node:vm');
+const filename = require('node:path').join(__dirname, './code-${chunk}');
+const cache = [filename, process.version, process.arch, 'cache'].join('.');
+const code = '(function (exports, require, __filename, __dirname) {' + fs.readFileSync(filename, 'utf8') + '\\n})';
+if (require.main === module) {
+  const { setFlagsFromString } = require('node:v8');
+  setFlagsFromString('--no-lazy');
+  const script = new Script(code, { filename: 'code-${chunk}' });
+  setFlagsFromString('--lazy');
+  fs.writeFileSync(cache, script.createCachedData());
+} else {
+  const cachedData = fs.existsSync(cache) ? fs.readFileSync(cache) : undefined;
+  new Script(code, { filename, cachedData }).runInThisContext()(exports, require, filename, __dirname);
+}
+`,
+  );
+  execFileSync(process.execPath, [file], { env: { ...process.env, NODE_OPTIONS: '' } });
+}
+
 /** @type {import('rolldown').InputOptions} */
 const common = {
   platform: 'node',
@@ -69,7 +99,7 @@ const bundle = await rolldown({
 });
 // CommonJS, because Node's loader of ECMAScript modules alone takes longer than a command's work. So no bundled module
 // can have a top-level `await`.
-await bundle.write({
+const { output } = await bundle.write({
   dir: `${program}.new`,
   cleanDir: true,
   format: 'cjs',
@@ -79,12 +109,16 @@ await bundle.write({
   // What every command needs is one file, because each file costs half a millisecond.
   codeSplitting: {
     groups: [
-      { name: 'shell', test: /\/cli\/(program|shell\/(io|watch|tables|texts|confirm))\.[jt]s$/ },
+      {
+        name: 'shell',
+        test: /\/cli\/(program|vm\/vm|shell\/(io|watch|tables|texts|confirm))\.[jt]s$/,
+      },
     ],
   },
 });
 writeFileSync(`${program}.new/package.json`, '{ "type": "commonjs" }\n');
 await bundle.close();
+addCodeCache(output.find(({ name }) => name === 'shell')?.fileName ?? '');
 // One file, because a daemon keeps it in memory (src/daemon/workers/io-threads.ts).
 const thread = await rolldown({
   ...common,

@@ -51,6 +51,7 @@ function mapParts(
   ofData: (part: string) => string,
   ofToken: (part: string) => string,
 ): string {
+  if (/^[ -~]*$/.test(text)) return text;
   return text
     .split(tokens)
     .map((part, index) => (index % 2 === 0 ? ofData(part) : ofToken(part)))

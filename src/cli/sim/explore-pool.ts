@@ -102,8 +102,7 @@ async function startWorker(): Promise<Worker> {
   // Every processor is busy with a thread of its own: one that helps another thread to collect garbage keeps its own
   // waiting.
   setFlagsFromString('--no-parallel-scavenge');
-  // Nearly all that a run allocates is garbage a moment later, and a larger young generation copies less of it. This is
-  // a flag, because the one that `bin/holdfast` sets overrides a worker's `resourceLimits`.
+  // Nearly all that a run allocates is garbage a moment later, and a larger young generation copies less of it.
   setFlagsFromString('--max-semi-space-size=32');
   const program = new URL(
     `./explore-worker${import.meta.url.endsWith('.ts') ? '.ts' : '.js'}`,

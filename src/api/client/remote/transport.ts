@@ -38,7 +38,9 @@ export function request(
 ): http.ClientRequest {
   const { socketPath, headers, ...rest } = options;
   const remote = remotes.get(socketPath);
-  if (remote === undefined) return plainRequest(options, onResponse);
+  // Otherwise Node derives a server name, for which it compiles a large pattern of IPv6 addresses.
+  const local = { ...options, servername: '' };
+  if (remote === undefined) return plainRequest(local, onResponse);
   const authorization = remote.token === null ? {} : { authorization: `Bearer ${remote.token}` };
   // Loading TLS would take a tenth of the time of a local command.
   return process.getBuiltinModule('node:https').request(
