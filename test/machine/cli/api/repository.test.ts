@@ -23,6 +23,7 @@ async function withRepository() {
   const finished = <Result>(result: Result) => ({ done: Promise.resolve(result), cancel() {} });
   const repository = { id: 'r', encrypted: false };
   const port: Partial<BackupRepositories> = {
+    handovers: async () => [],
     list: async () => ({ repository, backups: state.backups, unreadable: [] }),
     read: async () => ({ backup: state.backups[0]!, definition: state.definition }),
     prune: (_at, ids) => finished({ freedBytes: state.pruned.push(...ids) }),

@@ -19,6 +19,7 @@ async function started() {
   const worker = { fill: (_backup: string, _disk: string) => Promise.resolve(null) };
   const info = { id: 'one', encrypted: false };
   const port: Partial<BackupRepositories> = {
+    handovers: async () => [],
     open: async () => info,
     write(_at, { header, definition, disks }) {
       const backup = {

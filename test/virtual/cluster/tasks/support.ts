@@ -28,6 +28,7 @@ export async function clusterWithRepository(hosts: number): Promise<Cluster> {
   const cluster = new Cluster({ hosts });
   let last: BackupDetail;
   const repositories: Partial<BackupRepositories> = {
+    handovers: async () => [],
     open: async () => ({ id: 'one', encrypted: false }),
     write(_at, { header, definition, disks }) {
       const backup = {
