@@ -297,6 +297,7 @@ it('manages a VM through a migration, a failover and a partition', { timeout: 90
     'Events',
     'Tasks',
     'Users',
+    'Rehearsal',
     'Simulator',
   ]) {
     await open(name);
