@@ -76,7 +76,7 @@ describe('keys', () => {
     ],
     [
       'steps: [{at: 1s}]',
-      /^line 6: steps\[0\]: a step needs one of the keys partition, block, .* or restoreKey$/,
+      /^line 6: steps\[0\]: a step needs one of the keys partition, block, .* or admission$/,
     ],
     [
       'steps: [{at: 1s, crash: h1, boot: h1}]',
@@ -348,7 +348,7 @@ describe('checks', () => {
   it.each([
     [
       'at: 1s, vm: db',
-      ': a check needs one of the keys state, never, masters, protected, apart, together, refused, restartedWithin or counter',
+      ': a check needs one of the keys state, never, masters, protected, apart, together, refused, restartedWithin, counter or vmsPerHost',
     ],
     [
       'at: 1s, vm: db, state: running, never: off',
@@ -357,7 +357,7 @@ describe('checks', () => {
     ['vm: db, state: running', '.at: is missing'],
     [
       'at: 1s, vm: db, state: gone',
-      '.state: expected running, off, waiting or paused, found "gone"',
+      '.state: expected running, off, waiting, paused or error, found "gone"',
     ],
     ['at: 1s, vm: db, state: running, on: h1', '.on: expected a list, found "h1"'],
     ['at: 1s, vm: db, state: off, on: [h1]', '.on: a VM that is off is on no host'],
@@ -401,6 +401,18 @@ describe('checks', () => {
   });
 });
 
+describe('capacity and rules', () => {
+  it.each([
+    [withVms('', '{hosts: 3, admission: {hostFailures: 3}}'), 'needs at least 4 hosts'],
+    [withVms('steps: [{at: 1s, setVm: db}]'), 'setVm needs a size, a rule, tag or unset'],
+    [withVms('steps: [{at: 1s, setVm: db, antiAffinity: a, unset: antiAffinity}]'), 'also sets'],
+    [withVms('steps: [{at: 1s, powerOn: db, on: h9}]'), 'there is no host "h9"'],
+    [withVms('expect: [{at: 1s, vmsPerHost: "*"}]'), 'vmsPerHost needs min or max'],
+  ])('%#', (text, problem) => {
+    expect(problemsOf(text)).toEqual([expect.stringContaining(problem)]);
+  });
+});
+
 describe('many problems', () => {
   it('are all reported, in the order of the lines', () => {
     const text = `expect:
@@ -415,9 +427,9 @@ name: ""
     expect(problemsOf(text)).toEqual([
       'line 2: expect[0].vm: there is no VM "nobody"',
       'line 4: steps[0].crash: there is no host "h7", did you mean h1?',
-      'line 6: vms[0].prio: unknown key; expected one of name, count, on, cpus, memory, disks, policy, storageHosts, objectHosts, required, storage, protected, priority, after, antiAffinity, separateRequired, together, maxRestarts, readyWhen, affinity, isolationResponse, whenHung, powered',
+      'line 6: vms[0].prio: unknown key; expected one of name, count, on, cpus, memory, disks, policy, storageHosts, objectHosts, required, storage, protected, priority, after, antiAffinity, separateRequired, together, suitableHosts, maxRestarts, readyWhen, affinity, isolationResponse, whenHung, powered',
       'line 6: vms[0].cpus: expected a whole number from 1 to 254, found "many"',
-      'line 7: cluster.colour: unknown key; expected one of hosts, networks, options, drift, loss, backend, guest',
+      'line 7: cluster.colour: unknown key; expected one of hosts, networks, options, drift, loss, backend, guest, balance, master, admission',
       'line 7: cluster.drift.h4: there is no host "h4", did you mean h1?',
       'line 8: name: expected a line of text, found ""',
     ]);

@@ -376,6 +376,22 @@ expect:
     expect(writeScenario(readScenario(file), comment)).toBe(file);
   });
 
+  it('keeps balancing, admission control and changes of rules', () => {
+    const scenario = readScenario(`
+name: x
+cluster: {hosts: 3, balance: on, admission: {action: refuse}}
+vms: [{name: a, count: 2}]
+steps:
+  - {at: 1s, balance: off}
+  - {at: 1s, admission: 2, action: warn}
+  - {at: 1s, setVm: a-1, cpus: 2, antiAffinity: [b, c], affinity: {hosts: [h1]}, unset: together}
+  - {at: 1s, failStop: a-1, for: 5s}
+  - {at: 1s, powerOn: a-2, on: h2}
+expect: [{at: 2s, vmsPerHost: "a-*", on: [h1], max: 0}, {at: 2s, vm: a-1, state: error}]
+`);
+    expect(readScenario(writeScenario(scenario))).toEqual(scenario);
+  });
+
   it('finds a pattern for VMs of a check, or names them', () => {
     const scenario = readScenario(
       'name: x\ncluster: {hosts: 3}\nvms: [{name: a, count: 3}, {name: b}]',

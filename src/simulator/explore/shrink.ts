@@ -172,7 +172,7 @@ function withoutHost(plan: Plan, host: string): Plan | null {
       vm.affinity?.hosts.includes(host) === true,
   );
   const hosts = scenario.cluster.hosts.filter((one) => one.name !== host);
-  if (isNeeded || hosts.length === 0) return null;
+  if (isNeeded || hosts.length <= (scenario.cluster.admission?.hostFailures ?? 0)) return null;
   const { [host]: _, ...drift } = scenario.cluster.drift;
   return {
     ...changed(

@@ -139,7 +139,7 @@ describe('a plan', () => {
   it('leaves kinds of faults out, and has all of them over many seeds', () => {
     // Operations on VMs are added to any mix of faults.
     const faultsOf = (seed: number) =>
-      planOf(seed).scenario.steps.filter(
+      roomyPlanOf(seed).scenario.steps.filter(
         ({ kind }) => !/Snapshot$|^(backup|clone|suspend|moveDisk|setVm)$/.test(kind),
       );
     const kindsOf = (seed: number) => new Set(faultsOf(seed).map((step) => step.kind));

@@ -113,6 +113,8 @@ expect:
   - { at: 1s, refused: migrate }
   - { at: 3s, refused: migrate, reason: affinity }
   - { from: 0s, to: 5s, vm: "*", never: "off" }
+  - { at: 3s, vmsPerHost: "*", min: 1 }
+  - { at: 3s, vm: a, state: error }
 `);
   expect(run.result.checks.map(({ ok, saw }) => [ok, saw])).toEqual([
     [false, '2 running on h1'],
@@ -120,6 +122,8 @@ expect:
     [false, 'accepted: a is migrating to h2'],
     [false, expect.stringMatching(/^refused: .* already running on h1/)],
     [false, expect.stringMatching(/^b at 4\./)],
+    [false, '1 on h1, 1 on h2, 0 on h3'],
+    [false, '1 running on h2'],
   ]);
   expect(run.result.recoveries.map(({ vm }) => vm)).toEqual(['b']);
 });
