@@ -16,7 +16,7 @@ import type { Io } from '../shell/io.ts';
 import type { Session } from '../shell/session.ts';
 import { isTokenText, loadLogin, loginPath, saveLogin } from './login-file.ts';
 import { ask, passwordFileOption, readPassword } from './prompts.ts';
-import { changeText } from './texts.ts';
+import { changeText, rolesText } from './texts.ts';
 
 const statusCommand = '`holdfast cluster remote-access status`';
 
@@ -59,7 +59,7 @@ export function loginCommand(session: Session) {
       const token = await (tokenFile === undefined ? byPassword() : readToken(tokenFile));
       const own = await clientWith(token).call('GET /v1/session');
       await saveLogin(io.env, { urls, ca, token });
-      const text = `Logged in as ${own.user} (${own.role}) until ${utcText(own.expiresAt)}.\n`;
+      const text = `Logged in as ${own.user} (${rolesText(own)}) until ${utcText(own.expiresAt)}.\n`;
       session.print({ ...own, urls }, () => text);
       if (io.env['HOLDFAST_CONTEXT']) {
         io.err('warning: HOLDFAST_CONTEXT is set. Commands use the login only if you unset it.\n');

@@ -1,5 +1,6 @@
 // Words that the commands for users, tokens and remote access share.
 
+import type { ApiTokenReply } from '../../schema/access/access.ts';
 import type { Io } from '../shell/io.ts';
 
 /** `text`, and a warning if some host has not saved the change. */
@@ -11,4 +12,13 @@ export function changeText(
   if (pendingOn.length === 0) return `${text}\n`;
   const warning = io.style('yellow', `Not yet in effect on ${pendingOn.join(', ')}.`);
   return `${text}\n${warning} A host gets the change when it is reached again.\n`;
+}
+
+/** Such as "viewer, operator in shop". */
+export function rolesText({
+  role,
+  projects = [],
+}: Pick<ApiTokenReply, 'role'> & Partial<ApiTokenReply>): string {
+  const own = projects.map((one) => `${one.role} in ${one.project}`);
+  return (role === 'none' && own.length > 0 ? own : [role, ...own]).join(', ');
 }

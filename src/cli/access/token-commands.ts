@@ -10,7 +10,7 @@ import { defined } from '../shell/settings.ts';
 import { columns } from '../shell/tables.ts';
 import { durationUpTo } from '../values/quantity-arguments.ts';
 import { isTokenText } from './login-file.ts';
-import { changeText } from './texts.ts';
+import { changeText, rolesText } from './texts.ts';
 
 export function tokenCommands(session: Session): Command {
   const group = new Command('token')
@@ -31,6 +31,7 @@ export function tokenCommands(session: Session): Command {
     .description('Create an API token, and print it once')
     .argument('<name>', 'what the token is for')
     .option('--user <user>', 'its user (default: yourself)')
+    .option('--project <project>', 'let it work only in this project')
     .addOption(
       new Option('--role <role>', "the highest role that it grants (default: its user's)").choices(
         roles,
@@ -43,10 +44,10 @@ export function tokenCommands(session: Session): Command {
     )
     .note('For the token with which a host joins, see `holdfast host token`.')
     .examples('holdfast token create dashboard --user alice --role viewer --expires-in 90d')
-    .action(async (name, { user, role, expiresIn }) => {
-      const body = { name, ...defined({ user, role, lifetimeMs: expiresIn }) };
+    .action(async (name, { user, role, project, expiresIn }) => {
+      const body = { name, ...defined({ user, role, project, lifetimeMs: expiresIn }) };
       const issued = await session.call('POST /v1/tokens', { body });
-      const text = `Created token ${issued.id} for ${issued.user} (${issued.role}), valid until ${utcText(issued.expiresAt)}. It is not shown again.`;
+      const text = `Created token ${issued.id} for ${issued.user} (${rolesText(issued)}), valid until ${utcText(issued.expiresAt)}. It is not shown again.`;
       if (!session.json) session.io.err(changeText(session.io, text, issued));
       session.print(issued, () => `${issued.token}\n`);
     });
@@ -67,6 +68,13 @@ export function tokenCommands(session: Session): Command {
 
 function tokensText(io: Io, tokens: readonly ApiTokenReply[]): string {
   if (tokens.length === 0) return 'No tokens.\n';
-  const rows = tokens.map((t) => [t.id, t.kind, t.name, t.user, t.role, utcText(t.expiresAt)]);
+  const rows = tokens.map((t) => [
+    t.id,
+    t.kind,
+    t.name,
+    t.user,
+    rolesText(t),
+    utcText(t.expiresAt),
+  ]);
   return columns(io, ['ID', 'KIND', 'NAME', 'USER', 'ROLE', 'EXPIRES'], rows);
 }

@@ -2,7 +2,7 @@
 
 import { Argument, Command, Option } from '@commander-js/extra-typings';
 import { utcText } from '../../model/calendar/local-time.ts';
-import { roles } from '../../model/settings/access.ts';
+import { clusterRoles } from '../../model/settings/access.ts';
 import type { UserReply } from '../../schema/access/access.ts';
 import { UsageError } from '../shell/failure.ts';
 import type { Io } from '../shell/io.ts';
@@ -12,7 +12,7 @@ import { passwordFileOption, readNewPassword, readPassword } from './prompts.ts'
 import { changeText } from './texts.ts';
 
 const rolesNote =
-  'A viewer reads. An operator also manages VMs and uses their consoles. An admin may do everything, which amounts to root on all hosts.';
+  'A viewer reads. An operator also manages VMs and uses their consoles. An admin may do everything, which amounts to root on all hosts. With none, a user has only roles in projects.';
 
 export function userCommands(session: Session): Command {
   const group = new Command('user')
@@ -33,7 +33,9 @@ export function userCommands(session: Session): Command {
     .description('Create a user')
     .argument('<name>', 'name of the user')
     .addOption(
-      new Option('--role <role>', 'what the user may do').choices(roles).makeOptionMandatory(),
+      new Option('--role <role>', 'what the user may do')
+        .choices(clusterRoles)
+        .makeOptionMandatory(),
     )
     .addOption(passwordFileOption())
     .note(rolesNote)
@@ -50,7 +52,7 @@ export function userCommands(session: Session): Command {
     .command('set-role')
     .description("Change a user's role, also for present logins and tokens")
     .argument('<user>', 'name or id of the user')
-    .addArgument(new Argument('<role>', 'the new role').choices(roles))
+    .addArgument(new Argument('<role>', 'the new role').choices(clusterRoles))
     .note(rolesNote)
     .examples('holdfast user set-role alice viewer')
     .action(async (name, role) => {

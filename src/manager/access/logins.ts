@@ -3,7 +3,7 @@
 
 import { HoldfastError } from '../../model/errors.ts';
 import { foldName } from '../../model/names.ts';
-import { accessLimits, roles } from '../../model/settings/access.ts';
+import { accessLimits, clusterRoles } from '../../model/settings/access.ts';
 import { type AccessContext, assertWritable } from './context.ts';
 import { RateLimit } from './rate-limit.ts';
 import type { IssuedToken, TokenInfo, Tokens } from './tokens.ts';
@@ -27,7 +27,7 @@ export class Logins {
   /** Of several users with this name, the password decides; if it fits more than one, the lowest role does. */
   async login(name: string, password: string, source: string): Promise<IssuedToken> {
     this.#admit(name, source);
-    const rank = ({ role }: User): number => roles.indexOf(role);
+    const rank = ({ role }: User): number => clusterRoles.indexOf(role);
     const candidates = this.#users.named(name).sort((a, b) => rank(a) - rank(b));
     // An unknown name takes as long as a wrong password.
     if (candidates.length === 0) await this.#context.secrets.checkPassword(password, null);

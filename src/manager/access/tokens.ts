@@ -4,13 +4,15 @@
 import { HoldfastError } from '../../model/errors.ts';
 import {
   accessLimits,
+  type ClusterRole,
   includesRole,
-  type Role,
   type StoredToken,
 } from '../../model/settings/access.ts';
-import type { SettingWrite } from '../../model/settings/settings.ts';
+import type { Membership } from '../../model/settings/projects.ts';
+import type { ClusterSettings, SettingWrite } from '../../model/settings/settings.ts';
 import type { TokenRequestBody } from '../../schema/access/access.ts';
 import { type AccessContext, assertIntact, assertWritable, newId } from './context.ts';
+import { membershipsOf } from './memberships.ts';
 import { RateLimit } from './rate-limit.ts';
 import type { User, Users } from './users.ts';
 
@@ -21,7 +23,9 @@ export interface TokenInfo {
   readonly user: string;
   readonly userId: string;
   /** The lower of the token's role and its user's. */
-  readonly role: Role;
+  readonly role: ClusterRole;
+  readonly groups: readonly string[];
+  readonly projects: readonly Membership[];
   readonly createdAt: number;
   readonly expiresAt: number;
 }
@@ -68,7 +72,7 @@ export class Tokens {
     const password = settings.get('userPassword', token.user)?.id;
     if (token.password !== null && token.password !== password) return null;
     const user = this.#users.byId(token.user);
-    return user === null ? null : infoOf(id, token, user);
+    return user === null ? null : infoOf(settings, id, token, user);
   }
 
   /** An admin sees the tokens of all users. */
@@ -83,15 +87,21 @@ export class Tokens {
     const { name, role = null, lifetimeMs = accessLimits.defaultTokenLifetimeMs } = request;
     assertWritable(this.#context);
     const user = this.ownerFor(caller, request.user);
-    if (role !== null && !includesRole(user.role, role)) {
-      throw new HoldfastError('forbidden', `User ${user.name} is ${user.role}, not ${role}`);
+    if (request.project !== undefined) {
+      const project = this.#projectFor(user, request.project, role);
+      return this.issue(user, { name, role: 'none', project, password: null }, lifetimeMs);
+    }
+    const held = [user, ...membershipsOf(this.#context.settings, user)];
+    if (role !== null && !held.some((one) => includesRole(one.role, role))) {
+      const text = user.role === 'none' ? `lacks the role ${role}` : `is ${user.role}, not ${role}`;
+      throw new HoldfastError('forbidden', `User ${user.name} ${text}`);
     }
     return this.issue(user, { name, role, password: null }, lifetimeMs);
   }
 
   async issue(
     user: User,
-    fields: Pick<StoredToken, 'name' | 'role' | 'password'>,
+    fields: Pick<StoredToken, 'name' | 'role' | 'password' | 'project'>,
     lifetimeMs: number,
   ): Promise<IssuedToken> {
     const { settings, secrets, clock } = this.#context;
@@ -111,7 +121,11 @@ export class Tokens {
     const written = await settings
       .set('apiToken', stored, id)
       .finally(() => this.#issuing.delete(id));
-    return { ...infoOf(id, stored, user), ...written, token: `${prefix}.${id}.${secret}` };
+    return {
+      ...infoOf(settings, id, stored, user),
+      ...written,
+      token: `${prefix}.${id}.${secret}`,
+    };
   }
 
   async revoke(caller: Caller, id: string): Promise<TokenInfo & SettingWrite> {
@@ -157,6 +171,20 @@ export class Tokens {
     return this.#users.find(caller.userId);
   }
 
+  #projectFor(
+    user: User,
+    name: string,
+    role: ClusterRole | null,
+  ): NonNullable<StoredToken['project']> {
+    const { settings } = this.#context;
+    const id = settings.get('project', name)?.id ?? '';
+    const project = { id, role: role === 'viewer' ? role : 'operator' } as const;
+    const [held] = membershipsOf(settings, user, { role: 'none', project });
+    if (held !== undefined && includesRole(held.role, role ?? 'viewer')) return project;
+    const lacks = role === null ? 'has no role' : `lacks the role ${role}`;
+    throw new HoldfastError('forbidden', `User ${user.name} ${lacks} in a project named ${name}`);
+  }
+
   #assertBelowLimits(user: User): void {
     const { maxTokens, maxTokensPerUser } = accessLimits;
     const stored = [...this.#context.settings.all('apiToken').values()];
@@ -173,9 +201,21 @@ export class Tokens {
   }
 }
 
-function infoOf(id: string, token: StoredToken, user: User): TokenInfo {
+function infoOf(settings: ClusterSettings, id: string, token: StoredToken, user: User): TokenInfo {
   const { name, createdAt, expiresAt } = token;
   const role = token.role !== null && includesRole(user.role, token.role) ? token.role : user.role;
   const kind = token.password === null ? 'api' : 'login';
-  return { id, name, kind, user: user.name, userId: user.id, role, createdAt, expiresAt };
+  const projects = membershipsOf(settings, user, token);
+  return {
+    id,
+    name,
+    kind,
+    user: user.name,
+    userId: user.id,
+    role,
+    groups: user.groups,
+    projects,
+    createdAt,
+    expiresAt,
+  };
 }

@@ -4,14 +4,15 @@
 
 import { HoldfastError } from '../../model/errors.ts';
 import { foldName } from '../../model/names.ts';
-import { accessLimits, type Role, roles } from '../../model/settings/access.ts';
+import { accessLimits, type ClusterRole, clusterRoles } from '../../model/settings/access.ts';
 import type { SettingWrite } from '../../model/settings/settings.ts';
 import { type AccessContext, assertWritable, newId } from './context.ts';
 
 export interface User {
   readonly id: string;
   readonly name: string;
-  readonly role: Role;
+  readonly role: ClusterRole;
+  readonly groups: readonly string[];
   readonly createdAt: number;
 }
 
@@ -34,9 +35,10 @@ export class Users {
   byId(id: string): User | null {
     const { settings } = this.#context;
     const user = settings.get('user', id);
-    const role = roles.find((one) => one === settings.get('userRole', id)?.role);
+    const role = clusterRoles.find((one) => one === settings.get('userRole', id)?.role);
     if (user === null || role === undefined) return null;
-    return { id, name: user.name, role, createdAt: user.createdAt };
+    const groups = settings.get('userGroups', id)?.groups ?? [];
+    return { id, name: user.name, role, groups, createdAt: user.createdAt };
   }
 
   named(name: string): User[] {
@@ -64,10 +66,15 @@ export class Users {
     });
   }
 
-  async create(request: { name: string; role: Role; password: string }): Promise<UserChange> {
+  async create(request: {
+    name: string;
+    role: ClusterRole;
+    password: string;
+  }): Promise<UserChange> {
     const { name, role, password } = request;
     const { settings, clock } = this.#context;
     assertWritable(this.#context);
+    if (role === 'none') this.#context.upgrade.require('A user without a role');
     if (this.named(name).length > 0 || this.#creating.has(foldName(name))) {
       throw new HoldfastError('name-in-use', `User ${name} already exists`);
     }
@@ -83,15 +90,16 @@ export class Users {
       await this.#writePassword(id, password);
       await settings.set('userRole', { role }, id);
       const written = await settings.set('user', { name, createdAt }, id);
-      return { ...this.#info({ id, name, role, createdAt }), ...written };
+      return { ...this.#info({ id, name, role, groups: [], createdAt }), ...written };
     } finally {
       this.#creating.delete(foldName(name));
     }
   }
 
-  async setRole(nameOrId: string, role: Role): Promise<UserChange> {
+  async setRole(nameOrId: string, role: ClusterRole): Promise<UserChange> {
     assertWritable(this.#context);
     const user = this.find(nameOrId);
+    if (role === 'none') this.#context.upgrade.require('A user without a role');
     const written = await this.#context.settings.set('userRole', { role }, user.id);
     return { ...this.#info({ ...user, role }), ...written };
   }

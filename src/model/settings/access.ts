@@ -1,11 +1,17 @@
 // Role-based access control for the API over HTTPS: the roles, the limits, and what is stored about users and tokens.
 
+import type { ProjectRole } from './projects.ts';
+
 /** Each role may do all that the ones before it may. */
 export const roles = ['viewer', 'operator', 'admin'] as const;
 export type Role = (typeof roles)[number];
 
-export function includesRole(held: Role, needed: Role): boolean {
-  return roles.indexOf(held) >= roles.indexOf(needed);
+/** With `none`, a user has only roles in projects. Older releases know no such role, and let nobody in with it. */
+export const clusterRoles = ['none', ...roles] as const;
+export type ClusterRole = (typeof clusterRoles)[number];
+
+export function includesRole(held: ClusterRole, needed: ClusterRole): boolean {
+  return clusterRoles.indexOf(held) >= clusterRoles.indexOf(needed);
 }
 
 const hourMs = 3_600_000;
@@ -38,7 +44,9 @@ export type StoredToken = {
   /** The digest of its secret. */
   readonly digest: string;
   /** The highest role that it grants; null: that of its user. */
-  readonly role: Role | null;
+  readonly role: ClusterRole | null;
+  /** It works only in this project, with at most this role. Its own `role` is then `none`. */
+  readonly project?: { readonly id: string; readonly role: ProjectRole };
   /** For the token of a login: the id of the password that was given. The token ends with that password. */
   readonly password: string | null;
   readonly createdAt: number;

@@ -6,7 +6,8 @@ import type { HostId } from '../ids.ts';
 import type { EmailNotification } from '../monitoring/email.ts';
 import type { StandbyTag } from '../standby/standby.ts';
 import type { StorageDefinition } from '../storage/storage.ts';
-import type { Role, StoredToken } from './access.ts';
+import type { ClusterRole, StoredToken } from './access.ts';
+import type { StoredGrant, StoredProject } from './projects.ts';
 
 /** The value of each kind of setting. Times are milliseconds since 1970. */
 export interface SettingValues {
@@ -60,10 +61,16 @@ export interface SettingValues {
   readonly hostUrl: { readonly url: string };
   /** By the user's id, like the next two. */
   readonly user: { readonly name: string; readonly createdAt: number };
-  readonly userRole: { readonly role: Role };
+  readonly userRole: { readonly role: ClusterRole };
   readonly userPassword: { readonly id: string; readonly hash: string };
   /** By the token's id. */
   readonly apiToken: StoredToken;
+  /** By the user's id. */
+  readonly userGroups: { readonly groups: readonly string[] };
+  /** By name. */
+  readonly project: StoredProject;
+  /** By a random id. */
+  readonly projectGrant: StoredGrant;
 }
 
 export type SettingKind = keyof SettingValues;
@@ -84,6 +91,7 @@ export const settingRules: Readonly<Partial<Record<SettingKind, SettingRule>>> =
   hostUrl: { isByHost: true },
   user: { isRemovalFinal: true },
   userPassword: { isRemovalFinal: true },
+  projectGrant: { isRemovalFinal: true },
   apiToken: { isCredential: true },
 };
 

@@ -1,7 +1,13 @@
 // Schemas of users, tokens, logins and the HTTPS port.
 
 import { type Static, Type } from 'typebox';
-import { accessLimits, defaultHttpsPort, roles } from '../../model/settings/access.ts';
+import {
+  accessLimits,
+  clusterRoles,
+  defaultHttpsPort,
+  roles,
+} from '../../model/settings/access.ts';
+import { projectRoles } from '../../model/settings/projects.ts';
 import {
   between,
   boolean,
@@ -19,6 +25,9 @@ import {
 } from '../common.ts';
 
 const Role = Type.Enum([...roles], { description: 'viewer, operator or admin' });
+const ClusterRole = Type.Enum([...clusterRoles], {
+  description: 'none, viewer, operator or admin',
+});
 const UserNameOrId = Type.String({
   minLength: 1,
   maxLength: 128,
@@ -36,7 +45,8 @@ const saved = {
 const user = {
   id: text('Id of the user.'),
   name: text('Name of the user.'),
-  role: field(Role, 'What the user may do.'),
+  role: field(ClusterRole, 'What the user may do in the whole cluster.'),
+  groups: texts('The groups that the identity provider has named.'),
   createdAt: integer('When the user was created, in milliseconds since 1970.'),
   duplicate: boolean('Another user, created in another partition, has the same name.'),
 };
@@ -47,7 +57,17 @@ const token = {
   kind: field(Type.Enum(['login', 'api']), 'The token of a login also ends with its password.'),
   user: text('Name of its user.'),
   userId: text('Id of its user.'),
-  role: field(Role, "The lower of the token's role and its user's."),
+  role: field(ClusterRole, "The lower of the token's role and its user's."),
+  groups: texts('The groups of its user.'),
+  projects: field(
+    Type.Array(
+      closed({
+        project: text('Name of the project.'),
+        role: field(Type.Enum([...projectRoles]), 'The role in it.'),
+      }),
+    ),
+    'Its roles in projects.',
+  ),
   createdAt: integer('When it was created, in milliseconds since 1970.'),
   expiresAt: integer('When it expires.'),
 };
@@ -83,6 +103,7 @@ export const TokenRequestSchema = closed({
   name: field(VmName, 'What the token is for.'),
   user: optional(UserNameOrId, 'Its user. Only an admin may name another.', 'the caller'),
   role: optional(Role, 'The highest role that it grants.', "its user's"),
+  project: optional(VmName, 'It works only in this project, and `role` is its role there.'),
   lifetimeMs: optional(
     between(1000, accessLimits.maxTokenLifetimeMs),
     'Time until it expires, at most 366 days.',

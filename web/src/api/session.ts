@@ -10,7 +10,7 @@ import { type ApiError, asApiError, call, csrfToken, doubtedSessions } from './c
 
 export type Role = BrowserSessionReply['role'];
 
-const ranks: Readonly<Record<Role, number>> = { viewer: 0, operator: 1, admin: 2 };
+const ranks: Readonly<Record<Role, number>> = { none: -1, viewer: 0, operator: 1, admin: 2 };
 
 /** Undefined until it is known; null if nobody is logged in. */
 export const session = signal<BrowserSessionReply | null | undefined>(undefined);

@@ -28,7 +28,7 @@ export function browserSessionHandlers(
 ): Handlers<typeof browserSessionRoutes> {
   const { host, access } = options;
   function describe(info: TokenInfo, token: string): BrowserSessionReply {
-    const { id, name, kind, user, userId, role, createdAt, expiresAt } = info;
+    const { id, name, kind, user, userId, role, groups, projects, createdAt, expiresAt } = info;
     const port = access.port();
     return {
       id,
@@ -37,6 +37,8 @@ export function browserSessionHandlers(
       user,
       userId,
       role,
+      groups,
+      projects,
       createdAt,
       expiresAt,
       host,

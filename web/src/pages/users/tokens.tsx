@@ -37,11 +37,19 @@ function CreateDialog(props: {
   const [name, setName] = useState('');
   const [user, setUser] = useState(session.value?.userId ?? '');
   const [role, setRole] = useState<Role>('viewer');
+  const [project, setProject] = useState('');
+  const held = users.find(({ id }) => id === user)?.role ?? session.value?.role ?? 'viewer';
   const [days, setDays] = useState('30');
   const create = async () =>
     props.onCreated(
       await call('POST /v1/tokens', {
-        body: { name, user, role, lifetimeMs: Number(days) * dayMs },
+        body: {
+          name,
+          user,
+          ...(role !== 'none' && { role }),
+          ...(project && { project }),
+          lifetimeMs: Number(days) * dayMs,
+        },
       }),
     );
   const choose = (id: string) => {
@@ -70,10 +78,16 @@ function CreateDialog(props: {
           options={users.map((it) => ({ value: it.id, label: it.name }))}
         />
       )}
+      <TextField
+        label="Project"
+        hint="Optional. The token works only there."
+        value={project}
+        onChange={setProject}
+      />
       <RoleField
         value={role}
         onChange={setRole}
-        upTo={users.find(({ id }) => id === user)?.role ?? session.value?.role ?? 'viewer'}
+        upTo={project || held === 'none' ? 'operator' : held}
       />
       <SelectField label="Expires after" value={days} onChange={setDays} options={lifetimes} />
     </Dialog>

@@ -10,15 +10,16 @@ import { SelectField, TextField } from '../../components/fields.tsx';
 import { toastSaved } from '../../components/saved.ts';
 
 const roleHints: Readonly<Record<Role, string>> = {
+  none: 'Has only the roles that projects grant.',
   viewer: 'Sees the cluster, and changes nothing.',
   operator: 'Also creates, changes and removes VMs, and uses their consoles.',
   admin: 'Also manages hosts, storage and users. This equals root on the hosts.',
 };
 
 export function RoleField(props: { value: Role; onChange: (role: Role) => void; upTo?: Role }) {
-  const roles = ['viewer', 'operator', 'admin'] as const;
+  const roles = ['none', 'viewer', 'operator', 'admin'] as const;
   const options = roles
-    .slice(0, roles.indexOf(props.upTo ?? 'admin') + 1)
+    .slice(props.upTo === undefined ? 0 : 1, roles.indexOf(props.upTo ?? 'admin') + 1)
     .map((value) => ({ value, label: value }));
   return (
     <SelectField
