@@ -6,11 +6,11 @@ import type { Scenario } from '../../scenario/scenario.ts';
 import type { ClusterModel } from '../../schema/cluster/model.ts';
 import { chooseCases, existingTrouble } from '../../simulator/rehearsal/cases.ts';
 import { AlreadyReported, UsageError } from '../shell/failure.ts';
-import type { Session } from '../shell/session.ts';
+import { createSession, type Session } from '../shell/session.ts';
 import { counted } from '../shell/texts.ts';
 import { rehearsalText } from './rehearsal-text.ts';
 
-export function addRehearse(cluster: Command, session: Session): void {
+export function addRehearse(cluster: Command, shell: Session): void {
   cluster
     .command('rehearse')
     .description('Try failures on a simulated copy of this cluster')
@@ -23,13 +23,17 @@ export function addRehearse(cluster: Command, session: Session): void {
       '--export <file>',
       'write the case as a scenario file; without a case, only the cluster',
     )
+    .option('--json', 'the same as --output json')
     .note('This changes nothing. The simulation runs on this machine, at the lowest priority.')
     .examples(
       'holdfast cluster rehearse',
       'holdfast cluster rehearse host site --check',
       'holdfast cluster rehearse host:h1 --export h1.yaml',
     )
-    .action(async (wanted, { check = false, export: file }) => {
+    .action(async (wanted, { check = false, export: file, json }) => {
+      const session = json
+        ? createSession(shell.io, () => ({ ...shell.options, output: 'json' }))
+        : shell;
       const model = await session.call('GET /v1/cluster/model');
       if (file !== undefined && wanted.length === 0 && !check)
         return exportCluster(session, model, file);

@@ -60,10 +60,12 @@ it('finds both replicas at one site, exports the case, and cures it', async () =
   );
   expect(status).toBe(1);
   expect(readFileSync(file, 'utf8')).toContain('disk0: [host-2, host-3, host-1]');
-  expect((await api.run(`sim run ${file} --no-trace`)).out).toMatch(/check FAILED: .*db/);
+  expect((await api.run(`sim run ${file} --no-trace`)).out).toMatch(/check FAILED: .*storage/);
   expect((await api.run('cluster rehearse site:north')).err).toContain(
     'site:east, site:third, site:west',
   );
+  const exported = await api.run(`cluster rehearse --export ${file} --json`);
+  expect(JSON.parse(exported.out)).toEqual({ file });
   expect((await api.run(`cluster rehearse host --export ${file}`)).status).toBe(2);
 
   expect(await cure(api, await rehearsed(api, 'site:east'))).toEqual([

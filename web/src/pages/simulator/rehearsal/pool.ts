@@ -16,7 +16,7 @@ function rehearseOne(model: ClusterModel, id: string, signal?: AbortSignal): Pro
     });
     signal?.addEventListener('abort', () => {
       stop();
-      reject(signal.reason);
+      reject(new Error('The rehearsal was stopped.'));
     });
   });
 }
