@@ -5,6 +5,7 @@
 //
 // idle: the daemons' CPU time, and false alarms. master, site: those hosts are killed with their guests, and the slowest
 // restart counts. many: the same for a host with many guests. The parts share one cluster of each size.
+// With --guests 0, only the hosts that are to be killed get guests.
 
 import { cpus, loadavg } from 'node:os';
 import { setTimeout as delay } from 'node:timers/promises';
@@ -48,6 +49,17 @@ async function loadOf({ alive }: Cluster, seconds: number): Promise<number[]> {
   const before = cpuOf(alive);
   await delay(seconds * 1000);
   return cpuOf(alive).map((us, index) => (us - (before[index] ?? 0)) / seconds / 1e4);
+}
+
+async function reportGrowth(cluster: Cluster): Promise<void> {
+  const { length } = cluster.alive;
+  if (length % 16 !== 0) return;
+  await delay(10_000);
+  report(
+    cluster,
+    `each of the first ${length} daemons, without guests, % of a core`,
+    spread(await loadOf(cluster, 10)),
+  );
 }
 
 async function idle(cluster: Cluster): Promise<void> {
@@ -100,7 +112,7 @@ async function fail(cluster: Cluster, victims: readonly Host[]) {
 
 /** A voter that has just started ends no lock for a lease, which would delay the next failover. */
 async function restore(cluster: Cluster): Promise<void> {
-  for (const host of cluster.hosts) if (host.daemon === null) await host.boot();
+  await cluster.bootAll();
   await cluster.untilHealthy();
   await delay(timings.leaseDurationMs);
 }
@@ -128,12 +140,18 @@ async function master(cluster: Cluster): Promise<void> {
 async function site(cluster: Cluster): Promise<void> {
   await restore(cluster);
   const victims = cluster.hosts.filter(({ member }) => member.site === 's3');
-  const { guests, seconds } = await fail(cluster, victims);
+  const used = new Set((await cluster.client.vms()).map(({ host }) => String(host)));
+  await cluster.addGuests(
+    victims.filter(({ name }) => !used.has(name)),
+    2,
+  );
+  const { guests, seconds, cpuMs } = await fail(cluster, victims);
   report(
     cluster,
     `restart of ${guests} guests after the death of a site of ${victims.length}, s`,
     round(seconds),
   );
+  report(cluster, "all daemons' CPU time until then, s", round(cpuMs / 1000));
   report(cluster, 'daemon while that site is down, % of a core', spread(await loadOf(cluster, 10)));
 }
 
@@ -160,10 +178,11 @@ for (const [index, hosts] of values.hosts.split(',').map(Number).entries()) {
     hosts,
     network: values.network,
     guestIntervalMs,
+    onGrown: reportGrowth,
   });
   report(cluster, 'forming the cluster, s', round((performance.now() - beganMs) / 1000));
-  await cluster.addGuests(cluster.hosts, Number(values.guests));
-  report(cluster, 'the same with its guests, s', round((performance.now() - beganMs) / 1000));
+  const guests = await cluster.populate(Number(values.guests));
+  report(cluster, `the same with ${guests} guests, s`, round((performance.now() - beganMs) / 1000));
   const parts = {
     idle: () => idle(cluster),
     master: () => master(cluster),

@@ -1,7 +1,9 @@
 // Many real daemons on loopback, with process guests. Their certificates are issued here, because joins take turns.
 
 import { mkdirSync, writeFileSync } from 'node:fs';
+import { cpus } from 'node:os';
 import { join } from 'node:path';
+import { setTimeout as delay } from 'node:timers/promises';
 import { type ApiClient, createClient } from '../../src/api/client/client.ts';
 import { type ConfigSettings, formatConfig, statePaths } from '../../src/daemon/config.ts';
 import { listPids, mentions, readArguments, signal } from '../../src/lab/infra/processes.ts';
@@ -13,6 +15,8 @@ import { type Child, program, start, waitFor } from '../harness/processes.ts';
 
 const mebibyte = 2 ** 20;
 const hostsPerSite = 8;
+const bootedInPairs = 32;
+const sparePercent = 25;
 /** Questions cost the daemons CPU time, too. */
 export const pollMs = 500;
 
@@ -22,6 +26,8 @@ export interface ClusterOptions {
   readonly network: string;
   /** The pause between two writes of a guest. Its heartbeats come with them. */
   readonly guestIntervalMs: number;
+  /** Called after each start of a daemon from the 32nd on. */
+  readonly onGrown: (cluster: Cluster) => Promise<void>;
 }
 
 export class Host {
@@ -40,12 +46,18 @@ export class Host {
     });
   }
 
-  async boot(): Promise<void> {
+  /** Resolves when the daemon reaches these hosts. */
+  async boot(others: readonly Host[]): Promise<void> {
     const command = [program, 'host', 'run', '--config', join(this.dir, 'config.yaml')];
     const env = { NODE_COMPILE_CACHE: join(this.dir, '../compile-cache') };
     this.daemon = start(command, `${this.dir}.log`, { cwd: this.dir, env });
-    const answers = async () => (await this.client.hosts()).length > 0;
-    await waitFor(`${this.name} answers`, answers, this.daemon, 200);
+    // A start takes seconds of CPU time. With an equal share among dozens of daemons it would miss its heartbeats.
+    if (others.length >= bootedInPairs) setNice(this.daemon, -12);
+    const answers = async () =>
+      (await this.client.hosts()).filter(({ storage }) => storage === 'reachable').length >
+      others.length;
+    await waitFor(`${this.name} answers`, answers, this.daemon, 250);
+    setNice(this.daemon, 0);
   }
 }
 
@@ -74,9 +86,8 @@ export class Cluster {
       writeFileSync(state.level, formatLevelFile(newClusterLevels));
       await (await openMembers(state.members)).merge(members);
     }
-    // The smaller name dials, so in this order each host finds the earlier ones at once.
-    await inParallel(hosts.toReversed(), 2, (host) => host.boot());
     const cluster = new Cluster(hosts);
+    await cluster.bootAll(options.onGrown);
     await cluster.untilHealthy();
     return cluster;
   }
@@ -87,6 +98,21 @@ export class Cluster {
 
   get client(): ApiClient {
     return (this.alive.at(-1) as Host).client;
+  }
+
+  /** Starts the daemons that do not run. The more there are, the less CPU time is left for that. */
+  async bootAll(onGrown?: ClusterOptions['onGrown']): Promise<void> {
+    // The smaller name dials, so in this order each host finds the earlier ones at once.
+    const down = this.hosts.filter(({ daemon }) => daemon === null).reverse();
+    const early = down.splice(0, Math.max(0, bootedInPairs - this.alive.length));
+    await inParallel(early, 2, (host) => host.boot([]));
+    if (down.length > 0) await onGrown?.(this);
+    for (const host of down) {
+      const idle = await untilSpareCpu();
+      await host.boot(this.alive);
+      console.error(`${this.alive.length} daemons run; the machine was ${idle}% idle`);
+      await onGrown?.(this);
+    }
   }
 
   async master(): Promise<Host> {
@@ -111,18 +137,39 @@ export class Cluster {
     await waitFor('all VMs are protected and in sync', isWell, null, pollMs);
   }
 
+  /** Like `addGuests` for all hosts, but stops when the machine can carry no more. Returns how many it has added. */
+  async populate(each: number): Promise<number> {
+    if (this.hosts.length <= bootedInPairs) await this.addGuests(this.hosts, each);
+    else {
+      for (const host of this.hosts) {
+        if (each === 0 || (await untilSpareCpu()) < sparePercent) break;
+        await this.#startGuests([host], each);
+      }
+      await this.untilHealthy();
+    }
+    return this.#lastVm;
+  }
+
   async addGuests(hosts: readonly Host[], each: number): Promise<void> {
-    const places = Array.from({ length: each }, () => hosts).flat();
-    await inParallel(places, 3, async ({ name: on, client }) => {
-      this.#lastVm += 1;
-      const name = `v${this.#lastVm}`;
-      const disks = [{ sizeBytes: mebibyte }];
-      await client.call('POST /v1/vms', {
-        body: { name, cpus: 1, memoryBytes: 16 * mebibyte, disks, boot: 'counter' },
-      });
-      await client.call('POST /v1/vms/:vm/start', { vm: name, body: { on } });
-    });
+    await this.#startGuests(hosts, each);
     await this.untilHealthy();
+  }
+
+  async #startGuests(hosts: readonly Host[], each: number): Promise<void> {
+    const places = Array.from({ length: each }, () => hosts).flat();
+    await inParallel(
+      places,
+      this.hosts.length > bootedInPairs ? 1 : 4,
+      async ({ name: on, client }) => {
+        this.#lastVm += 1;
+        const name = `v${this.#lastVm}`;
+        const disks = [{ sizeBytes: mebibyte }];
+        await client.call('POST /v1/vms', {
+          body: { name, cpus: 1, memoryBytes: 16 * mebibyte, disks, boot: 'counter' },
+        });
+        await client.call('POST /v1/vms/:vm/start', { vm: name, body: { on } });
+      },
+    );
   }
 
   /** Kills these daemons with their guests. Returns the wall time of that. */
@@ -167,6 +214,28 @@ function settingsOf(member: Member, { guestIntervalMs }: ClusterOptions): Config
     tls: { ca: 'ca.crt', certificate: 'host.crt', key: 'host.key' },
     hypervisor: { driver: 'process', images: { counter } },
   };
+}
+
+/** Each daemon has its own session, and so its own scheduling group (sched(7)). */
+function setNice({ pid }: Child, nice: number): void {
+  try {
+    writeFileSync(`/proc/${pid}/autogroup`, String(nice));
+  } catch {
+    // It needs root, and a kernel with autogroups.
+  }
+}
+
+/** On a saturated machine the daemons miss heartbeats, and reconnecting keeps it saturated. So this waits, for a limited
+ * time, until the last step's work is done. Returns the idle share in percent. */
+async function untilSpareCpu(): Promise<number> {
+  const idleMs = () => cpus().reduce((sum, { times }) => sum + times.idle, 0) / cpus().length;
+  let percent = 0;
+  for (let tries = 0; tries < 40 && percent < sparePercent; tries += 1) {
+    const beforeMs = idleMs();
+    await delay(pollMs);
+    percent = Math.round((100 * (idleMs() - beforeMs)) / pollMs);
+  }
+  return percent;
 }
 
 async function inParallel<Item>(

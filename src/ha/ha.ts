@@ -586,7 +586,8 @@ class HaModule implements Ha {
       peer,
       clock,
       inForce: this.#inForce,
-      observers: 'first',
+      observers: 'next',
+      hub: () => this.master(),
       partners: () => partnersOf(this.#membership, this.#election, isQuarantined(), clock.now()),
       beat: (hosts) => this.#beat(hosts, clock.now()),
       onHeard: (host, atMs) => {

@@ -36,7 +36,7 @@ export interface Pace {
 }
 
 interface Report {
-  /** Checksum of the sorted names of the members. */
+  /** Checksum of the members' names, in the order of the observers. */
   readonly roster: number;
   /** For each member in that order, how long it has been silent; 0 or absent: it is on time. */
   readonly silentMs: readonly number[];
@@ -64,8 +64,8 @@ export interface PacerOptions {
   readonly peer: Pick<Peer, 'self' | 'onSession' | 'awaited' | 'vouch'>;
   readonly clock: Clock;
   readonly inForce: () => FailoverTimings;
-  /** The end of the sorted members at which the observers are. It differs by network, to spread their work. */
-  readonly observers: 'first' | 'last';
+  /** Which of the members, by descending names, observe. It differs by network, to spread their work. */
+  readonly observers: 'first' | 'next';
   /** A host that hears all others anyway, and so is the first choice as an observer. */
   readonly hub?: () => HostId | null;
   /** The hosts with which this one needs the full rate. */
@@ -82,7 +82,7 @@ export class Pacer {
   /** The last report of each observer. */
   readonly #reports = new Map<HostId, Report & { readonly atMs: number }>();
   #members: readonly HostId[] = [];
-  /** The members and this host, sorted. */
+  /** The members and this host, in the order in which they become observers. */
   #roster: readonly HostId[] = [];
   #checksum = 0;
   /** Null while this host keeps the full mesh. */
@@ -127,7 +127,8 @@ export class Pacer {
       if (nowMs < pair.observerUntilMs) pair.ours = 'reports';
       else pair.ours = isObserver || needed.has(host) ? 'beats' : undefined;
       if (pair.ours !== undefined) pair.trustedUntilMs = Math.min(pair.trustedUntilMs, nowMs);
-      else if (wasWanted) pair.isProbeDue = true; // its answer lets reports count again
+      // The answer bridges the time until the first regular heartbeat, or lets reports count again.
+      if (wasWanted !== (pair.ours !== undefined)) pair.isProbeDue = true;
       const isFast = wasWanted || pair.ours !== undefined || pair.theirs.wants !== undefined;
       return isFast || (this.#round + index) % slowIntervals === 0;
     });
@@ -191,7 +192,9 @@ export class Pacer {
     const report = pair.theirs?.report;
     if (report?.roster === this.#checksum) this.#takeReport(from, report, nowMs);
     else this.#reports.delete(from);
-    if (pace?.isProbe === true || (wasSlow && pair.theirs === null)) beat([from]);
+    // Two probes that cross answer each other.
+    const hasCrossed = nowMs - pair.probedAtMs < inForce().heartbeatIntervalMs / 2;
+    if ((pace?.isProbe === true && !hasCrossed) || (wasSlow && pair.theirs === null)) beat([from]);
   }
 
   #addPair(host: HostId): Pair {
@@ -215,9 +218,10 @@ export class Pacer {
     const { peer, inForce, observers } = this.#options;
     const known = this.#members;
     if (members.length !== known.length || members.some((host, index) => host !== known[index])) {
-      const sorted = [...new Set([peer.self, ...members])].sort();
+      const sorted = [...new Set([peer.self, ...members])].sort().reverse();
+      if (observers === 'next') sorted.push(...sorted.splice(0, observerCount));
       this.#members = members;
-      this.#roster = observers === 'first' ? sorted : sorted.reverse();
+      this.#roster = sorted;
       this.#checksum = crc32(new TextEncoder().encode(this.#roster.join()));
       this.#reports.clear();
       if (!this.isActive) this.#round = this.#roster.indexOf(peer.self); // spreads the slow heartbeats
@@ -322,6 +326,6 @@ export class Pacer {
 }
 
 function probeDueMs(pair: Pair, intervalMs: number): number {
-  if (pair.theirs === null) return Number.POSITIVE_INFINITY;
-  return Math.max(pair.heardAtMs + probeIntervals * intervalMs, pair.probedAtMs + intervalMs);
+  if (pair.theirs === null || pair.ours !== undefined) return Number.POSITIVE_INFINITY;
+  return Math.max(pair.heardAtMs, pair.probedAtMs) + probeIntervals * intervalMs;
 }

@@ -9,6 +9,7 @@ import { backoffMs } from '../../model/primitives/backoff.ts';
 import type { Clock, Timer } from '../../ports/clock.ts';
 import type { Log } from '../../ports/log.ts';
 import type { Random } from '../../ports/random.ts';
+import { DialQueue } from './dial-queue.ts';
 import { readIdentity } from './identity.ts';
 import { createNameLookup } from './name-lookup.ts';
 import {
@@ -37,6 +38,10 @@ const slowRedialMs = 1000;
  * for handshakes that time out: repeating many of them at once would prolong the overload that causes it. */
 const fewClosed = 4;
 const closedRedialMs = 250;
+/** The same for a port that has been closed since this daemon started, as while a large cluster is powered on. */
+const neverOpenRedialMs = 2000;
+/** With more routes than this, dials take turns. A starting daemon makes this many at once. */
+const fewRoutes = 8;
 
 /** `inTurn`: this host should dial. `outOfTurn`: the other one should. `former`: the other one was removed. */
 type RouteKind = 'inTurn' | 'outOfTurn' | 'former';
@@ -63,6 +68,8 @@ interface Route {
   readonly isMember: boolean;
   /** The last dial to this member found its port closed, or its daemon unresponsive. */
   isClosed: boolean;
+  wasEverOpen: boolean;
+  isQueued: boolean;
   /** A slow route has no timer while the other side's session is up. */
   isParked: boolean;
   failures: number;
@@ -77,10 +84,12 @@ interface Route {
 export class TlsDialer {
   readonly #options: TlsDialerOptions;
   readonly #routes = new Map<HostId, Route>();
+  readonly #queue: DialQueue;
   readonly #lookup = createNameLookup();
 
   constructor(options: TlsDialerOptions) {
     this.#options = options;
+    this.#queue = new DialQueue(options.clock);
   }
 
   hosts(): Iterable<HostId> {
@@ -97,6 +106,8 @@ export class TlsDialer {
       isSlow,
       isMember: kind !== 'former',
       isClosed: false,
+      wasEverOpen: false,
+      isQueued: false,
       isParked: false,
       failures: 0,
       refusals: 0,
@@ -146,6 +157,7 @@ export class TlsDialer {
     const route = this.#routes.get(host);
     if (route === undefined) return;
     route.isClosed = false;
+    route.wasEverOpen = true;
     route.failures = 0;
     route.refusals = 0;
     route.failuresAtCall = null;
@@ -169,7 +181,9 @@ export class TlsDialer {
     const closed = route.isClosed
       ? [...this.#routes.values()].filter((it) => it.isClosed).length
       : 0;
-    if (closed > fewClosed) this.#dialLater(route, closed * closedRedialMs);
+    route.wasEverOpen ||= !reason.includes('ECONNREFUSED');
+    const eachMs = route.wasEverOpen ? closedRedialMs : neverOpenRedialMs;
+    if (closed > fewClosed) this.#dialLater(route, closed * eachMs);
     else this.#dialLater(route, route.isSlow ? slowRedialMs : delayMs);
   }
 
@@ -186,17 +200,34 @@ export class TlsDialer {
   }
 
   #dial(route: Route): void {
+    if (route.isQueued) return;
+    if (this.#routes.size <= fewRoutes) return void this.#dialNow(route);
+    route.isQueued = true;
+    this.#queue.add(() => {
+      route.isQueued = false;
+      return this.#routes.get(route.host) === route ? this.#dialNow(route) : null;
+    });
+  }
+
+  #dialNow(route: Route): TLSSocket | null {
     const { network, clock, log, isConnected, openSession } = this.#options;
     route.isParked = route.isSlow && isConnected(route.host);
-    if (route.isParked) return;
+    if (route.isParked) return null;
     const target = parseAddress(route.address);
-    if (target === null) return log.error(`${route.address} is not an address`, { network });
+    if (target === null) {
+      log.error(`${route.address} is not an address`, { network });
+      return null;
+    }
     const socket = this.#connect(route, target);
     const session = openSession(route.host, socket);
-    const timeout = clock.after(connectTimeoutMs, () => session.close('the connection timed out'));
+    // Deferred: a busy daemon may not have seen yet that it is connected.
+    const timeout = clock.after(connectTimeoutMs, () =>
+      clock.defer(() => socket.connecting && session.close('the connection timed out')),
+    );
     socket.once('connect', () => timeout.cancel());
     socket.once('close', () => timeout.cancel());
     route.session = session;
+    return socket;
   }
 
   #connect(route: Route, target: { host: string; port: number }): TLSSocket {

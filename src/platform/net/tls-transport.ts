@@ -271,7 +271,8 @@ class MutualTlsTransport implements TlsTransport {
   }
 
   #addRoutes(): void {
-    for (const [host, address] of this.#peers) {
+    // The last hosts first: in a large cluster they are the observers of heartbeats.
+    for (const [host, address] of [...this.#peers].reverse()) {
       // A host with a smaller name should dial this one. But if every host that it knows was replaced while it was
       // down, it can dial nobody, so it gets a slow route.
       this.#dialer.add(host, address, host < this.#options.self ? 'outOfTurn' : 'inTurn');

@@ -90,7 +90,7 @@ export class Heartbeats {
     this.#peer = typedPeer<LockMessages>(options.peer);
     this.#pacer = new Pacer({
       ...options,
-      observers: 'last',
+      observers: 'first',
       partners: () => [
         ...options.members().filter((host) => options.holder.isVoter(host)),
         ...options.diskHosts(),

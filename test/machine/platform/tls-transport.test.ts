@@ -1,9 +1,9 @@
 import { randomBytes } from 'node:crypto';
 import dns from 'node:dns';
 import { syncBuiltinESMExports } from 'node:module';
-import { createServer } from 'node:net';
-import { describe, expect, it, vi } from 'vitest';
-import { hostId } from '../../../src/model/ids.ts';
+import { type AddressInfo, createServer } from 'node:net';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import { type HostId, hostId } from '../../../src/model/ids.ts';
 import { limits } from '../../../src/model/limits.ts';
 import { FrameReader } from '../../../src/platform/net/frame-stream.ts';
 import { createAuthority, createJoinToken, readJoinToken } from '../../../src/platform/net/pki.ts';
@@ -61,6 +61,22 @@ describe('a session between two hosts', () => {
     a.transport.send(b.name, text('after'));
     await until(() => b.events.includes('down host-a silent'));
     expect(b.frames).toHaveLength(2);
+  });
+
+  it('comes up with each of many hosts, although the first ones dialled never answer', async () => {
+    const frozen = createServer((socket) => socket.resume().on('error', () => {}));
+    await new Promise<void>((resolve) => frozen.listen(0, '127.0.0.1', resolve));
+    onTestFinished(() => void frozen.close());
+    const a = await startHost('host-a');
+    const peers = new Map<HostId, string>();
+    for (let index = 0; index < 18; index += 1) {
+      const name = hostId(`host-b${index}`);
+      const silent = `127.0.0.1:${(frozen.address() as AddressInfo).port}`;
+      peers.set(name, index < 6 ? (await startHost(name)).address : silent);
+    }
+    a.transport.setPeers(peers);
+    await until(() => a.events.length === 6);
+    expect(a.events.toSorted()).toEqual([...peers.keys()].slice(0, 6).map((name) => `up ${name}`));
   });
 
   it('does not exist with hosts that are not there', async () => {

@@ -1,5 +1,5 @@
-// Failure detection in a cluster that is too large for a full mesh of heartbeats. By the order of their names, host-1 and
-// host-10 observe the HA network, and host-9 and host-8 the storage network.
+// Failure detection in a cluster that is too large for a full mesh of heartbeats. The master, host-1, and
+// host-7 observe the HA network, and host-9 and host-8 the storage network.
 
 import { expect, test } from 'vitest';
 import { hostId } from '../../../../src/model/ids.ts';
@@ -56,7 +56,7 @@ async function expectQuiet(cluster: Cluster): Promise<void> {
 
 test.each([
   ['an ordinary host', names(5)],
-  ['the master and all observers', names(5, 1, 10, 11, 9, 8)],
+  ['the master and all observers', names(5, 1, 10, 7, 6, 9, 8)],
 ])('every host notices the death of %s in time, and suspects no other', async (_, dead) => {
   const cluster = await settled();
   await cluster.makeWeb({ disks: [{ sizeBytes: MiB }], hosts: names(5, 3, 4) });
@@ -91,7 +91,7 @@ test('both sides of a split notice it in time, and are quiet again after it', as
 
 test('a host that no observer hears is suspected by nobody else', async () => {
   const cluster = await settled();
-  const observers = names(1, 10, 9, 8);
+  const observers = names(1, 7, 9, 8);
   for (const observer of observers) cluster.world.block('both', 'host-5', observer);
   await cluster.run(8000);
   const involved = [...observers, 'host-5'];
@@ -115,12 +115,12 @@ test('a one-way cut is noticed in time on a path in use, and on another with its
   expectToMiss([cluster.machine('host-6')], ['host-12']);
   await cluster.run(3000);
   expectToMiss([cluster.machine('host-12')], ['host-6']);
-  expectToMiss([cluster.machine('host-7')], []);
+  expectToMiss([cluster.machine('host-13')], []);
 });
 
 test('short stalls and switches of the timing profile raise no alarm', async () => {
   const cluster = await settled();
-  const stalled = names(1, 10, 9, 8, 5).map((name) => cluster.machine(name).virtual);
+  const stalled = names(1, 7, 9, 8, 5).map((name) => cluster.machine(name).virtual);
   for (const machine of stalled) machine.freezeDaemon();
   await cluster.run(900);
   for (const machine of stalled) machine.thawDaemon();
