@@ -18,6 +18,13 @@ export function recoveryPoints({ snapshots = [], standby }: VmSpec): KeptPoint[]
   return at && at.backup !== kept.at(-1)?.backup ? [...kept, { ...at, snapshot: null }] : kept;
 }
 
+/** Whether an update has left its snapshot to take, or old points to remove. A VM that was just demoted is left alone. */
+export function isUnfinished(vm: string, spec: VmSpec): boolean {
+  const { at, keep } = standbyOf(spec);
+  const points = recoveryPoints(spec);
+  return at !== null && at.vm !== vm && (points.length > keep || points.at(-1)?.snapshot === null);
+}
+
 export function withContent(spec: VmSpec, at: RecoveryPoint | null): VmSpec {
   return { ...spec, standby: { ...standbyOf(spec), at } };
 }

@@ -34,7 +34,7 @@ export class Copies {
   /** Checks what a step has left, even if its request has failed, and removes the VMs that it has made. */
   async checkNew(vm: VmReply, instant: Instant): Promise<void> {
     for (const images of this.exports.splice(0)) {
-      this.#check('export', vmName, images, { ...instant, disks: [...images.keys()] });
+      this.check('export', vmName, images, { ...instant, disks: [...images.keys()] });
     }
     const snapshots = (vm.spec.snapshots ?? []).map(({ name }) => name);
     for (const name of update(this.snapshots, snapshots, instant)) {
@@ -72,17 +72,17 @@ export class Copies {
   async checkSnapshot(vm: VmReply, name: string, via?: ApiClient): Promise<void> {
     const instant = this.snapshots.get(name) as Instant;
     const client = vm.host === null && via ? via : clientOf([this.#testbed.host(vm.host)]);
-    this.#check('snapshot', name, await this.read(client, vmName, instant.disks, name), instant);
+    this.check('snapshot', name, await this.read(client, vmName, instant.disks, name), instant);
   }
 
   async #checkVm(kind: string, name: string, instant: Instant): Promise<void> {
     const { client } = this.#testbed;
     const disks = hardDisks(await client.vm(name)).map((disk) => disk.name);
-    this.#check(kind, name, await this.read(client, name, disks), instant);
+    this.check(kind, name, await this.read(client, name, disks), instant);
     await client.call('DELETE /v1/vms/:vm', { vm: name });
   }
 
-  #check(kind: string, name: string, images: Images, instant: Instant): void {
+  check(kind: string, name: string, images: Images, instant: Instant): void {
     const problem = instantProblem(images, instant);
     assert(problem === null, `copy-is-one-instant: ${kind} ${name}: ${problem}`);
     this.#findings.count(`checked: ${kind}`);

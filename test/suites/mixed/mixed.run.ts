@@ -14,7 +14,13 @@ it(`${total} mixed operations from seed ${firstSeed}`, { timeout: 0 }, async () 
   const findings = new Findings();
   let seed = firstSeed;
   for (let left = total; left > 0; left -= operationsPerSeed) {
-    await runSequence({ seed: seed++, steps: Math.min(left, operationsPerSeed), findings, print });
+    await runSequence({
+      seed: seed++,
+      steps: Math.min(left, operationsPerSeed),
+      hasStandby: true,
+      findings,
+      print,
+    });
     print(`${findings.of('operations')} operations so far; the next seed is ${seed}`);
   }
   for (const [what, count] of findings.counts()) print(`${what}: ${count}`);

@@ -13,6 +13,7 @@ import type { Period } from './guest.ts';
 import { type Context, type Effect, type OperationName, operations } from './operations.ts';
 import { expectSpaceBack, recover, usedBytes } from './recovery.ts';
 import { isExpected } from './refusals.ts';
+import { type StandbySite, withStandbySite } from './standby.ts';
 import { drawStep, type Step, stepText } from './steps.ts';
 import { clientOf, hardDisks, patienceMs, type Testbed, vmName, withTestbed } from './testbed.ts';
 
@@ -20,6 +21,8 @@ export interface SequenceOptions {
   readonly seed: number;
   /** Fixed steps, or how many operations to draw. */
   readonly steps: readonly Step[] | number;
+  /** A second cluster follows the VM's backups. */
+  readonly hasStandby?: boolean;
   readonly findings: Findings;
   readonly print: (line: string) => void;
 }
@@ -42,7 +45,14 @@ export async function runSequence(options: SequenceOptions): Promise<void> {
   const before = findings.violations.length;
   await withTestbed(logs, async (testbed) => {
     const sequence = new Sequence(testbed, options);
-    await sequence.run().catch((error: unknown) => sequence.report(String(error)));
+    const run = options.hasStandby
+      ? withStandbySite(
+          testbed,
+          (text) => sequence.report(text),
+          (site) => sequence.run(site),
+        )
+      : sequence.run();
+    await run.catch((error: unknown) => sequence.report(String(error)));
     return findings.violations.length === before;
   });
   if (findings.violations.length > before) print(`The logs are in ${logs}.`);
@@ -67,7 +77,7 @@ class Sequence {
     print(`    FINDING: ${text}`);
   }
 
-  async run(): Promise<void> {
+  async run(standby?: StandbySite): Promise<void> {
     const { seed, steps, print } = this.#options;
     const testbed = this.#testbed;
     const copies = this.#copies;
@@ -82,6 +92,7 @@ class Sequence {
       this.#place = `step ${index + 1} (${stepText(step)})`;
       print(`${new Date().toISOString().slice(11, 19)} seed ${seed}, ${this.#place}`);
       vm = await this.#step(step, random);
+      await standby?.check(copies, random);
       left -= step.operations.length;
     }
     this.#place = 'the end';

@@ -6,7 +6,7 @@ import type { Handlers } from '../handlers.ts';
 
 export function standbyHandlers(manager: Manager): Handlers<typeof standbyRoutes> {
   return {
-    'GET /v1/standbys': () => manager.standbys.list(),
+    'GET /v1/standbys': () => manager.caughtUp().then(() => manager.standbys.list()),
     'POST /v1/standbys': ({ body, user }) => manager.standbys.add(body, user),
     'GET /v1/standbys/:vm': ({ params }) => manager.standbys.show(params.vm),
     'PATCH /v1/standbys/:vm': ({ params, body }) => manager.standbys.set(params.vm, body),

@@ -51,13 +51,18 @@ export class BackupCopies {
     return { at: { ...at, id: list.repository.id }, list };
   }
 
-  start(order: CopyOrder, user: string | null, what = 'backups'): StartedTask<CopyTaskResult> {
+  start(
+    order: CopyOrder,
+    user: string | null,
+    what = 'backups',
+    isRoutine = false,
+  ): StartedTask<CopyTaskResult> {
     const context = this.#context;
     const { from, to } = order;
     const subject = `${what} from ${from.at.path} to ${to.at.path}`;
     const job = new CopyJob(requireRepositories(context), context.random, order);
     return context.tasks.start(
-      { kind: 'backup.copy', title: `Copy ${subject}`, user },
+      { kind: 'backup.copy', title: `Copy ${subject}`, user, isRoutine },
       async (task) => {
         if (from.list.repository.encrypted && !to.list.repository.encrypted) {
           task.warn(`The copies in ${to.at.path} are not encrypted`);
@@ -68,6 +73,7 @@ export class BackupCopies {
           const { copied, failed, storedBytes } = result;
           if (copied > 0) await refreshStatus(context, to.at);
           if (failed > 0) await refreshStatus(context, from.at);
+          if (isRoutine && failed === 0) return result;
           const text = `Copied ${subject}: ${copied} new (${roundSize(storedBytes)} stored)${failed > 0 ? `, ${failed} damaged` : ''}`;
           context.emit(failed > 0 ? 'backup.copyFailed' : 'backup.copied', text, undefined, {
             copied,

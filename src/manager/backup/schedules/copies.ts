@@ -23,6 +23,8 @@ interface Subject {
   readonly to: RepositoryAddress;
   /** The backup that the run has made. */
   readonly backup: string;
+  /** Its success is no event. */
+  readonly isRoutine: boolean;
   readonly isStopped: () => boolean;
 }
 
@@ -63,6 +65,7 @@ export class ScheduledCopies {
         order,
         null,
         `the backups of VM ${view.name}`,
+        subject.isRoutine,
       ).done;
       const [problem] = problems;
       if (problem) throw new HoldfastError('backup-damaged', `${problem.backup}: ${problem.text}`);

@@ -86,7 +86,8 @@ function followUps(
     async Copying(schedule) {
       if (schedule.copyTo === undefined) return;
       const [from, to] = [addressOf(schedule), { path: schedule.copyTo }];
-      copy = await run.copies.run({ ...run, schedule, from, to, backup: made.id });
+      const isRoutine = runInSamePeriod(run.schedule, run.claim, periodMinutes.event) !== null;
+      copy = await run.copies.run({ ...run, schedule, from, to, backup: made.id, isRoutine });
       copiedTo = to.path;
     },
     async 'Pruning the copies'({ copyTo: path, keep, copyKeep = keep }) {

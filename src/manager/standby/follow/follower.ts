@@ -5,8 +5,9 @@ import type { LabelledBackup } from '../../../model/backup/backup.ts';
 import { asHoldfastError, HoldfastError, isError } from '../../../model/errors.ts';
 import type { VmId } from '../../../model/ids.ts';
 import { sameJson } from '../../../model/json.ts';
-import type { Control } from '../../../model/operations/control.ts';
+import { Control } from '../../../model/operations/control.ts';
 import { type Listing, nextBackup } from '../../../model/standby/choice.ts';
+import { isUnfinished } from '../../../model/standby/recovery-points.ts';
 import {
   type StandbySettings,
   type StandbyTag,
@@ -165,6 +166,13 @@ export class Follower {
           bytesVerb: 'compared',
         };
         if (!(await this.#run(task, (control) => this.#apply(view, backup, control)))) return;
+      } else if (isUnfinished(vm, spec) && !this.#updates.has(vm)) {
+        await this.#context.runner.snapshots.updateStandby(
+          vm,
+          standbyOf(spec),
+          null,
+          new Control({ rank: 'scheduled' }),
+        );
       }
       await noteProblem(this.#context, view, problem);
     } catch (error) {

@@ -42,6 +42,7 @@ export async function clusterWithRepository(hosts: number): Promise<Cluster> {
       last = JSON.parse(JSON.stringify({ backup, definition })) as BackupDetail;
       return { done: Promise.resolve(backup), cancel() {} };
     },
+    prune: () => ({ done: Promise.resolve({ freedBytes: 0 }), cancel() {} }),
     read: async () => last,
     restore: () => ({ done: Promise.resolve(null), cancel() {} }),
   };
