@@ -191,12 +191,14 @@ export class ServiceWatch {
   }
 
   #passed(): void {
+    const nowMs = this.#context.clock.now();
+    const waitedMs = Math.round(nowMs - (this.#graceFromMs ?? nowMs));
     this.#forgetFailures();
     this.#graceFromMs = null;
     if (this.#status?.state === 'serving') return;
     this.#status = { state: 'serving' };
     const { name } = this.#options.entry();
-    this.#emit('vm.serving', `VM ${name} is serving`, { afterBoot: this.#isBooting });
+    this.#emit('vm.serving', `VM ${name} is serving`, { afterBoot: this.#isBooting, waitedMs });
     this.#isBooting = false;
   }
 

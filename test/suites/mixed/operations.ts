@@ -206,7 +206,9 @@ const table = {
     boots: true,
     needsAllHosts: true,
     async run({ client, follow, random, vm }) {
-      const subject = random.chance(0.5) ? ({ kind: 'vm', name: vmName } as const) : ({ kind: 'host', name: vm.host as string } as const);
+      const subject = random.chance(0.5)
+        ? ({ kind: 'vm', name: vmName } as const)
+        : ({ kind: 'host', name: vm.host as string } as const);
       await follow(client.call('POST /v1/drills', { body: { ...subject, guests: [vmName] } }));
     },
   },

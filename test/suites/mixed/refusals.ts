@@ -60,7 +60,8 @@ export function isExpected({ code, message }: ApiError, step: Step, index: numbe
   if (fault !== undefined && faults[fault].errors.some((one) => one === code)) return true;
   // A drill needs an idle VM in a whole cluster. To work that begins too late for that check, it is a power cut.
   if (operations[index] === 'drill' && message.startsWith('The drill is refused')) return true;
-  if (operations[1 - index] === 'drill' && faults.power.errors.some((one) => one === code)) return true;
+  if (operations[1 - index] === 'drill' && faults.power.errors.some((one) => one === code))
+    return true;
   const causes = [operations[1 - index], fault];
   return refusals.some(
     ({ of, beside, error }) =>

@@ -78,7 +78,9 @@ export class Coverage {
 /** Only the first end that was reported counts. A later one is that of a run whose events are missing. */
 function endOf({ run, to }: Stretch, next: Stretch | undefined, seen: readonly number[]): number {
   if (next?.run === run) return to;
-  const ends = seen.filter((at) => at > to - lastWordsMs && at < (next?.from ?? Number.POSITIVE_INFINITY));
+  const ends = seen.filter(
+    (at) => at > to - lastWordsMs && at < (next?.from ?? Number.POSITIVE_INFINITY),
+  );
   const end = ends.findLast((at) => at < (ends[0] ?? 0) + sameEndMs) ?? 0;
   return Math.max(to, end + jitterMs);
 }

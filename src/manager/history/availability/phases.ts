@@ -185,6 +185,10 @@ class Replay {
       this.#verdict = 'serviceFailure';
       return this.#enter(wasBooting ? at : at - Number(details?.['forMs'] ?? 0), 'serviceFailure');
     }
+    // A guest that reboots by itself causes no other event.
+    if (details?.['afterBoot'] === true && this.#last.state === 'up') {
+      this.#enter(at - Number(details['waitedMs'] ?? 0), 'reboot');
+    }
     this.#verdict = type === 'vm.serving' ? 'up' : details?.['removed'] === true ? null : 'unknown';
     this.#enter(at, this.#verdict ?? 'up');
   }

@@ -91,6 +91,16 @@ it('tells planned downtime, a failing check and a stop apart', async () => {
   });
 });
 
+it('follows a VM through a migration', async () => {
+  const { cluster, manager, first, report } = await withWeb({ checks: ['exec:true'] });
+  await cluster.wait(manager.migrations.start('web', { to: 'host-2' }));
+  await cluster.until(() => cluster.machine('host-2').isRunning('web'), 30_000);
+  await cluster.run(2000);
+  first.crash();
+  await cluster.run(20_000);
+  expect(await report()).toMatchObject({ unknownMs: 0, causes: [{ cause: 'migration' }] });
+});
+
 it('counts an unprotected VM as down from the death of its host', async () => {
   const { cluster, first, report } = await withWeb({ protected: false });
   await cluster.run(10_000);
