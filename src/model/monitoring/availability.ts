@@ -30,7 +30,7 @@ export function causesText({ causes }: Row, duration: (ms: number) => string): s
     .join(', ');
 }
 
-/** RFC 4180, with one row for each VM. */
+/** One row for each VM. Lines end with LF alone, because the command escapes a CR. */
 export function availabilityCsv({ since, until, vms }: Report): string {
   const head = [
     ...'name id removed since until uptimePercent'.split(' '),
@@ -49,7 +49,7 @@ export function availabilityCsv({ since, until, vms }: Report): string {
       return [count, downMs / 1000];
     }),
   ]);
-  return [head, ...rows].map((row) => `${row.map(csvCell).join(',')}\r\n`).join('');
+  return [head, ...rows].map((row) => `${row.map(csvCell).join(',')}\n`).join('');
 }
 
 /** Quotes alone do not keep a spreadsheet from evaluating a formula. A leading apostrophe does. */

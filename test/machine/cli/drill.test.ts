@@ -21,7 +21,7 @@ it('drills only when confirmed, keeps the report, and counts the downtime as pla
   expect((await run('drill show')).out).toBe(out);
   expect((await run('drill list')).out).toMatch(/VM web +passed/);
   expect((await run('report')).out).toMatch(/web +\d+\.\d{3}%.*drill: 1/);
-  expect((await run('report --csv --vm web')).out).toMatch(/^name,id,.*\r\nweb,.*\r\n$/);
+  expect((await run('report --csv --vm web')).out).toMatch(/^name,id,.*\nweb,.*\n$/);
   expect((await run('report --vm db')).err).toContain('There is no VM db');
   expect((await run('report --since 1h --until 2h')).err).toContain('The period must begin');
 });

@@ -85,5 +85,5 @@ it('drills the host of the web UI, and reports the downtime', async ({ signal })
     page.waitForEvent('download'),
     click('button', 'Download CSV'),
   ]);
-  expect(readFileSync(await download.path(), 'utf8')).toContain('\r\nweb,');
+  expect(readFileSync(await download.path(), 'utf8')).toContain('\nweb,');
 });
