@@ -35,7 +35,13 @@ export type Base = Awaited<ReturnType<typeof openBase>>;
 export async function openBase(ports: HostPorts, options: HostOptions, onLevelChange: () => void) {
   const { name: self, members, build = thisBuild } = options;
   const log = ports.log.child(self);
-  const events = createEventLog(self, ports.clock, log.child('events'));
+  let opened: Store | null = null;
+  const events = createEventLog(
+    self,
+    ports.clock,
+    log.child('events'),
+    (vm) => opened?.vm(vm)?.spec,
+  );
   const loaded = await loadLevels(options.levelFile, build, log);
   const networks = new Networks(self, ports, members, log);
   const settings = new GossipedSettings({
@@ -94,6 +100,7 @@ export async function openBase(ports: HostPorts, options: HostOptions, onLevelCh
       void note().then(() => ports.restart(`its store cannot be used: ${error.message}`));
     },
   });
+  opened = storage;
   const images = new ImageIndex(storage, ports.clock);
   const upgrade: Upgrade = new Upgrade({
     ...common,

@@ -40,6 +40,7 @@ import { EmailNotifications } from './monitoring/email/email-notifications.ts';
 import { LoadStats } from './monitoring/load/stats.ts';
 import { HostMonitoring } from './monitoring/monitoring.ts';
 import { Webhooks } from './monitoring/webhooks.ts';
+import { Projects } from './projects/projects.ts';
 import { createHaControl } from './settings/ha-control.ts';
 import { createSnapshots } from './snapshots/snapshots.ts';
 import { assertNotStandby } from './standby/guard.ts';
@@ -137,6 +138,7 @@ export function createManager(context: ManagerContext, parts: HostedParts) {
     backupAges: () => agesOnDuty(scheduling),
 
     // Hosts and the cluster
+    projects: new Projects(context),
     status: context.status,
     hosts: context.hosts,
     removeHost: removal.remove.bind(removal),

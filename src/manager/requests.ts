@@ -87,7 +87,8 @@ export type VmChange = Partial<Settable> & {
   CheckSettings &
   FirmwareChange &
   Omit<MachineRequest, keyof Removable> &
-  VmLabels & {
+  Omit<VmLabels, 'project'> & {
+    readonly project?: string | null;
     readonly cloudInit?: CloudInitChange;
     readonly newGeneration?: boolean;
     readonly addTags?: readonly string[];

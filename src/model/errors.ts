@@ -28,6 +28,14 @@ export const errorCatalogue = {
     meaning: 'No storage has this name.',
     todo: 'Run `holdfast storage list` to see the storages.',
   },
+  'unknown-project': {
+    meaning: 'No project has this name, or the caller has no role in it.',
+    todo: 'Run `holdfast project list` to see the projects.',
+  },
+  'quota-exceeded': {
+    meaning: "The request would take a project's VMs beyond its quota.",
+    todo: 'Remove or shrink VMs, disks or snapshots, or ask an admin for a larger quota.',
+  },
   'unknown-task': {
     meaning: 'No task has this id. A host forgets old tasks, and all of them when it restarts.',
     todo: 'Run `holdfast task list` to see the tasks.',

@@ -182,6 +182,8 @@ export interface ClusterEvent {
   readonly type: EventType;
   readonly vm?: VmId;
   readonly vmName?: string;
+  /** The VM's project at that time. */
+  readonly project?: string;
   readonly audit?: AuditRecord;
   readonly text: string;
   /** Facts for programs; the keys depend on the type. */
@@ -191,6 +193,6 @@ export interface ClusterEvent {
 export type Emit = (
   type: EventType,
   text: string,
-  vm?: { readonly vm: VmId; readonly name: string },
+  vm?: { readonly vm: VmId; readonly name: string; readonly project?: string | undefined },
   details?: EventDetails,
 ) => void;

@@ -44,6 +44,7 @@ export const TaskSchema = closed({
   ),
   vm: textOrNull('Id of the VM that it concerns, if that exists.'),
   vmName: textOrNull('Name of that VM.'),
+  project: optional(Type.String(), 'The project of that VM when the task began.'),
   user: textOrNull('Who has asked for it over HTTPS. Null for a migration.'),
   state: field(
     Type.Enum([...taskStates]),

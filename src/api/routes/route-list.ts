@@ -8,6 +8,7 @@ import { pageQuery } from '../../schema/paging.ts';
 import { DiskParamsSchema } from '../../schema/storage/disk.ts';
 import { TaskSchema } from '../../schema/tasks.ts';
 import { VmParamsSchema } from '../../schema/vm/vm-request.ts';
+import { type ProjectAccess, projectAccessOf } from './access/project-access.ts';
 import type { Convention, RouteDefinition } from './route.ts';
 import { generalRoutes, type RouteKey, remoteRoutes } from './table.ts';
 
@@ -19,6 +20,8 @@ export interface Route extends RouteDefinition {
   readonly supports: readonly Convention[];
   /** It reads a list, and takes `limit` and `cursor`. */
   readonly isPaged: boolean;
+  /** Null: no role in a project opens it. */
+  readonly projectAccess: ProjectAccess | null;
 }
 
 const usualParams: Readonly<Record<string, TObject>> = {
@@ -50,6 +53,7 @@ function routeOf(key: RouteKey, declared: RouteDefinition): Route {
     summary: status === undefined ? summary : summary.replace(/\.$/, ` (status ${status}).`),
     supports: conventionsOf(method, definition),
     isPaged,
+    projectAccess: projectAccessOf(key),
   };
 }
 

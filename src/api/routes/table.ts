@@ -3,6 +3,7 @@
 
 import { accessRoutes } from './access/access.ts';
 import { browserSessionRoutes } from './access/browser-session.ts';
+import { projectRoutes } from './access/projects.ts';
 import { capacityRoutes } from './cluster/capacity.ts';
 import { clusterRoutes } from './cluster/cluster.ts';
 import { drillRoutes } from './cluster/drills.ts';
@@ -70,7 +71,7 @@ export const generalRoutes = {
 };
 
 /** Only a server with users has these. */
-export const remoteRoutes = { ...accessRoutes, ...browserSessionRoutes };
+export const remoteRoutes = { ...accessRoutes, ...projectRoutes, ...browserSessionRoutes };
 
 export type Routes = typeof generalRoutes & typeof remoteRoutes;
 export type RouteKey = keyof Routes;

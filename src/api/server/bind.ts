@@ -10,6 +10,7 @@ import { paged } from './conventions/lists.ts';
 import { Replays } from './conventions/replays.ts';
 import { SettingTags } from './conventions/setting-tags.ts';
 import type { AnyHandler, Handlers } from './handlers.ts';
+import { filtered } from './projects/reply-filters.ts';
 import { guardStandbyVm } from './vm/standby-guard.ts';
 import { guardTemporaryVm } from './vm/temporary-guard.ts';
 
@@ -27,6 +28,7 @@ export function bindRoutes<Table = never>(
     if (own === undefined) continue;
     const { method, url, params, query, body, secretBody } = route;
     let handler = typeof route.reply === 'string' || route.stream ? own : withJsonReply(route, own);
+    handler = filtered(route.key, handler);
     if (route.isPaged) handler = paged(route, handler);
     if (route.settingKeys) handler = settingTags.wrap(route, route.settingKeys, handler);
     if (route.isReplayable) handler = replays.wrap(handler);

@@ -11,6 +11,8 @@ const statuses: Partial<Record<ErrorCode, number>> = {
   'unknown-storage': 404,
   'unknown-image': 404,
   'download-failed': 422,
+  'unknown-project': 404,
+  'quota-exceeded': 409,
   'unknown-task': 404,
   'unknown-backup': 404,
   'repository-unusable': 409,

@@ -61,7 +61,7 @@ export function createDiskChanges(context: ManagerContext) {
     work({ vm, name, spec }, { change }, { control }) {
       const alone = { ...spec, disks: [change.add] };
       return identities.holding({ vm, name, values: externalDisksOf(alone.disks) }, () =>
-        runner.diskChanges.add(vm, change.add, control, () => {
+        addWithinLimits(context, vm, change.add, control, () => {
           assertPathsFree(alone, () => storage.vms());
           assertImagesFree(alone, () => storage.vms());
         }),
@@ -105,9 +105,18 @@ export function createDiskChanges(context: ManagerContext) {
   };
 }
 
+function addWithinLimits(
+  { runner, projectLimits }: ManagerContext,
+  ...order: Parameters<typeof runner.diskChanges.add>
+): Promise<AddedDisk> {
+  const [vm, disk] = order;
+  const edit = (spec: VmSpec): VmSpec => ({ ...spec, disks: [...spec.disks, disk] });
+  return projectLimits.changing(vm, { edit }, () => runner.diskChanges.add(...order));
+}
+
 /** Adds a disk with the content of a library image or a URL, which the VM's host reads. */
 function defineCopy(context: ManagerContext) {
-  const { dispatcher, runner, imageSources } = context;
+  const { dispatcher, imageSources } = context;
   const copy = dispatcher.define<{ request: DiskRequest; from: string }, AddedDisk>({
     kind: 'disk.add',
     feature: 'An image from the library or a URL',
@@ -124,7 +133,7 @@ function defineCopy(context: ManagerContext) {
           sizedDisk(request, () => facts),
         );
         const fill: FillDisk = (served, flush) => copyTo(served).then(flush);
-        return runner.diskChanges.add(view.vm, disk, task.control, () => {}, fill);
+        return addWithinLimits(context, view.vm, disk, task.control, () => {}, fill);
       }),
   });
   return (vm: string, request: DiskRequest, from: string, user: string | null) =>
@@ -228,7 +237,7 @@ async function define(
 
 /** Resolves when the new disk can be written. */
 function beginImport(
-  { runner, tasks }: ManagerContext,
+  context: ManagerContext,
   { vm, name }: VmView,
   disk: DiskSpec,
   user: string | null,
@@ -253,9 +262,9 @@ function beginImport(
       vm: { vm, name },
       user,
     };
-    const started = tasks.start({ ...spec, cancelRole: 'operator' }, ({ control }) => {
+    const started = context.tasks.start({ ...spec, cancelRole: 'operator' }, ({ control }) => {
       control.onCancel(abort);
-      return runner.diskChanges.add(vm, disk, control, () => {}, fill);
+      return addWithinLimits(context, vm, disk, control, () => {}, fill);
     });
     const done = started.done.then(() => undefined);
     done.catch(reject);

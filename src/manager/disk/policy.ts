@@ -37,6 +37,8 @@ export function createPolicySetting(context: VmContext) {
     assertNotScratch(view, disk);
     assertOwnPolicy(view, disk);
     const policy = await context.policies.resolve('policy', wanted);
+    if (view.spec.project !== undefined)
+      await context.projectLimits.assertPlace(view.spec, { policy });
     const weaker = weakerFirmwareState(view, disk, policy);
     if (weaker.length > 0) storage.checkDiskPolicy(view.vm, disk, policy);
     for (const name of weaker) await set(view, name, { ...policy, stripes: 1 });

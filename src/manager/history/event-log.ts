@@ -1,7 +1,7 @@
 // The event log: the most recent events of this host, in memory, and the listeners for new ones.
 
 import type { ClusterEvent, Emit } from '../../model/events.ts';
-import type { HostId } from '../../model/ids.ts';
+import type { HostId, VmId } from '../../model/ids.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { Log } from '../../ports/log.ts';
 
@@ -16,11 +16,20 @@ export interface EventLog {
   onEvent(listener: (event: ClusterEvent) => void): () => void;
 }
 
-export function createEventLog(self: HostId, clock: Clock, log: Log): EventLog {
+/** `specOf` knows no removed VM. Such a VM's events have the project of the one before. */
+export function createEventLog(
+  self: HostId,
+  clock: Clock,
+  log: Log,
+  specOf: (vm: VmId) => { readonly project?: string } | undefined = () => undefined,
+): EventLog {
   const events: ClusterEvent[] = [];
   const listeners = new Set<(event: ClusterEvent) => void>();
 
-  function add(event: ClusterEvent): void {
+  function add(given: ClusterEvent): void {
+    const { vm } = given;
+    const project = vm && (specOf(vm) ?? events.findLast((one) => one.vm === vm))?.project;
+    const event = project ? { project, ...given } : given;
     events.push(event);
     if (events.length > maxEvents) events.shift();
     log.info(event.text, { event: event.type, vm: event.vmName });
@@ -30,7 +39,10 @@ export function createEventLog(self: HostId, clock: Clock, log: Log): EventLog {
   return {
     add,
     emit(type, text, vm, details) {
-      const about = vm === undefined ? {} : { vm: vm.vm, vmName: vm.name };
+      const about =
+        vm === undefined
+          ? {}
+          : { vm: vm.vm, vmName: vm.name, ...(vm.project && { project: vm.project }) };
       const more = details === undefined ? {} : { details };
       add({ at: clock.wallTime(), host: self, type, ...about, text, ...more });
     },

@@ -6,6 +6,7 @@ import {
   type EventFilter,
   eventKey,
   type HistoryEvent,
+  isOfProjects,
   isOfType,
 } from '../../model/monitoring/history.ts';
 
@@ -37,6 +38,7 @@ export function matches(event: HistoryEvent, filter: EventFilter): boolean {
     (since === undefined || event.at >= since) &&
     (until === undefined || event.at < until) &&
     (vms?.some((vm) => vm === event.vm || vm === event.vmName) ?? true) &&
+    (filter.projects === undefined || isOfProjects(event, filter.projects)) &&
     (hosts?.includes(event.host) ?? true) &&
     (types?.some((type) => isOfType(event.type, type)) ?? true)
   );

@@ -3,13 +3,16 @@
 import { HoldfastError } from '../../model/errors.ts';
 import { vmNameRule } from '../../model/names.ts';
 import { snapshotNamed } from '../../model/snapshots/chain.ts';
+import { definitionAt } from '../../model/snapshots/disk-history.ts';
 import {
   assertMayRevert,
   assertMaySnapshot,
   type SnapshotRequest,
 } from '../../model/snapshots/edits.ts';
 import { maxDescriptionLength } from '../../model/snapshots/snapshot.ts';
+import { sizeOf } from '../../model/standby/reshape.ts';
 import type { VmSnapshot } from '../../model/vm/vm.ts';
+import { hardDisks, type VmSpec } from '../../model/vm/vm.ts';
 import type { Task } from '../../schema/tasks.ts';
 import type { ManagerContext } from '../context/manager.ts';
 import { IdentityInUse, identityOf } from '../identity/identity.ts';
@@ -58,7 +61,10 @@ export function createSnapshots(context: ManagerContext): VmSnapshots {
   };
 }
 
-function createTask({ runner }: ManagerContext): SnapshotTask<{ create: SnapshotRequest }> {
+function createTask({
+  runner,
+  projectLimits,
+}: ManagerContext): SnapshotTask<{ create: SnapshotRequest }> {
   return {
     ...common,
     kind: 'snapshot.create',
@@ -79,8 +85,15 @@ function createTask({ runner }: ManagerContext): SnapshotTask<{ create: Snapshot
         throw new HoldfastError('not-running', text, { todo: 'Leave out `--memory`.' });
       }
     },
-    async work({ vm }, { change }, { control }) {
-      const { name } = await runner.snapshots.create(vm, change.create, control);
+    async work({ vm, spec, activeSpec }, { change }, { control }) {
+      const memoryBytes = change.create.memory === true ? activeSpec.memoryBytes : 0;
+      const diskBytes = hardDisks(spec.disks).reduce(
+        (sum, disk) => sum + sizeOf(disk),
+        memoryBytes,
+      );
+      const { name } = await projectLimits.changing(vm, { diskBytes }, () =>
+        runner.snapshots.create(vm, change.create, control),
+      );
       return { snapshot: name };
     },
   };
@@ -89,6 +102,7 @@ function createTask({ runner }: ManagerContext): SnapshotTask<{ create: Snapshot
 function revertTask({
   runner,
   identities,
+  projectLimits,
 }: ManagerContext): SnapshotTask<{ revert: string; removeLater: boolean }> {
   return {
     ...common,
@@ -104,7 +118,14 @@ function revertTask({
     },
     async work({ vm, name, spec }, { change }, { control }) {
       const values = identityOf(snapshotNamed(spec, change.revert).settings, vm);
-      const revert = () => runner.snapshots.revert(vm, change.revert, change.removeLater, control);
+      const edit = (now: VmSpec): VmSpec => ({
+        ...definitionAt(now, snapshotNamed(now, change.revert)),
+        snapshots: now.snapshots ?? [],
+      });
+      const revert = () =>
+        projectLimits.changing(vm, { edit }, () =>
+          runner.snapshots.revert(vm, change.revert, change.removeLater, control),
+        );
       await identities.holding({ vm, name, values }, revert).catch((cause: unknown) => {
         if (!(cause instanceof IdentityInUse)) throw cause;
         const text = `${cause.message}, and snapshot ${change.revert} would give it to ${name} too`;

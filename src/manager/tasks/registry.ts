@@ -20,6 +20,7 @@ export interface TaskVm {
   /** Null while the VM does not exist. */
   readonly vm: VmId | null;
   readonly name: string;
+  readonly project?: string | undefined;
 }
 
 export interface TaskSpec {
@@ -247,6 +248,7 @@ export class TaskRegistry {
       host: this.#self,
       vm: vm?.vm ?? null,
       vmName: vm?.name ?? null,
+      ...(vm?.project && { project: vm.project }),
       user,
       state: 'running',
       progress: { percent: null, text: '' },

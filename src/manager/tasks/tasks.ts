@@ -38,7 +38,11 @@ export class Tasks {
     this.#context = context;
     const own = new TaskRegistry(context.self, context.clock);
     this.#own = own;
-    this.start = own.start.bind(own);
+    this.start = (spec, ...work) => {
+      const { vm } = spec;
+      const project = vm?.vm && context.storage.vm(vm.vm)?.spec.project;
+      return own.start(project ? { ...spec, vm: { ...vm, project } } : spec, ...work);
+    };
     this.#network = new AnyNetwork(context.peers);
     this.#network.serve('tasks.list', async () => this.#listOwn());
     this.#network.serve('tasks.get', ({ id }) => this.#answer('tasks.get', id));

@@ -68,7 +68,13 @@ export function createVmTask(
       ? { cancelRole: 'operator' as const }
       : { finalStep: 'the disks are being created' };
   return manager.tasks.start(
-    { kind: 'vm.create', title: `Create VM ${name}`, vm: { vm: null, name }, user, ...cancelling },
+    {
+      kind: 'vm.create',
+      title: `Create VM ${name}`,
+      vm: { vm: null, name, project: request.project },
+      user,
+      ...cancelling,
+    },
     async (task) => created(task, await manager.createVm(request, task)),
     ({ id }) => ({ vm: id }),
   );
@@ -106,7 +112,12 @@ export function importVmTask(
     control.cancel(reason.message);
     begun.then((work) => work.abort(reason)).catch(() => undefined);
   }
-  const spec = { kind: 'vm.import', title: `Import VM ${name}`, vm: { vm: null, name }, user };
+  const spec = {
+    kind: 'vm.import',
+    title: `Import VM ${name}`,
+    vm: { vm: null, name, project: request.project },
+    user,
+  };
   const { id } = manager.tasks.start({ ...spec, cancel, cancelRole: 'operator' }, async (task) => {
     started = task;
     task.progress('Creating the disks');

@@ -10,6 +10,7 @@ import type { TemporaryMark } from './mark.ts';
 const dropped: readonly string[] = [
   'uuid',
   'tags',
+  'project',
   'template',
   'after',
   'separate',

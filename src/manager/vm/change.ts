@@ -4,6 +4,7 @@
 import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
 import type { VmId } from '../../model/ids.ts';
 import { limits } from '../../model/limits.ts';
+import { unknownProject } from '../../model/settings/projects.ts';
 import { withNextGeneration } from '../../model/snapshots/consistency.ts';
 import { cpusOf, maxTags, withSize } from '../../model/vm/machine-settings.ts';
 import { cdromName, cdromOf, type VmSpec } from '../../model/vm/vm.ts';
@@ -143,21 +144,23 @@ async function changeVm(
   const check = specCheck(vm, condition);
   if (wanted.template === true) await endStaleLock(storage, vm);
   const claim = claimOf(vm, wanted, () => edit(storage.vm(vm)?.spec ?? spec));
-  await identities.holding(claim, async () => {
-    if (!touchesFirmware(wanted)) return storage.changeSpec(vm, edit, check);
-    const common = await context.policies.resolve('policy', undefined);
-    const objects = (current: VmSpec) => {
-      check?.(current);
-      edit(current); // refuses before anything is created
-      return objectsForChange(current, wanted, common);
-    };
-    await runner.changeFirmware(vm, { objects, edit });
-  });
+  const store = () =>
+    identities.holding(claim, async () => {
+      if (!touchesFirmware(wanted)) return storage.changeSpec(vm, edit, check);
+      const common = await context.policies.resolve('policy', undefined);
+      const objects = (current: VmSpec) => {
+        check?.(current);
+        edit(current); // refuses before anything is created
+        return objectsForChange(current, wanted, common);
+      };
+      await runner.changeFirmware(vm, { objects, edit });
+    });
+  await context.projectLimits.changing(vm, { edit, project: wanted.project }, store);
   const now = wanted.name ?? name;
   const was = now === name ? '' : ` (formerly ${name})`;
   const fields = Object.keys(wanted).join(', ');
   emit('vm.changed', `VM ${now}${was} was changed: ${fields}`, { vm, name: now });
-  if (now !== name) await followRename(context, name, now);
+  if (now !== name) await followRename(context, name, now, spec.project);
 }
 
 async function checkedEditor(context: VmContext, vm: VmId, wanted: VmChange): Promise<SpecEditor> {
@@ -168,6 +171,8 @@ async function checkedEditor(context: VmContext, vm: VmId, wanted: VmChange): Pr
   await storage.caughtUp(); // for the names and MAC addresses of other VMs
   assertValues(context, vm, wanted);
   assertChecks(wanted);
+  if (wanted.project && !context.settings.get('project', wanted.project))
+    throw unknownProject(wanted.project);
   if (touchesFirmware(wanted)) await assertMayChangeFirmware(context, vm);
   if (wanted.template === true) assertMayBeTemplate(context, vm);
   return editor(context, vm, wanted);
@@ -249,7 +254,12 @@ function editor(context: VmContext, vm: VmId, change: VmChange): (current: VmSpe
 }
 
 /** Other VMs name this one in `after`. Each has its own record, so these changes are separate. */
-async function followRename(context: VmContext, from: string, to: string): Promise<void> {
+async function followRename(
+  context: VmContext,
+  from: string,
+  to: string,
+  project?: string,
+): Promise<void> {
   const { storage } = context;
   if (storage.vmsNamed(from).some(({ name }) => name === from)) return;
   const rename = (spec: VmSpec): VmSpec => ({
@@ -257,7 +267,9 @@ async function followRename(context: VmContext, from: string, to: string): Promi
     after: (spec.after ?? []).map((name) => (name === from ? to : name)),
   });
   const failures: string[] = [];
-  for (const { vm, name } of storage.vms().filter(({ spec }) => spec.after?.includes(from))) {
+  for (const { vm, name, spec } of storage.vms().filter((one) => one.spec.after?.includes(from))) {
+    // Its rule is left over from an earlier VM of that name.
+    if (project && spec.project && project !== spec.project) continue;
     await storage.changeSpec(vm, rename).catch((error: unknown) => {
       failures.push(`${name} still starts after "${from}" (${asHoldfastError(error).message})`);
     });

@@ -1,6 +1,7 @@
 // Turns a request into the complete definition of a new VM, and creates the VM.
 
 import type { VmId } from '../../model/ids.ts';
+import { unknownProject } from '../../model/settings/projects.ts';
 import { withNextGeneration } from '../../model/snapshots/consistency.ts';
 import { isFirmwareState } from '../../model/vm/firmware.ts';
 import { pathDisks, rbdDisks, type VmSpec } from '../../model/vm/vm.ts';
@@ -59,7 +60,9 @@ export function createVmCreation(context: VmContext): VmCreation {
     origin: Origin,
     ...[request, fill, mayOvercommit = []]: Parameters<CreateVm>
   ): Promise<VmId> {
-    const { spec, id } = await define(context, request, origin);
+    // A standby VM follows another cluster, whose projects are not this one's.
+    const { project: _, ...unowned } = request;
+    const { spec, id } = await define(context, request.follows ? unowned : request, origin);
     if (request.skipRuleCheck !== true) {
       await assertFitsOtherRules(context, { ...spec, vm: spec.name as VmId });
     }
@@ -67,21 +70,26 @@ export function createVmCreation(context: VmContext): VmCreation {
     const isGiven = spec.uuid !== undefined || request.nics?.some(({ mac }) => mac !== undefined);
     const values = [...(isGiven ? identityOf(spec) : []), ...externalDisksOf(spec.disks)];
     const claim = { vm: null, name: spec.name, values };
-    const vm = await context.identities.holding(claim, () =>
-      storage.createVm({ ...spec, ...keyOf(request), ...request.follows }, request, {
-        ...(id === undefined ? {} : { vm: id }),
-        ...(fill === undefined
-          ? {}
-          : {
-              fill: marking(
-                storage,
-                request.temporary,
-                request.follows ? announcing(storage, fill) : fill,
-              ),
-              mayOvercommit,
-            }),
-      }),
-    );
+    const store = () =>
+      context.identities.holding(claim, () =>
+        storage.createVm({ ...spec, ...keyOf(request), ...request.follows }, request, {
+          ...(id === undefined ? {} : { vm: id }),
+          ...(fill === undefined
+            ? {}
+            : {
+                fill: marking(
+                  storage,
+                  request.temporary,
+                  request.follows ? announcing(storage, fill) : fill,
+                ),
+                mayOvercommit,
+              }),
+        }),
+      );
+    // A recovery rescues data that the project has already.
+    const isRescue =
+      origin.id !== undefined || (request.isCopy === true && request.layout === undefined);
+    const vm = await (isRescue ? store() : context.projectLimits.creating(spec, store));
     emit('vm.created', `Created VM ${spec.name}`, { vm, name: spec.name });
     return vm;
   }
@@ -107,6 +115,10 @@ async function define(
     sizedVm(asked, knownFacts(context)),
     runner.cephPools.defaultStorage(),
   );
+  // A copy may come from another cluster. It joins its project once an admin creates that.
+  const isCopy = (request.layout ?? request.isCopy ?? origin.id ?? origin.isTakeOver) !== undefined;
+  if (request.project !== undefined && !isCopy && !context.settings.get('project', request.project))
+    throw unknownProject(request.project);
   const hasNics = (request.nics?.length ?? 0) > 0;
   for (const [key, feature] of Object.entries(fieldFeatures)) {
     const isUsed = key === 'nics' ? hasNics : request[key as keyof VmRequest] !== undefined;

@@ -19,7 +19,7 @@ import type { VmRequest } from '../requests.ts';
 import { createSuspension } from '../saved-memory/suspension.ts';
 import { specCheck, type VmCondition } from './condition.ts';
 import { createLiveChanges } from './devices/live-change.ts';
-import { IdempotentCreation } from './idempotency.ts';
+import { IdempotentCreation, keyReused } from './idempotency.ts';
 import { finishedImport } from './import.ts';
 import type { VmInfo } from './info.ts';
 import { createVmControl } from './power/control.ts';
@@ -73,12 +73,25 @@ function creationRequests(context: ManagerContext) {
   const { storage, views, creation, forwarding } = context;
   const keys = new IdempotentCreation(storage);
   const again = (vm: VmId) => views.again(vm);
+  /** A retry does not follow its VM into another project. */
+  function replayed({ project }: VmRequest, vm: VmId): VmId {
+    if (project !== undefined && project !== storage.vm(vm)?.spec.project) throw keyReused();
+    return vm;
+  }
   const create = (request: VmRequest) =>
-    keys.once(request.idempotency, async () => again(await creation.create(request)), again);
+    keys.once(
+      request.idempotency,
+      async () => again(await creation.create(request)),
+      (vm) => again(replayed(request, vm)),
+    );
   const createOn = forwarding.offer('createVm', create);
   const importVm = (request: VmRequest, task?: ImageTask) =>
     keys
-      .once(request.idempotency, () => beginWithImages(context, request, task), finishedImport)
+      .once(
+        request.idempotency,
+        () => beginWithImages(context, request, task),
+        (vm) => finishedImport(replayed(request, vm)),
+      )
       .catch(async (error: HoldfastError) => {
         throw runThere(error, await forwarding.creatorAfter(error, request));
       });
@@ -135,7 +148,11 @@ export async function removeVm(
   inUse.assertNotProtected(view);
   await runner.diskMoves.collect(view.vm);
   await storage.removeVm(view.vm, specCheck(view.vm, condition));
-  emit('vm.removed', `VM ${view.name} was removed`, { vm: view.vm, name: view.name });
+  emit('vm.removed', `VM ${view.name} was removed`, {
+    vm: view.vm,
+    name: view.name,
+    project: view.spec.project,
+  });
 }
 
 function detailOf({ storage, views, settings, clock }: ManagerContext, view: VmView): VmDetail {

@@ -3,6 +3,7 @@
 
 import type { Consistency } from '../capture/capture.ts';
 import type { JsonValue } from '../json.ts';
+import { labelRule } from '../names.ts';
 
 /** The unit of deduplication, and the best granularity for a dirty bitmap. */
 export const chunkBytes = 64 * 1024;
@@ -65,6 +66,8 @@ export type BackupHeader = {
 export type BackupDisk = { readonly name: string; readonly sizeBytes: number };
 
 export type Backup = BackupHeader & {
+  /** From the VM's definition. */
+  readonly project?: string;
   readonly disks: readonly BackupDisk[];
   /** What was read from the disks. */
   readonly readBytes: number;
@@ -78,6 +81,11 @@ export type Backup = BackupHeader & {
 
 /** The definition is a `VmSpec`, but untrusted. */
 export type BackupDetail = { readonly backup: Backup; readonly definition: JsonValue };
+
+export function projectIn(definition: JsonValue): Pick<Backup, 'project'> {
+  const { project } = (definition ?? {}) as { project?: unknown };
+  return typeof project === 'string' && labelRule.allows(project) ? { project } : {};
+}
 
 export type BackupList = {
   readonly repository: RepositoryInfo;

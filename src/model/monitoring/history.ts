@@ -25,9 +25,20 @@ export interface EventFilter {
   readonly until?: number | undefined;
   /** Names or ids. */
   readonly vms?: readonly string[] | undefined;
+  /** Each with the time of its creation, because an earlier project may have had its name. */
+  readonly projects?: readonly { readonly name: string; readonly since: number }[] | undefined;
   readonly hosts?: readonly string[] | undefined;
   /** Types, or groups such as `failover`. */
   readonly types?: readonly string[] | undefined;
+}
+
+/** A refused request is left out, because it may come from another project's member. */
+export function isOfProjects(
+  { project, at, audit }: ClusterEvent,
+  projects: NonNullable<EventFilter['projects']>,
+): boolean {
+  if (audit !== undefined && !['ok', 'opened'].includes(audit.result)) return false;
+  return projects.some(({ name, since }) => name === project && at >= since);
 }
 
 export function isOfType(type: string, typeOrGroup: string): boolean {

@@ -1,5 +1,9 @@
 // Projects: what is stored about them, and the roles that grants give in them.
 
+import { HoldfastError } from '../errors.ts';
+import { roundSize } from '../quantities.ts';
+import { isBridged, type Nic } from '../vm/nic.ts';
+
 export const projectRoles = ['viewer', 'operator'] as const;
 export type ProjectRole = (typeof projectRoles)[number];
 
@@ -36,4 +40,54 @@ export type StoredGrant = {
 export interface Membership {
   readonly project: string;
   readonly role: ProjectRole;
+}
+
+export const quotaNames = { cpus: 'vCPU', memoryBytes: 'memory', diskBytes: 'disk' } as const;
+
+export function amountText(kind: QuotaKind, amount: number): string {
+  return kind === 'cpus' ? String(amount) : roundSize(amount);
+}
+
+/** Such as "3 of 8". */
+export function usageText(
+  kind: QuotaKind,
+  { used, quota }: Pick<StoredProject, 'quota'> & { used: Readonly<Record<QuotaKind, number>> },
+): string {
+  return [used[kind], quota[kind]]
+    .flatMap((one) => (one === null ? [] : amountText(kind, one)))
+    .join(' of ');
+}
+
+export function allows(allowed: readonly string[], name: string, isDefault = false): boolean {
+  return allowed.some((one) => one === '*' || one === name || (isDefault && one === 'default'));
+}
+
+export function networkOf(nic: Nic): string {
+  if (!isBridged(nic)) return 'user';
+  return nic.vlan === undefined ? nic.bridge : `${nic.bridge}:${nic.vlan}`;
+}
+
+/** A bridge alone allows only cards without a VLAN. */
+export function allowsNetwork(allowed: readonly string[], nic: Nic): boolean {
+  if (allows(allowed, networkOf(nic))) return true;
+  return allowed.some((one) => {
+    const [, bridge, from, to] = /^(.+):(\d+)-(\d+)$/.exec(one) ?? [];
+    if (!isBridged(nic) || nic.bridge !== bridge || nic.vlan === undefined) return false;
+    return nic.vlan >= Number(from) && nic.vlan <= Number(to);
+  });
+}
+
+export function notAllowed(
+  project: string,
+  what: string,
+  allowed: readonly string[],
+): HoldfastError {
+  const others = allowed.length === 0 ? '' : `It may use ${allowed.join(', ')}. `;
+  return new HoldfastError('forbidden', `Project ${project} may not use ${what}`, {
+    todo: `${others}An admin can allow more.`,
+  });
+}
+
+export function unknownProject(name: string): HoldfastError {
+  return new HoldfastError('unknown-project', `There is no project ${name}`);
 }

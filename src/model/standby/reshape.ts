@@ -55,6 +55,7 @@ const ownKeys: readonly string[] = [
   'generation',
   'idempotency',
   'origin',
+  'project',
   'snapshots',
   'standby',
   'version',

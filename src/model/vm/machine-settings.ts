@@ -56,6 +56,8 @@ export function withSize<Vm extends MachineSettings>(vm: Vm, { cpus, memoryBytes
 }
 
 export interface VmLabels {
+  /** From feature level 3 on. */
+  readonly project?: string;
   /** Sorted, each once. */
   readonly tags?: readonly string[];
   readonly description?: string;
@@ -89,8 +91,9 @@ export function machineSettingsOf(from: MachineRequest): MachineSettings {
 }
 
 /** Returns only the labels of `from`, in the form in which they are stored. */
-export function labelsOf({ tags = [], description = '' }: VmLabels): VmLabels {
+export function labelsOf({ project, tags = [], description = '' }: VmLabels): VmLabels {
   return {
+    ...(project === undefined ? {} : { project }),
     ...(tags.length === 0 ? {} : { tags: [...new Set(tags)].sort() }),
     ...(description === '' ? {} : { description }),
   };

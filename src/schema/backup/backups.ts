@@ -77,6 +77,7 @@ export const BackupSchema = closed({
   vm: text('Id that the VM had.'),
   vmName: text('Name that the VM had.'),
   currentName: optional(Type.String(), 'Present if the VM has been renamed since.'),
+  project: optional(Type.String(), 'The project that the VM was in.'),
   cluster: text('Name of its cluster.'),
   createdAt: number('The instant that it shows, in milliseconds since 1970.'),
   consistency: field(
@@ -156,6 +157,7 @@ export const RestoreRequestSchema = closed({
     'The storage policy of what goes into the built-in store.',
     'the policy that each disk had',
   ),
+  project: optional(Name, 'The project of the new VM.', 'the one that it had'),
   identity: optional(
     Type.Enum(['keep', 'new'], { description: 'keep or new' }),
     'Whether the VM keeps its MAC addresses and UUID.',

@@ -181,6 +181,7 @@ export const ClusterEventSchema = closed({
   type: text('The event type.'),
   vm: optional(Type.String(), 'Id of the VM that it concerns.'),
   vmName: optional(Type.String(), 'Name of that VM.'),
+  project: optional(Type.String(), 'The project that the VM was in.'),
   audit: optional(AuditSchema, 'The request, in `audit.*` events.'),
   text: text('What happened. The wording may change between releases.'),
   details: optional(

@@ -9,7 +9,7 @@ import {
   maxTags,
   tagPattern,
 } from '../../model/vm/machine-settings.ts';
-import { between, closed, Flag, optional } from '../common.ts';
+import { between, closed, Flag, Name, optional } from '../common.ts';
 
 const Count = between(1, limits.maxCpus);
 
@@ -65,6 +65,11 @@ const tagSyntax =
   'at most 64 letters, digits and _ . : = + / -, starting with a letter, digit or _';
 
 export const vmLabels = {
+  project: optional(
+    Name,
+    'The project that the VM belongs to.',
+    "none, or a member's only project",
+  ),
   tags: optional(
     Type.Array(Type.String({ pattern: tagPattern, description: `a tag of ${tagSyntax}` }), {
       maxItems: maxTags,
@@ -83,6 +88,7 @@ export const vmLabels = {
 
 /** Not closed: this route has always ignored unknown parameters. */
 export const VmListQuerySchema = Type.Object({
+  project: optional(Name, 'Return only the VMs of this project.'),
   tags: optional(
     Type.String({ minLength: 1, description: 'tags, separated by commas' }),
     'Return only VMs that have all these tags, separated by commas.',

@@ -57,6 +57,10 @@ export const VmChangeSchema = closed({
   maxCpus: removable(machineSettings.maxCpus, 'a number of vCPUs'),
   maxMemoryBytes: removable(machineSettings.maxMemoryBytes, 'a number of bytes'),
   cloudInit: optional(CloudInitChange, 'Changes that the guest applies at its next start.'),
+  project: optional(
+    orNull(vmLabels.project),
+    'Moves the VM to this project, or with null out of its project. A role in a project is not enough.',
+  ),
   tags: optional(vmLabels.tags, 'Replaces all tags.'),
   addTags: optional(vmLabels.tags, 'Tags to add.'),
   removeTags: optional(vmLabels.tags, 'Tags to remove.'),

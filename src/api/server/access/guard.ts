@@ -4,11 +4,14 @@
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import type { Access } from '../../../manager/access/access.ts';
 import type { TokenInfo } from '../../../manager/access/tokens.ts';
+import type { Manager } from '../../../manager/api.ts';
 import { HoldfastError } from '../../../model/errors.ts';
 import { includesRole, type Role } from '../../../model/settings/access.ts';
 import type { Route } from '../../routes/route-list.ts';
 import type { App } from '../app.ts';
 import { assertIntended, assertSameOrigin, sessionCookie } from '../browser/cookie.ts';
+import { checkRequest } from '../projects/request-checks.ts';
+import { Scope, scopes } from '../projects/scope.ts';
 import { isLocal, setToken } from './callers.ts';
 import { hostReach } from './host-reach.ts';
 
@@ -26,6 +29,7 @@ interface OpenRequest {
 export function addGuard(
   app: App,
   access: Access,
+  manager: Manager,
   publicUrl: () => string | null,
 ): { start(): void; close(): void } {
   const open = new Map<FastifyRequest, OpenRequest>();
@@ -40,7 +44,11 @@ export function addGuard(
     else countByUser.delete(userId);
   }
 
-  function authorise(request: FastifyRequest, needed: Role, what: string): TokenInfo {
+  function authorise(
+    request: FastifyRequest,
+    needed: Role,
+    reach: string | null = null,
+  ): TokenInfo {
     const { authorization } = request.headers;
     const cookie = authorization === undefined ? sessionCookie(request) : null;
     const secret = cookie ?? /^Bearer +(\S+)$/i.exec(authorization ?? '')?.[1];
@@ -49,8 +57,9 @@ export function addGuard(
     const token = access.tokens.authenticate(secret);
     setToken(request, token);
     if (cookie !== null) assertIntended(request, cookie);
-    if (includesRole(token.role, needed)) return token;
-    const text = `${what} needs the role ${needed}; you are ${token.user} with the role ${token.role}`;
+    if (reach === null ? admits(manager, request, token, needed) : token.role === 'admin')
+      return token;
+    const text = `${reach ?? 'This request'} needs the role ${reach === null ? needed : 'admin'}; you are ${token.user} with the role ${token.role}`;
     throw new HoldfastError('forbidden', text);
   }
 
@@ -60,7 +69,7 @@ export function addGuard(
     const needed = roleFor(request);
     if (needed !== 'anyone' || request.method === 'POST') assertSameOrigin(request, publicUrl());
     if (needed === 'anyone') return;
-    const token = authorise(request, needed, 'This request');
+    const token = authorise(request, needed);
     const count = countByUser.get(token.userId) ?? 0;
     if (count >= maxRequestsPerUser) {
       const text = `User ${token.user} has ${maxRequestsPerUser} open requests and streams`;
@@ -77,7 +86,9 @@ export function addGuard(
     if (needed === 'anyone') return;
     // The token is checked again: it may have been revoked while the body arrived.
     const reach = request.routeOptions.schema?.body === undefined ? null : validReach(request);
-    authorise(request, reach === null ? needed : 'admin', reach ?? 'This request');
+    authorise(request, needed, reach);
+    const scope = scopes.get(request);
+    if (scope !== undefined) await checkRequest(scope, request);
   });
 
   app.addHook('onSend', async (request, reply) => {
@@ -91,8 +102,8 @@ export function addGuard(
       if (socket.destroyed) forget(request);
       // A command that has begun runs to its end, so its caller may as well learn the result.
       if (request.method !== 'GET' && !reply.sent) continue;
-      const role = access.port() === null ? undefined : access.tokens.valid(token.id)?.role;
-      const isAllowed = role !== undefined && includesRole(role, needed);
+      const now = access.port() === null ? null : access.tokens.valid(token.id);
+      const isAllowed = now !== null && stillAdmits(request, now, needed);
       if (!isAllowed && !reply.raw.writableEnded) socket.destroy();
     }
   }
@@ -109,6 +120,32 @@ export function addGuard(
       unsubscribe?.();
     },
   };
+}
+
+/** Gives the request a scope if only the caller's roles in projects admit it. */
+function admits(
+  manager: Manager,
+  request: FastifyRequest,
+  token: TokenInfo,
+  needed: Role,
+): boolean {
+  scopes.delete(request);
+  if (stillAdmits(request, token, needed)) return true;
+  if (!request.routeOptions.config.route?.projectAccess) return false;
+  const scope = new Scope(manager, token, needed);
+  scopes.set(request, scope);
+  return scope.isValid();
+}
+
+/** A request that began with a role for the cluster was neither checked nor filtered, so it ends with that role. */
+function stillAdmits(request: FastifyRequest, token: TokenInfo, needed: Role): boolean {
+  const scope = scopes.get(request);
+  if (scope !== undefined) {
+    scope.token = token;
+    return scope.isValid();
+  }
+  const isOpen = request.is404 || request.routeOptions.config.route?.projectAccess === 'open';
+  return includesRole(token.role, needed) || (isOpen && needed === 'viewer');
 }
 
 /** Any user may learn that a path does not exist. A route from outside the table is for admins. */

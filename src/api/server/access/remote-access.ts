@@ -5,6 +5,7 @@ import type { Log } from '../../../ports/log.ts';
 import { remoteRoutes } from '../../routes/table.ts';
 import type { App } from '../app.ts';
 import { bindRoutes } from '../bind.ts';
+import { projectHandlers } from '../projects/project-handlers.ts';
 import { accessHandlers } from './access-handlers.ts';
 import { addAuditHooks } from './audit-hooks.ts';
 import { browserSessionHandlers, type SessionOptions } from './browser-session-handlers.ts';
@@ -25,11 +26,12 @@ export function addRemoteAccess(
 ): { start(): void; close(): Promise<void> } {
   const { host, access, https } = options;
   const listener = new HttpsListener(app, access, https, log);
-  const guard = addGuard(app, access, () => https.url);
+  const guard = addGuard(app, access, manager, () => https.url);
   hideSecretsFromViewers(app);
   addAuditHooks(app, access, manager, host);
   bindRoutes<typeof remoteRoutes>(app, manager, {
     ...accessHandlers(access, async () => ({ host, ...(await listener.sync()) })),
+    ...projectHandlers(manager, access),
     ...browserSessionHandlers(options, () => listener.sync()),
   });
   return {

@@ -1,16 +1,22 @@
 // Handlers for a host's events, and the history of the whole cluster.
 
+import type { FastifyRequest } from 'fastify';
 import type { Manager } from '../../../manager/api.ts';
+import type { ClusterEvent } from '../../../model/events.ts';
 import type { EventFilter } from '../../../model/monitoring/history.ts';
-import type { EventReply } from '../../../schema/cluster/cluster.ts';
 import type { historyRoutes } from '../../routes/monitoring/history.ts';
 import type { Handlers } from '../handlers.ts';
+import { scopes } from '../projects/scope.ts';
 import type { EventStreams } from './event-stream.ts';
 
 const numberOf = (text: string | undefined) => (text === undefined ? undefined : Number(text));
 
 function filterOf({ vm, host, type }: { vm?: string; host?: string; type?: string }): EventFilter {
   return { vms: vm?.split(','), hosts: host?.split(','), types: type?.split(',') };
+}
+
+function visible<Event extends ClusterEvent>(request: FastifyRequest, event: Event): Event[] {
+  return scopes.get(request)?.events(event) ?? [event];
 }
 
 export function historyHandlers(
@@ -20,7 +26,9 @@ export function historyHandlers(
   return {
     'GET /v1/events': (_request, reply) => {
       reply.hijack();
-      const sendEvent = (event: EventReply): void => send(`data: ${JSON.stringify(event)}`);
+      const sendEvent = (event: ClusterEvent): void => {
+        for (const one of visible(reply.request, event)) send(`data: ${JSON.stringify(one)}`);
+      };
       // The listener is added before the recent events are read, and both happen in one turn of the event loop, so no
       // event is missed and none comes twice.
       const send = streams.open(reply.raw, manager.onEvent(sendEvent));
@@ -28,18 +36,23 @@ export function historyHandlers(
       // Marks the end of the recent events, and sends the headers even if there were none.
       send(': live');
     },
-    'GET /v1/history': ({ query }) =>
-      manager.history.search({
+    'GET /v1/history': async ({ query }, { request }) => {
+      const page = await manager.history.search({
         ...filterOf(query),
         since: numberOf(query.since),
         until: numberOf(query.until),
         order: query.order,
         limit: numberOf(query.limit),
         cursor: query.cursor,
-      }),
+        projects: scopes.get(request)?.periods,
+      });
+      return { ...page, events: page.events.flatMap((event) => visible(request, event)) };
+    },
     'GET /v1/history/stream': ({ query }, reply) => {
       const unsubscribe = manager.history.follow(filterOf(query), {
-        event: (event) => send(`data: ${JSON.stringify(event)}`),
+        event: (event) => {
+          for (const one of visible(reply.request, event)) send(`data: ${JSON.stringify(one)}`);
+        },
         gaps: (gaps) => send(`event: gaps\ndata: ${JSON.stringify(gaps)}`),
       });
       reply.hijack();

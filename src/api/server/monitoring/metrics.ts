@@ -3,6 +3,7 @@
 import { Counter, Gauge, Histogram, Registry } from 'prom-client';
 import type { Observation } from '../../../manager/monitoring/api.ts';
 import { migrationReasons } from '../../../model/ha/migration.ts';
+import type { Scope } from '../projects/scope.ts';
 import { type State, stateMetrics } from './state-metrics.ts';
 
 export class Metrics {
@@ -44,11 +45,16 @@ export class Metrics {
     if (downtimeMs !== null) this.#downtimes.observe(downtimeMs / 1000);
   }
 
-  /** A new registry for each scrape, so that the series of VMs and hosts that are gone disappear. */
-  render(state: State): Promise<string> {
-    const registry = Registry.merge([this.#observed]);
+  /** A new registry for each scrape, so that the series of VMs and hosts that are gone disappear. A scope gets only
+   * the series of its VMs. */
+  render(state: State, scope?: Scope): Promise<string> {
+    const registry = Registry.merge(scope ? [] : [this.#observed]);
     for (const { name, help, labelNames, read } of stateMetrics) {
-      const samples = read(state).filter(([, value]) => value !== null);
+      const vmAt = labelNames.indexOf('vm_id');
+      if (scope && vmAt < 0) continue;
+      const samples = read(state).filter(
+        ([labels, value]) => value !== null && (scope?.hasVm(labels[vmAt] ?? '') ?? true),
+      );
       // prom-client would report a metric without labels as 0.
       if (samples.length === 0 && labelNames.length === 0) continue;
       const options = { name, help, labelNames, registers: [registry] };

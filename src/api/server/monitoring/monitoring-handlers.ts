@@ -7,6 +7,7 @@ import type { monitoringRoutes } from '../../routes/monitoring/monitoring.ts';
 import { routeList } from '../../routes/route-list.ts';
 import type { App } from '../app.ts';
 import type { Handlers } from '../handlers.ts';
+import { scopes } from '../projects/scope.ts';
 import { Metrics } from './metrics.ts';
 
 export function monitoringHandlers(manager: Manager, app: App): Handlers<typeof monitoringRoutes> {
@@ -22,15 +23,18 @@ export function monitoringHandlers(manager: Manager, app: App): Handlers<typeof 
       const snapshot = await manager.monitoring.snapshot();
       const all = snapshot.status.storages === undefined ? [] : await manager.storages.list();
       const storages = all.filter(({ type }) => type === 'ceph');
-      const text = await metrics.render({
-        ...snapshot,
-        storages,
-        webhooks: manager.webhooks.list(),
-        emails: manager.email.list(),
-        schedules: manager.backupSchedules.own(),
-        backupAges: manager.backupAges(),
-        standbys: manager.standbys.own(),
-      });
+      const text = await metrics.render(
+        {
+          ...snapshot,
+          storages,
+          webhooks: manager.webhooks.list(),
+          emails: manager.email.list(),
+          schedules: manager.backupSchedules.own(),
+          backupAges: manager.backupAges(),
+          standbys: manager.standbys.own(),
+        },
+        scopes.get(reply.request),
+      );
       return reply.type(prometheusContentType).send(text);
     },
     'GET /healthz': (_request, reply) => probeReply(reply, true),

@@ -9,12 +9,17 @@ import type { taskRoutes } from '../../routes/monitoring/tasks.ts';
 import { callerOf } from '../access/callers.ts';
 import { pageOf, timeKey } from '../conventions/paging.ts';
 import type { Handlers } from '../handlers.ts';
+import { scopes } from '../projects/scope.ts';
 
 export function taskHandlers(manager: Manager): Handlers<typeof taskRoutes> {
   return {
-    'GET /v1/tasks': async ({ query }) => {
+    'GET /v1/tasks': async (request) => {
+      const { query } = request;
+      const scope = scopes.get(request);
       const { tasks, missing } = await manager.tasks.list();
-      const selected = tasks.filter((task) => matches(task, query));
+      const selected = tasks.filter(
+        (task) => matches(task, query) && (scope?.has(scope.projectOfTask(task)) ?? true),
+      );
       const keyOf = ({ startedAt, id }: Task) => `${timeKey(startedAt, 'desc')} ${id}`;
       const { items, next } = pageOf(selected, keyOf, query);
       return { tasks: items, next, missing };
@@ -22,7 +27,8 @@ export function taskHandlers(manager: Manager): Handlers<typeof taskRoutes> {
     'GET /v1/tasks/:id': ({ params }) => manager.tasks.get(params.id),
     'POST /v1/tasks/:id/cancel': async (request) => {
       const { id, cancelRole } = await manager.tasks.get(request.params.id);
-      const caller = callerOf(request);
+      // The guard has decided for the member of a project.
+      const caller = scopes.has(request) ? null : callerOf(request);
       if (caller !== null && cancelRole !== null && !includesRole(caller.role, cancelRole)) {
         const text = `Cancelling this task needs the role ${cancelRole}; you are ${caller.user} with the role ${caller.role}`;
         throw new HoldfastError('forbidden', text);

@@ -13,7 +13,8 @@ import type { Handlers } from '../handlers.ts';
 export function vmHandlers(manager: Manager): Handlers<typeof vmRoutes> {
   return {
     'GET /v1/vms': async ({ query }) => {
-      const vms = await manager.listVms();
+      const all = await manager.listVms();
+      const vms = query.project ? all.filter(({ spec }) => spec.project === query.project) : all;
       const tags = query.tags?.split(',');
       return tags ? vms.filter(({ spec }) => tags.every((tag) => spec.tags?.includes(tag))) : vms;
     },

@@ -56,7 +56,12 @@ export function planRestore(
   const nics = request.nics?.map((nic) => (nic.bridge && bridge ? { ...nic, bridge } : nic)) ?? [];
   return {
     ...copy,
-    request: { ...request, nics, ...(allowDegraded === true && { allowDegraded }) },
+    request: {
+      ...request,
+      nics,
+      ...(wanted.project && { project: wanted.project }),
+      ...(allowDegraded === true && { allowDegraded }),
+    },
     notes: [...notes, ...copy.notes],
   };
 }

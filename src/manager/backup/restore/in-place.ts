@@ -70,7 +70,12 @@ export function createRestoreInPlace(context: ManagerContext) {
         { todo },
       );
     },
-    work: (view, order, { control }) => replace(context, view, order, control),
+    work: (view, order, { control }) =>
+      context.projectLimits.changing(
+        view.vm,
+        { edit: (spec) => withReplacedDisks(spec, order.replacement) },
+        () => replace(context, view, order, control),
+      ),
   });
   const begin = forwarding.routed(
     'replaceDisks',

@@ -3,6 +3,7 @@
 import type { Losses } from '../../../model/backup/losses.ts';
 import { asHoldfastError, HoldfastError, isError } from '../../../model/errors.ts';
 import type { VmId } from '../../../model/ids.ts';
+import { unknownProject } from '../../../model/settings/projects.ts';
 import type { RestoreRequestBody } from '../../../schema/backup/backups.ts';
 import type { RestoreTaskResult } from '../../../schema/backup/results.ts';
 import type { Task } from '../../../schema/tasks.ts';
@@ -50,6 +51,8 @@ export class NewVmRestores {
 
   async order(id: string, request: RestoreRequestBody, checks: BackupChecks): Promise<Order> {
     const { ha, runner } = this.#context;
+    if (request.project && !this.#context.settings.get('project', request.project))
+      throw unknownProject(request.project);
     const at = addressOf(request);
     const detail = await repositoriesOf(this.#context).read(at, id);
     const hasStorage = (name: string): boolean => !runner.cephPools.isUndefined(name);
@@ -108,7 +111,7 @@ export class NewVmRestores {
     const spec = {
       kind: 'backup.restore',
       title,
-      vm: { vm: null, name },
+      vm: { vm: null, name, project: order.copy.request.project },
       user,
       bytesVerb: 'restored',
     };

@@ -98,6 +98,7 @@ export function assertMachineLevel(spec: VmSpec, upgrade: Pick<Upgrade, 'require
     upgrade.require('Changing cloud-init settings');
   if (usesGuestDevices(spec)) upgrade.require('This setting of the virtual hardware');
   if ((spec.tags ?? spec.description) !== undefined) upgrade.require('A tag or a description');
+  if (spec.project !== undefined) upgrade.require('A project');
   if (spec.template === true) upgrade.require('A template');
   if (Object.keys(checkSettingsOf(spec)).length > 0) upgrade.require('A service check');
   if (spec.freeze === false) upgrade.require('Turning off the freeze');

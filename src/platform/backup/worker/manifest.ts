@@ -1,6 +1,7 @@
 // Reads and writes the two small files of a backup: its manifest, and the list of the packs that it uses.
 
 import type { Backup, BackupList } from '../../../model/backup/backup.ts';
+import { projectIn } from '../../../model/backup/backup.ts';
 import { consistencies } from '../../../model/capture/capture.ts';
 import { HoldfastError, isError } from '../../../model/errors.ts';
 import type { JsonValue } from '../../../model/json.ts';
@@ -161,6 +162,7 @@ export function summaryOf(manifest: Manifest, damaged: boolean): Backup {
     storedBytes,
     incremental,
     damaged,
+    ...projectIn(manifest.definition),
   };
 }
 

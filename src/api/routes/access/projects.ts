@@ -1,0 +1,58 @@
+// Routes for projects and their grants.
+
+import {
+  GrantRequestSchema,
+  ProjectChangeSchema,
+  ProjectParamsSchema,
+  ProjectRequestSchema,
+  ProjectSavedSchema,
+  ProjectSchema,
+  RevokeRequestSchema,
+} from '../../../schema/access/projects.ts';
+import type { RouteTable } from '../route.ts';
+
+const change = { role: 'admin', params: ProjectParamsSchema, reply: ProjectSavedSchema } as const;
+
+export const projectRoutes = {
+  'GET /v1/projects': {
+    role: 'viewer',
+    summary: 'List the projects, with their usage.',
+    reply: [ProjectSchema],
+  },
+  'GET /v1/projects/:project': {
+    role: 'viewer',
+    summary: 'Get a project.',
+    params: ProjectParamsSchema,
+    reply: ProjectSchema,
+  },
+  'POST /v1/projects': {
+    role: 'admin',
+    summary: 'Create a project.',
+    body: ProjectRequestSchema,
+    status: 201,
+    reply: ProjectSavedSchema,
+    isReplayable: true,
+  },
+  'PATCH /v1/projects/:project': {
+    ...change,
+    summary: 'Change a project.',
+    details: 'What is left out stays. Its VMs keep what they have.',
+    body: ProjectChangeSchema,
+  },
+  'DELETE /v1/projects/:project': {
+    ...change,
+    summary: 'Remove a project, which must have no VMs.',
+  },
+  'POST /v1/projects/:project/grant': {
+    ...change,
+    summary: 'Grant a role in a project.',
+    operationId: 'grantProjectRole',
+    body: GrantRequestSchema,
+  },
+  'POST /v1/projects/:project/revoke': {
+    ...change,
+    summary: 'Revoke a role in a project.',
+    operationId: 'revokeProjectRole',
+    body: RevokeRequestSchema,
+  },
+} satisfies RouteTable;

@@ -1,0 +1,145 @@
+// Narrows replies to the caller's projects, before they are paged.
+
+import { backupWarnings } from '../../../manager/warnings/backups.ts';
+import { vmWarnings } from '../../../manager/warnings/vms.ts';
+import type { ClusterReply, HostReply } from '../../../schema/cluster/cluster.ts';
+import type { VmExplanationReply } from '../../../schema/monitoring/why.ts';
+import type { projectAccess } from '../../routes/access/project-access.ts';
+import type { ReplyOf } from '../../routes/call.ts';
+import type { RouteKey } from '../../routes/table.ts';
+import type { AnyHandler } from '../handlers.ts';
+import { type Scope, scopes } from './scope.ts';
+
+type Filter<Reply> = (reply: Reply, scope: Scope) => Reply | Promise<Reply>;
+type FilteredKey = (typeof projectAccess.list)[number] | 'GET /v1/vms/:vm/why';
+
+const ofOwnVms = <Item extends { readonly vm: string }>(
+  items: readonly Item[],
+  scope: Scope,
+): Item[] => items.filter(({ vm }) => scope.hasVm(vm));
+
+/** Null: the handler asks the scope itself, because it pages or streams. */
+export const replyFilters: { [Key in FilteredKey]: Filter<ReplyOf<Key>> | null } = {
+  'GET /metrics': null,
+  'GET /v1/events': null,
+  'GET /v1/history': null,
+  'GET /v1/history/stream': null,
+  'GET /v1/tasks': null,
+  'GET /v1/cluster': ownStatus,
+  'GET /v1/cluster/load': ({ vms }, scope) => ({ hosts: [], vms: ofOwnVms(vms, scope) }),
+  'GET /v1/hosts': plainHosts,
+  'GET /v1/projects': (all, scope) => all.filter(({ name }) => scope.has(name)),
+  'GET /v1/vms': (all, scope) => all.filter(({ spec }) => scope.has(spec.project)),
+  'GET /v1/vms/:vm/why': ownExplanation,
+  'GET /v1/objects': ofOwnVms,
+  'GET /v1/migrations': (all, scope) =>
+    ofOwnVms(all, scope).map((one) => ({ ...one, error: one.error && scope.redact(one.error) })),
+  'GET /v1/backup-schedules': ofOwnVms,
+  'GET /v1/availability': (report, scope) => ({ ...report, vms: ofOwnVms(report.vms, scope) }),
+  'GET /v1/images': (all, scope) => all.filter(({ name }) => scope.allows('images', name)),
+  'GET /v1/policies': (all, scope) =>
+    all.filter(({ name, isDefault }) => scope.allows('policies', name, isDefault)),
+  'GET /v1/storages': (all, scope) =>
+    all
+      .filter(({ name, isDefault }) => scope.allows('storages', name, isDefault))
+      .map(({ name, type, isDefault, state }) => ({
+        name,
+        type,
+        isDefault,
+        state,
+        ...blankStorage,
+      })),
+  'GET /v1/backup-repositories': (all, scope) =>
+    all
+      .filter(({ name }) => scope.allows('repositories', name))
+      .map((one) => ({ ...one, schedules: [] })),
+  'GET /v1/backups': ({ repository, backups }, scope) => ({
+    repository,
+    backups: backups.filter((one) => scope.has(scope.manager.projects.ofBackup(one))),
+    unreadable: [],
+  }),
+};
+
+const blankStorage = {
+  pool: null,
+  user: null,
+  fsid: null,
+  conf: null,
+  storedBytes: null,
+  availableBytes: null,
+  provisionedBytes: 0,
+  disks: 0,
+  vms: [],
+  hosts: [],
+};
+
+export function filtered(key: RouteKey, handler: AnyHandler): AnyHandler {
+  if (!(key in replyFilters)) return handler;
+  return (request, reply) => {
+    const filter = replyFilters[key as FilteredKey] as Filter<unknown> | null;
+    const scope = scopes.get(request);
+    const whole = handler(request, reply);
+    return scope && filter ? Promise.resolve(whole).then((value) => filter(value, scope)) : whole;
+  };
+}
+
+const ownVms = (scope: Scope) => scope.manager.vms().filter(({ spec }) => scope.has(spec.project));
+
+/** What a host offers to the caller's VMs, without what others use of it. */
+function plainHosts(hosts: readonly HostReply[], scope: Scope, vms = ownVms(scope)): HostReply[] {
+  const networks = scope.allowed('networks').map((one) => one.split(':')[0]);
+  const own = (bridges: readonly string[]) =>
+    bridges.filter((one) => networks.includes(one) || networks.includes('*'));
+  return hosts.map(({ load: _, capabilities, ...host }) => ({
+    ...host,
+    problem: null,
+    vms: vms.filter((vm) => vm.host === host.name).length,
+    diskTotalBytes: 0,
+    diskFreeBytes: 0,
+    devices: [],
+    capabilities: capabilities && {
+      ...capabilities,
+      bridges: own(capabilities.bridges),
+      vlanBridges: own(capabilities.vlanBridges),
+      bridgeMtus: Object.fromEntries(
+        Object.entries(capabilities.bridgeMtus ?? {}).filter(([name]) => own([name]).length > 0),
+      ),
+      storages: {},
+    },
+  }));
+}
+
+async function ownStatus(whole: ClusterReply, scope: Scope): Promise<ClusterReply> {
+  const { cluster, answeredBy, master, accelerator } = whole;
+  const vms = ownVms(scope);
+  const status = scope.manager.status(vms);
+  const waiting = ofOwnVms(status.waiting, scope).map((one) => ({
+    ...one,
+    text: scope.redact(one.text),
+  }));
+  const schedules = ofOwnVms(await scope.manager.backupSchedules.list(), scope);
+  return {
+    cluster,
+    answeredBy,
+    master,
+    accelerator,
+    hosts: plainHosts(whole.hosts, scope, vms),
+    vms: status.vms,
+    waiting,
+    migrations: ofOwnVms(whole.migrations, scope),
+    warnings: [...vmWarnings(vms, waiting), ...backupWarnings(schedules)],
+  };
+}
+
+function ownExplanation(whole: VmExplanationReply, scope: Scope): VmExplanationReply {
+  const isOwn = (text: string): boolean => scope.redact(text) === text;
+  const findings = whole.findings.map((finding) => ({
+    ...finding,
+    text: scope.redact(finding.text),
+    next: finding.next && scope.redact(finding.next),
+    details: finding.details.filter(isOwn),
+    vms: finding.vms.filter(isOwn),
+    actions: finding.actions.filter(({ text, command }) => isOwn(`${text} ${command}`)),
+  }));
+  return { ...whole, summary: scope.redact(whole.summary), findings };
+}

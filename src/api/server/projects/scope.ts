@@ -1,0 +1,131 @@
+// What a request may see and touch when it rests on roles in projects. Checks and filters all ask here.
+
+import type { FastifyRequest } from 'fastify';
+import type { TokenInfo } from '../../../manager/access/tokens.ts';
+import type { Manager } from '../../../manager/api.ts';
+import { HoldfastError } from '../../../model/errors.ts';
+import type { ClusterEvent } from '../../../model/events.ts';
+import { isOfProjects } from '../../../model/monitoring/history.ts';
+import { includesRole, type Role } from '../../../model/settings/access.ts';
+import { type AllowanceKind, allows, type ProjectRole } from '../../../model/settings/projects.ts';
+import type { TaskReply } from '../../../schema/tasks.ts';
+
+/** A request has none if the caller's role for the cluster is enough. */
+export const scopes = new WeakMap<FastifyRequest, Scope>();
+
+/** Their texts give a reason, which may be another VM. */
+const explainingEvents =
+  /^(?!vm\.|storage\.|backup\.|snapshot\.|audit\.)|cannot|Failed|failed|[rR]eserve/;
+
+export class Scope {
+  readonly manager: Manager;
+  /** The guard keeps it up to date while the request is open. */
+  token: TokenInfo;
+  /** What the request acts on. */
+  target: { readonly project: string; readonly vm?: string } | null = null;
+  readonly #needed: ProjectRole;
+
+  constructor(manager: Manager, token: TokenInfo, routeRole: Role) {
+    this.manager = manager;
+    this.token = token;
+    this.#needed = routeRole === 'viewer' ? 'viewer' : 'operator';
+  }
+
+  /** Those in which the caller has the role that the route needs. */
+  get projects(): string[] {
+    return this.token.projects
+      .filter(({ role }) => includesRole(role, this.#needed))
+      .map(({ project }) => project);
+  }
+
+  /** For an `EventFilter`. */
+  get periods(): { name: string; since: number }[] {
+    return this.projects.flatMap((name) => {
+      const project = this.manager.projects.stored(name);
+      return project === null ? [] : { name, since: project.createdAt };
+    });
+  }
+
+  has(project: string | null | undefined): project is string {
+    return this.projects.some((one) => one === project);
+  }
+
+  /** Whether the caller may know what is in the project, even without the role that the route needs. */
+  sees(project: string | null | undefined): boolean {
+    return this.token.role !== 'none' || this.token.projects.some((one) => one.project === project);
+  }
+
+  hasVm(id: string): boolean {
+    return this.has(this.manager.projects.ofVm(id));
+  }
+
+  /** The project of a task, unless its VM has moved since it began. A migration has that of its VM. */
+  projectOfTask({ vm, kind, project = '', startedAt }: TaskReply): string | null {
+    const now = this.manager.projects.ofVm(vm ?? '');
+    if (kind === 'vm.migrate') return now ?? null;
+    const isOwn = startedAt >= (this.manager.projects.stored(project)?.createdAt ?? Infinity);
+    return isOwn && (now === undefined || now === project) ? project : null;
+  }
+
+  /** What the target's project may use, or without a target any of the caller's. */
+  allowed(kind: AllowanceKind): string[] {
+    const names = this.target === null ? this.projects : [this.target.project];
+    return names.flatMap((name) => this.manager.projects.stored(name)?.[kind] ?? []);
+  }
+
+  allows(kind: AllowanceKind, name: string, isDefault = false): boolean {
+    return allows(this.allowed(kind), name, isDefault);
+  }
+
+  /** Looks only among the VMs that the caller sees, so that the others cannot change the answer. */
+  findVm(nameOrId: string) {
+    const known = this.manager.projects
+      .vmsCalled(nameOrId)
+      .filter(({ spec }) => this.sees(spec.project));
+    const [view, other] = known.filter(({ vm, name }) => vm === nameOrId || name === nameOrId);
+    if (view === undefined) throw new HoldfastError('unknown-vm', `There is no VM ${nameOrId}`);
+    if (other === undefined || view.vm === nameOrId) return view;
+    throw new HoldfastError('conflict', `Several VMs are named ${nameOrId}`, {
+      todo: 'Use the id instead of the name.',
+    });
+  }
+
+  /** Makes the project the request's target, if the caller has the role there. */
+  enter(project: string | null | undefined, vm?: string): string {
+    if (!this.has(project)) {
+      const role = project
+        ? `the role ${this.#needed} in project ${project}`
+        : 'a higher role for the cluster';
+      throw new HoldfastError('forbidden', `This request needs ${role}`);
+    }
+    this.target = { project, ...(vm && { vm }) };
+    return project;
+  }
+
+  /** False once the caller has lost the role, or the VM has left the project. */
+  isValid(): boolean {
+    if (this.target === null) return this.projects.length > 0;
+    const now = this.manager.projects.ofVm(this.target.vm ?? '');
+    return this.has(now === undefined ? this.target.project : now);
+  }
+
+  /** Replaces the names and ids of the VMs that the caller does not see. */
+  redact(text: string): string {
+    return text.replace(/[A-Za-z0-9](?:[\w.-]*[A-Za-z0-9])?/g, (word) => {
+      const vms = this.manager.projects
+        .vmsCalled(word)
+        .filter(({ vm, name }) => vm === word || name === word);
+      return vms.length === 0 || vms.some(({ spec }) => this.sees(spec.project))
+        ? word
+        : '(hidden)';
+    });
+  }
+
+  /** The event as the caller sees it, or nothing. */
+  events<Event extends ClusterEvent>(event: Event): Event[] {
+    if (!isOfProjects(event, this.periods)) return [];
+    return [
+      explainingEvents.test(event.type) ? { ...event, text: this.redact(event.text) } : event,
+    ];
+  }
+}

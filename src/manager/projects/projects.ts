@@ -1,0 +1,177 @@
+// Projects and their grants, as cluster settings, and the project that a VM or a backup belongs to.
+
+import type { Backup } from '../../model/backup/backup.ts';
+import { HoldfastError } from '../../model/errors.ts';
+import type { VmId } from '../../model/ids.ts';
+import {
+  type ProjectRole,
+  type StoredGrant,
+  type StoredProject,
+  unknownProject,
+} from '../../model/settings/projects.ts';
+import type { SettingWrite } from '../../model/settings/settings.ts';
+import type { ProjectChangeBody, ProjectReply } from '../../schema/access/projects.ts';
+import { repositoriesOf } from '../backup/repository/requests.ts';
+import type { ManagerContext } from '../context/manager.ts';
+import { refused } from '../vm/refused.ts';
+import { totalOf, usageOf } from './usage.ts';
+
+const maxProjects = 200;
+const maxGrants = 2000;
+const defaults = {
+  networks: [],
+  images: [],
+  policies: ['default'],
+  storages: ['default'],
+  repositories: [],
+  quota: { cpus: null, memoryBytes: null, diskBytes: null },
+};
+
+type Saved = Promise<ProjectReply & SettingWrite>;
+export type Grantee = Pick<StoredGrant, 'kind' | 'subject'>;
+
+export class Projects {
+  readonly #context: ManagerContext;
+  /** Each change reads the settings that the one before has written. */
+  #lastChange: Promise<unknown> = Promise.resolve();
+
+  constructor(context: ManagerContext) {
+    this.#context = context;
+  }
+
+  list(): ProjectReply[] {
+    return [...this.#context.settings.all('project').keys()].sort().map((name) => this.show(name));
+  }
+
+  stored(name: string): StoredProject | null {
+    return this.#context.settings.get('project', name);
+  }
+
+  show(name: string): ProjectReply {
+    const { settings, storage } = this.#context;
+    const { id: _, ...project } = this.#find(name);
+    const vms = storage.vms().filter(({ spec }) => spec.project === name);
+    const grants = this.#grants(name).flatMap(([, { kind, subject, role }]) => {
+      const grantee = kind === 'user' ? settings.get('user', subject)?.name : subject;
+      return grantee === undefined ? [] : { kind, name: grantee, role };
+    });
+    return { name, ...project, used: totalOf(vms.map(usageOf)), vms: vms.length, grants };
+  }
+
+  create(name: string, change: ProjectChangeBody): Saved {
+    const { settings, random, clock } = this.#context;
+    return this.#inTurn(() => {
+      if (this.stored(name) !== null) {
+        throw new HoldfastError('name-in-use', `Project ${name} already exists`, { todo: '' });
+      }
+      assertRoom(settings.all('project').size, maxProjects, 'projects');
+      return this.#save(
+        name,
+        { ...defaults, id: random.id(), createdAt: Math.floor(clock.wallTime()) },
+        change,
+      );
+    });
+  }
+
+  change(name: string, change: ProjectChangeBody): Saved {
+    return this.#inTurn(() => this.#save(name, this.#find(name), change));
+  }
+
+  remove(name: string): Saved {
+    const { settings, storage } = this.#context;
+    return this.#inTurn(async () => {
+      await storage.caughtUp();
+      const project = this.show(name);
+      if (project.vms > 0) {
+        throw new HoldfastError('conflict', `Project ${name} still has VMs`, {
+          todo: `Remove or move them first: \`holdfast vm list --project ${name}\` shows them.`,
+        });
+      }
+      await Promise.all(this.#grants(name).map(([key]) => settings.set('projectGrant', null, key)));
+      return { ...project, ...(await settings.set('project', null, name)) };
+    });
+  }
+
+  /** Null revokes. A new role keeps the grant's key, so that it loses against a revocation in another partition. */
+  grant(name: string, grantee: Grantee, role: ProjectRole | null): Saved {
+    const { settings, random } = this.#context;
+    return this.#inTurn(async () => {
+      const [first, ...duplicates] = this.#grants(name)
+        .filter(([, { kind, subject }]) => kind === grantee.kind && subject === grantee.subject)
+        .map(([key]) => key);
+      if (first === undefined && role === null)
+        throw refused(grantee.kind, `it has no grant in project ${name}`);
+      if (first === undefined) assertRoom(settings.all('projectGrant').size, maxGrants, 'grants');
+      for (const key of duplicates) await settings.set('projectGrant', null, key);
+      const grant = role && { project: this.#find(name).id, ...grantee, role };
+      const written = await settings.set('projectGrant', grant, first ?? random.id());
+      return { ...this.show(name), ...written };
+    });
+  }
+
+  /** The VMs of all projects that have this id, or this name in any case. */
+  vmsCalled(nameOrId: string) {
+    const { storage } = this.#context;
+    const byId = storage.vm(nameOrId as VmId);
+    return [...(byId === null ? [] : [byId]), ...storage.vmsNamed(nameOrId)];
+  }
+
+  /** Null: the VM is in no project. Undefined: this host knows no VM with this id. */
+  ofVm(id: string): string | null | undefined {
+    const view = this.#context.storage.vm(id as VmId);
+    return view === null ? undefined : (view.spec.project ?? null);
+  }
+
+  /** Backups move with their VM. Those of a removed VM stay in the project that they were made in, and go neither to a
+   * later project of that name nor to one of another cluster. */
+  ofBackup({ vm, project = '', createdAt }: Backup): string | null {
+    if (!this.#context.storage.wasRemoved(vm as VmId)) return this.ofVm(vm) ?? null;
+    return createdAt >= (this.stored(project)?.createdAt ?? Infinity) ? project : null;
+  }
+
+  async ofBackupIn(
+    repository: string,
+    id: string,
+  ): Promise<{ project: string | null; vmName: string }> {
+    const { backup } = await repositoriesOf(this.#context).read({ path: repository }, id);
+    return { project: this.ofBackup(backup), vmName: backup.vmName };
+  }
+
+  #find(name: string): StoredProject {
+    const project = this.stored(name);
+    if (project === null) throw unknownProject(name);
+    return project;
+  }
+
+  #grants(name: string): [string, StoredGrant][] {
+    const { id } = this.#find(name);
+    return [...this.#context.settings.all('projectGrant')].filter(
+      ([, { project }]) => project === id,
+    );
+  }
+
+  #inTurn(change: () => Saved): Saved {
+    this.#context.upgrade.require('A project');
+    const done = this.#lastChange.then(change);
+    this.#lastChange = done.catch(() => undefined);
+    return done;
+  }
+
+  async #save(name: string, before: StoredProject, change: ProjectChangeBody): Saved {
+    for (const network of change.networks ?? []) {
+      const [from = 1, to = from] = network.split(':')[1]?.split('-').map(Number) ?? [];
+      if (from >= 1 && from <= to && to <= 4094) continue;
+      throw refused('networks', `expected ascending VLANs from 1 to 4094, found ${network}`);
+    }
+    const project = { ...before, ...change, quota: { ...before.quota, ...change.quota } };
+    const written = await this.#context.settings.set('project', project, name);
+    return { ...this.show(name), ...written };
+  }
+}
+
+function assertRoom(count: number, max: number, what: string): void {
+  if (count < max) return;
+  throw new HoldfastError('no-capacity', `A cluster has at most ${max} ${what}`, {
+    todo: 'Remove one first.',
+  });
+}

@@ -1,0 +1,118 @@
+// Keeps concurrent requests within a project's quota. A host notes its reservation, then asks all others, and keeps it
+// until its directory shows the result. See docs/internals/protocols/quotas.md.
+
+import { HoldfastError } from '../../model/errors.ts';
+import {
+  amountText,
+  quotaKinds,
+  quotaNames,
+  type StoredProject,
+} from '../../model/settings/projects.ts';
+import { AnyNetwork } from '../../peer/any-network.ts';
+import { pause } from '../../ports/clock.ts';
+import type { HostContext } from '../context/host.ts';
+import type { Account, QuotaMessages, Reservation } from './messages.ts';
+import { totalOf, type Usage, usageBy, usageOf } from './usage.ts';
+
+const requestTimeoutMs = 2000;
+const backoffMs = { first: 50, max: 10_000 };
+
+export class Quotas {
+  readonly #context: HostContext;
+  readonly #network: AnyNetwork<QuotaMessages>;
+  readonly #reservations = new Set<Reservation>();
+
+  constructor(context: HostContext) {
+    this.#context = context;
+    this.#network = new AnyNetwork(context.peers);
+    this.#network.serve('quota.account', ({ project }) => this.#account(project));
+  }
+
+  /** Does the work, or rejects with `quota-exceeded`. */
+  async holding<Result>(
+    wanted: Reservation,
+    quota: StoredProject['quota'],
+    work: () => Promise<Result>,
+  ): Promise<Result> {
+    const { clock, random } = this.#context;
+    try {
+      for (let ms = backoffMs.first; !(await this.#reserve(wanted, quota)); ms *= 2) {
+        this.#reservations.delete(wanted);
+        await pause(clock, random.next() * Math.min(ms, backoffMs.max));
+      }
+      return await work();
+    } finally {
+      this.#reservations.delete(wanted);
+    }
+  }
+
+  /** False: it fits only if some undecided requests stand back. */
+  async #reserve(wanted: Reservation, quota: StoredProject['quota']): Promise<boolean> {
+    const { self, members } = this.#context;
+    const { project, gain } = wanted;
+    const limited = quotaKinds.filter((kind) => gain[kind] > 0 && quota[kind] !== null);
+    const asked = members().filter(
+      (host) => limited.length > 0 && host !== self && this.#network.reaches(host),
+    );
+    this.#reservations.add(wanted);
+    const answers = await Promise.all(
+      asked.map((host) =>
+        this.#network.ask(host, 'quota.account', { project }, requestTimeoutMs).catch(() => []),
+      ),
+    );
+    const accounts = [this.#account(project), ...answers.flat()];
+    const all = accounts.flatMap(({ reservations }) => reservations);
+    const excess = (usage: Usage) => limited.find((kind) => usage[kind] > (quota[kind] ?? 0));
+    const certain = this.#total(accounts, [wanted, ...all.filter((one) => one.isGranted)]);
+    const kind = excess(certain);
+    if (kind !== undefined) {
+      const text = `Project ${project} would exceed its ${quotaNames[kind]} quota: ${amountText(kind, certain[kind])} of ${amountText(kind, quota[kind] ?? 0)}`;
+      throw new HoldfastError('quota-exceeded', text);
+    }
+    wanted.isGranted = excess(this.#total(accounts, all)) === undefined;
+    return wanted.isGranted;
+  }
+
+  #account(project: string): Account {
+    return {
+      reservations: [...this.#reservations].filter((one) => one.project === project),
+      vms: this.#context.storage
+        .vms()
+        .filter(({ spec }) => spec.project === project)
+        .map((view) => ({
+          vm: view.vm,
+          name: view.name,
+          revision: view.revision,
+          usage: usageOf(view),
+        })),
+    };
+  }
+
+  /** A VM counts with its newest record, or with what is reserved for it if that is more. */
+  #total(accounts: readonly Account[], reservations: readonly Reservation[]): Usage {
+    const { storage } = this.#context;
+    const records = accounts
+      .flatMap(({ vms }) => vms)
+      .filter(
+        ({ vm, revision }) =>
+          !storage.wasRemoved(vm) && revision >= (storage.vm(vm)?.revision ?? 0),
+      )
+      .sort((a, b) => a.revision - b.revision);
+    const present = new Map<string, Usage>(records.map(({ vm, usage }) => [vm, usage]));
+    // A new VM's record appears while its reservation is granted, and never before.
+    const keyOf = ({ vm, name, isGranted }: Reservation): string =>
+      vm ?? records.find((one) => isGranted && one.name === name)?.vm ?? `new ${name}`;
+    for (const key of new Set(reservations.map(keyOf))) {
+      const own = reservations.filter((one) => keyOf(one) === key);
+      const gain = totalOf(own.map((one) => one.gain));
+      const now = present.get(key);
+      present.set(
+        key,
+        usageBy((kind) =>
+          Math.max(now?.[kind] ?? 0, ...own.map(({ base }) => base[kind] + gain[kind])),
+        ),
+      );
+    }
+    return totalOf([...present.values()]);
+  }
+}
