@@ -33,8 +33,8 @@ const unreachedBy = ({ manager }: Machine) =>
 
 function expectToMiss(machines: readonly Machine[], missed: readonly string[]): void {
   for (const machine of machines.filter(({ name }) => !missed.includes(name))) {
-    expect(suspectedBy(machine), machine.name).toEqual(missed.toSorted());
-    expect(unreachedBy(machine), machine.name).toEqual(missed.toSorted());
+    expect([machine.name, suspectedBy(machine)]).toEqual([machine.name, missed.toSorted()]);
+    expect([machine.name, unreachedBy(machine)]).toEqual([machine.name, missed.toSorted()]);
   }
 }
 
