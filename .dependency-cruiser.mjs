@@ -27,6 +27,7 @@ const mayImport = {
     'platform/linux/flock.ts',
     'platform/linux/boot-id.ts',
     'platform/linux/link-socket.ts',
+    'platform/linux/spawn.ts',
     'platform/net/nbd-socket.ts',
   ],
   'process-guest': ['model', 'ports', 'qemu'],
