@@ -9,7 +9,8 @@ import { Cluster, MiB } from '../../../support/cluster.ts';
 import { seedCount } from '../../../support/effort.ts';
 import { SeededRandom } from '../../../support/seeded-random.ts';
 
-const seeds = Array.from({ length: seedCount(7) }, (_, i) => i + 1);
+const shortOfCpus = 13;
+const seeds = [...new Set([...Array.from({ length: seedCount(7) }, (_, i) => i + 1), shortOfCpus])];
 const seen = new Set<string>();
 
 function randomVm(random: SeededRandom, name: string, hosts: readonly string[]): VmRequest {
