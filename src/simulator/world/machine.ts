@@ -428,7 +428,7 @@ export class Machine {
       this.#clock,
       { vm: id, name, epoch: epoch(info.epoch) },
       served,
-      info.spec.disks.some((one) => one.name === disk && 'policy' in one),
+      info.spec,
     );
     this.#diskUsers.add(user);
     const giveBack = () => {

@@ -2,6 +2,8 @@
 // pauses it. Its requests under a lost lock must never be answered.
 
 import type { Epoch, VmId } from '../../../model/ids.ts';
+import { layersOf } from '../../../model/snapshots/chain.ts';
+import type { VmSpec } from '../../../model/vm/vm.ts';
 import type { ServedDisk } from '../../../ports/guests.ts';
 import { type MachineClock, Process } from '../process.ts';
 import { type DiskWriter, numberOf, Program, type ProgramSurroundings } from './program.ts';
@@ -11,6 +13,7 @@ export class DiskUser implements DiskWriter {
   readonly name: string;
   readonly epoch: Epoch;
   readonly #isInStore: boolean;
+  readonly #topLayer: string | undefined;
   readonly #process: Process;
   readonly #program: Program;
 
@@ -19,9 +22,10 @@ export class DiskUser implements DiskWriter {
     clock: MachineClock,
     of: { readonly vm: VmId; readonly name: string; readonly epoch: Epoch },
     disk: ServedDisk,
-    isInStore: boolean,
+    spec: VmSpec,
   ) {
-    this.#isInStore = isInStore;
+    this.#isInStore = spec.disks.some((one) => one.name === disk.name && 'policy' in one);
+    this.#topLayer = layersOf(spec, disk.name).at(-1)?.name;
     this.vm = of.vm;
     this.name = of.name;
     this.epoch = of.epoch;
@@ -39,6 +43,10 @@ export class DiskUser implements DiskWriter {
 
   bypassesStore(): boolean {
     return !this.#isInStore;
+  }
+
+  topLayer(): string | undefined {
+    return this.#topLayer;
   }
 
   end(): void {
