@@ -4,7 +4,7 @@ import { roughDuration } from '../text/rough-duration.ts';
 
 export function lossText(lossMs: number | null): string {
   if (lossMs === null) return "the other copy's writes";
-  return lossMs === 0 ? 'nothing' : `up to ${roughDuration(lossMs)} of writes`;
+  return lossMs === 0 ? 'nothing' : `up to about ${roughDuration(lossMs)} of writes`;
 }
 
 export const forcedWarning =

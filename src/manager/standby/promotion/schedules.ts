@@ -16,7 +16,7 @@ const fallback = { name: 'standby', calendar: 'hourly', keep: { last: 24 } };
 export async function takeOverSchedules(
   context: ManagerContext,
   view: VmView,
-  { repository, schedules }: Standby,
+  { repository, schedules, at }: Standby,
   isSchedule: IsSchedule,
 ): Promise<string[]> {
   const now = context.clock.wallTime();
@@ -28,7 +28,7 @@ export async function takeOverSchedules(
       schedule.name,
       (it) => it && { ...it, ...planFrom(it, now) },
     );
-  if (own.length > 0) return [];
+  if (own.length > 0 || at?.vm === view.vm) return [];
   const { id: repositoryId } = namedAddress(context, repository);
   if (repositoryId === undefined)
     return [`It is not backed up: there is no repository ${repository}`];
@@ -36,7 +36,7 @@ export async function takeOverSchedules(
   const same = saved.valid.filter((one) => one.repositoryId === repositoryId);
   const notes: string[] = [];
   // Key files and the targets of copies belong to the other cluster.
-  const wanted = same.map(({ keyFile: _, copyTo, copyKeep: __, ...rest }) => {
+  const wanted = same.map(({ keyFile: _keyFile, copyTo, copyKeep: _copyKeep, ...rest }) => {
     if (copyTo !== undefined) notes.push(`Its schedule ${rest.name} no longer copies to ${copyTo}`);
     return rest;
   });

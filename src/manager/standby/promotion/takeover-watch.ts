@@ -114,7 +114,7 @@ export class TakeoverWatch {
       const view = this.#context.storage.vm(vm);
       if (view === null || backup === this.#lastBackups.get(vm)) continue;
       this.#lastBackups.set(vm, backup);
-      if (onDutyHere(this.#context)(view)) this.#look(vm);
+      if (onDutyHere(this.#context)(view)) void this.#look(vm);
     }
   }
 
