@@ -14,7 +14,7 @@ it('never serves the base of a chain as if it were the disk', async () => {
   const { cluster, owner, create } = await webWithSnapshots(false);
   await create('one');
   // The invariants demand that this client's writes reach the top layer.
-  await cluster.wait(owner.useDisk('web', 'disk0', 3000));
+  await cluster.wait(owner.virtual.useDisk('web', 'disk0', 3000));
   await cluster.run(4000);
   const layer = { ...whole, disk: owner.manager.vm('web').spec.disks.at(-1)?.name ?? '' };
   await expect(cluster.wait(owner.manager.serveDisk('web', layer))).rejects.toThrow('has no disk');
