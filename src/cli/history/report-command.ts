@@ -30,7 +30,11 @@ export function reportCommand(session: Session): Command {
     .action(async ({ since, until, vm, csv }) => {
       if (csv && session.json) throw new UsageError('--csv and --output exclude each other.');
       const report = await session.call('GET /v1/availability', { query: { since, until, vm } });
-      session.print(report, csv ? availabilityCsv : () => reportText(session.io, report));
+      session.print(report, () =>
+        csv
+          ? availabilityCsv(report, (at) => new Date(at).toISOString())
+          : reportText(session.io, report),
+      );
       if (!session.json) for (const gap of report.gaps) session.io.err(gapText(session, gap));
     });
 }

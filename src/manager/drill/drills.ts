@@ -88,7 +88,7 @@ export class Drills {
       const drill = { turn, fault, victims: this.#victims(fault, request), timeoutMs, user };
       const spec = { kind: 'drill', title: `Drill ${subjectText(fault)}`, user };
       const { id } = tasks.start(spec, (task) =>
-        this.#run(drill, task).finally(() => this.#release(turn)),
+        this.#run(drill, task).finally(() => void this.#release(turn)),
       );
       return (await tasks.get(id)) as Task<DrillReport>;
     } catch (error) {

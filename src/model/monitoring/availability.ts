@@ -31,7 +31,10 @@ export function causesText({ causes }: Row, duration: (ms: number) => string): s
 }
 
 /** One row for each VM. Lines end with LF alone, because the command escapes a CR. */
-export function availabilityCsv({ since, until, vms }: Report): string {
+export function availabilityCsv(
+  { since, until, vms }: Report,
+  timeText: (at: number) => string,
+): string {
   const head = [
     ...'name id removed since until uptimePercent'.split(' '),
     ...times.map((time) => `${time}Seconds`),
@@ -41,7 +44,8 @@ export function availabilityCsv({ since, until, vms }: Report): string {
     vm.name,
     vm.vm,
     String(vm.isRemoved),
-    ...[since, until].map((at) => new Date(at).toISOString()),
+    timeText(since),
+    timeText(until),
     vm.uptimePercent ?? '',
     ...times.map((time) => vm[`${time}Ms`] / 1000),
     ...outageCauseNames.flatMap((cause) => {

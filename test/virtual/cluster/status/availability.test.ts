@@ -162,5 +162,5 @@ it.each([
 ])('keeps the name %j a text in the CSV', (name, cell) => {
   const times = { upMs: 1500, unplannedMs: 0, plannedMs: 0, offMs: 0, unknownMs: 0 };
   const vm = { vm: 'id', name, isRemoved: false, uptimePercent: 100, causes: [], ...times };
-  expect(availabilityCsv({ since: 0, until: 1, vms: [vm] })).toContain(`\n${cell},id,`);
+  expect(availabilityCsv({ since: 0, until: 1, vms: [vm] }, String)).toContain(`\n${cell},id,`);
 });
