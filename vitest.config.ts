@@ -14,6 +14,7 @@
 // files    Files from a backup with libguestfs, for `make test-files`.
 // checks   Service checks of real guests, for `make test-checks`.
 // mixed    The random sequences of `make test-mixed`.
+// teams    The cluster address, with a browser, for `make test-teams`.
 // drill    Drills against their rehearsals, for `make test-drill`.
 // ceph     Faults of a real Ceph, for `make test-ceph`.
 // monitoring  Prometheus and real daemons, for `make test-monitoring`.
@@ -177,6 +178,14 @@ export default defineConfig({
         test: {
           name: 'drill',
           include: ['test/suites/drill/*.run.ts'],
+          testTimeout: 10 * MINUTE_MS,
+          hookTimeout: 2 * MINUTE_MS,
+        },
+      },
+      {
+        test: {
+          name: 'teams',
+          include: ['test/suites/teams/*.run.ts'],
           testTimeout: 10 * MINUTE_MS,
           hookTimeout: 2 * MINUTE_MS,
         },

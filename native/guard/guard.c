@@ -26,7 +26,6 @@
 #include <fcntl.h>
 #include <inttypes.h>
 #include <poll.h>
-#include <sched.h>
 #include <signal.h>
 #include <stdarg.h>
 #include <stdbool.h>
@@ -35,7 +34,6 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/file.h>
-#include <sys/mman.h>
 #include <sys/prctl.h>
 #include <sys/resource.h>
 #include <sys/signalfd.h>
@@ -176,13 +174,6 @@ static void tell_all(const char *line)
 }
 
 /* ---- stopping, watching and ending the guest ------------------------------------------------ */
-
-static int64_t now_ms(void)
-{
-	struct timespec now;
-	clock_gettime(CLOCK_BOOTTIME, &now);
-	return (int64_t)now.tv_sec * 1000 + now.tv_nsec / 1000000;
-}
 
 /* Signals the guest's process itself, in case it changed its group, and all of its group. The process is not reaped
  * before its group has been killed, so neither number can belong to anybody else.
@@ -596,16 +587,6 @@ static void start_linker(void)
 		become_linker(self, guest.pid);
 }
 
-/* Called after the fork, so that the guest does not inherit any of it. All of it helps, none of it is required. */
-static void become_urgent(void)
-{
-	struct sched_param lowest = { .sched_priority = 1 };
-	set_oom_score("-1000");
-	(void)mlockall(MCL_CURRENT | MCL_FUTURE);
-	(void)setpriority(PRIO_PROCESS, 0, -20);
-	(void)sched_setscheduler(0, SCHED_FIFO | SCHED_RESET_ON_FORK, &lowest);
-}
-
 /* The pipe closes when the guest's program has begun, or brings the reason why it could not. */
 static void started(const char *program)
 {
@@ -709,6 +690,6 @@ int main(int count, char **values)
 	start_guest(arguments);
 	if (guest_is_jailed())
 		start_linker();
-	become_urgent();
+	become_urgent(); /* after the fork, so that the guest inherits none of it */
 	serve(arguments[0]);
 }

@@ -14,6 +14,7 @@
 #include <sys/resource.h>
 #include <unistd.h>
 
+#include "address.h"
 #include "efivars.h"
 #include "jail.h"
 #include "launcher.h"
@@ -36,6 +37,8 @@ void run_subcommand(int count, char **values)
 		exit(relay_channels(true, values[2], atoi(values[3])));
 	if (count == 4 && strcmp(values[1], "--relay-in") == 0)
 		exit(relay_channels(false, values[2], atoi(values[3])));
+	if (count == 5 && strcmp(values[1], "--address") == 0)
+		exit(hold_address(values[2], values[3], atoi(values[4])));
 	if (count > 1 && strcmp(values[1], "--tool") == 0)
 		run_tool(values + 2);
 }

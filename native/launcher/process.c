@@ -8,9 +8,11 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/mman.h>
 #include <sys/prctl.h>
 #include <sys/resource.h>
 #include <sys/syscall.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "process.h"
@@ -96,4 +98,20 @@ void set_title(const char *name)
 	memset(own_arguments, 0, own_argument_bytes);
 	snprintf(own_arguments, own_argument_bytes, "%s", title);
 	prctl(PR_SET_NAME, name);
+}
+
+int64_t now_ms(void)
+{
+	struct timespec now;
+	clock_gettime(CLOCK_BOOTTIME, &now);
+	return (int64_t)now.tv_sec * 1000 + now.tv_nsec / 1000000;
+}
+
+void become_urgent(void)
+{
+	struct sched_param lowest = { .sched_priority = 1 };
+	set_oom_score("-1000");
+	(void)mlockall(MCL_CURRENT | MCL_FUTURE);
+	(void)setpriority(PRIO_PROCESS, 0, -20);
+	(void)sched_setscheduler(0, SCHED_FIFO | SCHED_RESET_ON_FORK, &lowest);
 }

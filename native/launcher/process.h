@@ -19,3 +19,7 @@ void become_ordinary(void);
 void prepare_titles(int count, char **values, const char *name);
 /* A child replaces its arguments with a title, so that it is not taken for the guard. */
 void set_title(const char *name);
+/* CLOCK_BOOTTIME. */
+int64_t now_ms(void);
+/* For a process that keeps a deadline. All of it helps, none of it is required. */
+void become_urgent(void);

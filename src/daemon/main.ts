@@ -42,6 +42,7 @@ import {
   statePaths,
 } from './config.ts';
 import { backOffAfterCrashLoop } from './crash-loop.ts';
+import { floatingAddress } from './floating-address.ts';
 import { keepRunDir, removeOldLogs } from './guest-logs.ts';
 import { HostCredentials } from './host-credentials.ts';
 import { assertCurrentInstallation } from './installation.ts';
@@ -143,6 +144,7 @@ async function runOnce(
       repositories: createBackupRepositories({}, () => fileHelper(config, guests.accelerator)),
       webhookSender: createWebhookSender(),
       mailSender: createMailSender(),
+      floatingAddress: floatingAddress(config, log),
       probe: probeLog(log.child('points')),
       restart,
     };

@@ -51,6 +51,18 @@ export function remoteOptions(
         const { certificate, ca, key } = certificates.current;
         return { chain: `${certificate}\n${ca}`, key };
       },
+      clusterAddress: {
+        holder: host.manager.address.holder,
+        credentials(ip) {
+          const shared = api.tls ? null : host.settings.get('addressCertificate', ip);
+          return (
+            shared && {
+              chain: `${shared.certificate}\n${certificates.current.ca}`,
+              key: shared.key,
+            }
+          );
+        },
+      },
       onNewCredentials: (listener) => certificates.onChange(listener),
     },
   };

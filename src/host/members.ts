@@ -4,6 +4,7 @@
 // The sender's level report travels as the payload of its list. A report is thus never seen without the members that
 // its sender knew, and the first release, which ignores the payload, is recognised by sending none.
 
+import { parseAddress } from '../model/address.ts';
 import type { HostKind } from '../model/host.ts';
 import type { HostId } from '../model/ids.ts';
 import type { JsonValue } from '../model/json.ts';
@@ -97,4 +98,9 @@ export function gossipMembers(options: {
     if (up) send(host);
   });
   return { broadcast };
+}
+
+export function memberAt(members: MemberList, ip: string): HostId | undefined {
+  const isAt = (address: string): boolean => parseAddress(address)?.host === ip;
+  return members.list().find((one) => isAt(one.haAddress) || isAt(one.storageAddress))?.name;
 }

@@ -24,6 +24,7 @@ import { serveImage } from '../storage/export/image-export.ts';
 import { createLocalNbd } from '../storage/export/local-nbd.ts';
 import { createExportCopier } from '../storage/export/nbd/sparse-copy.ts';
 import { createStore, type Store } from '../storage/store.ts';
+import { memberAt } from './members.ts';
 import { Networks } from './networks.ts';
 import type { HostOptions, HostParts } from './options.ts';
 import { loadSettings } from './settings/local-copy.ts';
@@ -177,6 +178,7 @@ export function createModules(
     policies,
     exportDisks: exporterOf(base, runner),
     copyExport: createExportCopier(ports.streams),
+    memberAt: (ip) => memberAt(members, ip),
     isWitness: (name) => members.list().some((it) => it.name === name && it.kind === 'witness'),
     setOffline(isOffline) {
       base.storage.excuseOutage();

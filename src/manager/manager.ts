@@ -2,6 +2,7 @@
 // carried out here or on the host that it concerns. Any host can be asked; each answers for what it can reach.
 
 import type { RequestCheck } from '../schema/vm/vm-request-check.ts';
+import { ClusterAddress } from './address/cluster-address.ts';
 import { planVms } from './apply/planner.ts';
 import { BackupTests } from './backup/boot-test/backup-tests.ts';
 import { BackupCopies } from './backup/copy/copies.ts';
@@ -141,6 +142,7 @@ export function createManager(context: ManagerContext, parts: HostedParts) {
     projects: new Projects(context),
     status: context.status,
     hosts: context.hosts,
+    address: new ClusterAddress(background),
     removeHost: removal.remove.bind(removal),
     prepareRestart: (forMs: number) => runner.prepareRestart(forMs),
     maintenance: parts.downtime.maintenance,

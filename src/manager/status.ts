@@ -3,6 +3,7 @@
 import type { HaHostView } from '../ha/api.ts';
 import { timingProfileOf } from '../model/settings/timing-profile.ts';
 import type { StorageHostView } from '../storage/api/storage.ts';
+import { addressStatus, addressWarnings } from './address/status.ts';
 import { scheduleInfos } from './backup/schedules/records.ts';
 import { hostAccess, stateOf } from './ceph/storage-views.ts';
 import type { VmContext } from './context/vm.ts';
@@ -63,11 +64,13 @@ export function createStatus(context: VmContext) {
       name,
       state: stateOf(hostAccess(name, all)),
     }));
+    const address = addressStatus(context);
     const status = {
       cluster: context.cluster,
       answeredBy: self,
       master: ha.master(),
       ...(profile === 'default' ? {} : { timingProfile: profile }),
+      ...(address && { clusterAddress: address }),
       accelerator: context.guests.accelerator,
       hosts: all,
       vms: {
@@ -94,6 +97,7 @@ export function createStatus(context: VmContext) {
           schedules: scheduleInfos(context),
           caKeyHolders: context.caKeyHolders(),
         }),
+        ...addressWarnings(context),
         ...standbyWarnings(standbyViews(context).map((view) => standbyInfo(context, view))),
       ],
     };

@@ -102,6 +102,8 @@ export const eventTypes = {
   'failover.cancelled':
     'A master ended a failover without a restart: the VM runs after all, is off, or is left to another master.',
   'failover.guestReady': 'The restarted guest sent its first heartbeat.',
+  'address.taken': 'A host holds the cluster address.',
+  'address.released': 'A host has stopped holding the cluster address.',
   'drill.started': 'A drill is about to kill a guest, or to take a host off its networks.',
   'drill.measured': 'The result of a drill for one VM.',
   'drill.ended': 'A drill has passed, failed or was cancelled.',

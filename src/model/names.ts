@@ -56,3 +56,8 @@ export function foldName(name: string): string {
 export function guestHostName(vmName: string): string {
   return vmName.replaceAll('_', '-').replace(/[.-]*\.[.-]*/g, '.');
 }
+
+/** Whether the record of this name is a VM. Images and the cluster address have a colon in theirs. */
+export function isVmRecord(name: string): boolean {
+  return !name.includes(':');
+}

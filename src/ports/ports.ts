@@ -6,6 +6,7 @@ import type { Clock } from './clock.ts';
 import type { DevicePort } from './device.ts';
 import type { LocalDisk } from './disk.ts';
 import type { CephPort } from './disk-provider.ts';
+import type { FloatingAddress } from './floating-address.ts';
 import type { GuestDriver } from './guests.ts';
 import type { HistoryFiles } from './history-files.ts';
 import type { GuestConsoles } from './hypervisor/consoles.ts';
@@ -50,6 +51,8 @@ export interface HostPorts {
   readonly mailSender?: MailSender;
   /** Absent if the host cannot download images. */
   readonly imageDownloads?: ImageDownloads;
+  /** Absent if the host cannot hold the cluster address. */
+  readonly floatingAddress?: FloatingAddress;
   /** Observes the protocols' probe points; a no-op in production. */
   readonly probe: Probe;
   /** Ends this host and starts it again, as if its daemon had been restarted. Returns at once. */

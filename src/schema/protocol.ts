@@ -32,3 +32,6 @@ export interface SerialStatus {
 
 /** The largest part of an upload. */
 export const maxPartBytes = 8 * 1024 * 1024;
+
+/** The TLS server name for which a host presents its own certificate, even at the cluster address. */
+export const hostServerName = 'host.holdfast.invalid';

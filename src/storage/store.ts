@@ -3,7 +3,7 @@
 
 import { HoldfastError } from '../model/errors.ts';
 import { vmId } from '../model/ids.ts';
-import { isImageName } from '../model/images/image.ts';
+import { isVmRecord } from '../model/names.ts';
 import { specOf, type VmSpec } from '../model/vm/vm.ts';
 import type {
   Storage,
@@ -76,8 +76,7 @@ function catalogApi(parts: StoreParts): StorageCatalog {
   const { self, random, directory, sync, records, vmViews, creator, remover } = parts;
   return {
     vms: () => vmViews.vms(),
-    vmIds: () =>
-      directory.vmIds().filter((vm) => !isImageName(directory.namespace(vm)?.name ?? '')),
+    vmIds: () => directory.vmIds().filter((vm) => isVmRecord(directory.namespace(vm)?.name ?? '')),
     vm(vm) {
       const record = directory.namespace(vm);
       return record === null ? null : vmViews.vm(record);

@@ -4,6 +4,7 @@
 import { accessRoutes } from './access/access.ts';
 import { browserSessionRoutes } from './access/browser-session.ts';
 import { projectRoutes } from './access/projects.ts';
+import { addressRoutes } from './cluster/address.ts';
 import { capacityRoutes } from './cluster/capacity.ts';
 import { clusterRoutes } from './cluster/cluster.ts';
 import { drillRoutes } from './cluster/drills.ts';
@@ -42,6 +43,7 @@ export const generalRoutes = {
   ...hostRoutes,
   ...maintenanceRoutes,
   ...haRoutes,
+  ...addressRoutes,
   ...drillRoutes,
   ...whyRoutes,
   ...vmRoutes,

@@ -10,6 +10,7 @@ import { generalRoutes } from '../routes/table.ts';
 import { addRemoteAccess, type RemoteOptions } from './access/remote-access.ts';
 import { type App, createApp } from './app.ts';
 import { bindRoutes } from './bind.ts';
+import { addressHandlers } from './cluster/address-handlers.ts';
 import { capacityHandlers } from './cluster/capacity-handlers.ts';
 import { clusterHandlers } from './cluster/cluster-handlers.ts';
 import { drillHandlers } from './cluster/drill-handlers.ts';
@@ -140,6 +141,7 @@ export function addRoutes(
     ...standbyHandlers(manager),
     ...promotionHandlers(manager),
     ...taskHandlers(manager),
+    ...addressHandlers(manager),
     ...drillHandlers(manager),
     ...historyHandlers(manager, streams),
     ...webhookHandlers(manager),

@@ -19,6 +19,7 @@ const parts: Parts = {
   rehearse: async () => (await import('../rehearsal/rehearse-command.ts')).addRehearse,
   'remote-access': async () =>
     (await import('../access/remote-access-commands.ts')).addRemoteAccess,
+  address: async () => (await import('./address.ts')).addAddress,
   admission: async () => (await import('../capacity/admission.ts')).addAdmission,
   migration: async () => (await import('../migration/migration-limits.ts')).addMigrationLimits,
   balance: async () => (await import('../capacity/balance.ts')).addBalance,

@@ -158,6 +158,7 @@ export function clusterText(io: Io, cluster: ClusterReply): string {
       ? [['HA', io.style('red', 'disarmed')] as const]
       : []),
     ...(cluster.timingProfile === undefined ? [] : [['Timing', cluster.timingProfile] as const]),
+    ...addressRows(cluster),
     ['Accelerator', cluster.accelerator],
     ['VMs', `${vms.total}: ${vms.running} running, ${vms.protected} protected${degraded}`],
     ...storageRows(io, cluster),
@@ -210,4 +211,9 @@ function downtimeText({ maintenance = false, drain = null }: HostReply): string 
   if (drain === 'shutdown') return 'shutting down';
   if (drain === 'clusterShutdown' || drain === 'clusterStart') return 'cluster shutdown';
   return maintenance || drain === 'maintenance' ? 'maintenance' : null;
+}
+
+function addressRows({ clusterAddress }: ClusterReply): [string, string][] {
+  if (clusterAddress === undefined) return [];
+  return [['Address', `${clusterAddress.address} on ${clusterAddress.holder ?? 'no host'}`]];
 }

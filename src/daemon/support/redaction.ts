@@ -5,6 +5,7 @@ const redacted = '[redacted]';
 
 /** Settings whose values are safe to show. Those of any other kind, also of a newer release, count as secrets. */
 const publicSettings = new Set([
+  'addressClaim',
   'maintenance',
   'disarmed',
   'timingProfile',

@@ -29,6 +29,7 @@ type Ports = Pick<
   | 'imageDownloads'
   | 'webhookSender'
   | 'mailSender'
+  | 'floatingAddress'
 >;
 
 export interface HostContext extends Ports {
@@ -52,6 +53,8 @@ export interface HostContext extends Ports {
   readonly copyExport: CopyExport;
   /** All hosts of the cluster, this one included. HA knows them only once it has started. */
   readonly members: () => readonly HostId[];
+  /** The member with this IP address on the storage or HA network. */
+  readonly memberAt: (ip: string) => HostId | undefined;
   readonly isWitness: (host: HostId) => boolean;
   /** Whether no host could ever join again without this one. */
   readonly isLastIssuer: (host: HostId) => boolean;

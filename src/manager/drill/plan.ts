@@ -1,5 +1,6 @@
 // Which guests a drill would kill, and the reasons to refuse it.
 
+import { addressRecordName } from '../../model/cluster-address.ts';
 import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
 import { drillLimits } from '../../model/ha/drill.ts';
 import { haService } from '../../model/ha/protection.ts';
@@ -129,6 +130,7 @@ async function hostRefusals(
   // A stopped VM may be out of reach for a while, unless somebody is working on it.
   const inUse = context.storage
     .vms()
+    .filter(({ name }) => name !== addressRecordName)
     .filter(({ lock }) => lock.holder !== null && lock.use !== undefined);
   const blocked = new Set(stopBlockers(context, [host]).map(({ object }) => object.split('/')[0]));
   return inUse

@@ -9,6 +9,7 @@ import type { HostId, VmId } from '../../model/ids.ts';
 import { isImageName } from '../../model/images/image.ts';
 import { type JsonValue, sameJson } from '../../model/json.ts';
 import type { Timings } from '../../model/limits.ts';
+import { isVmRecord } from '../../model/names.ts';
 import { savedMemoryOf } from '../../model/snapshots/saved-memory.ts';
 import { poweredOffReason } from '../../model/text/state-words.ts';
 import { type PowerState, startFields } from '../../model/vm/vm.ts';
@@ -142,7 +143,7 @@ export function createVmViews(context: HostContext, diskServices: DiskServices):
     infos: () =>
       storage
         .vms()
-        .filter(({ name }) => !isImageName(name))
+        .filter(({ name }) => isVmRecord(name))
         .map(infoOfMany()),
     eachInfo,
     powerWhenNotRunning: (view) => powerOf(view, null),
@@ -217,7 +218,8 @@ export function hostOf(views: VmViews, view: VmView): HostId | null {
 }
 
 function asVm(view: VmView): VmView {
-  if (!isImageName(view.name)) return view;
+  if (isVmRecord(view.name)) return view;
+  if (!isImageName(view.name)) throw new HoldfastError('unknown-vm', `${view.name} is not a VM`);
   const todo = `\`holdfast image show ${view.name}\` shows it.`;
   throw new HoldfastError('unknown-vm', `${view.name} is an image of the library, not a VM`, {
     todo,

@@ -2,6 +2,7 @@
 // the pure functions. A host that sees more of a VM explains it instead, so the answer is the same on both sides of a gap
 // in one network.
 
+import { addressRecordName } from '../../model/cluster-address.ts';
 import { HoldfastError, isError } from '../../model/errors.ts';
 import type { VmId } from '../../model/ids.ts';
 import type {
@@ -76,7 +77,10 @@ export function createExplainer(context: ManagerContext) {
     const { name } = member(wanted);
     const survey = await surveyor.survey({ host: name });
     const report = survey.all.find(({ by }) => by === name) ?? null;
-    const locked = report === null ? storage.vms().filter(({ lock }) => lock.holder === name) : [];
+    const locked =
+      report === null
+        ? storage.vms().filter((it) => it.lock.holder === name && it.name !== addressRecordName)
+        : [];
     return explainHost({
       at: clock.wallTime(),
       survey,

@@ -57,6 +57,10 @@ export interface SettingValues {
   };
   /** The hosts serve the API over HTTPS. */
   readonly remoteAccess: { readonly port: number };
+  /** By the id of a record of the cluster address, which exists or is being created. */
+  readonly addressClaim: { readonly since: number };
+  /** By IP address: what every host presents to browsers there. The key is a secret. */
+  readonly addressCertificate: { readonly certificate: string; readonly key: string };
   /** By host: where it serves HTTPS, if that is not the default. */
   readonly hostUrl: { readonly url: string };
   /** By the user's id, like the next two. */

@@ -1,5 +1,6 @@
 // A VM's specification, stored as `vm.json` in its namespace object.
 
+import type { AddressMark } from '../cluster-address.ts';
 import { guestCpuOf } from '../cpu/cpu.ts';
 import type { ObjectId } from '../ids.ts';
 import type { ImageMark } from '../images/image.ts';
@@ -219,6 +220,7 @@ export interface VmSpec
     TemplateMark,
     StandbyMark,
     ImageMark,
+    AddressMark,
     FirmwareSettings,
     FreezeSetting,
     Generation {

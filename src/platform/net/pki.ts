@@ -124,6 +124,21 @@ export async function signHost(
   });
 }
 
+/** A key and certificate for the cluster address. It has no role, so neither a host nor `holdfast` accepts it. */
+export async function createAddressCertificate(
+  authority: Authority,
+  ip: string,
+): Promise<{ certificate: string; key: string }> {
+  const keys = await makeKeys();
+  const certificate = await sign(authority, await x509.PublicKey.create(keys.publicKey), {
+    name: 'Holdfast cluster address',
+    validity: always,
+    usages: [x509.ExtendedKeyUsage.serverAuth],
+    alternatives: [{ type: 'ip', value: ip }],
+  });
+  return { certificate, key: await exportKey(keys.privateKey) };
+}
+
 /** A token with which one host can join within the hour. */
 export async function createJoinToken(
   authority: Authority,

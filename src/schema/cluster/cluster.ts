@@ -112,6 +112,15 @@ export const ClusterStatusSchema = closed({
   cluster: text('Name of the cluster.'),
   answeredBy: text('The host whose view this is.'),
   master: textOrNull('The HA master.'),
+  clusterAddress: Type.Optional(
+    field(
+      closed({
+        address: text('With its prefix length.'),
+        holder: textOrNull('The host that holds it.'),
+      }),
+      'Absent if none is set.',
+    ),
+  ),
   timingProfile: Type.Optional(
     text('The timing profile, such as `fast`. Absent if it is `default`.'),
   ),

@@ -13,6 +13,7 @@ import { epoch, type HostId, type VmId } from '../../model/ids.ts';
 import type { Timings } from '../../model/limits.ts';
 import type { HostCapabilities } from '../../model/vm/capabilities.ts';
 import type { BackupRepositories } from '../../ports/backup-repositories.ts';
+import type { FloatingAddress } from '../../ports/floating-address.ts';
 import type { GuestLaunch } from '../../ports/guests.ts';
 import type { LoadPort } from '../../ports/hypervisor/load.ts';
 import type { MailSender, WebhookSender } from '../../ports/notifications.ts';
@@ -157,6 +158,8 @@ export class Machine {
   /** Sends the webhooks of its next daemon, if a test has a receiver. */
   webhookSender: WebhookSender | null = null;
   mailSender: MailSender | null = null;
+  /** The interfaces of its next daemon, if a test has any. */
+  floatingAddress: ((process: Process, clock: MachineClock) => FloatingAddress) | null = null;
   readonly #world: Surroundings;
   readonly cpus: number;
   /** Passed to its next daemon. */
@@ -476,6 +479,9 @@ export class Machine {
         repositories: this.repositories ?? virtualRepositories(world.copies, this.streams, process),
         ...(this.webhookSender && { webhookSender: this.webhookSender }),
         ...(this.mailSender && { mailSender: this.mailSender }),
+        ...(this.floatingAddress && {
+          floatingAddress: this.floatingAddress(process, this.#clock),
+        }),
         ...(this.load && { load: this.load }),
         scratchFiles: virtualScratchFiles(this.disk),
         ...(this.history === null ? {} : { history: this.history.attach(process) }),

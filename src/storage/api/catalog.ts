@@ -92,9 +92,9 @@ export type SpecPatch =
   | { readonly disk: string; readonly required: boolean };
 
 export interface StorageCatalog {
-  /** All owners of objects, so also the images of the library. */
+  /** All owners of objects, so also the images of the library and the cluster address. */
   vms(): VmView[];
-  /** Without the images. Takes far less time than `vms`. */
+  /** Only VMs. Takes far less time than `vms`. */
   vmIds(): VmId[];
   vm(vm: VmId): VmView | null;
   /** Ignores case. Returns more than one VM if hosts that could not reach each other each created one with this name. */

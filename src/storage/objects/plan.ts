@@ -258,9 +258,10 @@ function withinDevices(policy: StoragePolicy, hosts: PlanContext['hosts']): Stor
 }
 
 /** How many failures the namespace object tolerates by default: one, if the cluster has enough hosts for that. With a
- * disk at a path or on Ceph always one: such a disk outlives any host, and the cluster may get more hosts. */
-function defaultFailures({ disks }: VmSpec, memberCount: number): number {
-  if (!disks.every(isObjectDisk)) return 1;
+ * disk at a path or on Ceph always one: such a disk outlives any host, and the cluster may get more hosts. The same goes
+ * for the cluster address. */
+function defaultFailures({ disks, clusterAddress }: VmSpec, memberCount: number): number {
+  if (!disks.every(isObjectDisk) || clusterAddress !== undefined) return 1;
   return Math.min(1, Math.floor((memberCount - 1) / 2));
 }
 

@@ -18,6 +18,10 @@ export const gaps = signal<readonly HistoryGapReply[]>([]);
 /** When the connection to the host was lost; null while there is one. */
 export const lostAt = signal<number | null>(null);
 
+/** Counts the times that the page has found a host again, or another one. Its older sockets may be dead, and would
+ * never notice. */
+export const reconnections = signal(0);
+
 /** Null: events may have been missed, or this page has changed something. */
 type Listener = (event: HistoryEventReply | null) => void;
 const listeners = new Set<Listener>();
@@ -35,6 +39,7 @@ function emit(event: HistoryEventReply | null): void {
 async function follow(signal: AbortSignal): Promise<void> {
   const listener = {
     opened() {
+      if (lostAt.value !== null) reconnections.value++;
       lostAt.value = null;
       gaps.value = [];
       emit(null);
@@ -58,7 +63,13 @@ async function follow(signal: AbortSignal): Promise<void> {
 /** Keeps the signals of this module up to date. Returns the function that ends this. */
 export function startLive(): () => void {
   const status = startRefresher(async (signal) => {
+    const before = cluster.value?.answeredBy;
     cluster.value = await call('GET /v1/cluster', {}, { signal }).catch(() => cluster.value);
+    if (signal.aborted || before === undefined || before === cluster.value?.answeredBy) return;
+    // Another host has taken over the cluster address.
+    doubtedSessions.value++;
+    reconnections.value++;
+    connect();
   }, clusterPollMs);
   let stream = new AbortController();
   // A browser opens at most six connections to a host, so hidden tabs give up their stream.

@@ -6,6 +6,7 @@ import { useEffect, useRef, useState } from 'preact/hooks';
 import { requestOf } from '../../../src/api/routes/call.ts';
 import type { VmReply } from '../../../src/schema/vm/vm.ts';
 import { openWebSocket } from '../api/client.ts';
+import { reconnections } from '../api/live.ts';
 import { Button } from '../components/button.tsx';
 import { Card } from '../components/card.tsx';
 import { confirm } from '../components/dialog.tsx';
@@ -39,7 +40,7 @@ function Display({ vm }: { vm: string }) {
       clearTimeout(timer);
       if (socket.readyState !== WebSocket.CLOSED) own.disconnect();
     };
-  }, [vm, attempt]);
+  }, [vm, attempt, reconnections.value]);
 
   function leaveOnShiftTab(event: KeyboardEvent): void {
     if (event.key !== 'Tab' || !event.shiftKey) return;

@@ -1,5 +1,6 @@
 // The serial console. The host follows the VM through restarts and migrations, so only a lost socket needs a new one.
 
+import { reconnections } from '../api/live.ts';
 import '@xterm/xterm/css/xterm.css';
 import { FitAddon } from '@xterm/addon-fit';
 import { Terminal } from '@xterm/xterm';
@@ -29,9 +30,16 @@ function attach(box: HTMLElement, vm: string, onStatus: (text: string) => void):
   observer.observe(box);
   terminal.focus();
 
-  let socket: WebSocket;
+  let socket: WebSocket | undefined;
   let timer: ReturnType<typeof setTimeout> | undefined;
+  function disconnect(): void {
+    clearTimeout(timer);
+    if (socket === undefined) return;
+    socket.onclose = null;
+    socket.close();
+  }
   function connect(): void {
+    disconnect();
     socket = openWebSocket(
       requestOf('GET /v1/vms/:vm/console/websocket', { vm, query: { lines: 500 } }),
     );
@@ -47,18 +55,17 @@ function attach(box: HTMLElement, vm: string, onStatus: (text: string) => void):
       timer = setTimeout(connect, reconnectMs);
     };
   }
-  connect();
+  const unsubscribe = reconnections.subscribe(connect);
   terminal.onData((text) => {
-    if (socket.readyState !== WebSocket.OPEN) return;
+    if (socket?.readyState !== WebSocket.OPEN) return;
     const bytes = new TextEncoder().encode(text);
     for (let at = 0; at < bytes.length; at += maxWebSocketMessageBytes) {
       socket.send(bytes.subarray(at, at + maxWebSocketMessageBytes));
     }
   });
   return () => {
-    clearTimeout(timer);
-    socket.onclose = null;
-    socket.close();
+    unsubscribe();
+    disconnect();
     observer.disconnect();
     terminal.dispose();
   };

@@ -4,7 +4,8 @@
 import { X509Certificate } from 'node:crypto';
 import type * as http from 'node:http';
 import { request as plainRequest } from 'node:http';
-import type { ConnectionOptions } from 'node:tls';
+import type { ConnectionOptions, PeerCertificate } from 'node:tls';
+import { hostServerName } from '../../../schema/protocol.ts';
 
 export interface RemoteCredentials {
   /** PEM of the pinned certificate; null: the system's trust store. */
@@ -62,5 +63,14 @@ function trustOptions(ca: string | null): ConnectionOptions {
   const isClusterCa = new X509Certificate(ca).subject.startsWith(
     'O=Holdfast\nCN=Holdfast cluster ',
   );
-  return isClusterCa ? { ...pinned, checkServerIdentity: () => undefined } : pinned;
+  return isClusterCa
+    ? { ...pinned, servername: hostServerName, checkServerIdentity: checkHost }
+    : pinned;
+}
+
+/** All hosts share the key of the cluster address, so a removed host has it too. */
+function checkHost(_name: string, { subjectaltname = '' }: PeerCertificate): Error | undefined {
+  if (subjectaltname.split(', ').includes('URI:holdfast:host')) return undefined;
+  const error = new Error('its certificate is not that of a host');
+  return Object.assign(error, { code: 'ERR_TLS_CERT_ALTNAME_INVALID' });
 }

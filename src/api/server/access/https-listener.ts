@@ -6,12 +6,15 @@ import { createPrivateKey, X509Certificate } from 'node:crypto';
 import { once } from 'node:events';
 import { createServer, type Server } from 'node:https';
 import type { AddressInfo, Socket } from 'node:net';
+import { createSecureContext, type SecureContext } from 'node:tls';
 import type { Access } from '../../../manager/access/access.ts';
 import { formatAddress } from '../../../model/address.ts';
 import type { Log } from '../../../ports/log.ts';
+import { hostServerName } from '../../../schema/protocol.ts';
 import type { App } from '../app.ts';
 import { isForWebUi, WebFiles } from '../browser/web-files.ts';
 import { routeUpgrade } from '../console-upgrade.ts';
+import { AddressPort, localIp } from './address-port.ts';
 import { inTurn } from './pipelining.ts';
 
 export interface HttpsOptions {
@@ -28,6 +31,11 @@ export interface HttpsOptions {
   credentials(): Promise<Credentials>;
   /** Registers a listener for changes that should not wait for the next read. */
   onNewCredentials?(listener: () => void): void;
+  readonly clusterAddress?: {
+    readonly holder: { readonly heldIp: string | null; onChange(listener: () => void): void };
+    /** Null: the host's own. */
+    credentials(ip: string): Credentials | null;
+  };
 }
 
 interface Credentials {
@@ -97,6 +105,10 @@ export class HttpsListener {
   readonly #byAddress = new Map<string, Set<Socket>>();
   #open: { readonly server: Server; readonly port: number } | null = null;
   #credentials: Credentials | null = null;
+  readonly #addressPort = new AddressPort();
+  #heldIp: string | null = null;
+  /** The chain that the next connection gets. */
+  #presented = '';
   #status = closedStatus;
   #steps: Promise<void> = Promise.resolve();
   #stopFollowing: (() => void) | null = null;
@@ -111,17 +123,18 @@ export class HttpsListener {
   start(): void {
     const unsubscribe = this.#access.onChange(() => void this.sync());
     this.#options.onNewCredentials?.(() => void this.sync());
+    this.#options.clusterAddress?.holder.onChange(() => this.#followAddress());
     const retry = setInterval(() => void this.sync(), retryMs).unref();
     this.#stopFollowing = () => {
       unsubscribe();
       clearInterval(retry);
     };
-    void this.sync();
+    this.#followAddress();
   }
 
   /** Opens, moves or closes the port as the setting says. Never rejects. */
   async sync(): Promise<ListenerStatus> {
-    this.#steps = this.#steps.then(() => this.#step());
+    this.#steps = this.#steps.then(() => this.#step()).then(() => this.#syncAddressPort());
     await this.#steps;
     return this.#status;
   }
@@ -159,7 +172,7 @@ export class HttpsListener {
       const { chain, key } = credentials;
       if (chain !== this.#credentials?.chain || key !== this.#credentials.key) {
         const fingerprints = fingerprintsOf(credentials);
-        server.setSecureContext({ minVersion: serverLimits.minVersion, cert: chain, key });
+        this.#present(server, credentials);
         this.#credentials = credentials;
         this.#status = { ...this.#status, ...fingerprints };
         this.#log.info('the API has a new certificate', fingerprints);
@@ -172,7 +185,48 @@ export class HttpsListener {
     }
   }
 
+  /** Clients are disconnected while the address still works, so that they need not wait for a timeout. */
+  #followAddress(): void {
+    for (const socket of this.#connections()) {
+      if (localIp(socket) === this.#heldIp) socket.destroy();
+    }
+    this.#heldIp = this.#options.clusterAddress?.holder.heldIp ?? null;
+    void this.sync();
+  }
+
+  async #syncAddressPort(): Promise<void> {
+    const port = this.#access.port();
+    if (this.#open === null || port === null) return;
+    await this.#addressPort.sync(this.#open.server, this.#heldIp, port).catch((error: Error) => {
+      const problem = `cannot listen at the cluster address: ${error.message}`;
+      this.#status = { ...this.#status, problem };
+    });
+  }
+
+  #present(server: Server, { chain, key }: Credentials): void {
+    if (chain === this.#presented) return;
+    server.setSecureContext({ minVersion: serverLimits.minVersion, cert: chain, key });
+    this.#presented = chain;
+  }
+
+  /** A browser remembers an exception for one certificate, so all hosts present the same at the cluster address. A
+   * client sends no server name for an IP address, so the choice must be made before the handshake. */
+  #chooseCertificate(server: Server, socket: Socket): void {
+    const chosen = this.#options.clusterAddress?.credentials(localIp(socket)) ?? this.#credentials;
+    try {
+      if (chosen !== null) this.#present(server, chosen);
+    } catch (error) {
+      this.#log.warn(`HTTPS: cannot load a certificate: ${(error as Error).message}`);
+    }
+  }
+
+  #contextFor(serverName: string): SecureContext | undefined {
+    if (serverName !== hostServerName || this.#credentials === null) return undefined;
+    return createSecureContext({ cert: this.#credentials.chain, key: this.#credentials.key });
+  }
+
   #closePort(): void {
+    this.#addressPort.close();
     if (this.#open === null) return;
     this.#open.server.close();
     this.#open = null;
@@ -192,7 +246,19 @@ export class HttpsListener {
       if (isForWebUi(request)) void web.serve(request, response);
       else this.#app.routing(request, response);
     });
-    const server = createServer({ ...serverLimits, cert: chain, key }, serve);
+    const server = createServer(
+      {
+        ...serverLimits,
+        cert: chain,
+        key,
+        SNICallback: (name, done) => done(null, this.#contextFor(name)),
+      },
+      serve,
+    );
+    this.#presented = chain;
+    server.prependListener('connection', (socket: Socket) =>
+      this.#chooseCertificate(server, socket),
+    );
     server.maxConnections = maxConnections;
     server.on('connection', (socket: Socket) => this.#admit(socket));
     server.on('upgrade', (request, socket: Socket, head: Buffer) => {

@@ -4,13 +4,18 @@ import { useRoute } from 'preact-iso';
 import { Page, Tabs } from '../../components/page.tsx';
 import { Admission } from './admission.tsx';
 import { DiskBalancing, VmBalancing } from './balancing.tsx';
+import { ClusterAddress } from './cluster-address.tsx';
 import { HighAvailability } from './high-availability.tsx';
 import { MigrationLimits } from './migration-limits.tsx';
 import { Notifications } from './notifications.tsx';
 import { Policies } from './policies.tsx';
 
 const tabs = [
-  { key: 'ha', label: 'Availability', cards: [HighAvailability, Admission, MigrationLimits] },
+  {
+    key: 'ha',
+    label: 'Availability',
+    cards: [HighAvailability, ClusterAddress, Admission, MigrationLimits],
+  },
   { key: 'policies', label: 'Storage policies', cards: [Policies] },
   { key: 'balancing', label: 'Balancing', cards: [VmBalancing, DiskBalancing] },
   { key: 'notifications', label: 'Notifications', cards: [Notifications] },
