@@ -24,6 +24,7 @@ const loaders = new Map<string, (word: string) => Promise<CommandGroup>>([
   ['task', async () => (await import('./tasks/task-commands.ts')).taskCommands],
   ['webhook', async () => (await import('./monitoring/webhook-commands.ts')).webhookCommands],
   ['email', async () => (await import('./monitoring/email-commands.ts')).emailCommands],
+  ['project', async () => (await import('./projects/project-commands.ts')).projectCommands],
   ['user', async () => (await import('./access/user-commands.ts')).userCommands],
   ['token', async () => (await import('./access/token-commands.ts')).tokenCommands],
   ['ui', async () => (await import('./access/ui-command.ts')).uiCommand],

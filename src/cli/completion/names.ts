@@ -38,6 +38,7 @@ async function namesOf(kind: NameKind, client: ApiClient, vm?: string): Promise<
   if (kind === 'host') return (await client.hosts()).map(({ name }) => name);
   if (kind === 'policy') return (await client.call('GET /v1/policies')).map(({ name }) => name);
   if (kind === 'image') return (await client.call('GET /v1/images')).map(({ name }) => name);
+  if (kind === 'project') return (await client.call('GET /v1/projects')).map(({ name }) => name);
   if (kind === 'user') return (await client.call('GET /v1/users')).map(({ name }) => name);
   if (kind === 'storage') return (await client.call('GET /v1/storages')).map(({ name }) => name);
   if (kind === 'task')

@@ -18,6 +18,7 @@ export type NameKind =
   | 'repository'
   | 'webhook'
   | 'email'
+  | 'project'
   | 'user';
 
 export type ValueKind =
@@ -41,6 +42,7 @@ const argumentKinds: Readonly<Record<string, NameKind>> = {
   task: 'task',
   repository: 'repository',
   user: 'user',
+  project: 'project',
   policy: 'policy',
 };
 
@@ -74,6 +76,7 @@ export function optionKind({ argChoices, flags, long }: Option): ValueKind {
   if (placeholder === 'host') return { names: 'host' };
   if (placeholder === 'hosts') return { names: 'host', isList: true };
   if (placeholder === 'vms') return { names: 'vm', isList: true };
+  if (placeholder === 'project') return { names: 'project' };
   if (placeholder === 'user') return { names: 'user' };
   if (placeholder === 'repository') return { names: 'repository' };
   if (placeholder === 'storage') return { names: 'storage' };

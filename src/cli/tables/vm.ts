@@ -17,6 +17,7 @@ import { serviceCell, serviceRows } from './vm-service.ts';
 
 export function vmTable(io: Io, vms: readonly VmReply[]): string {
   if (vms.length === 0) return 'There are no VMs. Create one with `holdfast vm create`.\n';
+  const hasProjects = vms.some(({ spec }) => spec.project !== undefined);
   const hasTags = vms.some(({ spec }) => spec.tags !== undefined);
   const hasChecks = vms.some(({ spec }) => spec.checks !== undefined);
   const hasBackups = vms.some(({ backups }) => backups?.lastGoodAt);
@@ -24,6 +25,7 @@ export function vmTable(io: Io, vms: readonly VmReply[]): string {
     io,
     [
       'NAME',
+      ...(hasProjects ? ['PROJECT'] : []),
       'POWER',
       'HOST',
       'READY',
@@ -38,6 +40,7 @@ export function vmTable(io: Io, vms: readonly VmReply[]): string {
     ],
     vms.map((vm) => [
       vm.name,
+      ...(hasProjects ? [vm.spec.project ?? '-'] : []),
       powerText(io, vm),
       vm.host ?? '-',
       vm.ready ? 'yes' : 'no',

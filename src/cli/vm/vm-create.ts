@@ -139,6 +139,7 @@ function withMachineAndPlacement(command: ReturnType<typeof createCommand>) {
         'whether backups, snapshots and clones freeze its file systems (default: yes)',
         yesOrNo,
       )
+      .option('--project <project>', "its project (default: none, or a member's only one)")
       .option('--tags <tags>', 'tags, such as prod,team=web', tagsArgument)
       .addOption(machineOptions.description)
       .option('--template', 'mark it as a template, which is only cloned and cannot be started')
@@ -296,6 +297,7 @@ async function sourceOf(name: string | undefined, options: CreateOptions): Promi
     disks: disk,
     ...defined({ cpus, nics: nic, cdrom, policy, boot, bootOrder, cpuModel, machineType }),
     ...defined({ hosts, priority, after, cloudInit: await cloudInitOf(options) }),
+    ...defined({ project: options.project }),
     ...defined({ cdrom2, os, topology, uuid, balloon, watchdog, tags, description }),
     ...defined({ template: options.template, cpuFlags: options.cpuFlags, freeze: options.freeze }),
     ...defined({ maxCpus: options.maxCpus, maxMemoryBytes: options.maxMemory }),

@@ -34,6 +34,7 @@ const removable = {
   'max-cpus': 'maxCpus',
   'max-memory': 'maxMemoryBytes',
   uuid: 'uuid',
+  project: 'project',
   tags: 'tags',
   description: 'description',
 } as const;
@@ -117,6 +118,7 @@ function setCommand(vm: Command) {
       '--new-generation',
       'give it a new VM generation id, or its first one, at the next start',
     )
+    .option('--project <project>', 'move it to this project')
     .option('--tags <tags>', 'replace its tags, such as prod,team=web', tagsArgument)
     .option('--add-tags <tags>', 'add tags', tagsArgument)
     .option('--remove-tags <tags>', 'remove tags', tagsArgument)

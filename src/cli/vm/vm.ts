@@ -56,11 +56,12 @@ function addInspection(vm: Command, session: Session): void {
       tagsArgument,
     )
     .addOption(watchOption())
+    .option('--project <project>', 'only the VMs of this project')
     .examples('holdfast vm list', 'holdfast vm list --tags prod', 'holdfast vm ls --watch')
-    .action(async ({ watch, tags }) => {
+    .action(async ({ watch, tags, project }) => {
       await showView(session, {
         watch,
-        load: (client) => client.vms(tags),
+        load: (client) => client.call('GET /v1/vms', { query: { tags, project } }),
         text: (vms) =>
           tags !== undefined && vms.length === 0
             ? 'No VM has these tags.\n'

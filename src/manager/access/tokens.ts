@@ -77,10 +77,14 @@ export class Tokens {
 
   /** An admin sees the tokens of all users. */
   list(caller: Caller): TokenInfo[] {
-    return [...this.#context.settings.all('apiToken').keys()]
-      .flatMap((id) => this.valid(id) ?? [])
-      .filter(({ userId }) => isAdmin(caller) || userId === caller?.userId)
-      .sort((a, b) => a.createdAt - b.createdAt);
+    return (
+      [...this.#context.settings.all('apiToken').keys()]
+        .flatMap((id) => this.valid(id) ?? [])
+        .filter(({ userId }) => isAdmin(caller) || userId === caller?.userId)
+        // The token of one project must not learn of its user's others.
+        .filter(({ id }) => caller?.kind !== 'api' || caller.role !== 'none' || id === caller.id)
+        .sort((a, b) => a.createdAt - b.createdAt)
+    );
   }
 
   async create(caller: Caller, request: TokenRequestBody): Promise<IssuedToken> {

@@ -17,8 +17,31 @@ export const session = signal<BrowserSessionReply | null | undefined>(undefined)
 /** Why the login page is shown, if there is more to say than that nobody is logged in. */
 export const loginProblem = signal<Pick<ApiError, 'message' | 'todo'> | null>(null);
 
+/** The operator of a project meets `operator` and `backups`. Otherwise `backups` needs an admin. */
+export type Need = Role | 'clusterOperator' | 'backups';
+
+/** The VM whose page is open. Elsewhere a role in any project counts. */
+export const shownVm = signal<{ readonly project?: string | undefined } | null>(null);
+
+/** Whether the user sees only projects. */
+export const isMember = (): boolean => session.value?.role === 'none';
+
+export function operatedProjects(): string[] {
+  return (
+    session.value?.projects.flatMap(({ project, role }) => (role === 'operator' ? project : [])) ??
+    []
+  );
+}
+
 /** Why the user may not do what needs this role; null if the user may. */
-export function refusal(needs: Role): string | null {
+export function refusal(need: Need): string | null {
+  const needs = need === 'backups' ? 'admin' : need === 'clusterOperator' ? 'operator' : need;
+  if (need === 'operator' || need === 'backups') {
+    const vm = shownVm.value;
+    if (operatedProjects().some((project) => vm === null || project === vm.project)) return null;
+    if (isMember()) return 'Needs the operator role in the project.';
+  }
+  if (isMember()) return `Needs the ${needs} role for the cluster.`;
   const role = session.value?.role ?? 'viewer';
   return ranks[role] >= ranks[needs] ? null : `Needs the ${needs} role; your role is ${role}.`;
 }

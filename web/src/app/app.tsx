@@ -12,7 +12,7 @@ import { Toasts } from '../components/toast.tsx';
 import { CommandButton } from '../suggestions/command-button.tsx';
 import { Layout } from './layout.tsx';
 import { LoginPage } from './login-page.tsx';
-import { pages } from './routes.ts';
+import { isOpenPage, pages } from './routes.ts';
 
 function NotFound() {
   return (
@@ -23,7 +23,20 @@ function NotFound() {
 }
 
 function Pages() {
-  useEffect(startLive, []);
+  const isOutside = session.value?.role === 'none' && session.value.projects.length === 0;
+  useEffect(() => (isOutside ? undefined : startLive()), [isOutside]);
+  if (isOutside)
+    return (
+      <LocationProvider>
+        <Layout>
+          <Page title="No access">
+            <EmptyState icon={Compass} title="You have no role yet.">
+              Ask an admin to add you to a project.
+            </EmptyState>
+          </Page>
+        </Layout>
+      </LocationProvider>
+    );
   return (
     <LocationProvider>
       <Layout>
@@ -31,7 +44,10 @@ function Pages() {
           <Router>
             {[
               ...Object.entries(pages).map(([path, page]) => (
-                <Route path={path} component={page} />
+                <Route
+                  path={path}
+                  component={isOpenPage(path) ? page : (path === '/' && pages['/vms']) || NotFound}
+                />
               )),
               <Route default component={NotFound} />,
             ]}

@@ -8,7 +8,7 @@ import { cluster } from '../api/live.ts';
 import { logOut, session } from '../api/session.ts';
 import { Button } from '../components/button.tsx';
 import { Banner } from './banner.tsx';
-import { navigation } from './routes.ts';
+import { isOpenPage, navigation } from './routes.ts';
 import { isDark, toggleTheme } from './theme.ts';
 
 export function Layout({ children }: { children: ComponentChildren }) {
@@ -45,17 +45,23 @@ export function Layout({ children }: { children: ComponentChildren }) {
           </button>
         </div>
         <nav aria-label="Main">
-          {navigation.map(({ label, href, icon: Icon }) => (
-            <a key={href} href={href} aria-current={href === section ? 'page' : undefined}>
-              <Icon size={18} aria-hidden="true" />
-              {label}
-            </a>
-          ))}
+          {navigation
+            .filter(({ href }) => isOpenPage(href))
+            .map(({ label, href, icon: Icon }) => (
+              <a key={href} href={href} aria-current={href === section ? 'page' : undefined}>
+                <Icon size={18} aria-hidden="true" />
+                {label}
+              </a>
+            ))}
         </nav>
         <div class="account">
           <div>
             <strong>{session.value?.user}</strong>
-            <small>{session.value?.role}</small>
+            <small>
+              {session.value?.role === 'none'
+                ? session.value.projects.map(({ project }) => project).join(', ')
+                : session.value?.role}
+            </small>
           </div>
           <Button
             variant="quiet"

@@ -6,6 +6,7 @@ import {
   DatabaseBackup,
   Disc3,
   FlaskConical,
+  FolderKanban,
   HardDrive,
   LayoutDashboard,
   LifeBuoy,
@@ -20,6 +21,7 @@ import {
 } from 'lucide-preact';
 import type { ComponentType } from 'preact';
 import { lazy } from 'preact-iso';
+import { isMember } from '../api/session.ts';
 
 const hosts = lazy(async () => (await import('../pages/hosts/hosts-page.tsx')).HostsPage);
 const storage = lazy(async () => (await import('../pages/storage/storage-page.tsx')).StoragePage);
@@ -52,6 +54,7 @@ export const pages: Readonly<Record<string, ComponentType>> = {
   '/settings/:tab?': lazy(
     async () => (await import('../pages/settings/settings-page.tsx')).SettingsPage,
   ),
+  '/projects': lazy(async () => (await import('../pages/projects/projects-page.tsx')).ProjectsPage),
   '/users': lazy(async () => (await import('../pages/users/users-page.tsx')).UsersPage),
   '/rehearsal': lazy(
     async () => (await import('../pages/simulator/rehearsal/rehearsal-page.tsx')).RehearsalPage,
@@ -73,8 +76,15 @@ export const navigation: readonly { label: string; href: string; icon: LucideIco
   { label: 'Availability', href: '/availability', icon: Activity },
   { label: 'Events', href: '/events', icon: ScrollText },
   { label: 'Tasks', href: '/tasks', icon: ListChecks },
+  { label: 'Projects', href: '/projects', icon: FolderKanban },
   { label: 'Users', href: '/users', icon: Users },
   { label: 'Settings', href: '/settings', icon: Settings },
   { label: 'Rehearsal', href: '/rehearsal', icon: ShieldCheck },
   { label: 'Simulator', href: '/simulator', icon: FlaskConical },
 ];
+
+const memberPages =
+  /^\/(vms|images|import|backups|failovers|availability|events|tasks|projects|users)(\/|$)/;
+
+/** The other pages need a role for the cluster. */
+export const isOpenPage = (path: string): boolean => !isMember() || memberPages.test(path);

@@ -3,7 +3,7 @@
 import type { LucideIcon } from 'lucide-preact';
 import type { ComponentChildren } from 'preact';
 import { useState } from 'preact/hooks';
-import { type Role, refusal } from '../api/session.ts';
+import { type Need, refusal } from '../api/session.ts';
 import { toast, toastError } from './toast.tsx';
 
 interface ButtonProps {
@@ -14,7 +14,7 @@ interface ButtonProps {
   readonly variant?: 'default' | 'primary' | 'danger' | 'quiet';
   readonly type?: 'button' | 'submit';
   /** The role that the action needs. */
-  readonly needs?: Role;
+  readonly needs?: Need;
   /** Why the action is not possible now. */
   readonly disabledReason?: string | null | undefined;
   readonly isBusy?: boolean;

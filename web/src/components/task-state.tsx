@@ -53,7 +53,10 @@ export function CancelTask({ task }: { task: TaskReply }) {
   }
   return (
     task.cancelRole !== null && (
-      <Button needs={task.cancelRole} onClick={() => askToCancel(task)}>
+      <Button
+        needs={/^backup\.(create|restore)$/.test(task.kind) ? 'backups' : task.cancelRole}
+        onClick={() => askToCancel(task)}
+      >
         Cancel
       </Button>
     )

@@ -4,7 +4,7 @@
 import type { RouteKey } from '../table.ts';
 
 export const projectAccess = {
-  /** They concern the caller's own account, or nothing in the cluster. */
+  /** They concern the caller's own account, or what the API offers. */
   open: [
     'GET /v1/session',
     'DELETE /v1/session',
@@ -15,6 +15,8 @@ export const projectAccess = {
     'GET /v1/tokens',
     'POST /v1/tokens',
     'DELETE /v1/tokens/:id',
+    'GET /v1/cluster/remote-access',
+    'GET /v1/cluster/upgrade',
     'GET /v1/openapi.json',
     'POST /v1/conversions',
   ],

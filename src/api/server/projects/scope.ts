@@ -17,6 +17,10 @@ export const scopes = new WeakMap<FastifyRequest, Scope>();
 const explainingEvents =
   /^(?!vm\.|storage\.|backup\.|snapshot\.|audit\.)|cannot|Failed|failed|[rR]eserve/;
 
+/** Hiding these would garble every sentence, and show that a VM has such a name. */
+const commonWords =
+  /^(holdfast|VMs?|vm|hosts?|disks?|backups?|snapshots?|storage|network|memory|start|stop|the|and|not|is|it|on|of|to|a|\d{1,2})$/;
+
 export class Scope {
   readonly manager: Manager;
   /** The guard keeps it up to date while the request is open. */
@@ -112,6 +116,7 @@ export class Scope {
   /** Replaces the names and ids of the VMs that the caller does not see. */
   redact(text: string): string {
     return text.replace(/[A-Za-z0-9](?:[\w.-]*[A-Za-z0-9])?/g, (word) => {
+      if (commonWords.test(word)) return word;
       const vms = this.manager.projects
         .vmsCalled(word)
         .filter(({ vm, name }) => vm === word || name === word);

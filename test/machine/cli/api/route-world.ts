@@ -38,6 +38,7 @@ const fixedHints: Hints = {
   snapshot: ['snap1'],
   user: ['bob'],
   policy: ['gold'],
+  project: ['shop'],
   storage: ['ceph'],
   webhook: ['hook'],
   notification: [email.name],
@@ -79,7 +80,7 @@ const fixedHints: Hints = {
 const settingKinds = [
   ...(['maintenance', 'disarmed', 'admission', 'balancing', 'shutdown', 'webhook'] as const),
   ...(['storage', 'defaultStorage', 'remoteAccess', 'user', 'userRole', 'userPassword'] as const),
-  ...(['apiToken', 'timingProfile', 'email'] as const),
+  ...(['apiToken', 'timingProfile', 'email', 'project', 'projectGrant'] as const),
 ];
 
 export class RouteWorld {
@@ -220,6 +221,8 @@ export class RouteWorld {
     }
     if (manager.webhooks.list().length === 0) await local('POST', '/v1/webhooks', webhook);
     if (manager.email.list().length === 0) await local('POST', '/v1/email-notifications', email);
+    if (manager.projects.stored('shop') === null)
+      await local('POST', '/v1/projects', { name: 'shop' });
     const policies = await this.cluster.wait(manager.policies.list());
     if (!policies.some(({ name }) => name === 'gold')) {
       await local('POST', '/v1/policies', { name: 'gold', failuresToTolerate: 1, stripes: 1 });

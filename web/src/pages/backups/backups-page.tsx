@@ -57,7 +57,7 @@ export function BackupsTab({ vm }: { vm: VmReply }) {
   const [isBackingUp, setBackingUp] = useState(false);
   useNamedRepositories(); // for `shownRepository`
   const backUp = (
-    <Button variant="primary" icon={Archive} needs="admin" onClick={() => setBackingUp(true)}>
+    <Button variant="primary" icon={Archive} needs="backups" onClick={() => setBackingUp(true)}>
       Back up now
     </Button>
   );

@@ -98,9 +98,17 @@ function Backups(props: { at: RepositoryForm; list: BackupListReply; showsVm: bo
           Restore
         </Button>
         <Button {...common('Files of')} icon={FolderSearch} onClick={() => setBrowsed(backup)} />
-        <Button {...common('Verify')} icon={ShieldCheck} onClick={check} />
-        <TestButton at={at} backup={backup} />
-        <Button {...common('Remove')} icon={Trash2} onClick={() => askToRemoveBackup(at, backup)} />
+        {refusal('admin') === null && (
+          <>
+            <Button {...common('Verify')} icon={ShieldCheck} onClick={check} />
+            <TestButton at={at} backup={backup} />
+            <Button
+              {...common('Remove')}
+              icon={Trash2}
+              onClick={() => askToRemoveBackup(at, backup)}
+            />
+          </>
+        )}
       </div>
     );
   }
@@ -146,7 +154,7 @@ export function Repository(props: { at: RepositoryForm; vm?: VmReply; more?: Com
   const { at, vm } = props;
   const [dialog, setDialog] = useState<'open' | 'prune' | null>(null);
   const close = () => setDialog(null);
-  const refused = refusal('admin');
+  const refused = refusal('backups');
   const isOpen = refused === null && at.repository !== '';
   const which = vm ? { vm: vm.id } : {};
   const query = { ...repositoryKeys(at), ...which };
@@ -159,10 +167,10 @@ export function Repository(props: { at: RepositoryForm; vm?: VmReply; more?: Com
   });
   const actions = (
     <>
-      <Button icon={FolderOpen} needs="admin" onClick={() => setDialog('open')}>
+      <Button icon={FolderOpen} needs="backups" onClick={() => setDialog('open')}>
         Open repository
       </Button>
-      {(resource.data?.backups.length ?? 0) > 0 && (
+      {refusal('admin') === null && (resource.data?.backups.length ?? 0) > 0 && (
         <>
           <Button icon={ShieldCheck} onClick={() => verify(at, which)}>
             Verify all

@@ -104,7 +104,11 @@ function ScheduleDialog({ edit, onClose }: { edit: Edit; onClose: () => void }) 
 function Actions({ schedule, onEdit }: { schedule: Schedule; onEdit: (edit: Edit) => void }) {
   const { vm, vmName, name } = schedule;
   const common = (verb: string) =>
-    ({ variant: 'quiet', needs: 'admin', label: `${verb} schedule ${name} of ${vmName}` }) as const;
+    ({
+      variant: 'quiet',
+      needs: 'backups',
+      label: `${verb} schedule ${name} of ${vmName}`,
+    }) as const;
   async function run(): Promise<void> {
     await call('POST /v1/vms/:vm/backup-schedules/:schedule/run', { vm, schedule: name });
     toast(`Schedule ${name} of ${vmName} is due now`);
@@ -234,7 +238,7 @@ export function Schedules({ vm, schedules }: { vm?: VmReply; schedules: readonly
     { header: 'Actions', align: 'end', cell: (one) => <Actions schedule={one} onEdit={setEdit} /> },
   ];
   const add = vm && (
-    <Button icon={Plus} needs="admin" onClick={() => setEdit(newSchedule(vm, schedules))}>
+    <Button icon={Plus} needs="backups" onClick={() => setEdit(newSchedule(vm, schedules))}>
       Add schedule
     </Button>
   );

@@ -14,6 +14,7 @@ import type {
 } from '../../../../src/schema/monitoring/availability.ts';
 import { path } from '../../api/client.ts';
 import { useResource } from '../../api/resource.ts';
+import { isMember } from '../../api/session.ts';
 import { Button } from '../../components/button.tsx';
 import { Card } from '../../components/card.tsx';
 import { DialogButton } from '../../components/dialog-button.tsx';
@@ -118,6 +119,12 @@ export function AvailabilityPage() {
       Run a drill
     </DialogButton>
   );
+  if (isMember())
+    return (
+      <Page title="Availability">
+        <Report />
+      </Page>
+    );
   return (
     <Page title="Availability" actions={drill}>
       <Tabs label="View" tabs={tabs} />

@@ -3,6 +3,7 @@
 import { eventKey } from '../../../../src/model/monitoring/history.ts';
 import type { HistoryEventReply } from '../../../../src/schema/monitoring/history.ts';
 import { path } from '../../api/client.ts';
+import { isMember } from '../../api/session.ts';
 import { Badge, type Tone } from '../../components/badge.tsx';
 import { Sentence } from '../../components/states.tsx';
 import { type Column, Table } from '../../components/table.tsx';
@@ -61,11 +62,14 @@ const columns: readonly Column<HistoryEventReply>[] = [
   {
     header: 'Seen by',
     secondary: true,
-    cell: ({ host }) => (
-      <a class="event-name" href={path`/hosts/${host}`}>
-        {host}
-      </a>
-    ),
+    cell: ({ host }) =>
+      isMember() ? (
+        <span class="event-name">{host}</span>
+      ) : (
+        <a class="event-name" href={path`/hosts/${host}`}>
+          {host}
+        </a>
+      ),
   },
 ];
 

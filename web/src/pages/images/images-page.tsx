@@ -97,7 +97,7 @@ export function ImagesPage() {
         </Button>
         <Button
           variant="quiet"
-          needs="operator"
+          needs="clusterOperator"
           icon={Trash2}
           label={`Remove ${image.name}`}
           onClick={() => askToRemove(image)}
@@ -106,7 +106,7 @@ export function ImagesPage() {
     ),
   };
   const add = (
-    <Button variant="primary" icon={Plus} needs="operator" onClick={() => setAdding(true)}>
+    <Button variant="primary" icon={Plus} needs="clusterOperator" onClick={() => setAdding(true)}>
       Add image
     </Button>
   );

@@ -99,7 +99,12 @@ function SuspendedActions({ vm: { id, name } }: { vm: VmReply }) {
 export function VmActions({ vm }: { vm: VmReply }) {
   const { route } = useLocation();
   const [dialog, setDialog] = useState<'edit' | 'migrate' | 'clone' | null>(null);
-  if (vm.spec.standby) return <Button onClick={() => route('/standby')}>Standby VMs</Button>;
+  if (vm.spec.standby)
+    return (
+      <Button needs="viewer" onClick={() => route('/standby')}>
+        Standby VMs
+      </Button>
+    );
   const isOff = vm.power === 'off';
   const isTemplate = vm.spec.template === true;
   const isDown = isOff && vm.protection.status !== 'protected';
@@ -162,7 +167,7 @@ export function VmActions({ vm }: { vm: VmReply }) {
       )}
       <Button
         icon={ArrowRightLeft}
-        needs="operator"
+        needs="clusterOperator"
         disabledReason={notRunning}
         onClick={() => setDialog('migrate')}
       >

@@ -28,7 +28,11 @@ function search(vms: readonly VmReply[], query: string): readonly VmReply[] {
     const text =
       `${vm.name} ${vm.host ?? ''} ${stateOf(vm)[0]} ${storageOf(vm)[0]} ${protectionOf(vm)[0]} ${addressesOf(vm).join(' ')} ${tags.join(' ')}`.toLowerCase();
     return words.every((word) =>
-      word.startsWith('tag:') ? tags.includes(word.slice(4)) : text.includes(word),
+      word.startsWith('project:')
+        ? vm.spec.project === word.slice(8)
+        : word.startsWith('tag:')
+          ? tags.includes(word.slice(4))
+          : text.includes(word),
     );
   });
 }

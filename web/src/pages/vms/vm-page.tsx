@@ -1,5 +1,7 @@
 // One VM, with its tabs. The consoles and the hardware load only when they are opened.
 
+import { useEffect } from 'preact/hooks';
+import { shownVm } from '../../api/session.ts';
 import './vms.css';
 import { Lock } from 'lucide-preact';
 import { ErrorBoundary, lazy, useRoute } from 'preact-iso';
@@ -58,6 +60,13 @@ export function VmPage() {
   const { vm: name = '', tab = '' } = useRoute().params;
   const resource = useResource('GET /v1/vms/:vm', { vm: name, everyMs: 3000 });
   const vm = resource.data;
+  const project = vm?.spec.project;
+  useEffect(() => {
+    shownVm.value = { project };
+    return () => {
+      shownVm.value = null;
+    };
+  }, [project]);
   return (
     <Page
       title={vm?.name ?? name}

@@ -9,6 +9,7 @@ import type { MigrationReply } from '../../../../src/schema/vm/migration.ts';
 import type { VmReply } from '../../../../src/schema/vm/vm.ts';
 import { call, path } from '../../api/client.ts';
 import { useResource } from '../../api/resource.ts';
+import { isMember } from '../../api/session.ts';
 import { Button } from '../../components/button.tsx';
 import { Card, Facts } from '../../components/card.tsx';
 import { Progress } from '../../components/progress.tsx';
@@ -135,7 +136,15 @@ export function VmSummary({ vm }: { vm: VmReply }) {
         <Card title="Status">
           <Facts
             items={[
-              ['Host', host === null ? '–' : <a href={path`/hosts/${host}`}>{host}</a>],
+              spec.project !== undefined && ['Project', spec.project],
+              [
+                'Host',
+                host === null || isMember() ? (
+                  (host ?? '–')
+                ) : (
+                  <a href={path`/hosts/${host}`}>{host}</a>
+                ),
+              ],
               [
                 'HA',
                 'reason' in protection

@@ -9,6 +9,7 @@ import {
   TextAreaField,
   TextField,
 } from '../../../components/fields.tsx';
+import { ProjectField } from '../../projects/project-field.tsx';
 import { CpuFields } from './cpu-fields.tsx';
 import { cpusOf, type Machine, systemNames } from './machine-values.ts';
 
@@ -133,16 +134,19 @@ export function ServiceFields({ value, onChange }: Props) {
 export function LabelFields({ value, onChange }: Props) {
   const bind = binder(value, onChange);
   return (
-    <details class="vm-more">
-      <summary>Tags and description</summary>
-      <div class="stack">
-        <TextField label="Tags" hint="Such as prod, team=web." {...bind('tags')} />
-        <TextAreaField
-          label="Description"
-          hint="Every user can read it."
-          {...bind('description')}
-        />
-      </div>
-    </details>
+    <>
+      <ProjectField {...bind('project')} />
+      <details class="vm-more">
+        <summary>Tags and description</summary>
+        <div class="stack">
+          <TextField label="Tags" hint="Such as prod, team=web." {...bind('tags')} />
+          <TextAreaField
+            label="Description"
+            hint="Every user can read it."
+            {...bind('description')}
+          />
+        </div>
+      </details>
+    </>
   );
 }

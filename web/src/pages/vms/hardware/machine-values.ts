@@ -26,6 +26,7 @@ export interface Machine {
   readonly checkIntervalSeconds: string;
   readonly checkGraceSeconds: string;
   readonly whenFailing: NonNullable<Spec['whenFailing']>;
+  readonly project: string;
   readonly tags: string;
   readonly description: string;
 }
@@ -54,6 +55,7 @@ export function machineOf(spec: Spec): Machine {
     threads: `${topology?.threads ?? ''}`,
     maxCpus: `${spec.maxCpus ?? ''}`,
     maxMemoryMiB: spec.maxMemoryBytes === undefined ? '' : `${spec.maxMemoryBytes / MiB}`,
+    project: spec.project ?? '',
     tags: tags.join(', '),
     checks: spec.checks?.join('\n') ?? '',
     checkIntervalSeconds: `${(spec.checkIntervalMs ?? checkDefaults.checkIntervalMs) / 1000}`,
@@ -86,6 +88,7 @@ function valuesOf(form: Machine) {
     balloon,
     watchdog,
     description,
+    project: form.project || null,
     freeze: form.freeze,
     checks: form.checks.split('\n').flatMap((line) => line.trim() || []),
     checkIntervalMs:
@@ -115,9 +118,10 @@ type Values = ReturnType<typeof valuesOf>;
 
 /** Leaves out the defaults, so that a cluster in the middle of an upgrade accepts a plain VM. */
 export function machineRequest(form: Machine) {
-  const { topology, maxCpus, maxMemoryBytes, ...rest } = machineChanges({}, form);
+  const { project, topology, maxCpus, maxMemoryBytes, ...rest } = machineChanges({}, form);
   return {
     ...rest,
+    ...(project ? { project } : {}),
     ...(topology ? { topology } : {}),
     ...(maxCpus ? { maxCpus } : {}),
     ...(maxMemoryBytes ? { maxMemoryBytes } : {}),

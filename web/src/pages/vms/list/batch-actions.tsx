@@ -16,7 +16,7 @@ import type { ComponentChildren } from 'preact';
 import { roundSize } from '../../../../../src/model/quantities.ts';
 import type { VmReply } from '../../../../../src/schema/vm/vm.ts';
 import { call } from '../../../api/client.ts';
-import type { Role } from '../../../api/session.ts';
+import type { Need } from '../../../api/session.ts';
 import { callAsTask, resultOf } from '../../../api/task.ts';
 import { binder, TextField } from '../../../components/fields.tsx';
 import { RepositoryFields } from '../../backups/backup-fields.tsx';
@@ -37,7 +37,7 @@ export interface BatchAction {
   readonly icon: LucideIcon;
   readonly effect: string;
   /** The default is `operator`. */
-  readonly needs?: Role;
+  readonly needs?: Need;
   readonly harm?: 'interrupts' | 'destroys';
   readonly skipReason?: (vm: VmReply, form: BatchForm) => string | false;
   readonly fields?: (form: BatchForm, onChange: (form: BatchForm) => void) => ComponentChildren;
@@ -113,6 +113,7 @@ export const batchActions: readonly BatchAction[] = [
     effect: 'The guests keep running while their memory is copied.',
     skipReason: (vm, { to }) => unlessRunning(vm) || (vm.host === to && `Already on ${to}`),
     fields: (form, onChange) => <TargetField from={null} {...binder(form, onChange)('to')} />,
+    needs: 'clusterOperator',
     run: migrate,
   },
   {
@@ -136,7 +137,7 @@ export const batchActions: readonly BatchAction[] = [
     name: 'Back up',
     icon: Archive,
     effect: 'Running guests keep running.',
-    needs: 'admin',
+    needs: 'backups',
     fields: (form, onChange) => <RepositoryFields isTarget value={form} onChange={onChange} />,
     async run({ id }, form) {
       const task = await call('POST /v1/vms/:vm/backups', { vm: id, body: repositoryKeys(form) });

@@ -37,7 +37,9 @@ const leading: readonly Column<VmReply>[] = [
           {vm.name}
         </a>
         <small class="muted vm-tags" title={vm.spec.tags?.join(', ')}>
-          {vm.spec.tags?.join(', ')}
+          {[vm.spec.project && `project:${vm.spec.project}`, ...(vm.spec.tags ?? [])]
+            .filter(Boolean)
+            .join(', ')}
         </small>
       </>
     ),

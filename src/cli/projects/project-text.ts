@@ -1,0 +1,47 @@
+// Projects as text.
+
+import { quotaKinds, quotaNames, usageText } from '../../model/settings/projects.ts';
+import type { ProjectReply } from '../../schema/access/projects.ts';
+import type { Io } from '../shell/io.ts';
+import { columns } from '../shell/tables.ts';
+
+export function projectTable(io: Io, projects: readonly ProjectReply[]): string {
+  if (projects.length === 0)
+    return 'There are no projects. Create one with `holdfast project create`.\n';
+  const rows = projects.map((one) => [
+    one.name,
+    String(one.vms),
+    ...quotaKinds.map((kind) => usageText(kind, one)),
+  ]);
+  return columns(io, ['NAME', 'VMS', 'VCPUS', 'MEMORY', 'DISK'], rows);
+}
+
+export function projectText(project: ProjectReply): string {
+  const rows = {
+    Name: project.name,
+    VMs: project.vms,
+    vCPUs: usageText('cpus', project),
+    Memory: usageText('memoryBytes', project),
+    Disk: usageText('diskBytes', project),
+    Networks: project.networks,
+    Images: project.images,
+    Policies: project.policies,
+    Storages: project.storages,
+    Repositories: project.repositories,
+    Members: project.grants.map(({ kind, name, role }) => `${kind} ${name} (${role})`),
+  };
+  const lines = Object.entries(rows).map(
+    ([key, value]) => `${`${key}:`.padEnd(15)}${[value].flat().join(', ') || '-'}\n`,
+  );
+  return lines.join('') + excessText(project);
+}
+
+export function excessText({ used, quota }: ProjectReply): string {
+  return quotaKinds
+    .filter((kind) => used[kind] > (quota[kind] ?? Infinity))
+    .map(
+      (kind) =>
+        `It is above its ${quotaNames[kind]} quota. Its VMs keep what they have, and get no more.\n`,
+    )
+    .join('');
+}

@@ -1,0 +1,129 @@
+// The dialogs that create or change a project, and add a member.
+
+import { useState } from 'preact/hooks';
+import {
+  allowanceKinds,
+  type ProjectRole,
+  projectRoles,
+  quotaKinds,
+} from '../../../../src/model/settings/projects.ts';
+import type { ProjectReply } from '../../../../src/schema/access/projects.ts';
+import { call } from '../../api/client.ts';
+import { Dialog } from '../../components/dialog.tsx';
+import { SelectField, TextField } from '../../components/fields.tsx';
+import { toastSaved } from '../../components/saved.ts';
+
+export const labels = {
+  cpus: 'vCPUs',
+  memoryBytes: 'Memory',
+  diskBytes: 'Disk',
+  networks: 'Networks',
+  images: 'Images',
+  policies: 'Storage policies',
+  storages: 'Storages',
+  repositories: 'Backup repositories',
+};
+const units = { cpus: 1, memoryBytes: 2 ** 30, diskBytes: 2 ** 30 };
+
+type Form = Partial<Record<keyof typeof labels | 'name', string>>;
+
+function formOf(project: ProjectReply | undefined): Form {
+  if (project === undefined) return { policies: 'default', storages: 'default' };
+  const { name, quota } = project;
+  return Object.fromEntries([
+    ['name', name],
+    ...allowanceKinds.map((kind) => [kind, project[kind].join(', ')]),
+    ...quotaKinds.map((kind) => [
+      kind,
+      quota[kind] === null ? '' : String(quota[kind] / units[kind]),
+    ]),
+  ]);
+}
+
+function changeOf(form: Form) {
+  const quota = quotaKinds.map((kind) => {
+    const text = form[kind]?.trim() ?? '';
+    if (!Number.isFinite(Number(text))) throw new Error(`${labels[kind]}: expected a number.`);
+    return [kind, text === '' ? null : Math.round(Number(text) * units[kind])] as const;
+  });
+  const lists = allowanceKinds.map((kind) => [kind, form[kind]?.match(/[^\s,]+/g) ?? []] as const);
+  return { ...Object.fromEntries(lists), quota: Object.fromEntries(quota) };
+}
+
+export function ProjectDialog({
+  project,
+  onClose,
+}: {
+  project?: ProjectReply;
+  onClose: () => void;
+}) {
+  const [form, setForm] = useState(formOf(project));
+  const bind = (key: keyof Form) => ({
+    value: form[key] ?? '',
+    onChange: (text: string) => setForm((last) => ({ ...last, [key]: text })),
+  });
+  async function save(): Promise<void> {
+    const { name = '' } = form;
+    const saved = await (project
+      ? call('PATCH /v1/projects/:project', { project: name, body: changeOf(form) })
+      : call('POST /v1/projects', { body: { name, ...changeOf(form) } }));
+    toastSaved(`Saved project ${name}`, saved);
+  }
+  return (
+    <Dialog
+      title={project ? `Edit ${project.name}` : 'Create a project'}
+      onClose={onClose}
+      onSubmit={save}
+    >
+      {!project && <TextField label="Name" required {...bind('name')} />}
+      <p>Quotas count all its VMs, running or not. Leave one empty for no limit.</p>
+      {quotaKinds.map((kind) => (
+        <TextField
+          key={kind}
+          label={kind === 'cpus' ? labels.cpus : `${labels[kind]} (GiB)`}
+          {...bind(kind)}
+        />
+      ))}
+      <p>
+        Separate names with commas; * allows all. A network is a bridge, or has VLANs: br1, br0:20,
+        br0:30-39.
+      </p>
+      {allowanceKinds.map((kind) => (
+        <TextField key={kind} label={labels[kind]} {...bind(kind)} />
+      ))}
+    </Dialog>
+  );
+}
+
+export function GrantDialog({ project, onClose }: { project: string; onClose: () => void }) {
+  const [kind, setKind] = useState('user');
+  const [name, setName] = useState('');
+  const [role, setRole] = useState<ProjectRole>('operator');
+  const kinds = [
+    { value: 'user', label: 'User' },
+    { value: 'group', label: 'Group of the identity provider' },
+  ];
+  const save = async () =>
+    toastSaved(
+      `${name} is ${role} in ${project}`,
+      await call('POST /v1/projects/:project/grant', { project, body: { [kind]: name, role } }),
+    );
+  return (
+    <Dialog
+      title={`Grant a role in ${project}`}
+      submitLabel="Grant"
+      onClose={onClose}
+      onSubmit={save}
+    >
+      <SelectField label="Kind" options={kinds} value={kind} onChange={setKind} />
+      <TextField label="Name" required value={name} onChange={setName} />
+      <SelectField
+        label="Role"
+        hint="A viewer reads. An operator also manages, backs up and restores the project's VMs."
+        options={projectRoles.map((value) => ({ value, label: value }))}
+        value={role}
+        onChange={setRole}
+      />
+    </Dialog>
+  );
+}

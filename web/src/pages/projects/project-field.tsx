@@ -1,0 +1,21 @@
+// The choice of a VM's project. It is left out where there is nothing to choose.
+
+import { useResource } from '../../api/resource.ts';
+import { operatedProjects, refusal, shownVm } from '../../api/session.ts';
+import { SelectField } from '../../components/fields.tsx';
+
+export function ProjectField(props: { value: string; onChange: (project: string) => void }) {
+  const mayMove = refusal('clusterOperator') === null;
+  const all = useResource('GET /v1/projects', {
+    isEnabled: mayMove,
+    everyMs: Infinity,
+    when: () => false,
+  });
+  const names = mayMove ? (all.data ?? []).map(({ name }) => name) : operatedProjects();
+  if (mayMove ? names.length === 0 : names.length < 2 || shownVm.value !== null) return null;
+  const options = [
+    { value: '', label: mayMove ? 'None' : 'Choose one' },
+    ...names.map((value) => ({ value, label: value })),
+  ];
+  return <SelectField label="Project" options={options} {...props} />;
+}

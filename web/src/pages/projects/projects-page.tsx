@@ -1,0 +1,126 @@
+// The projects: their usage, what they may use, and their members.
+
+import { FolderKanban, Pencil, Plus, Trash2, UserPlus, X } from 'lucide-preact';
+import { allowanceKinds, quotaKinds, usageText } from '../../../../src/model/settings/projects.ts';
+import type { ProjectReply } from '../../../../src/schema/access/projects.ts';
+import { call } from '../../api/client.ts';
+import { useResource } from '../../api/resource.ts';
+import { refusal } from '../../api/session.ts';
+import { Button } from '../../components/button.tsx';
+import { Card, Facts } from '../../components/card.tsx';
+import { confirm } from '../../components/dialog.tsx';
+import { DialogButton } from '../../components/dialog-button.tsx';
+import { Page } from '../../components/page.tsx';
+import { toastSaved } from '../../components/saved.ts';
+import { EmptyState, Loaded } from '../../components/states.tsx';
+import { GrantDialog, labels, ProjectDialog } from './project-dialogs.tsx';
+
+function Member({
+  project,
+  kind,
+  name,
+  role,
+}: ProjectReply['grants'][number] & { project: string }) {
+  const revoke = () =>
+    confirm({
+      title: `Revoke the role of ${name} in ${project}?`,
+      body: 'This also applies to present logins, tokens and open consoles.',
+      action: 'Revoke',
+      run: async () =>
+        toastSaved(
+          `Revoked the role of ${name}`,
+          await call('POST /v1/projects/:project/revoke', { project, body: { [kind]: name } }),
+        ),
+    });
+  return (
+    <div class="row">
+      {`${kind} ${name} (${role})`}
+      {refusal('admin') === null && (
+        <Button variant="quiet" icon={X} label={`Revoke the role of ${name}`} onClick={revoke} />
+      )}
+    </div>
+  );
+}
+
+function ProjectCard({ project }: { project: ProjectReply }) {
+  const { name, vms, grants } = project;
+  const remove = () =>
+    confirm({
+      title: `Remove project ${name}?`,
+      body: 'Its grants and tokens end too. Its backups stay, for admins.',
+      action: 'Remove',
+      run: async () =>
+        toastSaved(
+          `Removed project ${name}`,
+          await call('DELETE /v1/projects/:project', { project: name }),
+        ),
+    });
+  const actions = refusal('admin') === null && (
+    <>
+      <DialogButton
+        icon={UserPlus}
+        dialog={(onClose) => <GrantDialog project={name} onClose={onClose} />}
+      >
+        Grant a role
+      </DialogButton>
+      <DialogButton
+        icon={Pencil}
+        dialog={(onClose) => <ProjectDialog project={project} onClose={onClose} />}
+      >
+        Edit
+      </DialogButton>
+      <Button
+        icon={Trash2}
+        disabledReason={vms > 0 ? 'Remove or move its VMs first.' : null}
+        onClick={remove}
+      >
+        Remove
+      </Button>
+    </>
+  );
+  return (
+    <Card title={name} actions={actions}>
+      <Facts
+        items={[
+          ['VMs', vms],
+          ...quotaKinds.map((kind) => [labels[kind], usageText(kind, project)] as const),
+          ...allowanceKinds.map(
+            (kind) => [labels[kind], project[kind].join(', ') || 'None'] as const,
+          ),
+          grants.length > 0 && [
+            'Members',
+            grants.map((grant) => <Member project={name} {...grant} />),
+          ],
+        ]}
+      />
+    </Card>
+  );
+}
+
+export function ProjectsPage() {
+  const create = (
+    <DialogButton
+      variant="primary"
+      icon={Plus}
+      needs="admin"
+      dialog={(onClose) => <ProjectDialog onClose={onClose} />}
+    >
+      Create project
+    </DialogButton>
+  );
+  return (
+    <Page title="Projects" actions={create}>
+      <Loaded resource={useResource('GET /v1/projects', {})}>
+        {(projects) =>
+          projects.length === 0 ? (
+            <EmptyState icon={FolderKanban} title="No projects">
+              A project gives a team its own VMs, networks and quotas.
+            </EmptyState>
+          ) : (
+            projects.map((project) => <ProjectCard key={project.name} project={project} />)
+          )
+        }
+      </Loaded>
+    </Page>
+  );
+}
