@@ -12,11 +12,10 @@ import { durationUpTo } from '../values/quantity-arguments.ts';
 
 /** The option may be repeated. */
 function listOf(parse: (text: string) => unknown) {
-  return (text: string, earlier: string | undefined): string => {
-    const all = `${earlier ?? ''},${text}`;
+  return (text: string, earlier: readonly string[] | undefined): string[] => {
     try {
-      parse(all);
-      return all;
+      parse(text);
+      return [...(earlier ?? []), text];
     } catch (error) {
       throw new InvalidArgumentError(`${asHoldfastError(error).message}.`);
     }
@@ -60,8 +59,9 @@ export function withSettingsOptions<
     .option('--storage <storage>', 'put new disks into this storage');
 }
 
-interface SettingsOptions
-  extends Partial<Record<'from' | 'bridge' | 'vlan' | 'policy' | 'storage', string>> {
+interface SettingsOptions extends Partial<Record<'bridge' | 'vlan' | 'policy', string[]>> {
+  readonly from?: string;
+  readonly storage?: string;
   readonly rpo?: number;
   readonly keep?: number;
 }
@@ -79,9 +79,9 @@ export function changeOf({
     ...(from !== undefined && { repository: from }),
     ...(rpo !== undefined && { rpoMs: rpo }),
     ...(keep !== undefined && { keep }),
-    ...(bridge !== undefined && { bridges: parseBridges(bridge) }),
-    ...(vlan !== undefined && { vlans: parseVlans(vlan) }),
-    ...(policy !== undefined && parsePolicies(policy)),
+    ...(bridge !== undefined && { bridges: parseBridges(bridge.join()) }),
+    ...(vlan !== undefined && { vlans: parseVlans(vlan.join()) }),
+    ...(policy !== undefined && parsePolicies(policy.join())),
     ...(storage !== undefined && { storage }),
   };
 }

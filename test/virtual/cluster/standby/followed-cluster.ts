@@ -179,7 +179,7 @@ export class FollowedCluster {
   /** Of a snapshot, or of the present disks. */
   async read(snapshot: string | null): Promise<Content> {
     const { runner } = this.modules;
-    const vm = this.manager.vm('db').id as VmId;
+    const vm = this.manager.vm('db').id;
     const capture = await this.cluster.wait(
       snapshot === null
         ? runner.captures.open(vm, { purpose: 'cloned' })
