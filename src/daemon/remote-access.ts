@@ -8,6 +8,8 @@ import { createAccess } from '../manager/access/access.ts';
 import { parseAddress } from '../model/address.ts';
 import type { Members } from '../platform/net/members.ts';
 import { createSecrets } from '../platform/secrets.ts';
+import { createIdentityProvider } from '../platform/sign-in/identity-provider.ts';
+import { totp } from '../platform/sign-in/totp.ts';
 import type { Clock } from '../ports/clock.ts';
 import type { Random } from '../ports/random.ts';
 import type { HostConfig } from './config.ts';
@@ -32,6 +34,8 @@ export function remoteOptions(
       clock: ports.clock,
       random: ports.random,
       settings: host.settings,
+      totp,
+      identityProvider: createIdentityProvider(ports.clock),
       secrets: createSecrets(),
       upgrade: host.manager.upgrade,
       level: () => host.levels().level,

@@ -193,6 +193,19 @@ export const errorCatalogue = {
       'The API token or the password is missing or invalid, or a certificate is not the expected one.',
     todo: 'Log in with `holdfast login URL`.',
   },
+  'code-required': {
+    meaning: 'The password is right, and the login also needs a code of the second factor.',
+    todo: 'Give a code from your authenticator app, or a recovery code.',
+  },
+  'enrolment-required': {
+    meaning:
+      'The password is right, but the user lacks the second factor that the cluster requires.',
+    todo: 'Set one up: log in to the web UI, or run `holdfast login URL` in a terminal.',
+  },
+  'provider-failed': {
+    meaning: 'The identity provider is unreachable, refused a sign-in, or sent an unusable answer.',
+    todo: '',
+  },
   forbidden: {
     meaning: "The caller's role does not allow the request.",
     todo: '',

@@ -75,6 +75,7 @@ export const featureLevels = {
   'A project': 3,
   'A queue of standby guests': 3,
   'A schedule that verifies or tests': 3,
+  'A second factor': 3,
   'A service check': 3,
   'A standby VM': 3,
   'A user without a role': 3,
@@ -88,6 +89,7 @@ export const featureLevels = {
   'Queueing the tasks of a stopped VM': 3,
   "Replacing a VM's disks": 3,
   'Replacing or deleting an ISO image': 3,
+  'Single sign-on': 3,
   'Turning off the freeze': 3,
   'Wide physical addresses': 3,
 } as const;

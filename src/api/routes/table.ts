@@ -4,6 +4,7 @@
 import { accessRoutes } from './access/access.ts';
 import { browserSessionRoutes } from './access/browser-session.ts';
 import { projectRoutes } from './access/projects.ts';
+import { signInRoutes } from './access/sign-in.ts';
 import { addressRoutes } from './cluster/address.ts';
 import { capacityRoutes } from './cluster/capacity.ts';
 import { clusterRoutes } from './cluster/cluster.ts';
@@ -73,7 +74,12 @@ export const generalRoutes = {
 };
 
 /** Only a server with users has these. */
-export const remoteRoutes = { ...accessRoutes, ...projectRoutes, ...browserSessionRoutes };
+export const remoteRoutes = {
+  ...accessRoutes,
+  ...projectRoutes,
+  ...browserSessionRoutes,
+  ...signInRoutes,
+};
 
 export type Routes = typeof generalRoutes & typeof remoteRoutes;
 export type RouteKey = keyof Routes;

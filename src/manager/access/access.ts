@@ -6,6 +6,8 @@ import { type Audit, createAudit } from './audit.ts';
 import { type AccessContext, assertWritable } from './context.ts';
 import { LoginLinks } from './login-links.ts';
 import { Logins } from './logins.ts';
+import { SecondFactors } from './second-factors.ts';
+import { SingleSignOn } from './single-sign-on.ts';
 import { Tokens } from './tokens.ts';
 import { Users } from './users.ts';
 
@@ -14,6 +16,8 @@ export interface Access {
   readonly tokens: Tokens;
   readonly logins: Logins;
   readonly links: LoginLinks;
+  readonly factors: SecondFactors;
+  readonly sso: SingleSignOn;
   readonly audit: Audit;
   /** The port on which the hosts serve HTTPS; null while remote access is off. */
   port(): number | null;
@@ -26,12 +30,15 @@ export function createAccess(context: AccessContext): Access {
   const { settings } = context;
   const users = new Users(context);
   const tokens = new Tokens(context, users);
+  const factors = new SecondFactors(context, users);
   const port = (): number | null => settings.get('remoteAccess')?.port ?? null;
   return {
     users,
     tokens,
     port,
-    logins: new Logins(context, users, tokens),
+    factors,
+    sso: new SingleSignOn(context, users, tokens),
+    logins: new Logins(context, users, tokens, factors),
     links: new LoginLinks(context, users, tokens),
     audit: createAudit(context),
     async setEnabled(enabled, wanted = port() ?? defaultHttpsPort) {

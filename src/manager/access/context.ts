@@ -7,12 +7,15 @@ import type { ClusterSettings } from '../../model/settings/settings.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { Random } from '../../ports/random.ts';
 import type { Secrets } from '../../ports/secrets.ts';
+import type { IdentityProvider, Totp } from '../../ports/sign-in.ts';
 import type { Upgrade } from '../settings/upgrade.ts';
 
 export interface AccessContext {
   readonly self: HostId;
   readonly settings: ClusterSettings;
   readonly secrets: Secrets;
+  readonly totp: Totp;
+  readonly identityProvider: IdentityProvider;
   readonly random: Pick<Random, 'id'>;
   readonly clock: Pick<Clock, 'now' | 'wallTime'>;
   readonly upgrade: Pick<Upgrade, 'require'>;

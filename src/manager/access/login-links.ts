@@ -4,6 +4,7 @@
 import { HoldfastError } from '../../model/errors.ts';
 import { accessLimits } from '../../model/settings/access.ts';
 import { type AccessContext, assertWritable } from './context.ts';
+import { isFactorRequired, secondFactorOf } from './credentials.ts';
 import type { Caller, IssuedToken, Tokens } from './tokens.ts';
 import type { User, Users } from './users.ts';
 
@@ -12,7 +13,7 @@ const socketUser = 'root';
 
 interface PendingLink {
   readonly user: string;
-  /** The id of the user's password, and of the token that asked for the link. The link ends with either. */
+  /** The id of the user's credential, and of the token that asked for the link. The link ends with either. */
   readonly password: string;
   readonly token: string | null;
   readonly deadlineMs: number;
@@ -48,12 +49,22 @@ export class LoginLinks {
       await this.#users.create({ name: socketUser, role: 'admin', password: secrets.create() });
     }
     const user = this.#tokens.ownerFor(caller, isDefault ? socketUser : named);
+    // Root on a host is exempt, so that no setting locks everybody out.
+    if (caller !== null && isFactorRequired(settings) && !secondFactorOf(settings, user.id)) {
+      throw new HoldfastError(
+        'forbidden',
+        `This cluster requires a second factor, and ${user.name} has none`,
+        {
+          todo: 'The user sets one up at the next login with a password.',
+        },
+      );
+    }
     const own = [...this.#pending].filter(([, link]) => link.user === user.id);
     for (const [digest] of own.slice(0, 1 - maxLoginLinksPerUser)) this.#pending.delete(digest);
     const secret = secrets.create();
     this.#pending.set(secrets.digest(secret), {
       user: user.id,
-      password: settings.get('userPassword', user.id)?.id ?? '',
+      password: this.#users.credentialOf(user.id) ?? '',
       token: caller?.id ?? null,
       deadlineMs: clock.now() + loginLinkLifetimeMs,
     });
@@ -77,9 +88,8 @@ export class LoginLinks {
   }
 
   #isValid({ user, password, token, deadlineMs }: PendingLink): boolean {
-    const { settings, clock } = this.#context;
-    if (clock.now() >= deadlineMs) return false;
-    if (settings.get('userPassword', user)?.id !== password) return false;
+    if (this.#context.clock.now() >= deadlineMs) return false;
+    if (this.#users.credentialOf(user) !== password) return false;
     if (token === null) return true;
     const asker = this.#tokens.valid(token);
     return asker !== null && (asker.userId === user || asker.role === 'admin');

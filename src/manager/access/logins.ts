@@ -1,22 +1,29 @@
-// Password checks. Each host limits the attempts by source address and by user name. No account is ever locked for
-// longer than a minute, and tokens are not affected.
+// Password checks. Each host limits the attempts by source address and by user name. Wrong passwords lock no
+// account for longer than a minute, and tokens are not affected.
 
 import { HoldfastError } from '../../model/errors.ts';
 import { foldName } from '../../model/names.ts';
 import { accessLimits, clusterRoles } from '../../model/settings/access.ts';
+import type { LoginProof } from '../../schema/access/access.ts';
 import { type AccessContext, assertWritable } from './context.ts';
 import { RateLimit } from './rate-limit.ts';
+import type { SecondFactors } from './second-factors.ts';
 import type { IssuedToken, TokenInfo, Tokens } from './tokens.ts';
-import type { User, Users } from './users.ts';
+import { assertLocal, type User, type Users } from './users.ts';
+
+/** It has recovery codes if it has enrolled a second factor. */
+export type Login = IssuedToken & { readonly recoveryCodes?: readonly string[] };
 
 export class Logins {
   readonly #context: AccessContext;
   readonly #users: Users;
   readonly #tokens: Tokens;
+  readonly #factors: SecondFactors;
   readonly #bySource: RateLimit;
   readonly #byName: RateLimit;
 
-  constructor(context: AccessContext, users: Users, tokens: Tokens) {
+  constructor(context: AccessContext, users: Users, tokens: Tokens, factors: SecondFactors) {
+    this.#factors = factors;
     this.#context = context;
     this.#users = users;
     this.#tokens = tokens;
@@ -25,7 +32,12 @@ export class Logins {
   }
 
   /** Of several users with this name, the password decides; if it fits more than one, the lowest role does. */
-  async login(name: string, password: string, source: string): Promise<IssuedToken> {
+  async login(
+    name: string,
+    password: string,
+    source: string,
+    proof: LoginProof = {},
+  ): Promise<Login> {
     this.#admit(name, source);
     const rank = ({ role }: User): number => clusterRoles.indexOf(role);
     const candidates = this.#users.named(name).sort((a, b) => rank(a) - rank(b));
@@ -34,8 +46,10 @@ export class Logins {
     for (const user of candidates) {
       const id = await this.#matchingPassword(user.id, password);
       if (id === null) continue;
-      const fields = { name: `from ${source}`, role: null, password: id };
-      return this.#tokens.issue(user, fields, accessLimits.loginLifetimeMs);
+      const { stamp, ...enrolled } = await this.#factors.pass(user.id, proof);
+      const fields = { name: `from ${source}`, role: null, password: id + stamp };
+      const issued = await this.#tokens.issue(user, fields, accessLimits.loginLifetimeMs);
+      return { ...issued, ...enrolled };
     }
     throw new HoldfastError('unauthenticated', 'The user name or the password is wrong', {
       todo: '',
@@ -48,12 +62,31 @@ export class Logins {
     change: { readonly currentPassword: string; readonly password: string },
     source: string,
   ): ReturnType<Users['setPassword']> {
-    this.#admit(caller.user, source);
-    const current = await this.#matchingPassword(caller.userId, change.currentPassword);
-    if (current === null) {
-      throw new HoldfastError('forbidden', 'The current password is wrong');
-    }
+    const current = await this.#ownPassword(caller, change.currentPassword, source);
     return this.#users.setPassword(caller.userId, change.password, current);
+  }
+
+  async removeSecondFactor(
+    caller: TokenInfo,
+    { password, code }: { readonly password: string; readonly code: string },
+    source: string,
+  ): ReturnType<SecondFactors['reset']> {
+    if (this.#factors.isRequired()) {
+      throw new HoldfastError('conflict', 'This cluster requires a second factor', {
+        todo: 'Replace yours with `holdfast second-factor enrol`.',
+      });
+    }
+    await this.#ownPassword(caller, password, source);
+    await this.#factors.pass(caller.userId, { code });
+    return this.#factors.reset(caller.userId);
+  }
+
+  async #ownPassword(caller: TokenInfo, password: string, source: string): Promise<string> {
+    assertLocal(this.#users.find(caller.userId), 'password');
+    this.#admit(caller.user, source);
+    const id = await this.#matchingPassword(caller.userId, password);
+    if (id === null) throw new HoldfastError('forbidden', 'The current password is wrong');
+    return id;
   }
 
   #admit(name: string, source: string): void {
@@ -66,6 +99,8 @@ export class Logins {
   async #matchingPassword(user: string, password: string): Promise<string | null> {
     const stored = this.#context.settings.get('userPassword', user);
     const isRight = await this.#context.secrets.checkPassword(password, stored?.hash ?? null);
-    return isRight && stored !== null ? stored.id : null;
+    // An admin may have reset it meanwhile, and the old one must not enrol a second factor.
+    const current = this.#context.settings.get('userPassword', user);
+    return isRight && stored !== null && stored.id === current?.id ? stored.id : null;
   }
 }

@@ -69,8 +69,8 @@ export class Tokens {
     const { settings, clock } = this.#context;
     const token = settings.get('apiToken', id);
     if (token === null || token.revoked || clock.wallTime() >= token.expiresAt) return null;
-    const password = settings.get('userPassword', token.user)?.id;
-    if (token.password !== null && token.password !== password) return null;
+    const credential = this.#users.credentialOf(token.user);
+    if (token.password !== null && token.password !== credential) return null;
     const user = this.#users.byId(token.user);
     return user === null ? null : infoOf(settings, id, token, user);
   }
@@ -150,6 +150,16 @@ export class Tokens {
 
   /** The user for whom the caller may have a new credential. */
   ownerFor(caller: Caller, named: string | undefined): User {
+    const user = this.#permittedOwner(caller, named);
+    if (user.identity === undefined) return user;
+    // The cluster does not learn when the provider disables an account, so nothing may outlast the login.
+    const text = `${user.name} uses single sign-on, and so cannot have API tokens or login links`;
+    throw new HoldfastError('forbidden', text, {
+      todo: 'In a browser, sign in on the login page. For a program, an admin can create a local user with a token.',
+    });
+  }
+
+  #permittedOwner(caller: Caller, named: string | undefined): User {
     if (caller === null || isAdmin(caller)) {
       const owner = named ?? caller?.userId;
       if (owner !== undefined) return this.#users.find(owner);

@@ -6,7 +6,9 @@ import { HoldfastError } from '../../model/errors.ts';
 import { foldName } from '../../model/names.ts';
 import { accessLimits, type ClusterRole, clusterRoles } from '../../model/settings/access.ts';
 import type { SettingWrite } from '../../model/settings/settings.ts';
+import { type Identity, roleOfGroups } from '../../model/settings/sign-in.ts';
 import { type AccessContext, assertWritable, newId } from './context.ts';
+import { factorStamp, secondFactorOf } from './credentials.ts';
 
 export interface User {
   readonly id: string;
@@ -14,14 +16,23 @@ export interface User {
   readonly role: ClusterRole;
   readonly groups: readonly string[];
   readonly createdAt: number;
+  /** Absent for a local user. */
+  readonly identity?: Identity;
 }
 
 export interface UserInfo extends User {
   /** Another user has the same name. */
   readonly duplicate: boolean;
+  readonly secondFactor: boolean;
 }
 
 type UserChange = UserInfo & SettingWrite;
+
+/** `what` is something that only local users have. */
+export function assertLocal({ name, identity }: User, what: string): void {
+  if (identity === undefined) return;
+  throw new HoldfastError('conflict', `The ${what} of ${name} comes from the identity provider`);
+}
 
 export class Users {
   readonly #context: AccessContext;
@@ -35,10 +46,32 @@ export class Users {
   byId(id: string): User | null {
     const { settings } = this.#context;
     const user = settings.get('user', id);
+    if (user?.identity !== undefined) {
+      const { name, createdAt, identity } = user;
+      const sso = settings.get('singleSignOn');
+      const stored = sso?.issuer === identity.issuer ? settings.get('userGroups', id) : null;
+      const groups = stored?.groups ?? [];
+      return {
+        id,
+        name,
+        role: sso ? roleOfGroups(sso, groups) : 'none',
+        groups,
+        createdAt,
+        identity,
+      };
+    }
     const role = clusterRoles.find((one) => one === settings.get('userRole', id)?.role);
     if (user === null || role === undefined) return null;
     const groups = settings.get('userGroups', id)?.groups ?? [];
     return { id, name: user.name, role, groups, createdAt: user.createdAt };
+  }
+
+  /** The id of all that the user logs in with. A login or link records it, and ends when it changes. */
+  credentialOf(id: string): string | null {
+    const { settings } = this.#context;
+    if (settings.get('user', id)?.identity) return settings.get('singleSignOn')?.id ?? null;
+    const password = settings.get('userPassword', id);
+    return password && password.id + factorStamp(settings, id);
   }
 
   named(name: string): User[] {
@@ -48,9 +81,13 @@ export class Users {
   }
 
   list(): UserInfo[] {
-    return [...this.#context.settings.all('user').keys()]
-      .flatMap((id) => this.byId(id) ?? [])
-      .map((user) => this.#info(user))
+    const users = [...this.#context.settings.all('user').keys()].flatMap(
+      (id) => this.byId(id) ?? [],
+    );
+    const counts = new Map<string, number>();
+    for (const { name } of users) counts.set(foldName(name), (counts.get(foldName(name)) ?? 0) + 1);
+    return users
+      .map((user) => this.info(user, counts.get(foldName(user.name)) !== 1))
       .sort((a, b) => (a.name === b.name ? a.createdAt - b.createdAt : a.name < b.name ? -1 : 1));
   }
 
@@ -78,7 +115,8 @@ export class Users {
     if (this.named(name).length > 0 || this.#creating.has(foldName(name))) {
       throw new HoldfastError('name-in-use', `User ${name} already exists`);
     }
-    if (settings.all('user').size >= accessLimits.maxUsers) {
+    const local = [...settings.all('user').values()].filter(({ identity }) => !identity);
+    if (local.length >= accessLimits.maxUsers) {
       const text = `A cluster has at most ${accessLimits.maxUsers} users`;
       throw new HoldfastError('no-capacity', text, { todo: 'Remove one first.' });
     }
@@ -90,7 +128,7 @@ export class Users {
       await this.#writePassword(id, password);
       await settings.set('userRole', { role }, id);
       const written = await settings.set('user', { name, createdAt }, id);
-      return { ...this.#info({ id, name, role, groups: [], createdAt }), ...written };
+      return { ...this.info({ id, name, role, groups: [], createdAt }), ...written };
     } finally {
       this.#creating.delete(foldName(name));
     }
@@ -99,25 +137,29 @@ export class Users {
   async setRole(nameOrId: string, role: ClusterRole): Promise<UserChange> {
     assertWritable(this.#context);
     const user = this.find(nameOrId);
+    assertLocal(user, 'role');
     if (role === 'none') this.#context.upgrade.require('A user without a role');
     const written = await this.#context.settings.set('userRole', { role }, user.id);
-    return { ...this.#info({ ...user, role }), ...written };
+    return { ...this.info({ ...user, role }), ...written };
   }
 
   /** Ends the user's logins. API tokens stay valid. `replaces` is the id of the password that the caller has shown. */
   async setPassword(nameOrId: string, password: string, replaces?: string): Promise<UserChange> {
     assertWritable(this.#context);
     const user = this.find(nameOrId);
-    return { ...this.#info(user), ...(await this.#writePassword(user.id, password, replaces)) };
+    assertLocal(user, 'password');
+    return { ...this.info(user), ...(await this.#writePassword(user.id, password, replaces)) };
   }
 
   /** The removal is final, and ends all tokens of the user. */
   async remove(nameOrId: string): Promise<UserChange> {
     const { settings } = this.#context;
     assertWritable(this.#context);
-    const user = this.#info(this.find(nameOrId));
+    const user = this.info(this.find(nameOrId));
     const written = await settings.set('user', null, user.id);
     await settings.set('userPassword', null, user.id);
+    if (user.secondFactor) await settings.set('secondFactor', null, user.id);
+    if (user.identity) await settings.set('userGroups', null, user.id);
     return { ...user, ...written };
   }
 
@@ -137,7 +179,8 @@ export class Users {
     return this.#context.settings.set('userPassword', { id: newId(this.#context), hash }, user);
   }
 
-  #info(user: User): UserInfo {
-    return { ...user, duplicate: this.named(user.name).length > 1 };
+  info(user: User, isDuplicate = this.named(user.name).length > 1): UserInfo {
+    const secondFactor = secondFactorOf(this.#context.settings, user.id) !== null;
+    return { ...user, secondFactor, duplicate: isDuplicate };
   }
 }

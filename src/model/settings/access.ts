@@ -47,7 +47,7 @@ export type StoredToken = {
   readonly role: ClusterRole | null;
   /** It works only in this project, with at most this role. Its own `role` is then `none`. */
   readonly project?: { readonly id: string; readonly role: ProjectRole };
-  /** For the token of a login: the id of the password that was given. The token ends with that password. */
+  /** For the token of a login: the id of the password and second factor, or of the provider. It ends with them. */
   readonly password: string | null;
   readonly createdAt: number;
   readonly expiresAt: number;

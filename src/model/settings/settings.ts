@@ -8,6 +8,7 @@ import type { StandbyTag } from '../standby/standby.ts';
 import type { StorageDefinition } from '../storage/storage.ts';
 import type { ClusterRole, StoredToken } from './access.ts';
 import type { StoredGrant, StoredProject } from './projects.ts';
+import type { CodeUse, Identity, SecondFactor, SsoSetting } from './sign-in.ts';
 
 /** The value of each kind of setting. Times are milliseconds since 1970. */
 export interface SettingValues {
@@ -64,9 +65,21 @@ export interface SettingValues {
   /** By host: where it serves HTTPS, if that is not the default. */
   readonly hostUrl: { readonly url: string };
   /** By the user's id, like the next two. */
-  readonly user: { readonly name: string; readonly createdAt: number };
+  readonly user: {
+    readonly name: string;
+    readonly createdAt: number;
+    readonly identity?: Identity;
+  };
   readonly userRole: { readonly role: ClusterRole };
   readonly userPassword: { readonly id: string; readonly hash: string };
+  /** It holds a secret. */
+  readonly singleSignOn: SsoSetting;
+  /** By the user's id. It holds a secret. */
+  readonly secondFactor: SecondFactor;
+  /** The id changes whenever `required` becomes true. */
+  readonly secondFactorPolicy: { readonly id: string; readonly required: boolean };
+  /** By the user's id and the host. */
+  readonly codeUse: CodeUse;
   /** By the token's id. */
   readonly apiToken: StoredToken;
   /** By the user's id. */

@@ -37,7 +37,7 @@ const newPassword = text(
   `The new password, of ${accessLimits.minPasswordLength} to ${accessLimits.maxPasswordLength} characters.`,
 );
 
-const saved = {
+export const saved = {
   durableOn: texts('Hosts that have saved the change.'),
   pendingOn: texts('Hosts that have not. They act as before until they are reached again.'),
 };
@@ -48,6 +48,11 @@ const user = {
   role: field(ClusterRole, 'What the user may do in the whole cluster.'),
   groups: texts('The groups that the identity provider has named.'),
   createdAt: integer('When the user was created, in milliseconds since 1970.'),
+  identity: optional(
+    closed({ issuer: text('The identity provider.'), subject: text("The user's id there.") }),
+    'Only for a user with single sign-on.',
+  ),
+  secondFactor: boolean('The user has a second factor.'),
   duplicate: boolean('Another user, created in another partition, has the same name.'),
 };
 
@@ -89,6 +94,17 @@ export const OwnPasswordRequestSchema = closed({
 export const LoginRequestSchema = closed({
   user: field(UserNameOrId, 'Name of the user.'),
   password: text('The password.'),
+  code: optional(Type.String(), 'A code of the second factor, or a recovery code.'),
+  enrol: optional(
+    closed({
+      secret: field(
+        Type.String({ pattern: '^[A-Z2-7]{32}$' }),
+        'From `POST /v1/second-factor/secrets`.',
+      ),
+      code: text('The present code of this secret.'),
+    }),
+    "A new second factor. It replaces the present one, and ends the user's other logins.",
+  ),
 });
 
 export const ApiTokenSchema = closed(token);
@@ -97,6 +113,10 @@ export const IssuedTokenSchema = closed({
   ...token,
   ...saved,
   token: text('The secret, for `Authorization: Bearer TOKEN`. It is not shown again.'),
+  recoveryCodes: optional(
+    Type.Array(Type.String()),
+    'After a login with `enrol`. Each replaces a code once. They are not shown again.',
+  ),
 });
 export const TokenParamsSchema = closed({ id: Type.String({ description: 'the id of a token' }) });
 export const TokenRequestSchema = closed({
@@ -143,6 +163,7 @@ export const AuditSchema = closed({
   result: text('`ok`, an error code, or `opened` when a stream begins.'),
 });
 
+export type LoginProof = Pick<Static<typeof LoginRequestSchema>, 'code' | 'enrol'>;
 export type UserReply = Infer<typeof UserSchema>;
 export type ApiTokenReply = Infer<typeof ApiTokenSchema>;
 export type IssuedTokenReply = Infer<typeof IssuedTokenSchema>;

@@ -4,7 +4,12 @@
 
 import { type Static, Type } from 'typebox';
 import { boolean, closed, field, type Infer, integer, optional, text } from '../common.ts';
-import { ApiTokenSchema, UserParamsSchema } from './access.ts';
+import {
+  ApiTokenSchema,
+  IssuedTokenSchema,
+  LoginRequestSchema,
+  UserParamsSchema,
+} from './access.ts';
 
 const userName = UserParamsSchema.properties.user;
 
@@ -15,10 +20,17 @@ export const BrowserLoginRequestSchema = closed({
     Type.String(),
     'Instead of both: the secret of a login link, which follows `#login=` in its URL.',
   ),
+  callback: optional(
+    Type.String(),
+    'Or the query with which the identity provider sent the browser back.',
+  ),
+  code: LoginRequestSchema.properties.code,
+  enrol: LoginRequestSchema.properties.enrol,
 });
 
 export const BrowserSessionSchema = closed({
   ...ApiTokenSchema.properties,
+  recoveryCodes: IssuedTokenSchema.properties.recoveryCodes,
   csrfToken: text('Send this as `X-CSRF-Token` with every request other than a GET.'),
   host: text('The host that answered.'),
   hosts: field(

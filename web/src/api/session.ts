@@ -1,6 +1,7 @@
 // Who is logged in, and what that role may do. The server decides; this only explains beforehand.
 
 import { signal } from '@preact/signals';
+import { ssoCallbackPath } from '../../../src/model/settings/sign-in.ts';
 import type {
   BrowserLoginRequest,
   BrowserSessionReply,
@@ -51,13 +52,26 @@ function set(reply: BrowserSessionReply | null): void {
   session.value = reply;
 }
 
-export async function logIn(request: BrowserLoginRequest): Promise<void> {
+/** Those of a second factor that was just set up, until the user has saved them. */
+export const recoveryCodes = signal<readonly string[] | null>(null);
+
+export async function logIn(body: BrowserLoginRequest): Promise<void> {
   loginProblem.value = null;
-  try {
-    set(await call('POST /v1/browser-session', { body: request }));
-  } catch (thrown) {
-    loginProblem.value = asApiError(thrown);
-  }
+  const { recoveryCodes: codes, ...reply } = await call('POST /v1/browser-session', { body });
+  recoveryCodes.value = codes ?? null;
+  set(reply);
+}
+
+export function showLoginProblem(thrown: unknown): void {
+  loginProblem.value = asApiError(thrown);
+}
+
+const returnKey = 'holdfast.pageBeforeSignIn';
+
+export async function goToProvider(): Promise<void> {
+  const { url } = await call('POST /v1/sso/browser-flows');
+  sessionStorage.setItem(returnKey, location.href);
+  location.assign(url);
 }
 
 export async function logOut(): Promise<void> {
@@ -79,12 +93,16 @@ async function load(): Promise<void> {
   }
 }
 
-/** Uses a login link in the address, and removes its secret from the address and the browser's history. */
+/** Uses a login link or the provider's answer in the address, and removes its secret from the address and the browser's history. */
 async function redeemLinkOrLoad(): Promise<void> {
   if (location.hash.startsWith(loginFragment)) {
     const link = location.hash.slice(loginFragment.length);
     history.replaceState(null, '', location.pathname);
-    await logIn({ link });
+    await logIn({ link }).catch(showLoginProblem);
+  } else if (location.pathname === ssoCallbackPath) {
+    const callback = location.search;
+    history.replaceState(null, '', sessionStorage.getItem(returnKey) ?? '/');
+    await logIn({ callback }).catch(showLoginProblem);
   }
   if (!session.value) await load();
 }

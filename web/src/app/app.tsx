@@ -13,6 +13,7 @@ import { CommandButton } from '../suggestions/command-button.tsx';
 import { Layout } from './layout.tsx';
 import { LoginPage } from './login-page.tsx';
 import { isOpenPage, pages } from './routes.ts';
+import { RecoveryCodes } from './second-factor.tsx';
 
 function NotFound() {
   return (
@@ -64,6 +65,7 @@ export function App() {
   return (
     <CommandButtons.Provider value={CommandButton}>
       {session.value === null ? <LoginPage /> : <Pages />}
+      <RecoveryCodes />
       <Toasts />
     </CommandButtons.Provider>
   );

@@ -1,50 +1,91 @@
 // Shown in place of any page while nobody is logged in. The address stays, so the page follows the login.
 
 import { useEffect, useState } from 'preact/hooks';
-import { logIn, loginProblem } from '../api/session.ts';
+import { asApiError, call } from '../api/client.ts';
+import { goToProvider, logIn, loginProblem, showLoginProblem } from '../api/session.ts';
 import { Button } from '../components/button.tsx';
-import { TextField } from '../components/fields.tsx';
-import { Notice } from '../components/states.tsx';
+import { binder, TextField } from '../components/fields.tsx';
+import { Notice, Sentence } from '../components/states.tsx';
+import { beginEnrolment, CodeField, type Enrolment, EnrolmentFields } from './second-factor.tsx';
 
-export function LoginPage() {
-  const [user, setUser] = useState('');
-  const [password, setPassword] = useState('');
+function PasswordForm() {
+  const [form, setForm] = useState({ user: '', password: '', code: '' });
+  const [step, setStep] = useState<'password' | 'code' | Enrolment>('password');
   const [isBusy, setBusy] = useState(false);
-  useEffect(() => {
-    document.title = 'Log in · Holdfast';
-    document.querySelector('input')?.focus();
-  }, []);
+  const bind = binder(form, setForm);
+  useEffect(() => document.querySelector('input')?.focus(), [step]);
+
+  async function advance(thrown: unknown): Promise<void> {
+    const { code } = asApiError(thrown);
+    if (code === 'code-required') setStep('code');
+    else if (code === 'enrolment-required') setStep(await beginEnrolment(form.user));
+    else throw thrown;
+  }
 
   function submit(event: Event): void {
     event.preventDefault();
     if (isBusy) return;
     setBusy(true);
-    void logIn({ user, password }).finally(() => setBusy(false));
+    const { user, password, code } = form;
+    const proof = typeof step === 'object' ? { enrol: { secret: step.secret, code } } : { code };
+    void logIn({ user, password, ...(step !== 'password' && proof) })
+      .catch(advance)
+      .catch(showLoginProblem)
+      .finally(() => setBusy(false));
   }
 
+  return (
+    <form class="stack" onSubmit={submit}>
+      {step === 'password' && (
+        <>
+          <TextField label="User" autocomplete="username" required {...bind('user')} />
+          <TextField
+            label="Password"
+            type="password"
+            autocomplete="current-password"
+            required
+            {...bind('password')}
+          />
+        </>
+      )}
+      {step === 'code' && <CodeField label="Code" {...bind('code')} />}
+      {typeof step === 'object' && (
+        <>
+          <Notice title="This cluster requires a second factor." />
+          <EnrolmentFields enrolment={step} {...bind('code')} />
+        </>
+      )}
+      <Button type="submit" variant="primary" isBusy={isBusy}>
+        Log in
+      </Button>
+    </form>
+  );
+}
+
+export function LoginPage() {
+  const [hasSso, setHasSso] = useState(false);
+  useEffect(() => {
+    document.title = 'Log in · Holdfast';
+    call('GET /v1/login-methods').then(({ sso }) => setHasSso(sso), showLoginProblem);
+  }, []);
+  const problem = loginProblem.value;
   return (
     <main class="login">
       <img src="/favicon.svg" alt="" width={48} height={48} />
       <h1>Log in to Holdfast</h1>
-      <form class="card card-body stack" onSubmit={submit}>
-        {loginProblem.value && (
+      <div class="card card-body stack">
+        {problem && (
           <div role="alert">
-            <Notice tone="danger" title={loginProblem.value.message} />
+            <Notice tone="danger" title={problem.message}>
+              {problem.todo && <Sentence text={problem.todo} />}
+            </Notice>
           </div>
         )}
-        <TextField label="User" autocomplete="username" required value={user} onChange={setUser} />
-        <TextField
-          label="Password"
-          type="password"
-          autocomplete="current-password"
-          required
-          value={password}
-          onChange={setPassword}
-        />
-        <Button type="submit" variant="primary" isBusy={isBusy}>
-          Log in
-        </Button>
-      </form>
+        <PasswordForm />
+        {hasSso && (
+          <Button onClick={() => goToProvider().catch(showLoginProblem)}>Use single sign-on</Button>
+        )}
+      </div>
       <p class="muted">
         No password? Run <code>holdfast ui</code> on a host for a one-time link.
       </p>

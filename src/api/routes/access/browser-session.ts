@@ -18,7 +18,7 @@ export const browserSessionRoutes = {
       'With the cookie, every request other than a GET needs the header `X-CSRF-Token`, and a page of another origin is refused.',
     operationId: 'createBrowserSession',
     body: BrowserLoginRequestSchema,
-    secretBody: 'the texts `user` and `password`, or `link`',
+    secretBody: 'the texts `user` and `password`, or `link`, or `callback`',
     status: 201,
     reply: BrowserSessionSchema,
     audit: 'login',

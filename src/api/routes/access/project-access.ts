@@ -9,6 +9,8 @@ export const projectAccess = {
     'GET /v1/session',
     'DELETE /v1/session',
     'PUT /v1/session/password',
+    'GET /v1/session/second-factor',
+    'POST /v1/session/second-factor/remove',
     'GET /v1/browser-session',
     'DELETE /v1/browser-session',
     'POST /v1/login-links',

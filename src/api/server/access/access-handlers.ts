@@ -28,8 +28,8 @@ export function accessHandlers(
       return { ...(await status()), ...written };
     },
     'POST /v1/session': async (request) => {
-      const { user, password } = request.body;
-      const issued = await logins.login(user, password, sourceOf(request));
+      const { user, password, ...proof } = request.body;
+      const issued = await logins.login(user, password, sourceOf(request), proof);
       setToken(request, issued);
       return issued;
     },
@@ -52,7 +52,7 @@ export function accessHandlers(
   };
 }
 
-function ownToken(request: FastifyRequest): TokenInfo {
+export function ownToken(request: FastifyRequest): TokenInfo {
   const caller = callerOf(request);
   if (caller !== null) return caller;
   throw new HoldfastError('bad-request', 'A request over the Unix socket has no user');

@@ -13,7 +13,7 @@ import { isLocal, sourceOf, tokenOf } from './callers.ts';
 
 /** Only these are copied from a body or query: any other key may hold a secret. */
 const recordedKeys =
-  'name user group project role enabled address port vm disk on to force boot policy protected program path image profile required ejected vms disks dryRun'.split(
+  'name user group project role enabled address port vm disk on to force boot policy protected program path image profile required ejected vms disks issuer clientId dryRun'.split(
     ' ',
   );
 const maxTextLength = 200;
@@ -46,6 +46,8 @@ export function addAuditHooks(
     const { route } = request.routeOptions.config;
     if (kind === null || route === undefined) return;
     const token = tokenOf(request);
+    // Such a login has neither succeeded nor failed yet.
+    if (kind === 'login' && token === null && ['ok', 'code-required'].includes(result)) return;
     const fields = validated.has(request) ? fieldsOf(request) : {};
     // The name in a failed login is recorded only if it is a user's: it may be a password in the wrong field.
     const [claimed] = kind === 'login' ? access.users.named(String(fields['user'] ?? '')) : [];
@@ -65,7 +67,7 @@ export function addAuditHooks(
     const named = withNames(fields, vm, access);
     const text =
       kind === 'login'
-        ? loginText(entry)
+        ? loginText(entry, validated.has(request) && 'enrol' in (request.body as object))
         : requestText(who, { route, params, fields: named, result, isAccepted });
     access.audit(kind, entry, text, vm);
   }

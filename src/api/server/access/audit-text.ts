@@ -53,7 +53,9 @@ export function requestText(who: string, request: AuditedRequest): string {
   return `${who} ${action.replace(/^\S+|(?<=^\S+ (?:or|and) )\S+/g, pastTense)}`;
 }
 
-export function loginText({ user, source, result }: AuditRecord): string {
+export function loginText({ user, source, result }: AuditRecord, enrols: boolean): string {
+  if (result === 'ok' && enrols)
+    return `${user} set up a second factor and logged in from ${source}`;
   if (result === 'ok') return `${user} logged in from ${source}`;
   return `A login as ${user ?? 'an unknown user'} from ${source} failed: ${result}`;
 }

@@ -2,7 +2,8 @@
 
 import type { FastifyRequest } from 'fastify';
 import type { Access } from '../../../manager/access/access.ts';
-import type { IssuedToken, TokenInfo } from '../../../manager/access/tokens.ts';
+import type { Login } from '../../../manager/access/logins.ts';
+import type { TokenInfo } from '../../../manager/access/tokens.ts';
 import { HoldfastError } from '../../../model/errors.ts';
 import type {
   BrowserLoginRequest,
@@ -11,6 +12,7 @@ import type {
 import { loginFragment } from '../../../schema/protocol.ts';
 import type { browserSessionRoutes } from '../../routes/access/browser-session.ts';
 import { csrfTokenOf, sessionCookie, setSessionCookie } from '../browser/cookie.ts';
+import { flowOf } from '../browser/sso-flow.ts';
 import type { Handlers } from '../handlers.ts';
 import { callerOf, isLocal, setToken, sourceOf, tokenOf } from './callers.ts';
 import type { ListenerStatus } from './https-listener.ts';
@@ -49,10 +51,11 @@ export function browserSessionHandlers(
   return {
     'POST /v1/browser-session': async (request, reply) => {
       if (isLocal(request)) throw noSession();
-      const issued = await logIn(access, request.body, sourceOf(request));
+      const issued = await logIn(access, request.body, request);
       setToken(request, issued);
       setSessionCookie(reply, issued.token, issued.expiresAt - issued.createdAt);
-      return describe(issued, issued.token);
+      const { recoveryCodes } = issued;
+      return { ...describe(issued, issued.token), ...(recoveryCodes && { recoveryCodes }) };
     },
     'GET /v1/browser-session': (request) => describe(...sessionOf(request)),
     'DELETE /v1/browser-session': (request, reply) => {
@@ -77,17 +80,22 @@ export function browserSessionHandlers(
 }
 
 function logIn(
-  { logins, links }: Access,
-  { user, password, link }: BrowserLoginRequest,
-  source: string,
-): Promise<IssuedToken> {
+  { logins, links, sso }: Access,
+  { user, password, link, callback, ...proof }: BrowserLoginRequest,
+  request: FastifyRequest,
+): Promise<Login> {
+  const source = sourceOf(request);
+  if (callback !== undefined && (link ?? user ?? password) === undefined) {
+    return sso.finishInBrowser(flowOf(request), callback, source);
+  }
   if (link === undefined && user !== undefined && password !== undefined) {
-    return logins.login(user, password, source);
+    return logins.login(user, password, source, proof);
   }
   if (link !== undefined && user === undefined && password === undefined) {
     return links.redeem(link, source);
   }
-  const text = 'The request is invalid: expected the texts `user` and `password`, or `link`';
+  const text =
+    'The request is invalid: expected the texts `user` and `password`, or `link`, or `callback`';
   throw new HoldfastError('bad-request', text);
 }
 

@@ -1,6 +1,7 @@
 // Adds access control and the HTTPS port to the API of one host.
 
 import type { Manager } from '../../../manager/api.ts';
+import { defaultHttpsPort } from '../../../model/settings/access.ts';
 import type { Log } from '../../../ports/log.ts';
 import { remoteRoutes } from '../../routes/table.ts';
 import type { App } from '../app.ts';
@@ -11,6 +12,7 @@ import { addAuditHooks } from './audit-hooks.ts';
 import { browserSessionHandlers, type SessionOptions } from './browser-session-handlers.ts';
 import { addGuard } from './guard.ts';
 import { HttpsListener, type HttpsOptions } from './https-listener.ts';
+import { signInHandlers } from './sign-in-handlers.ts';
 import { hideSecretsFromViewers } from './viewer-replies.ts';
 
 export interface RemoteOptions extends SessionOptions {
@@ -32,6 +34,9 @@ export function addRemoteAccess(
   bindRoutes<typeof remoteRoutes>(app, manager, {
     ...accessHandlers(access, async () => ({ host, ...(await listener.sync()) })),
     ...projectHandlers(manager, access),
+    ...signInHandlers(access, () =>
+      options.hostUrls(access.port() ?? defaultHttpsPort).map(({ url }) => url),
+    ),
     ...browserSessionHandlers(options, () => listener.sync()),
   });
   return {

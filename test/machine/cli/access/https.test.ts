@@ -86,7 +86,10 @@ it('walks all routes with each role and with none', async () => {
 it('gives viewers no change but that of their own account, and no console', () => {
   const open = routesFor('anyone', 'viewer');
   const others = open.filter(
-    (route) => !/^GET |\/v1\/(session|browser-session|login-links|tokens)/.test(route),
+    (route) =>
+      !/^GET |\/v1\/(session|browser-session|login-links|tokens|sso\/|second-factor\/secrets)/.test(
+        route,
+      ),
   );
   expect(others).toEqual(['POST /v1/cluster/what-if']);
   expect(open.filter((route) => /console|logs|vnc|screenshot|users/.test(route))).toEqual([]);

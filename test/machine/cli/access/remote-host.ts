@@ -14,6 +14,8 @@ import type { Role } from '../../../../src/model/settings/access.ts';
 import { createAuthority, createHostRequest, signHost } from '../../../../src/platform/net/pki.ts';
 import { createRandom } from '../../../../src/platform/random.ts';
 import { createSecrets } from '../../../../src/platform/secrets.ts';
+import { createIdentityProvider } from '../../../../src/platform/sign-in/identity-provider.ts';
+import { totp } from '../../../../src/platform/sign-in/totp.ts';
 import { memorySettings } from '../../../support/memory-settings.ts';
 import { testFolder } from '../run-cli.ts';
 import { eventListeners, served } from '../served-cluster.ts';
@@ -47,6 +49,8 @@ export async function remoteHost({
     self: hostId('host-1'),
     settings,
     random: createRandom(),
+    totp,
+    identityProvider: createIdentityProvider({ wallTime: () => time.ms }),
     secrets: createSecrets({ N: 16, r: 1, p: 1 }),
     clock: { now: () => time.ms, wallTime: () => time.ms },
     upgrade: { require() {} },

@@ -4,6 +4,7 @@ import { expect, it } from 'vitest';
 import { type Access, createAccess } from '../../../../src/manager/access/access.ts';
 import type { ClusterEvent } from '../../../../src/model/events.ts';
 import { hostId } from '../../../../src/model/ids.ts';
+import { offlineSignIn } from '../../../support/sso/offline.ts';
 import { QuietCluster } from '../maintenance/fixture.ts';
 
 const password = 'first password';
@@ -16,6 +17,7 @@ function accessAt(cluster: QuietCluster, number: number): Access {
   const { host } = cluster.machine(`host-${number}`);
   if (host === null) throw new Error(`host-${number} is down`);
   return createAccess({
+    ...offlineSignIn,
     self: hostId(`host-${number}`),
     settings: host.settings,
     secrets: {

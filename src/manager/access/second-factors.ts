@@ -1,0 +1,136 @@
+// The second factors of local users. Enrolment is a part of a login, so no session exists that has passed only one factor.
+
+import { HoldfastError } from '../../model/errors.ts';
+import type { SettingWrite } from '../../model/settings/settings.ts';
+import { type SecondFactor, signInLimits } from '../../model/settings/sign-in.ts';
+import type { Totp } from '../../ports/sign-in.ts';
+import type { LoginProof } from '../../schema/access/access.ts';
+import type { OwnSecondFactorReply } from '../../schema/access/sign-in.ts';
+import { CodeUses, plainCode, wrongCode } from './code-uses.ts';
+import { type AccessContext, assertWritable, newId } from './context.ts';
+import { factorStamp, isFactorRequired, secondFactorOf } from './credentials.ts';
+import { assertLocal, type UserInfo, type Users } from './users.ts';
+
+interface Passed {
+  /** The `factorStamp` of what was checked. */
+  readonly stamp: string;
+  readonly recoveryCodes?: readonly string[];
+}
+
+export class SecondFactors {
+  readonly #context: AccessContext;
+  readonly #users: Users;
+  /** The users whose code is being checked. */
+  readonly #checking = new Set<string>();
+
+  constructor(context: AccessContext, users: Users) {
+    this.#context = context;
+    this.#users = users;
+  }
+
+  isRequired(): boolean {
+    return isFactorRequired(this.#context.settings);
+  }
+
+  /** Turning it on ends the logins of the local users who have none. */
+  async setRequired(required: boolean): Promise<SettingWrite> {
+    const { settings } = this.#context;
+    this.#assertAvailable();
+    const before = settings.get('secondFactorPolicy');
+    const id = required && !before?.required ? newId(this.#context) : (before?.id ?? '');
+    return settings.set('secondFactorPolicy', { id, required });
+  }
+
+  describe(user: string): OwnSecondFactorReply {
+    const factor = secondFactorOf(this.#context.settings, user);
+    return {
+      local: !this.#users.byId(user)?.identity,
+      enrolled: factor !== null,
+      required: this.isRequired(),
+      recoveryCodesLeft: factor ? new CodeUses(this.#context, user, factor).recoveryCodesLeft() : 0,
+    };
+  }
+
+  /** Nothing is stored until a login confirms the secret. */
+  propose(account: string): ReturnType<Totp['create']> {
+    this.#assertAvailable();
+    return this.#context.totp.create(account);
+  }
+
+  /** For a user who has given the right password. */
+  async pass(user: string, proof: LoginProof): Promise<Passed> {
+    const { settings } = this.#context;
+    if (secondFactorOf(settings, user) === null && proof.enrol === undefined) {
+      if (!this.isRequired()) return { stamp: factorStamp(settings, user) };
+      throw new HoldfastError(
+        'enrolment-required',
+        'This cluster requires a second factor, and you have none',
+      );
+    }
+    if (this.#checking.has(user)) {
+      throw new HoldfastError('rate-limited', 'Another code of this user is being checked');
+    }
+    this.#checking.add(user);
+    return this.#check(user, proof).finally(() => this.#checking.delete(user));
+  }
+
+  /** Ends the user's logins. */
+  async reset(nameOrId: string): Promise<UserInfo & SettingWrite> {
+    this.#assertAvailable();
+    const user = this.#users.find(nameOrId);
+    assertLocal(user, 'second factor');
+    const none: SecondFactor = {
+      id: newId(this.#context),
+      secret: null,
+      step: 0,
+      recoveryDigests: [],
+    };
+    const written = await this.#context.settings.set('secondFactor', none, user.id);
+    return { ...this.#users.info(user), ...written };
+  }
+
+  async #check(user: string, { code, enrol }: LoginProof): Promise<Passed> {
+    const { settings } = this.#context;
+    const stamp = factorStamp(settings, user);
+    const present = secondFactorOf(settings, user);
+    const credential = this.#users.credentialOf(user);
+    // First, so that a typing error in the new code does not cost a recovery code.
+    const next = enrol && (await this.#confirmed(enrol));
+    if (present !== null) {
+      if (code === undefined)
+        throw new HoldfastError('code-required', 'This login needs a code of your second factor');
+      await new CodeUses(this.#context, user, present).spend(code);
+    }
+    if (this.#users.credentialOf(user) !== credential) {
+      throw new HoldfastError(
+        'conflict',
+        'The password or the second factor was changed meanwhile',
+      );
+    }
+    if (next === undefined) return { stamp };
+    await settings.set('secondFactor', next.factor, user);
+    return { stamp: next.factor.id, recoveryCodes: next.recoveryCodes };
+  }
+
+  async #confirmed({
+    secret,
+    code,
+  }: NonNullable<LoginProof['enrol']>): Promise<{ factor: SecondFactor; recoveryCodes: string[] }> {
+    const { totp, clock, secrets } = this.#context;
+    this.#assertAvailable();
+    const step = await totp.stepOf(secret, plainCode(code), clock.wallTime());
+    if (step === null) throw wrongCode(this.#context);
+    const recoveryCodes: string[] = [];
+    while (recoveryCodes.length < signInLimits.recoveryCodes) {
+      const eightyBits = (await totp.create('')).secret.slice(0, 16);
+      recoveryCodes.push(eightyBits.toLowerCase().replace(/.{4}(?!$)/g, '$&-'));
+    }
+    const recoveryDigests = recoveryCodes.map((one) => secrets.digest(plainCode(one)));
+    return { factor: { id: newId(this.#context), secret, step, recoveryDigests }, recoveryCodes };
+  }
+
+  #assertAvailable(): void {
+    assertWritable(this.#context);
+    this.#context.upgrade.require('A second factor');
+  }
+}

@@ -1,0 +1,157 @@
+// Single sign-on with OpenID Connect. The provider is asked only while somebody signs in, and the result is an ordinary
+// login. No host remembers a sign-in in progress, so any host can finish it.
+
+import { HoldfastError } from '../../model/errors.ts';
+import { accessLimits } from '../../model/settings/access.ts';
+import type { SettingWrite } from '../../model/settings/settings.ts';
+import {
+  type SsoSetting,
+  signInLimits,
+  ssoCallbackPath,
+  ssoDefaults,
+} from '../../model/settings/sign-in.ts';
+import type { Claims, CodeFlow, DeviceFlow, IdentityProvider } from '../../ports/sign-in.ts';
+import type { SsoReply, SsoRequestBody } from '../../schema/access/sign-in.ts';
+import { type AccessContext, assertWritable, newId } from './context.ts';
+import { RateLimit } from './rate-limit.ts';
+import { SsoUsers } from './sso-users.ts';
+import type { IssuedToken, Tokens } from './tokens.ts';
+import type { Users } from './users.ts';
+
+/** A browser's sign-in. `secret` is in a cookie of that browser. */
+interface BrowserFlow {
+  readonly origin: string;
+  readonly secret: string;
+}
+
+export class SingleSignOn {
+  readonly #context: AccessContext;
+  readonly #provider: IdentityProvider;
+  readonly #users: SsoUsers;
+  readonly #tokens: Tokens;
+  /** Apart from the limits on passwords, so that retries against a failed provider keep no local admin out. */
+  readonly #bySource: RateLimit;
+  #openSteps = 0;
+
+  constructor(context: AccessContext, users: Users, tokens: Tokens) {
+    this.#context = context;
+    this.#provider = context.identityProvider;
+    this.#users = new SsoUsers(context, users);
+    this.#tokens = tokens;
+    this.#bySource = new RateLimit(context.clock, signInLimits.ssoStepsPerAddressPerMinute);
+  }
+
+  describe(): SsoReply['provider'] {
+    const sso = this.#context.settings.get('singleSignOn');
+    if (sso === null) return null;
+    const { issuer, clientId, ca, scopes, nameClaim, groupsClaim, groups } = sso;
+    const hasClientSecret = sso.clientSecret !== null;
+    return { issuer, clientId, hasClientSecret, ca, scopes, nameClaim, groupsClaim, groups };
+  }
+
+  /** Only a new issuer or CA is checked with the provider: roles can be taken away while it is down. */
+  async configure(change: SsoRequestBody): Promise<SettingWrite> {
+    const { settings, upgrade } = this.#context;
+    assertWritable(this.#context);
+    upgrade.require('Single sign-on');
+    const before = settings.get('singleSignOn');
+    const wanted = this.#changed(change);
+    if (wanted.issuer !== before?.issuer || wanted.ca !== before.ca)
+      await this.#provider.check(wanted);
+    // Another admin may have changed other keys meanwhile.
+    return settings.set('singleSignOn', this.#changed(change));
+  }
+
+  async turnOff(): Promise<SettingWrite> {
+    assertWritable(this.#context);
+    return this.#context.settings.set('singleSignOn', null);
+  }
+
+  beginInBrowser(origin: string, source: string): Promise<{ url: string; secret: string }> {
+    const secret = this.#context.secrets.create();
+    return this.#step(source, async (sso) => ({
+      secret,
+      url: await this.#provider.authorizationUrl(sso, this.#codeFlow(sso, { origin, secret })),
+    }));
+  }
+
+  finishInBrowser(flow: BrowserFlow, query: string, source: string): Promise<IssuedToken> {
+    return this.#step(source, async (sso) => {
+      const claims = await this.#provider.redeemCode(sso, this.#codeFlow(sso, flow), query);
+      return this.#logIn(sso, claims, source);
+    });
+  }
+
+  beginOnDevice(source: string): Promise<DeviceFlow> {
+    return this.#step(source, (sso) => this.#provider.beginDeviceFlow(sso));
+  }
+
+  pollOnDevice(code: string, source: string): Promise<IssuedToken | 'pending' | 'slowDown'> {
+    return this.#step(source, async (sso) => {
+      const answer = await this.#provider.pollDeviceFlow(sso, code);
+      return typeof answer === 'string' ? answer : this.#logIn(sso, answer, source);
+    });
+  }
+
+  #changed(change: SsoRequestBody): SsoSetting {
+    const before = this.#context.settings.get('singleSignOn');
+    const { issuer = before?.issuer, clientId = before?.clientId } = change;
+    if (issuer === undefined || clientId === undefined) {
+      throw new HoldfastError('bad-request', 'Single sign-on needs an issuer and a client id');
+    }
+    if (!/^https:\/\/[^\s?#@]+$/.test(issuer) || issuer.includes('/.well-known/')) {
+      const text = 'The issuer must be an https:// URL without a login, a query or /.well-known/';
+      throw new HoldfastError('bad-request', text);
+    }
+    if (change.ca?.includes('PRIVATE KEY') || change.ca?.includes('BEGIN CERTIFICATE') === false) {
+      throw new HoldfastError(
+        'bad-request',
+        'The CA must be a certificate in PEM, without its key',
+      );
+    }
+    const isSameClient = issuer === before?.issuer && clientId === before.clientId;
+    return {
+      ...ssoDefaults,
+      ca: null,
+      ...before,
+      id: isSameClient ? before.id : newId(this.#context),
+      // A secret is never sent to another provider than the one that it was given for.
+      clientSecret: isSameClient ? before.clientSecret : null,
+      ...change,
+      issuer,
+      clientId,
+      groups: { viewer: [], operator: [], admin: [], ...before?.groups, ...change.groups },
+    };
+  }
+
+  #codeFlow({ id }: SsoSetting, { origin, secret }: BrowserFlow): CodeFlow {
+    const derived = (use: string): string => this.#context.secrets.digest(`${use} ${id} ${secret}`);
+    return {
+      redirectUri: origin + ssoCallbackPath,
+      state: derived('state'),
+      nonce: derived('nonce'),
+      codeVerifier: derived('verifier'),
+    };
+  }
+
+  async #step<Result>(source: string, run: (sso: SsoSetting) => Promise<Result>): Promise<Result> {
+    assertWritable(this.#context);
+    const sso = this.#context.settings.get('singleSignOn');
+    if (sso === null) {
+      throw new HoldfastError('conflict', 'Single sign-on is off', {
+        todo: 'Log in as a local user. An admin can turn it on with `holdfast sso set`.',
+      });
+    }
+    if (this.#openSteps >= signInLimits.maxOpenSsoSteps || !this.#bySource.take(source)) {
+      throw new HoldfastError('rate-limited', 'There were too many attempts to sign in');
+    }
+    this.#openSteps += 1;
+    return run(sso).finally(() => (this.#openSteps -= 1));
+  }
+
+  async #logIn(sso: SsoSetting, claims: Claims, source: string): Promise<IssuedToken> {
+    const user = await this.#users.admit(sso, claims);
+    const fields = { name: `by single sign-on from ${source}`, role: null, password: sso.id };
+    return this.#tokens.issue(user, fields, accessLimits.loginLifetimeMs);
+  }
+}

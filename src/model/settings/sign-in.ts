@@ -1,0 +1,72 @@
+// What is stored about single sign-on and second factors. See docs/internals/protocols/sign-in.md.
+
+import { type ClusterRole, type Role, roles } from './access.ts';
+
+/** The cluster as a client of an OpenID Connect provider. */
+export type ProviderClient = {
+  readonly issuer: string;
+  readonly clientId: string;
+  /** Null for a public client. */
+  readonly clientSecret: string | null;
+  /** In PEM. Null: the CAs that Node trusts. */
+  readonly ca: string | null;
+  readonly scopes: readonly string[];
+  readonly nameClaim: string;
+  readonly groupsClaim: string;
+};
+
+export type SsoSetting = ProviderClient & {
+  /** Changes with the issuer and the client id. Logins end with it. */
+  readonly id: string;
+  /** The groups that have each role in the cluster. */
+  readonly groups: Readonly<Record<Role, readonly string[]>>;
+};
+
+/** Only the pair identifies a person: names and addresses can be changed and reused. */
+export type Identity = { readonly issuer: string; readonly subject: string };
+
+export const ssoDefaults = {
+  scopes: ['profile', 'groups'],
+  nameClaim: 'preferred_username',
+  groupsClaim: 'groups',
+} as const;
+
+/** The page of the web UI to which the provider sends a browser back. */
+export const ssoCallbackPath = '/sso/callback';
+
+export function roleOfGroups(sso: SsoSetting, groups: readonly string[]): ClusterRole {
+  return roles.findLast((role) => sso.groups[role].some((one) => groups.includes(one))) ?? 'none';
+}
+
+export type SecondFactor = {
+  /** Logins end with it. */
+  readonly id: string;
+  /** In base 32. Null after a reset. */
+  readonly secret: string | null;
+  /** The time step whose code has confirmed the enrolment. */
+  readonly step: number;
+  readonly recoveryDigests: readonly string[];
+};
+
+/** What one host has seen of one second factor. */
+export type CodeUse = {
+  readonly factor: string;
+  /** The last time step whose code it has accepted. */
+  readonly step: number;
+  /** Indexes of used recovery codes. */
+  readonly recovery: readonly number[];
+  /** When it got wrong codes, in milliseconds since 1970. */
+  readonly failedAt: readonly number[];
+};
+
+export const signInLimits = {
+  recoveryCodes: 10,
+  /** For each user, on all hosts together. */
+  wrongCodesPerHour: 10,
+  ssoStepsPerAddressPerMinute: 60,
+  /** Steps that wait for the provider, on each host. */
+  maxOpenSsoSteps: 32,
+  maxSsoUsers: 1000,
+  maxGroupsPerUser: 100,
+  maxClockSkewMs: 120_000,
+} as const;

@@ -1,0 +1,32 @@
+// The `IdentityProvider` port. The library is loaded on first use, and nothing is kept between calls.
+
+import type { ProviderClient } from '../../model/settings/sign-in.ts';
+import type { Clock } from '../../ports/clock.ts';
+import type { IdentityProvider } from '../../ports/sign-in.ts';
+import { providerError } from './provider-errors.ts';
+import type { RelyingParty } from './relying-party.ts';
+
+export function createIdentityProvider(
+  clock: Pick<Clock, 'wallTime'>,
+  timeoutMs: number = 8000,
+): IdentityProvider {
+  async function ask<Result>(
+    client: ProviderClient,
+    step: (party: RelyingParty) => Promise<Result>,
+  ): Promise<Result> {
+    const { RelyingParty } = await import('./relying-party.ts');
+    const deadline = AbortSignal.timeout(timeoutMs);
+    try {
+      return await step(await RelyingParty.discover(client, clock, deadline));
+    } catch (error) {
+      throw providerError(deadline.aborted ? deadline.reason : error, client, clock.wallTime());
+    }
+  }
+  return {
+    check: (client) => ask(client, async () => {}),
+    authorizationUrl: (client, flow) => ask(client, (party) => party.authorizationUrl(flow)),
+    redeemCode: (client, flow, query) => ask(client, (party) => party.redeemCode(flow, query)),
+    beginDeviceFlow: (client) => ask(client, (party) => party.beginDeviceFlow()),
+    pollDeviceFlow: (client, code) => ask(client, (party) => party.pollDeviceFlow(code)),
+  };
+}
