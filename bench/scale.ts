@@ -5,7 +5,8 @@
 //
 // idle: the daemons' CPU time, and false alarms. master, site: those hosts are killed with their guests, and the slowest
 // restart counts. many: the same for a host with many guests. The parts share one cluster of each size.
-// With --guests 0, only the hosts that are to be killed get guests.
+// With --guests 0, only the hosts that are to be killed get guests. --stretch N multiplies the heartbeat interval and the
+// timeouts, so that more daemons fit on a small machine.
 
 import { cpus, loadavg } from 'node:os';
 import { setTimeout as delay } from 'node:timers/promises';
@@ -26,10 +27,12 @@ const { values, positionals } = parseArgs({
     settle: { type: 'string', default: '120' },
     seconds: { type: 'string', default: '60' },
     repetitions: { type: 'string', default: '5' },
+    stretch: { type: 'string', default: '1' },
     vms: { type: 'string', default: '500' },
     network: { type: 'string', default: '127.0.64' },
   },
 });
+const stretch = Number(values.stretch);
 const alarms = 'host.suspected,host.failed,host.quarantined,master,vm.paused,failover';
 /** The median restart after the master's death in the first cluster. */
 let reference: { hosts: number; seconds: number } | null = null;
@@ -85,7 +88,7 @@ async function fail(cluster: Cluster, victims: readonly Host[]) {
   const vms = await cluster.client.vms();
   const isVictim = (name: string | null) => victims.some((host) => host.name === name);
   const lost = new Set(vms.filter(({ host }) => isVictim(host)).map(({ id }) => id));
-  await delay(Math.random() * timings.heartbeatIntervalMs);
+  await delay(Math.random() * stretch * timings.heartbeatIntervalMs);
   const at = cluster.kill(victims);
   const beforeUs = sum(cpuOf(cluster.alive));
   const allRun = async () => {
@@ -114,7 +117,7 @@ async function fail(cluster: Cluster, victims: readonly Host[]) {
 async function restore(cluster: Cluster): Promise<void> {
   await cluster.bootAll();
   await cluster.untilHealthy();
-  await delay(timings.leaseDurationMs);
+  await delay(stretch * timings.leaseDurationMs);
 }
 
 async function master(cluster: Cluster): Promise<void> {
@@ -178,6 +181,7 @@ for (const [index, hosts] of values.hosts.split(',').map(Number).entries()) {
     hosts,
     network: values.network,
     guestIntervalMs,
+    stretch,
     onGrown: reportGrowth,
   });
   report(cluster, 'forming the cluster, s', round((performance.now() - beganMs) / 1000));

@@ -9,6 +9,7 @@ import { type ConfigSettings, formatConfig, statePaths } from '../../src/daemon/
 import { listPids, mentions, readArguments, signal } from '../../src/lab/infra/processes.ts';
 import { formatLevelFile, newClusterLevels } from '../../src/model/feature-level.ts';
 import { hostId } from '../../src/model/ids.ts';
+import { timings } from '../../src/model/limits.ts';
 import { type Member, openMembers } from '../../src/platform/net/members.ts';
 import { createAuthority, createHostRequest, signHost } from '../../src/platform/net/pki.ts';
 import { type Child, program, start, waitFor } from '../harness/processes.ts';
@@ -17,6 +18,17 @@ const mebibyte = 2 ** 20;
 const hostsPerSite = 8;
 const bootedInPairs = 32;
 const sparePercent = 25;
+const stretched = [
+  'heartbeatInterval',
+  'leaseDuration',
+  'safetyMargin',
+  'suspectAfter',
+  'failAfter',
+  'componentTimeout',
+  'finishAfter',
+  'registerTimeout',
+  'changeTimeout',
+] as const;
 /** Questions cost the daemons CPU time, too. */
 export const pollMs = 500;
 
@@ -26,6 +38,8 @@ export interface ClusterOptions {
   readonly network: string;
   /** The pause between two writes of a guest. Its heartbeats come with them. */
   readonly guestIntervalMs: number;
+  /** The factor for the heartbeat interval and the timeouts. */
+  readonly stretch: number;
   /** Called after each start of a daemon from the 32nd on. */
   readonly onGrown: (cluster: Cluster) => Promise<void>;
 }
@@ -201,7 +215,7 @@ function membersOf({ hosts, network }: ClusterOptions): Member[] {
   }));
 }
 
-function settingsOf(member: Member, { guestIntervalMs }: ClusterOptions): ConfigSettings {
+function settingsOf(member: Member, { guestIntervalMs, stretch }: ClusterOptions): ConfigSettings {
   // A process guest reads only the kernel's command line, so any file will do as the kernel.
   const counter = { kernel: program, append: `holdfast.interval_ms=${guestIntervalMs}` };
   return {
@@ -212,6 +226,9 @@ function settingsOf(member: Member, { guestIntervalMs }: ClusterOptions): Config
     storage: { address: member.storageAddress },
     ha: { address: member.haAddress },
     tls: { ca: 'ca.crt', certificate: 'host.crt', key: 'host.key' },
+    timings: Object.fromEntries(
+      stretched.map((name) => [name, `${stretch * timings[`${name}Ms`]}ms`]),
+    ),
     hypervisor: { driver: 'process', images: { counter } },
   };
 }

@@ -15,7 +15,6 @@ import {
   followTimingProfile,
   timingProfileOf,
 } from '../model/settings/timing-profile.ts';
-import { Pacer } from '../peer/pacer.ts';
 import type { Peer } from '../peer/peer.ts';
 import { type TypedPeer, type TypedReply, typedPeer } from '../peer/typed-peer.ts';
 import type { Clock } from '../ports/clock.ts';
@@ -39,7 +38,6 @@ import { HeartbeatSender } from './membership/heartbeat-sender.ts';
 import { HostStates } from './membership/host-states.ts';
 import { viewOf } from './membership/host-view.ts';
 import { Membership } from './membership/membership.ts';
-import { partnersOf } from './membership/partners.ts';
 import { StallDetector } from './membership/stall-detector.ts';
 import type { HaMessages, Heartbeat, ProtectReport, VmList } from './messages.ts';
 import type { MigrationMessages } from './migration/messages.ts';
@@ -100,7 +98,6 @@ class HaModule implements Ha {
   readonly #protection: ProtectionReporter;
   readonly #recoveries = new Recoveries();
   readonly #heartbeats: HeartbeatSender;
-  readonly #pacer: Pacer;
   readonly #waitList: WaitListCache;
   readonly #evacuation: Evacuation;
   readonly #disarm: DisarmWatch;
@@ -126,12 +123,10 @@ class HaModule implements Ha {
     this.#inForce = followTimingProfile(timings, options.settings, () => this.#timingChanged());
     this.#membership = new Membership(self, timings, this.#inForce);
     const instance = random.stream('ha').id();
-    this.#pacer = this.#createPacer();
     const load = new MeasuredLoad(runner);
     this.#load = load;
     this.#heartbeats = new HeartbeatSender({
       load,
-      pacer: this.#pacer,
       peer: options.peer,
       membership: this.#membership,
       runner,
@@ -291,7 +286,6 @@ class HaModule implements Ha {
 
   stop(): void {
     this.#turns.stop();
-    this.#pacer.stop();
     this.#master?.close();
     this.#master = null;
     this.migrations.abdicated();
@@ -389,9 +383,8 @@ class HaModule implements Ha {
 
   #onHeartbeat(from: HostId, beat: Heartbeat): void {
     const nowMs = this.#clock.now();
-    if (!this.#isListening(nowMs)) return;
-    if (this.#detector.receive(from, beat, nowMs)) this.#turns.schedule();
-    this.#pacer.received(from, beat.pace);
+    if (this.#isListening(nowMs) && this.#detector.receive(from, beat, nowMs))
+      this.#turns.schedule();
   }
 
   #onVmList(from: HostId, list: VmList): void {
@@ -471,7 +464,7 @@ class HaModule implements Ha {
       this.#heartbeats.reaches(this.#options.storage.reachableHosts());
       this.#heartbeats.checkOffer();
       this.#reviewQuarantines(nowMs);
-      this.#heartbeats.round(this.#election.claim(), this.master(), nowMs);
+      this.#beat(this.#membership.hosts(), nowMs);
     }
     this.#protection.review(nowMs);
     const master = this.#master;
@@ -575,23 +568,6 @@ class HaModule implements Ha {
       onChange: () => {
         this.#isBeatDue = true;
         this.#turns.schedule(); // the others may all be waiting for this host
-      },
-    });
-  }
-
-  #createPacer(): Pacer {
-    const { peer, clock, storage } = this.#options;
-    const isQuarantined = () => storage.linkHealth().quarantine !== null;
-    return new Pacer({
-      peer,
-      clock,
-      inForce: this.#inForce,
-      observers: 'next',
-      hub: () => this.master(),
-      partners: () => partnersOf(this.#membership, this.#election, isQuarantined(), clock.now()),
-      beat: (hosts) => this.#beat(hosts, clock.now()),
-      onHeard: (host, atMs) => {
-        if (this.#membership.vouch(host, atMs)) this.#turns.schedule();
       },
     });
   }

@@ -10,7 +10,6 @@ import type { Epoch, HostId, Term, VmId } from '../model/ids.ts';
 import type { LinkHealth } from '../model/link-health.ts';
 import type { Offer } from '../model/vm/capabilities.ts';
 import type { VmSize } from '../model/vm/machine-settings.ts';
-import type { Pace } from '../peer/pacer.ts';
 import type { Message } from '../peer/typed-peer.ts';
 import type { IncomingVm } from '../runner/api.ts';
 import type { LockStatus } from '../storage/api/storage.ts';
@@ -81,8 +80,6 @@ export interface Heartbeat {
   readonly drain?: DrainReason;
   /** The sender's heartbeats come at the interval of the `fast` timing profile. */
   readonly isFast?: true;
-  /** Absent in small clusters, and in heartbeats of older releases. */
-  readonly pace?: Pace;
 }
 
 /** All VMs that run on the sender. */

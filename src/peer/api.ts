@@ -62,10 +62,6 @@ export interface Peer {
   isConnected(host: HostId): boolean;
   /** All hosts with a session, this one included. */
   connected(): HostId[];
-  /** The hosts that owe this one a reply. */
-  awaited(): HostId[];
-  /** See `Transport.vouch`. */
-  vouch(silentForMs: (host: HostId) => number): void;
   send(to: HostId, type: string, body: JsonValue, payload?: Uint8Array): void;
   /** Sends the same message to several hosts; it is encoded only once. */
   sendAll(to: Iterable<HostId>, type: string, body: JsonValue): void;

@@ -3,13 +3,14 @@
 
 import type { HostId } from '../model/ids.ts';
 import type { Peer } from './api.ts';
-import { largestMesh } from './pacer.ts';
 
+/** Up to this many hosts, each round goes to all. */
+const fewHosts = 12;
 const hostsPerRound = 3;
 
 export function gossipTargets(peer: Pick<Peer, 'self' | 'connected'>, round: number): HostId[] {
   const hosts = peer.connected();
-  if (hosts.length <= largestMesh) return hosts.filter((host) => host !== peer.self);
+  if (hosts.length <= fewHosts) return hosts.filter((host) => host !== peer.self);
   const turn = round + hosts.sort().indexOf(peer.self);
   const turns = Math.ceil(hosts.length / hostsPerRound);
   return hosts.filter((host, index) => host !== peer.self && (index + turn) % turns === 0);

@@ -75,8 +75,6 @@ export function createPeer(options: {
     self,
     isConnected: (host) => links.isConnected(host),
     connected: () => links.connected(),
-    awaited: () => requests.awaited(),
-    vouch: (silentForMs) => transport.vouch?.(silentForMs),
     send(to, type, body, payload = noPayload) {
       links.send(to, { kind: 'oneWay', requestId: 0, type, body, payload });
     },

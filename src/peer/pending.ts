@@ -38,7 +38,6 @@ export class Pending<Request extends { readonly requestId: number }> {
   }
 
   all(): Request[] {
-    if (this.#count === 0) return [];
     const found = this.#slots.flatMap((request) => request ?? []);
     return found.sort((a, b) => a.requestId - b.requestId);
   }

@@ -84,10 +84,6 @@ export class Requests {
     this.#settle(frame.requestId, error, frame.body, frame.payload);
   }
 
-  awaited(): HostId[] {
-    return this.#pending.all().map(({ to }) => to);
-  }
-
   sessionDown(host: HostId): void {
     for (const request of this.#pending.all()) {
       if (request.to === host) this.#failUnreachable(request);

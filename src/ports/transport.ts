@@ -25,9 +25,6 @@ export interface Transport {
   /** Restricts sessions to hosts that `isAdmitted` accepts, and ends the others. `level` is the highest feature level
    * that both builds support. Until this is called, all hosts are admitted. */
   admit(isAdmitted: (host: HostId, level: number) => boolean): void;
-  /** Tells how long ago other hosts have heard a host. That counts against the idle timeout of its session as a frame
-   * would. */
-  vouch?(silentForMs: (host: HostId) => number): void;
   /** Sends the concatenation of the chunks as one frame; returns false if there is no session. The chunks must not be
    * changed afterwards. Frames arrive in order, with one exception: a frame with `sent` may wait here while much data
    * is on its way, and others pass it. `sent` is called when the frame no longer waits. The transport

@@ -1,12 +1,8 @@
 // Sends this host's heartbeats and its VM list. The list also names the storage hosts that it reaches and its
 // capabilities. It is sent whenever it has changed, but at most every 100 ms.
-//
-// In a large cluster, slow pairs (see the pacer) get news at once. That the sender reaches other storage hosts is no
-// news to them: when a host comes or goes, all hosts would tell all hosts.
 
 import type { HostId } from '../../model/ids.ts';
 import { healthyLink, type LinkHealth } from '../../model/link-health.ts';
-import type { Pacer } from '../../peer/pacer.ts';
 import type { Peer } from '../../peer/peer.ts';
 import { type TypedPeer, typedPeer } from '../../peer/typed-peer.ts';
 import type { VmRunner } from '../../runner/api.ts';
@@ -14,7 +10,7 @@ import { haLimits } from '../limits.ts';
 import type { HaMessages, Heartbeat, VmList } from '../messages.ts';
 import type { MeasuredLoad } from '../placement/measured-load.ts';
 import type { Claim } from './election.ts';
-import { type Membership, saysTheSame } from './membership.ts';
+import type { Membership } from './membership.ts';
 
 export class HeartbeatSender {
   readonly #peer: TypedPeer<HaMessages>;
@@ -22,16 +18,10 @@ export class HeartbeatSender {
   readonly #runner: VmRunner;
   readonly #load: MeasuredLoad | undefined;
   readonly #instance: string;
-  readonly #pacer: Pacer | undefined;
-  /** Hosts that get the current list with their next heartbeat. */
-  readonly #behind = new Set<HostId>();
-  /** What the last round said. */
-  #announced: Heartbeat | null = null;
   #sent: VmList;
   #reaches: readonly HostId[] = [];
   #link = healthyLink;
   #isListDue = false;
-  #isListNews = false;
   #listSentAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(options: {
@@ -40,32 +30,13 @@ export class HeartbeatSender {
     readonly runner: VmRunner;
     readonly load?: MeasuredLoad;
     readonly instance: string;
-    readonly pacer?: Pacer;
   }) {
     this.#peer = typedPeer<HaMessages>(options.peer);
     this.#membership = options.membership;
-    this.#pacer = options.pacer;
     this.#runner = options.runner;
     this.#load = options.load;
     this.#instance = options.instance;
     this.#sent = { instance: options.instance, version: 0, vms: [], reaches: [] };
-  }
-
-  /** Sends the regular heartbeat to the hosts that are due one. */
-  round(claim: Claim, master: HostId | null, nowMs: number): void {
-    const all = [...this.#membership.hosts()];
-    const due = this.#pacer?.round(all) ?? all;
-    // An agent's rank matters only in the next election, which is news.
-    const now = this.#beat(
-      claim.role === 'agent' ? { ...claim, reachable: 0 } : claim,
-      master,
-      true,
-    );
-    const before = this.#announced;
-    this.#announced = now;
-    const isNews =
-      before === null || !saysTheSame(before, now) || faultsOf(before) !== faultsOf(now);
-    this.beat(isNews ? all : due, claim, master, nowMs);
   }
 
   /** Sends a heartbeat to these hosts. It tells each whether its heartbeats arrive here, so there are at most two
@@ -77,15 +48,10 @@ export class HeartbeatSender {
       if (!this.#peer.isConnected(host)) continue;
       (this.#membership.receivesFrom(host, nowMs) ? heard : unheard).push(host);
     }
-    const send = (hosts: Iterable<HostId>, beat: Heartbeat) =>
-      this.#peer.sendAll(hosts, 'ha.heartbeat', beat);
     for (const hosts of [heard, unheard]) {
       if (hosts.length === 0) continue;
       const beat = this.#beat(claim, master, hosts === heard);
-      const behind = hosts.filter((host) => this.#behind.has(host));
-      if (behind.length > 0) this.sendList(behind, withoutCpu(this.#sent));
-      if (this.#pacer === undefined) send(hosts, beat);
-      else this.#pacer.send(hosts, beat, send);
+      this.#peer.sendAll(hosts, 'ha.heartbeat', beat);
     }
   }
 
@@ -111,7 +77,6 @@ export class HeartbeatSender {
   }
 
   listChanged(): void {
-    this.#isListNews = true;
     this.#isListDue = true;
   }
 
@@ -131,7 +96,7 @@ export class HeartbeatSender {
   }
 
   checkOffer(): void {
-    if (this.#runner.offer() !== this.#sent.offer) this.listChanged();
+    if (this.#runner.offer() !== this.#sent.offer) this.#isListDue = true;
   }
 
   nextListMs(): number {
@@ -160,18 +125,13 @@ export class HeartbeatSender {
       ...(incoming.length === 0 ? {} : { incoming }),
       ...(unused === undefined ? {} : { unused }),
     };
-    const isNews = this.#isListNews || cpuVersion === version;
-    this.#isListNews = false;
-    const to: HostId[] = [];
-    for (const host of this.#membership.hosts()) {
-      if (!isNews && this.#pacer?.isSlow(host) === true) this.#behind.add(host);
-      else to.push(host);
-    }
-    this.sendList(to, cpuVersion === version ? this.#sent : withoutCpu(this.#sent));
+    this.sendList(
+      [...this.#membership.hosts()],
+      cpuVersion === version ? this.#sent : withoutCpu(this.#sent),
+    );
   }
 
   sendList(to: readonly HostId[], list = this.#sent): void {
-    for (const host of to) this.#behind.delete(host);
     const connected = to.filter((host) => this.#peer.isConnected(host));
     this.#peer.sendAll(connected, 'ha.vms', list);
   }
@@ -181,9 +141,6 @@ export class HeartbeatSender {
     this.#peer.send(from, 'ha.wantVms', null);
   }
 }
-
-const faultsOf = ({ link }: Heartbeat) =>
-  link && [link.quarantine?.cause, link.blackHoles, link.suspects].join(' ');
 
 function withoutCpu(list: VmList): VmList {
   if (list.offer === undefined) return list;

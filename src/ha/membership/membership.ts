@@ -154,16 +154,6 @@ export class Membership {
     return { changed, answer, wantsList };
   }
 
-  /** Takes an observer's word for the time of the host's last heartbeat. Returns whether its timeouts come sooner. */
-  vouch(host: HostId, atMs: number): boolean {
-    const member = this.#members.get(host);
-    if (member?.condition !== 'linked' || member.beat?.hearsYou !== true) return false;
-    const isSooner = atMs < lastSign(member);
-    member.lastHeartbeatAtMs = atMs;
-    member.linkedAtMs = atMs;
-    return isSooner;
-  }
-
   /** The host's kernel closed the session: the host is up, its daemon most likely is not. */
   closed(host: HostId): void {
     const member = this.#members.get(host);
@@ -247,7 +237,7 @@ function lastSign(member: Member): number {
   return member.linkedAtMs ?? member.sinceMs;
 }
 
-export function saysTheSame(a: Heartbeat, b: Heartbeat): boolean {
+function saysTheSame(a: Heartbeat, b: Heartbeat): boolean {
   return (
     a.role === b.role &&
     a.master === b.master &&

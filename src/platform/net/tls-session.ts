@@ -10,6 +10,9 @@ import { FrameReader, FrameWriter } from './frame-stream.ts';
 import { readSocket } from './socket-input.ts';
 
 export const handshakeTimeoutMs = 1500;
+/** Hosts with longer timings than the default also get more time for a handshake. */
+export const handshakeTimeoutFor = (idleTimeoutMs: number): number =>
+  Math.max(handshakeTimeoutMs, 0.75 * idleTimeoutMs);
 /** A peer that responds but reads slowly must not fill this host's memory. */
 const maxQueuedBytes = 4 * limits.maxFrameBytes;
 /** The most bulk data queued ahead of a later heartbeat: 30 ms at 1 Gbit/s. The backlog behind it is unbounded, because
@@ -30,8 +33,6 @@ export interface SessionClose {
 export interface TlsSessionOptions {
   readonly clock: Clock;
   readonly idleTimeoutMs: number;
-  /** See `Transport.vouch`. */
-  vouchedAgoMs?(): number;
   onFrame(session: TlsSession, frame: Uint8Array): void;
   /** Called once, from within `close`. */
   onClose(session: TlsSession, close: SessionClose): void;
@@ -60,7 +61,9 @@ export class TlsSession {
     this.#options = options;
     this.#writer = new FrameWriter(socket, () => this.#drainBacklog());
     this.#lastReceivedAt = options.clock.now();
-    this.#timer = options.clock.after(handshakeTimeoutMs, () => this.close(handshakeTimedOut));
+    this.#timer = options.clock.after(handshakeTimeoutFor(options.idleTimeoutMs), () =>
+      this.close(handshakeTimedOut),
+    );
     this.#watchSocket();
   }
 
@@ -141,8 +144,7 @@ export class TlsSession {
   }
 
   #idleMs(): number {
-    const idleMs = this.#options.clock.now() - this.#lastReceivedAt;
-    return Math.min(idleMs, this.#options.vouchedAgoMs?.() ?? idleMs);
+    return this.#options.clock.now() - this.#lastReceivedAt;
   }
 
   #checkIdle(): void {

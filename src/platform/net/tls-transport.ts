@@ -31,7 +31,7 @@ import { type JoinHandler, serveJoin } from './join-channel.ts';
 import { levelProtocols, negotiatedLevel } from './level-negotiation.ts';
 import { migrationProtocol } from './migration-streams.ts';
 import { TlsDialer } from './tls-dialer.ts';
-import { handshakeTimeoutMs, type SessionClose, TlsSession } from './tls-session.ts';
+import { handshakeTimeoutFor, type SessionClose, TlsSession } from './tls-session.ts';
 
 export interface TlsTransportOptions {
   readonly self: HostId;
@@ -99,7 +99,6 @@ export function createTlsTransport(options: TlsTransportOptions): TlsTransport {
     start: (events) => transport.start(events),
     setPeers: (peers, former) => transport.setPeers(peers, former),
     admit: (isAdmitted) => transport.admit(isAdmitted),
-    vouch: (silentForMs) => transport.vouch(silentForMs),
     send: (to, chunks, sent) => transport.send(to, chunks, sent),
     setOffline: (isOffline) => transport.setOffline(isOffline),
     stop: () => transport.stop(),
@@ -139,7 +138,6 @@ class MutualTlsTransport implements TlsTransport {
   #isStopped = false;
   #isOffline = false;
   #isAdmitted: (host: HostId, level: number) => boolean = () => true;
-  #silentForMs: (host: HostId) => number = () => Number.POSITIVE_INFINITY;
   #refusalLoggedAt = Number.NEGATIVE_INFINITY;
   #peers: Addresses = new Map();
   #former: Addresses = new Map();
@@ -171,7 +169,7 @@ class MutualTlsTransport implements TlsTransport {
       ...(protocols.length > 0 ? { ALPNProtocols: served } : {}),
       requestCert: true,
       rejectUnauthorized: true,
-      handshakeTimeout: handshakeTimeoutMs,
+      handshakeTimeout: handshakeTimeoutFor(options.idleTimeoutMs ?? defaultIdleTimeoutMs),
     });
     const { onWorkerConnection: worker, onMigrationChannel: channel } = options;
     this.#listener =
@@ -230,10 +228,6 @@ class MutualTlsTransport implements TlsTransport {
     for (const session of [...this.#sessions.values()]) {
       if (this.#isTooOld(session.host, session.socket)) session.close(tooOld);
     }
-  }
-
-  vouch(silentForMs: (host: HostId) => number): void {
-    this.#silentForMs = silentForMs;
   }
 
   send(to: HostId, chunks: readonly Uint8Array[], sent?: () => void): boolean {
@@ -356,7 +350,6 @@ class MutualTlsTransport implements TlsTransport {
     return new TlsSession(host, socket, {
       clock: this.#options.clock,
       idleTimeoutMs: this.#options.idleTimeoutMs ?? defaultIdleTimeoutMs,
-      vouchedAgoMs: () => this.#silentForMs(host),
       onFrame: (session, frame) => {
         // Checked for each frame, because the name may be given out again while a session is up.
         installation ??= installationAt(socket);

@@ -68,8 +68,6 @@ interface Endpoint {
   /** The highest feature level that its build supports. */
   readonly level: number;
   isAdmitted: (host: HostId, level: number) => boolean;
-  /** See `Transport.vouch`. */
-  silentForMs: (host: HostId) => number;
   isOffline: boolean;
   events: TransportEvents | null;
   peers: ReadonlySet<HostId>;
@@ -84,7 +82,6 @@ function newEndpoint(host: HostId, receiver: Listener, level: number): Endpoint 
     level,
     isAdmitted: () => true,
     isOffline: false,
-    silentForMs: () => Number.POSITIVE_INFINITY,
     events: null,
     peers: new Set(),
     former: new Set(),
@@ -191,9 +188,6 @@ export class VirtualNetwork {
           if (!admitEachOther(session.a, session.b)) this.#breakSession(session, 'closed');
         }
       },
-      vouch: (silentForMs) => {
-        endpoint.silentForMs = silentForMs;
-      },
       send: (to, chunks, sent) => {
         const session = endpoint.sessions.get(to);
         if (session === undefined || !isTold(session, endpoint)) return false;
@@ -291,19 +285,10 @@ export class VirtualNetwork {
     this.#cut.set(from, targets.add(to));
     const session = this.#endpoints.get(from)?.sessions.get(to);
     for (const one of [session ?? [], this.#lanesOf(from, to)].flat()) {
-      this.#giveUpIfCut(one, this.#giveUpMs());
+      this.#time.after(this.#giveUpMs(), () => {
+        if (!this.#isOpen(from, to)) this.#breakSession(one);
+      });
     }
-  }
-
-  /** A cut goes unnoticed for as long as other hosts vouch for both ends. */
-  #giveUpIfCut(session: Session, afterMs: number): void {
-    const { a, b } = session;
-    this.#time.after(afterMs, () => {
-      if (session.isBroken || this.#isOpen(a.host, b.host)) return;
-      const leftMs = this.manners.giveUpMs - Math.max(a.silentForMs(b.host), b.silentForMs(a.host));
-      if (leftMs > 1) this.#giveUpIfCut(session, leftMs);
-      else this.#breakSession(session);
-    });
   }
 
   heal(from: HostId, to: HostId): void {

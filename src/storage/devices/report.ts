@@ -66,20 +66,3 @@ export function haveSameDevices(a: StoreReport, b: StoreReport): boolean {
     ofA.every(({ id, problem }, index) => id === ofB[index]?.id && problem === ofB[index]?.problem)
   );
 }
-
-/** A change of free space by less than this share can wait for the next regular heartbeat. So can one of `commitMs`. */
-const notableShare = 0.05;
-const notableCommitMs = 250;
-
-/** Whether the reports differ by more than the drift of their measurements. */
-export function differNotably(a: StoreReport, b: StoreReport): boolean {
-  if (!haveSameDevices(a, b) || a.isFull !== b.isFull) return true;
-  if ((a.reservedBytes === undefined) !== (b.reservedBytes === undefined)) return true;
-  if ((b.commitMs ?? 0) > 2 * (a.commitMs ?? 0) + notableCommitMs) return true;
-  const spareBytes = (device: DeviceReport) => device.freeBytes - (device.awaitedBytes ?? 0);
-  return devicesOf(a).some((before, index) => {
-    const now = devicesOf(b)[index] as DeviceReport;
-    const changeBytes = Math.abs(spareBytes(now) - spareBytes(before));
-    return before.slow !== now.slow || changeBytes > notableShare * Math.abs(spareBytes(before));
-  });
-}

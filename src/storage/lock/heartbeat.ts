@@ -1,16 +1,14 @@
 // The heartbeats of the storage network: each host sends one message per interval to every host, itself included.
 // Heartbeats renew the leases, show which hosts are reachable, and describe each host's store and directory.
-// In a large cluster the pacer leaves out most of those that renew no lease.
 
 import { HoldfastError } from '../../model/errors.ts';
 import type { HostId, Incarnation } from '../../model/ids.ts';
 import type { Timings } from '../../model/limits.ts';
 import type { FailoverTimings } from '../../model/settings/timing-profile.ts';
-import { Pacer } from '../../peer/pacer.ts';
 import type { Peer } from '../../peer/peer.ts';
 import { type TypedPeer, typedPeer } from '../../peer/typed-peer.ts';
 import { atTick, type Clock, type Timer } from '../../ports/clock.ts';
-import { differNotably, haveSameDevices, type StoreReport } from '../devices/report.ts';
+import { haveSameDevices, type StoreReport } from '../devices/report.ts';
 import type { LeaseHolder } from './holder.ts';
 import type { Ack } from './lease.ts';
 import type { Heartbeat, HeartbeatAckBody, LockMessages } from './messages.ts';
@@ -18,7 +16,6 @@ import type { LeaseVoter } from './voter.ts';
 
 /** Another host's state as of its last heartbeat. */
 export interface LastHeartbeat {
-  /** When that arrived, or when an observer has vouched for the host since. */
   receivedAtMs: number;
   /** Since when the host's heartbeats have arrived without a gap. */
   sinceMs: number;
@@ -56,8 +53,6 @@ interface HeartbeatsOptions {
   readonly inForce: () => FailoverTimings;
   readonly incarnation: Incarnation;
   readonly members: () => readonly HostId[];
-  /** The hosts that store the disks of the VMs that this host holds. */
-  readonly diskHosts: () => Iterable<HostId>;
   readonly holder: LeaseHolder;
   readonly voter: () => LeaseVoter;
   readonly store: () => StoreReport;
@@ -75,9 +70,6 @@ export class Heartbeats {
   /** The heartbeats in `sentAt` whose acknowledgements are awaited. */
   readonly #extraBeats = new Map<number, ExtraBeat>();
   readonly #listeners: (() => void)[] = [];
-  readonly #pacer: Pacer;
-  /** The last heartbeat that went to all hosts because it had news. */
-  #announced: Heartbeat | null = null;
   #sequence = 0;
   #timer: Timer | null = null;
   /** Hosts that get an extra heartbeat at the end of this turn; null if none is due. */
@@ -88,18 +80,6 @@ export class Heartbeats {
   constructor(options: HeartbeatsOptions) {
     this.#options = options;
     this.#peer = typedPeer<LockMessages>(options.peer);
-    this.#pacer = new Pacer({
-      ...options,
-      observers: 'first',
-      partners: () => [
-        ...options.members().filter((host) => options.holder.isVoter(host)),
-        ...options.diskHosts(),
-      ],
-      beat: (hosts) => this.beatNow(hosts),
-      onHeard: (host, atMs) => {
-        (this.#hosts.get(host) as KnownHost).receivedAtMs = atMs;
-      },
-    });
     this.#peer.on('storage.heartbeat', (from, heartbeat) => this.#received(from, heartbeat));
     this.#peer.on('storage.heartbeatAck', (from, body) => this.#acknowledged(from, body));
     this.#peer.onSession((host, up) => {
@@ -113,7 +93,6 @@ export class Heartbeats {
   }
 
   stop(): void {
-    this.#pacer.stop();
     this.#timer?.cancel();
     this.#timer = null;
   }
@@ -175,14 +154,14 @@ export class Heartbeats {
     const { clock, inForce } = this.#options;
     this.#timer?.cancel();
     this.#timer = atTick(clock, inForce().heartbeatIntervalMs, () => this.#beat());
-    this.#send(new Set([this.#peer.self, ...this.#pacer.round(this.#options.members())]));
+    this.#send(this.#everyone());
   }
 
   #everyone(): Set<HostId> {
     return new Set([this.#peer.self, ...this.#options.members()]);
   }
 
-  #send(due: ReadonlySet<HostId>, extra?: ExtraBeat): void {
+  #send(receivers: ReadonlySet<HostId>, extra?: ExtraBeat): void {
     const { inForce, clock, timings, holder } = this.#options;
     const { leaseDurationMs, safetyMarginMs, suspectAfterMs } = inForce();
     this.#sequence += 1;
@@ -207,25 +186,10 @@ export class Heartbeats {
       store: this.#options.store(),
       digest: this.#options.digest(),
     };
-    const receivers = extra === undefined && this.#isNews(heartbeat) ? this.#everyone() : due;
     const [asked, others] = extra === undefined ? this.#byNeedOfAck(receivers) : [receivers, []];
-    const send = (hosts: Iterable<HostId>, body: Heartbeat) =>
-      this.#peer.sendAll(hosts, 'storage.heartbeat', body);
-    this.#pacer.send(asked, heartbeat, send);
-    this.#pacer.send<Heartbeat>(others, { ...heartbeat, needsNoAck: true }, send);
+    this.#peer.sendAll(asked, 'storage.heartbeat', heartbeat);
+    this.#peer.sendAll(others, 'storage.heartbeat', { ...heartbeat, needsNoAck: true });
     this.#noticeChanges();
-  }
-
-  /** Whether slow pairs need this heartbeat, too. A lapsed VM may have voters that this host no longer tracks. */
-  #isNews(heartbeat: Heartbeat): boolean {
-    if (!this.#pacer.isActive) return false;
-    const before = this.#announced;
-    const isNews =
-      before === null ||
-      before.lapsed.join() !== heartbeat.lapsed.join() ||
-      differNotably(before.store, heartbeat.store);
-    if (isNews) this.#announced = heartbeat;
-    return isNews;
   }
 
   /** Voters must acknowledge. So must a host whose own heartbeats are too rare to keep the session from timing out. */
@@ -294,7 +258,6 @@ export class Heartbeats {
         number,
       ]);
     }
-    this.#pacer.received(from, heartbeat.pace);
     this.#options.onDigest(from, heartbeat.digest);
     if (!unbroken) {
       // The host was unreachable, if only between two checks, and a caller may have seen that. So it counts as

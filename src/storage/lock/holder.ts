@@ -171,10 +171,6 @@ export class LeaseHolder {
     return this.#quorums.isVoter(host);
   }
 
-  held(): Iterable<VmId> {
-    return this.#leases.keys();
-  }
-
   isHeld(vm: VmId): boolean {
     return this.#leases.has(vm);
   }

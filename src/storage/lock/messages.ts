@@ -2,7 +2,6 @@
 
 import type { Epoch, HostId, Incarnation, ObjectId, VmId } from '../../model/ids.ts';
 import type { LockUse, Voting } from '../../model/record.ts';
-import type { Pace } from '../../peer/pacer.ts';
 import type { Message } from '../../peer/typed-peer.ts';
 import type { StoreReport } from '../devices/report.ts';
 
@@ -35,8 +34,6 @@ export interface Heartbeat {
   readonly store: StoreReport;
   /** Digest of the sender's directory. Equal digests mean equal directories. */
   readonly digest: string;
-  /** Absent in small clusters, and in heartbeats of older releases. */
-  readonly pace?: Pace;
 }
 
 /**

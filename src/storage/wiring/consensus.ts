@@ -1,8 +1,6 @@
 // Wires heartbeats, leases, registers and locks. They refer to each other, so the earlier ones get callbacks.
 
 import { HoldfastError } from '../../model/errors.ts';
-import type { HostId } from '../../model/ids.ts';
-import { allComponents, votersOf } from '../../model/record.ts';
 import { followTimingProfile } from '../../model/settings/timing-profile.ts';
 import { OperationSpace } from '../devices/operation-space.ts';
 import { SlowDevices } from '../devices/slow-devices.ts';
@@ -65,7 +63,6 @@ export function addConsensus(parts: Local) {
     incarnation,
     holder,
     members: parts.memberHosts,
-    diskHosts: () => diskHostsOf(parts, holder),
     voter: () => voter,
     store: () => ({
       ...slowDevices.judge(devices.report()),
@@ -121,18 +118,6 @@ export function addConsensus(parts: Local) {
   });
   const isReachable = storeReachability(heartbeats);
   return { ...parts, holder, heartbeats, registers, records, locks, isReachable, inForce, space };
-}
-
-function diskHostsOf({ directory }: Local, holder: LeaseHolder): Set<HostId> {
-  const hosts = new Set<HostId>();
-  for (const vm of holder.held()) {
-    for (const id of directory.namespace(vm)?.disks ?? []) {
-      const disk = directory.disk(id);
-      if (disk === null) continue;
-      for (const { host } of [...votersOf(disk), ...allComponents(disk)]) hosts.add(host);
-    }
-  }
-  return hosts;
 }
 
 function wireSlowDevices(parts: Local, heartbeats: () => Heartbeats): SlowDevices {
