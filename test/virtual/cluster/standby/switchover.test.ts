@@ -151,4 +151,10 @@ it('waits for the repository after an outage, but not in an ordinary failover', 
   expect(first.manager.status().warnings).toContainEqual(
     expect.objectContaining({ code: 'vm-superseded' }),
   );
+
+  await pair.wait(second.manager.stopVm('web', true));
+  expect(await pair.wait(first.promote({ force: true }))).toEqual([]);
+  await pair.run(1000);
+  await expect(pair.wait(second.manager.startVm('web', {}))).rejects.toThrow('has taken it over');
+  expect(pair.guests).toEqual([1, 0]);
 });

@@ -145,6 +145,9 @@ it('covers every reason for which a VM stays down', () => {
   const passing = 'starting stopping restarting creating removing host-silent lock no-master';
   const withoutCommand = 'disk-served requirement';
   const followedInVmTest = 'paused reserve';
-  const others = [notDown, passing, withoutCommand, followedInVmTest].join(' ').split(/\s+/);
+  const followedInSwitchoverTest = 'superseded';
+  const others = [notDown, passing, withoutCommand, followedInVmTest, followedInSwitchoverTest]
+    .join(' ')
+    .split(/\s+/);
   expect(new Set([...others, ...states.map(({ reason }) => reason)])).toEqual(new Set(vmReasons));
 });
