@@ -30,7 +30,9 @@ interface Options {
 const { awayMs, timeoutMs } = drillLimits;
 
 export function drillCommands(session: Session): Command {
-  const group = new Command('drill').description('Cause a real failure, and measure the recovery');
+  const group = new Command('drill')
+    .description('Cause a real failure, and measure the recovery')
+    .examples('holdfast drill vm web', 'holdfast drill host h2 --dry-run');
   const command = (name: string) =>
     group
       .command(name)

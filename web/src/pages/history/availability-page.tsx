@@ -59,7 +59,8 @@ const columns: readonly Column<VmAvailability>[] = [
 ];
 
 function download(report: AvailabilityReply): void {
-  const href = URL.createObjectURL(new Blob([availabilityCsv(report)], { type: 'text/csv' }));
+  const csv = availabilityCsv(report, (at) => new Date(at).toISOString());
+  const href = URL.createObjectURL(new Blob([csv], { type: 'text/csv' }));
   Object.assign(document.createElement('a'), { href, download: 'availability.csv' }).click();
   URL.revokeObjectURL(href);
 }
