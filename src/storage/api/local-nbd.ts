@@ -7,6 +7,8 @@ export type { DiskReader };
 export interface PlainDevice extends DiskReader {
   /** Absent: it is read-only. `bytes` is null for zeros, and is only valid until this settles. Flushes do nothing. */
   write?(offset: number, length: number, bytes: Uint8Array | null): Promise<void>;
+  /** Absent: a flush does nothing. */
+  flush?(): Promise<void>;
   /** A dirty bitmap, as a metadata context. A client that selects it gets no other context. */
   readonly changes?: {
     readonly context: string;

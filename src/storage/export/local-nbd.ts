@@ -34,8 +34,10 @@ export function createLocalNbd(streams: Streams, log: Log): LocalNbd {
 
 function adapted(device: PlainDevice): BlockDevice {
   const failure = (error: unknown) => asHoldfastError(error, 'disk-error');
-  const write = async (offset: number, length: number, bytes: Uint8Array | null) =>
-    device.write?.(offset, length, bytes);
+  const write = async (offset: number, length: number, bytes: Uint8Array | null, fua = false) => {
+    await device.write?.(offset, length, bytes);
+    if (fua) await device.flush?.();
+  };
   const { changes } = device;
   return {
     sizeBytes: device.sizeBytes,
@@ -53,8 +55,8 @@ function adapted(device: PlainDevice): BlockDevice {
         (error: unknown) => done(failure(error), []),
       );
     },
-    write(offset, bytes, _fua, done) {
-      write(offset, bytes.length, bytes).then(
+    write(offset, bytes, fua, done) {
+      write(offset, bytes.length, bytes, fua).then(
         () => done(null),
         (error: unknown) => done(failure(error)),
       );
@@ -66,7 +68,13 @@ function adapted(device: PlainDevice): BlockDevice {
       );
     },
     settled: (then) => then(),
-    flush: (done) => done(null),
+    flush(done) {
+      if (device.flush === undefined) return done(null);
+      device.flush().then(
+        () => done(null),
+        (error: unknown) => done(failure(error)),
+      );
+    },
     ...(changes && {
       dirtyBitmap: {
         context: changes.context,

@@ -18,7 +18,7 @@ const silent: Log = { debug() {}, info() {}, warn() {}, error() {}, child: () =>
 export async function serveChain(
   streams: LocalStreams,
   daemon: Process,
-  usedBlocks: readonly number[],
+  usedBlocks: () => readonly number[],
   request: ChainExportRequest,
 ): Promise<ChainExport> {
   const links: Link[] = [];
@@ -29,8 +29,11 @@ export async function serveChain(
     links.push({ name, client: clientOf(connection) });
   }
   const chain = new Chain(links, () => {});
+  const flush = () => answered((done) => chain.flush(done));
   const within = (offset: number, length: number) =>
-    usedBlocks.map((block) => block * blockBytes - offset).filter((at) => at >= 0 && at < length);
+    usedBlocks()
+      .map((block) => block * blockBytes - offset)
+      .filter((at) => at >= 0 && at < length);
   const server = await createLocalNbd(streams.attach(daemon), silent).serve(request, {
     sizeBytes,
     async read(offset, length) {
@@ -42,6 +45,7 @@ export async function serveChain(
     },
     zeroBytes: async (offset, length) => Math.min(length, ...within(offset, length)),
     ...(!request.readOnly && {
+      flush,
       write: (offset, length, bytes) =>
         answered((done) => chain.write(offset, bytes ?? new Uint8Array(length), false, done)),
     }),
@@ -49,7 +53,7 @@ export async function serveChain(
   let onEnded: (reason: HoldfastError) => void;
   return {
     ended: new Promise((resolve) => (onEnded = resolve)),
-    flush: () => answered((done) => chain.flush(done)),
+    flush,
     async close() {
       chain.close();
       await server.close();

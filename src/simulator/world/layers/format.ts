@@ -29,7 +29,7 @@ export function virtualLayerFormat(surroundings: Surroundings, daemon: Process):
     grow: async () => {}, // a simulated layer has the size of its object
     merge: (request) => merge(surroundings, daemon, request),
     serve(request) {
-      const blocks = surroundings.usedBlocks(numberOf(request.chain[0]?.name ?? ''));
+      const blocks = () => surroundings.usedBlocks(numberOf(request.chain[0]?.name ?? ''));
       return serveChain(surroundings.streams, daemon, blocks, request);
     },
   };
