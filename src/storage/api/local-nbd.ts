@@ -5,7 +5,7 @@ import type { CopyExport, DiskReader, ExportAddress } from './export-copy.ts';
 export type { DiskReader };
 
 export interface PlainDevice extends DiskReader {
-  /** Absent: it is read-only. `bytes` is null for zeros, and is only valid until this settles. Flushes do nothing. */
+  /** Absent: it is read-only. `bytes` is null for zeros, and is only valid until this settles. */
   write?(offset: number, length: number, bytes: Uint8Array | null): Promise<void>;
   /** Absent: a flush does nothing. */
   flush?(): Promise<void>;
