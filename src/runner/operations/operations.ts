@@ -7,11 +7,13 @@ import {
   type GuestRequest,
   type OperationKind,
   operationOutcome,
+  operationRules,
   ranks,
   requestOutcome,
 } from '../../model/operations/conflicts.ts';
 import { Control, VmMoved } from '../../model/operations/control.ts';
 import { pause, settlesWithin } from '../../ports/clock.ts';
+import type { LockStatus } from '../../storage/api/storage.ts';
 import type { VmOperations } from '../api.ts';
 import type { RunnerContext } from '../context.ts';
 import type { LocalVm, LocalVms } from '../local-vms.ts';
@@ -43,6 +45,8 @@ export class Operations implements VmOperations {
   readonly #active = new Map<VmId, Turn>();
   /** The VMs that are kept free for a request, until their lock has a later epoch. */
   readonly #reservations = new Set<{ readonly vm: VmId; readonly why: string; epoch: number }>();
+  /** When the sweep first found the lock of a protected VM free. */
+  readonly #unlockedSince = new Map<VmId, { readonly epoch: number; readonly atMs: number }>();
   /** By rank, then by arrival. */
   #waiters: Waiter[] = [];
 
@@ -104,10 +108,10 @@ export class Operations implements VmOperations {
     const { storage } = this.#context;
     if (!this.#vms.has(vm)) {
       if (storage.vm(vm)?.accessible.accessible !== true) return false;
-      // A VM that HA is about to start is left to the host that gets it.
-      const { remainingMs, isProtected } = await storage.lockStatus(vm);
-      if (remainingMs > 0 || isProtected) return false;
+      const lock = await storage.lockStatus(vm);
+      if (lock.remainingMs > 0 || this.#isLeftToHa(vm, kind, lock)) return false;
     }
+    this.#unlockedSince.delete(vm);
     const outcome = { isInterrupted: true };
     try {
       await this.run(vm, kind, new Control({ rank: 'background', onBytes }), (operation) =>
@@ -187,6 +191,19 @@ export class Operations implements VmOperations {
     for (const { vm, turn } of this.#waiters) {
       if (turn.kind === 'migration') this.#active.get(vm)?.interrupt(why);
     }
+  }
+
+  /** A protected VM is left to the host that gets it. But HA may have given it up, or find no host, so work that yields
+   * waits only for a while. A guest's lock is never taken: the guest may be paused, and resume. */
+  #isLeftToHa(vm: VmId, kind: OperationKind, lock: LockStatus): boolean {
+    const { isProtected, holder, use, epoch } = lock;
+    if (!isProtected) return false;
+    if (!operationRules[kind].yields || (holder !== null && use === undefined)) return true;
+    const nowMs = this.#context.clock.now();
+    const since = this.#unlockedSince.get(vm);
+    if (since?.epoch === epoch) return nowMs - since.atMs < patienceMs;
+    this.#unlockedSince.set(vm, { epoch, atMs: nowMs });
+    return true;
   }
 
   #busy(vm: VmId, turn: Turn): HoldfastError {

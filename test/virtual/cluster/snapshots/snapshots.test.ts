@@ -3,7 +3,7 @@
 import { expect, it } from 'vitest';
 import { uefiBuilds } from '../../../../src/model/vm/firmware.ts';
 import { offer } from '../vm/support.ts';
-import { MiB, webWithSnapshots } from './web-with-snapshots.ts';
+import { interrupter, MiB, webWithSnapshots } from './web-with-snapshots.ts';
 
 it('keeps a chain through a migration and a failover, reverts with a host down, and merges it away', async () => {
   const web = await webWithSnapshots(true);
@@ -37,6 +37,17 @@ it('keeps a chain through a migration and a failover, reverts with a host down, 
   await web.writes();
   await cluster.until(() => web.components() === 4, 20_000);
   expect([web.listed(), web.objects()]).toEqual([[], ['disk0', 'disk1']]);
+});
+
+it('clears an interrupted snapshot of a VM that HA has given up', async () => {
+  const web = await webWithSnapshots(true, { maxRestarts: 0 });
+  const interrupt = interrupter(web, 'crash');
+  await interrupt('snapshot.switched', () => web.snapshots().create('web', { name: 'a' }, null));
+  expect(web.listed()).toEqual(['a creating']);
+  await web.cluster.until(() => web.listed().length === 0, 45_000, 500);
+  await web.cluster.run(2000);
+  expect(web.cluster.running('web')).toEqual([]);
+  await web.start();
 });
 
 it('reverts the firmware and the TPM of a VM that is off, and a start interrupts a merge', async () => {
