@@ -14,6 +14,7 @@ import {
   type Neighbour,
   readHostNetwork,
   readNeighbours,
+  readOwnVlans,
   solicit,
   subnetsOf,
 } from './neighbours.ts';
@@ -22,12 +23,15 @@ const maxAddresses = 4;
 /** The kernel repeats an ARP request for this long. */
 const solicitIntervalMs = 3000;
 const arpWaitMs = 100;
+const ownVlansKeptMs = 60_000;
 
 export class BridgedChecks {
   readonly #clock: Clock;
   /** Where the guest has been found. Only there does silence mean that it is down, and not that the host is cut off. */
   #found: readonly Neighbour[] = [];
   readonly #solicitedAtMs = new Map<string, number>();
+  /** By bridge. Reading them starts a process. */
+  readonly #ownVlans = new Map<string, { atMs: number; vlans: HostNetwork['vlans'] }>();
 
   constructor(clock: Clock) {
     this.#clock = clock;
@@ -38,9 +42,12 @@ export class BridgedChecks {
     nics: readonly BridgeNic[],
     claimed: readonly string[],
   ): Promise<CheckOutcome> {
-    const network = await readHostNetwork();
+    const network = await this.#networkFor(nics);
     if (nics.every((nic) => subnetsOf(nic, network).length === 0)) {
-      const bridges = [...new Set(nics.map(({ bridge }) => bridge))].join(' or ');
+      const segments = nics.map(({ bridge, vlan }) =>
+        vlan === undefined ? bridge : `VLAN ${vlan} of ${bridge}`,
+      );
+      const bridges = [...new Set(segments)].join(' or ');
       return { kind: 'impossible', why: `the host has no IPv4 address on ${bridges}` };
     }
     const candidates = nics.flatMap((nic) => {
@@ -68,6 +75,22 @@ export class BridgedChecks {
       confirmed.map((one) => checkAt(one, check).catch(outcomeOfError)),
     );
     return outcomes.reduce((best, next) => (next.kind === 'passed' ? next : best));
+  }
+
+  async #networkFor(nics: readonly BridgeNic[]): Promise<HostNetwork> {
+    const network = await readHostNetwork();
+    const vlans = [...network.vlans];
+    const nowMs = this.#clock.now();
+    for (const nic of nics) {
+      if (nic.vlan === undefined || subnetsOf(nic, network).length > 0) continue;
+      let own = this.#ownVlans.get(nic.bridge);
+      if (own === undefined || nowMs - own.atMs > ownVlansKeptMs) {
+        own = { atMs: nowMs, vlans: await readOwnVlans(nic.bridge).catch(() => []) };
+        this.#ownVlans.set(nic.bridge, own);
+      }
+      vlans.push(...own.vlans);
+    }
+    return { ...network, vlans };
   }
 
   /** Returns the ARP table after it has asked for the candidates that are not confirmed. */

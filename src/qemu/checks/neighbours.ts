@@ -54,13 +54,28 @@ export async function readHostNetwork(): Promise<HostNetwork> {
   return { own, vlans, neighbours: await readNeighbours() };
 }
 
-/** The host's addresses on the card's segment. The bridge itself may be an untagged member of the card's VLAN. */
+interface BridgePort {
+  readonly ifname: string;
+  readonly vlans?: readonly { readonly vlan: number; readonly flags?: readonly string[] }[];
+}
+
+/** The VLAN of which the bridge's own interface is an untagged member, if any. */
+export async function readOwnVlans(bridge: string): Promise<HostNetwork['vlans']> {
+  const json = await runTool('bridge', ['-json', 'vlan', 'show', 'dev', bridge]);
+  const { vlans = [] } =
+    (JSON.parse(json) as BridgePort[]).find((it) => it.ifname === bridge) ?? {};
+  return vlans
+    .filter(({ flags }) => flags?.includes('PVID'))
+    .map(({ vlan }) => ({ device: bridge, id: vlan, parent: bridge }));
+}
+
+/** The host's addresses on the card's segment. In another VLAN, its MAC address may be another machine's. */
 export function subnetsOf(
   { bridge, vlan }: BridgeNic,
   { own, vlans }: HostNetwork,
 ): HostNetwork['own'] {
-  const tagged = vlans.find(({ id, parent }) => id === vlan && parent === bridge);
-  return own.filter(({ device }) => device === (tagged?.device ?? bridge));
+  const member = vlans.find(({ id, parent }) => id === vlan && parent === bridge);
+  return own.filter(({ device }) => device === (vlan === undefined ? bridge : member?.device));
 }
 
 /** The entries that the ARP table would have if these addresses were the card's. The others cannot be. */

@@ -21,6 +21,9 @@ it("considers only addresses on the card's own segment", () => {
   expect(candidatesOf({ ...nic, vlan: 20 }, claimed, network)).toMatchObject([
     { device: 'br0.20' },
   ]);
+  expect(candidatesOf({ ...nic, vlan: 30 }, claimed, network)).toEqual([]);
+  const untagged = { ...network, vlans: [{ device: 'br0', id: 30, parent: 'br0' }] };
+  expect(candidatesOf({ ...nic, vlan: 30 }, claimed, untagged)).toMatchObject([{ device: 'br0' }]);
 });
 
 it.each([
