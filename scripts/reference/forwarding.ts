@@ -29,6 +29,7 @@ const commands = {
   moveDisk: '`disk move`',
   resizeDisk: '`disk resize`',
   setDiskPolicy: '`disk set-policy`',
+  unpinDisks: '`disk unpin`',
   removeDisk: '`disk remove`',
   createSnapshot: '`snapshot create`',
   listSnapshots: '`snapshot list`',

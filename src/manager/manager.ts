@@ -115,7 +115,7 @@ export function createManager(context: ManagerContext, parts: HostedParts) {
     moveDisk: routed('moveDisk', createDiskMoving(context)),
     resizeDisk: routed('resizeDisk', createDiskResizing(context)),
     setDiskPolicy: routed('setDiskPolicy', createPolicySetting(context)),
-    unpinDisks: async (vm: string) => storage.unpin(context.views.find(vm).vm),
+    unpinDisks: routed('unpinDisks', async (vm) => storage.unpin(context.views.find(vm).vm)),
     objects: listObjects.bind(null, context),
     object: findObject.bind(null, context),
     caughtUp: () => storage.caughtUp(),

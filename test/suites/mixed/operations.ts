@@ -336,6 +336,12 @@ const table = {
       });
     },
   },
+  unpin: {
+    weight: 1,
+    async run({ client }) {
+      await client.call('POST /v1/vms/:vm/unpin', { vm: vmName });
+    },
+  },
   /** A guest that is being migrated or saved grows afterwards. */
   grow: {
     weight: 3,

@@ -31,6 +31,7 @@ it('carries out every request about a VM', async () => {
   expect(cluster.running('web')).toEqual([]);
   await cluster.wait(manager.setRequired('web', 'disk0', false));
   await cluster.wait(manager.setBoot('web', 'counter'));
+  await cluster.wait(manager.unpinDisks('web'));
   await cluster.wait(manager.setDiskPolicy('web', 'disk0', 'single'));
   await cluster.wait(manager.changeVm('web', { name: 'www' }));
   expect(await cluster.wait(manager.showVm('www'))).toMatchObject({
