@@ -4,6 +4,8 @@
 import type { EventType } from '../model/events.ts';
 
 export const tracedEvents: ReadonlySet<unknown> = new Set<EventType>([
+  'balancing.moving',
+  'balancing.failed',
   'host.quarantined',
   'host.quarantineEnded',
   'vm.evacuating',

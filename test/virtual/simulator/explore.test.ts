@@ -53,6 +53,12 @@ describe('a run', () => {
     expect([...run.violations, ...run.livenessProblems]).toEqual([]);
   });
 
+  it('with balancing has a move during its faults', async () => {
+    const { run, lines } = await story(planOf(88));
+    expect(lines.join('\n')).toContain('Balancing moves VM');
+    expect([...run.violations, ...run.livenessProblems]).toEqual([]);
+  });
+
   it('begins when all hosts reach each other, also where first words are lost', async () => {
     const plan = { ...roomyPlanOf(996103), faultPoints: [] };
     const { cluster } = plan.scenario;
