@@ -223,6 +223,7 @@ type Restart = NonNullable<VmDetailReply['restart']>;
 export const restartReasons: Readonly<Record<Restart['finding'], string>> = {
   guestEnded: 'the guest exited',
   guestHung: 'the guest hung',
+  serviceFailed: 'its service check kept failing',
   cutOff: 'its host lost access to its storage',
   partitioned: 'its host was unreachable on the HA network',
   daemonEnded: 'the daemon of its host exited',

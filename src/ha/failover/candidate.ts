@@ -22,6 +22,8 @@ export interface Candidate extends Need, HaRules {
   readonly isCutOff: boolean;
   /** `from` killed the guest because it hung. */
   readonly hasHung: boolean;
+  /** It counted as hung only because its service check kept failing. */
+  readonly hasCheckFailed?: true;
   /** `from` killed the guest because its lease lapsed, as the VM's isolation response demands. */
   readonly hasLeaseLapsed: boolean;
   /** `from` killed the guest in a drill. */
@@ -31,11 +33,18 @@ export interface Candidate extends Need, HaRules {
   readonly isLastKnown: boolean;
 }
 
+/** How a guest ended on a live host. It completes "its guest ... on h1". */
+export function guestEndText({ hasHung, hasCheckFailed }: Candidate): string {
+  if (hasCheckFailed) return 'kept failing its service check';
+  return hasHung ? 'hung' : 'exited';
+}
+
 /** The text of the `failover.detected` event. */
 export function failureText(candidate: Candidate): string {
   const { name, from, prefer, isCutOff, hasHung, hasLeaseLapsed } = candidate;
   if (candidate.isDrilled) return `The guest of VM ${name} was killed on ${from} in a drill`;
-  if (hasHung) return `The guest of VM ${name} hung on ${from} and was killed`;
+  if (hasHung)
+    return `The guest of VM ${name} ${guestEndText(candidate)} on ${from} and was killed`;
   if (hasLeaseLapsed) return `The lease of VM ${name} lapsed on ${from}, and its guest was killed`;
   if (prefer !== null) return `The guest of VM ${name} exited on ${prefer}`;
   if (isCutOff) return `VM ${name} is paused: its host ${from} can no longer access its objects`;

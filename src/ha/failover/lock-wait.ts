@@ -4,7 +4,7 @@
 import type { VmId } from '../../model/ids.ts';
 import type { LockStatus } from '../../storage/api/storage.ts';
 import { haLimits } from '../limits.ts';
-import { failureText } from './candidate.ts';
+import { failureText, guestEndText } from './candidate.ts';
 import { accessibilityOf, type FailoverContext } from './context.ts';
 import { isHeldByDisarm } from './disarm.ts';
 import type { Entry } from './entry.ts';
@@ -133,8 +133,8 @@ export class LockWait {
     const { vm, name, candidate, lastFailure } = entry;
     if (!attempts.settleError(vm, { protected: true, epoch: candidate.epoch }, nowMs)) {
       if (!attempts.isExhausted(vm, candidate)) return false;
-      const { maxRestarts: limit, hasHung, prefer, from } = candidate;
-      const exit = `its guest ${hasHung ? 'hung' : 'exited'} on ${prefer}`;
+      const { maxRestarts: limit, prefer, from } = candidate;
+      const exit = `its guest ${guestEndText(candidate)} on ${prefer}`;
       const last = lastFailure ?? (prefer === null ? `it was lost on ${from ?? 'its host'}` : exit);
       const text = `HA has reached its limit of ${limit} ${limit === 1 ? 'restart' : 'restarts'}; last failure: ${last}`;
       attempts.abandon(vm, { epoch, text }, nowMs);

@@ -5,7 +5,7 @@
 import type { RestartCause, RestartReason } from '../../model/ha/restart.ts';
 import type { HostId, Term } from '../../model/ids.ts';
 import type { LockStatus } from '../../storage/api/storage.ts';
-import type { Candidate } from './candidate.ts';
+import { type Candidate, guestEndText } from './candidate.ts';
 
 /** What the master knows about a host. */
 export interface HostEvidence {
@@ -37,19 +37,20 @@ export function proofOfDeath(seen: {
 }
 
 function findingOf(
-  { prefer, isCutOff, hasHung, hasLeaseLapsed }: Candidate,
+  { prefer, isCutOff, hasHung, hasCheckFailed, hasLeaseLapsed }: Candidate,
   evidence: HostEvidence,
 ): RestartCause {
   if (isCutOff || hasLeaseLapsed) return 'cutOff';
-  if (hasHung) return 'guestHung';
+  if (hasHung) return hasCheckFailed ? 'serviceFailed' : 'guestHung';
   if (prefer !== null || evidence.isAlive) return 'guestEnded';
   if (evidence.isReached) return 'partitioned';
   return evidence.hasClosed ? 'daemonEnded' : 'hostSilent';
 }
 
-function guestText({ from, prefer, isCutOff, hasHung, hasLeaseLapsed }: Candidate): string {
+function guestText(candidate: Candidate): string {
+  const { from, prefer, isCutOff, hasHung, hasLeaseLapsed } = candidate;
   if (hasLeaseLapsed) return `its lease lapsed on ${from}, and its guest was killed`;
-  if (hasHung) return `its guest hung on ${from} and was killed`;
+  if (hasHung) return `its guest ${guestEndText(candidate)} on ${from} and was killed`;
   if (isCutOff) return `its guest is paused on ${from}, which cannot access its objects`;
   if (prefer !== null) return `its guest exited on ${from}`;
   return from === null ? 'its last host is unknown' : `it ran on ${from}`;

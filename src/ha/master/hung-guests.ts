@@ -81,7 +81,7 @@ export class HungGuests {
       this.#wakeAt(first + haLimits.hungWindowMs);
       if (history.reportedEpoch === epoch) return null;
       history.reportedEpoch = epoch;
-      const often = `it was restarted after ${history.killedAtMs.length} hangs within an hour`;
+      const often = `it was restarted after ${history.killedAtMs.length} ${row.hung ? 'hangs' : 'failures'} within an hour`;
       this.#onGivenUp(
         { vm, name, host, epoch },
         `VM ${name} ${row.hung ? 'is hung' : 'fails its service check'} and will not be restarted: ${often}`,

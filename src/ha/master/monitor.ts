@@ -198,7 +198,14 @@ export class Monitor {
     nowMs: number,
   ): Pick<
     Candidate,
-    'from' | 'failedAtMs' | 'prefer' | 'isCutOff' | 'hasHung' | 'hasLeaseLapsed' | 'isDrilled'
+    | 'from'
+    | 'failedAtMs'
+    | 'prefer'
+    | 'isCutOff'
+    | 'hasHung'
+    | 'hasCheckFailed'
+    | 'hasLeaseLapsed'
+    | 'isDrilled'
   > {
     const cutOffMs = this.#cutOffSince(vm);
     if (cutOffMs !== null) {
@@ -215,7 +222,7 @@ export class Monitor {
     nowMs: number,
   ): Pick<
     Candidate,
-    'from' | 'failedAtMs' | 'prefer' | 'hasHung' | 'hasLeaseLapsed' | 'isDrilled'
+    'from' | 'failedAtMs' | 'prefer' | 'hasHung' | 'hasCheckFailed' | 'hasLeaseLapsed' | 'isDrilled'
   > {
     const seen = this.#membership.vms.lastSeen(vm);
     const isLater = holder !== null && holder !== seen?.host; // it moved to the holder, unseen
@@ -235,6 +242,7 @@ export class Monitor {
         prefer,
         hasHung,
         hasLeaseLapsed,
+        ...(seen?.hasCheckFailed && { hasCheckFailed: true }),
         ...(seen?.isDrilled && { isDrilled: true }),
       };
     }

@@ -14,6 +14,8 @@ interface LastSeen {
   readonly hasHung: boolean;
   /** The guest was paused without a lease when it left the list: its host killed it, it did not exit by itself. */
   readonly hasLeaseLapsed: boolean;
+  /** It counted as hung only because its service check kept failing. */
+  readonly hasCheckFailed?: true;
   /** A drill has killed the guest. */
   readonly isDrilled?: true;
 }
@@ -88,12 +90,14 @@ export class VmLocations {
       const seen = this.#lastSeen.get(vm);
       if (seen?.host !== host || seen.goneAtMs !== null) continue;
       const lastSignMs = hung?.get(vm);
+      const row = before.find((one) => one.vm === vm);
       this.#lastSeen.set(vm, {
         host,
         goneAtMs: lastSignMs ?? nowMs,
         hasHung: lastSignMs !== undefined,
         hasLeaseLapsed: lapsed?.has(vm) === true,
-        ...(before.some((row) => row.isDrilled && row.vm === vm) && { isDrilled: true }),
+        ...(lastSignMs !== undefined && row?.hung === false && { hasCheckFailed: true }),
+        ...(row?.isDrilled && { isDrilled: true }),
       });
     }
   }

@@ -44,6 +44,8 @@ export type RestartCause =
   | 'guestEnded'
   /** The guest hung on a live host, which killed it. */
   | 'guestHung'
+  /** Its service check kept failing on a live host, which killed it. */
+  | 'serviceFailed'
   /** It is paused on a live host that cannot access its objects. */
   | 'cutOff'
   /** Its host cannot be reached on the HA network, but can be on the storage network. */

@@ -194,6 +194,7 @@ export const RestartReasonSchema = closed({
     Type.Enum([
       'guestEnded',
       'guestHung',
+      'serviceFailed',
       'cutOff',
       'partitioned',
       'daemonEnded',

@@ -52,6 +52,7 @@ const outcomes: Readonly<Record<Entry['outcome'], readonly [string, Tone]>> = {
 const findings: Readonly<Record<Restart['finding'], string>> = {
   guestEnded: 'the guest exited',
   guestHung: 'the guest hung',
+  serviceFailed: 'its service check kept failing',
   cutOff: 'its host lost access to its storage',
   partitioned: 'its host was unreachable on the HA network',
   daemonEnded: 'the daemon of its host exited',

@@ -2,6 +2,7 @@
 // timeline's failovers, or else from the end of that host's coverage.
 
 import type { EventType } from '../../../model/events.ts';
+import type { RestartCause } from '../../../model/ha/restart.ts';
 import type { HistoryEvent, MigrationDetails } from '../../../model/monitoring/history.ts';
 import { type OutageCause, outageCauses } from '../../../model/monitoring/outage-causes.ts';
 import { checkLimits } from '../../../model/vm/service-checks.ts';
@@ -32,6 +33,12 @@ const causeAfter: Partial<Record<EventType, OutageCause>> = {
   'vm.paused': 'paused',
   'vm.rebooting': 'reboot',
   'vm.shutDown': 'shutdown',
+};
+
+const causeOfFinding: Partial<Record<RestartCause, OutageCause>> = {
+  guestEnded: 'guestFailure',
+  guestHung: 'guestFailure',
+  serviceFailed: 'serviceFailure',
 };
 
 const stateAfter: Partial<Record<EventType, State>> = {
@@ -110,8 +117,7 @@ class Replay {
     if (this.#last.host === null || (from ?? this.#host) !== this.#host) return;
     // The note says that no host saw the failure.
     if (parts[0]?.note != null) return this.#vanished(startedAt);
-    const isOfGuest = restart?.finding === 'guestHung' || restart?.finding === 'guestEnded';
-    this.#fail(startedAt, isOfGuest ? 'guestFailure' : 'hostFailure', null);
+    this.#fail(startedAt, causeOfFinding[restart?.finding ?? 'unknown'] ?? 'hostFailure', null);
   }
 
   /** Where the present contradicts the last phase, events are missing. */

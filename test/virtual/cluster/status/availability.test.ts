@@ -91,6 +91,20 @@ it('tells planned downtime, a failing check and a stop apart', async () => {
   });
 });
 
+it('blames the check for the restart that it has caused', async () => {
+  const { cluster, first, report } = await withWeb({
+    checks: ['exec:true'],
+    checkIntervalMs: 1000,
+    checkGraceMs: 3000,
+    whenFailing: 'restart',
+  });
+  await cluster.run(2000);
+  first.guest('web').isServiceBroken = true;
+  await cluster.until(() => cluster.boots('web') === 2, 30_000);
+  await cluster.run(4000);
+  expect(await report()).toMatchObject({ causes: [{ cause: 'serviceFailure', count: 1 }] });
+});
+
 it('follows a VM through a migration', async () => {
   const { cluster, manager, first, report } = await withWeb({ checks: ['exec:true'] });
   await cluster.wait(manager.migrations.start('web', { to: 'host-2' }));

@@ -88,6 +88,10 @@ it('restart a guest that has opted in, as often as a hung one', async () => {
   await cluster.run(12_000);
   expect([state(), cluster.boots('web')]).toEqual(['failing', 4]);
   expect(events(/vm.hung/)[0].text).toContain('fails its service check and will not be restarted');
+  const [outage] = timelineOf(events(/./) as never, { now: 0, isRunning: true } as never);
+  expect(outage.restart?.finding).toBe('serviceFailed');
+  expect(outage.restart?.evidence[0]).toContain('kept failing its service check');
+  expect(events(/./).filter(({ text }) => /\b(hung|hangs)\b/.test(text))).toEqual([]);
 });
 
 it.each<[string, () => Promise<void>]>([
