@@ -3,6 +3,7 @@
 // so only a timeout detects one. A command that may have been sent is never retried on another host: it fails with
 // `outcome-unknown`.
 
+import { setTimeout as sleep } from 'node:timers/promises';
 import { errorCatalogue } from '../../model/errors.ts';
 import type {
   ClusterReply,
@@ -20,6 +21,7 @@ import type { RouteKey } from '../routes/table.ts';
 import { ApiError, explainOldDaemon } from './errors.ts';
 import { type FollowOptions, readEvents } from './event-reader.ts';
 import { denied, exchange, NoAnswer, type Precondition } from './exchange.ts';
+import { isRemote } from './remote/transport.ts';
 import { type DiskPlace, followService, type ServeOptions } from './serve-client.ts';
 
 export { ApiError };
@@ -39,6 +41,10 @@ const slowQuestions: readonly RouteKey[] = [
   'GET /v1/backups',
   'GET /v1/backups/:backup/files',
 ];
+
+/** A URL that stops answering during a command may be the cluster address, on its way to another host. */
+const moveMs = 8000;
+const retryMs = 250;
 
 export function createClient(sockets: readonly string[], options: ClientOptions = {}): ApiClient {
   return new ApiClient(sockets, options);
@@ -142,6 +148,20 @@ export class ApiClient {
     sent: ApiRequest,
     acceptedError?: string,
   ): Promise<{ readonly reply: unknown; readonly socket: string }> {
+    const untilMs = performance.now() + (isRemote(this.#preferred ?? '') ? moveMs : 0);
+    for (; ; await sleep(retryMs)) {
+      try {
+        return await this.#askEach(sent, acceptedError);
+      } catch (error) {
+        if (!(error instanceof NoHostAnswers) || performance.now() >= untilMs) throw error;
+      }
+    }
+  }
+
+  async #askEach(
+    sent: ApiRequest,
+    acceptedError?: string,
+  ): Promise<{ readonly reply: unknown; readonly socket: string }> {
     const failures: string[] = [];
     const others = this.#sockets.filter((socket) => socket !== this.#preferred);
     for (const socket of this.#preferred === null ? others : [this.#preferred, ...others]) {
@@ -180,11 +200,13 @@ export class ApiClient {
   }
 }
 
+class NoHostAnswers extends ApiError {}
+
 function noHostAnswers(failures: readonly string[], { noAnswerTodo }: ClientOptions): ApiError {
   const todo = failures.some((failure) => failure.endsWith(denied))
     ? "Only the daemon's user may use its socket. Run the command as root, for example with sudo."
     : noAnswerTodo;
-  return new ApiError({
+  return new NoHostAnswers({
     code: 'unreachable',
     message: `No host answers (${failures.join('; ') || 'no socket is known'}).`,
     todo:

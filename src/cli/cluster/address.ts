@@ -2,6 +2,7 @@
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Command } from '@commander-js/extra-typings';
+import { isRemote } from '../../api/client/remote/transport.ts';
 import type { ClusterAddressReply } from '../../schema/cluster/address.ts';
 import type { Io } from '../shell/io.ts';
 import type { Session } from '../shell/session.ts';
@@ -30,10 +31,11 @@ export function addAddress(cluster: Command, session: Session): void {
     .argument('<address>', "a free IP address, with the prefix length of the hosts' subnet")
     .examples('holdfast cluster address set 192.0.2.10/24')
     .action(async (address) => {
+      const isLocal = !isRemote(await (await session.client()).answeringSocket());
       const before = await session.call('GET /v1/cluster/address');
       let reply = await session.call('PUT /v1/cluster/address', { body: { address } });
       // This command may be connected through the former address, which is about to go.
-      const polls = before.holder === null ? maxPolls : 0;
+      const polls = isLocal || before.holder === null ? maxPolls : 0;
       for (let poll = 0; poll < polls && reply.holder === null; poll++) {
         await sleep(pollMs);
         reply = await session.call('GET /v1/cluster/address');

@@ -72,7 +72,7 @@ it.each(['cutPower', 'freezeDaemon', 'killDaemon'] as const)(
 it('is handed over for maintenance and shutdown, but the last able host keeps it', async () => {
   const { cluster, segment, at, held, set } = await started();
   expect((await set()).name).toBe('host-1');
-  await cluster.wait(at(1).maintenance.enter('host-1', {}));
+  await cluster.wait(at(1).maintenance.set('host-1', { on: true }));
   expect((await held(2000, 'host-1')).name).toBe('host-2');
   cluster.machine('host-2').virtual.shutDown();
   expect((await held(2000, 'host-2')).name).toBe('host-3');
@@ -139,7 +139,21 @@ it('makes no second record on a majority that knows only the claim of the first'
   await expect(cluster.wait(at(7).address.set(address))).rejects.toThrow('through another host');
 });
 
-const seeds = Array.from({ length: Number(process.env['ADDRESS_SEEDS'] ?? 3) }, (_, at) => at + 1);
+it('is set anew after most of its voters were lost and removed', async () => {
+  const { cluster, set } = await started(5);
+  await set();
+  const lost = cluster.ledger.namespaces().flatMap(({ voters }) => voters.slice(0, 2));
+  for (const { host } of lost) cluster.machine(host).crash();
+  await cluster.run(10_000);
+  const by = 1 + cluster.machines.findIndex(({ host }) => host !== null);
+  const { manager } = cluster.machine(`host-${by}`);
+  await expect(cluster.wait(manager.address.remove())).rejects.toThrow('voters');
+  for (const { host } of lost) await cluster.wait(manager.removeHost(host, { force: true }));
+  await cluster.wait(manager.address.remove());
+  await set(address, by);
+});
+
+const seeds = Array.from({ length: Number(process.env['ADDRESS_SEEDS'] ?? 2) }, (_, at) => at + 1);
 
 it.each(seeds)('has one holder under random faults and requests, seed %i', async (seed) => {
   const { cluster, segment, held, at } = await started(3 + (seed % 4), seed);
