@@ -27,6 +27,11 @@ const loaders = new Map<string, (word: string) => Promise<CommandGroup>>([
   ['project', async () => (await import('./projects/project-commands.ts')).projectCommands],
   ['user', async () => (await import('./access/user-commands.ts')).userCommands],
   ['token', async () => (await import('./access/token-commands.ts')).tokenCommands],
+  ['sso', async () => (await import('./access/sso-commands.ts')).ssoCommands],
+  [
+    'second-factor',
+    async () => (await import('./access/second-factor-commands.ts')).secondFactorCommands,
+  ],
   ['ui', async () => (await import('./access/ui-command.ts')).uiCommand],
   ['login', async () => (await import('./access/login-commands.ts')).loginCommand],
   ['logout', async () => (await import('./access/login-commands.ts')).logoutCommand],

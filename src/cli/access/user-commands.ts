@@ -3,6 +3,7 @@
 import { Argument, Command, Option } from '@commander-js/extra-typings';
 import { utcText } from '../../model/calendar/local-time.ts';
 import { clusterRoles } from '../../model/settings/access.ts';
+import { loginMethodText } from '../../model/settings/sign-in.ts';
 import type { UserReply } from '../../schema/access/access.ts';
 import { UsageError } from '../shell/failure.ts';
 import type { Io } from '../shell/io.ts';
@@ -70,7 +71,8 @@ export function userCommands(session: Session): Command {
     .examples('holdfast user remove alice')
     .action(async (name) => {
       const user = await session.call('DELETE /v1/users/:user', { user: name });
-      session.print(user, () => changeText(session.io, `Removed user ${user.name}.`, user));
+      const again = user.identity ? ', who can sign in again while the provider allows it' : '';
+      session.print(user, () => changeText(session.io, `Removed user ${user.name}${again}.`, user));
     });
   return group;
 }
@@ -111,11 +113,17 @@ function addSetPassword(group: Command, session: Session): void {
 
 function usersText(io: Io, users: readonly UserReply[]): string {
   if (users.length === 0) return 'No users. Create one with `holdfast user create`.\n';
-  const rows = users.map(({ name, role, id, createdAt }) => [name, role, id, utcText(createdAt)]);
+  const rows = users.map((user) => [
+    user.name,
+    user.role,
+    user.id,
+    utcText(user.createdAt),
+    loginMethodText(user),
+  ]);
   const duplicates = new Set(users.flatMap(({ name, duplicate }) => (duplicate ? [name] : [])));
   const warnings = [...duplicates].map(
     (name) =>
       `${io.style('yellow', `Several users are named ${name}.`)} Remove all but one by id.\n`,
   );
-  return columns(io, ['NAME', 'ROLE', 'ID', 'CREATED'], rows) + warnings.join('');
+  return columns(io, ['NAME', 'ROLE', 'ID', 'CREATED', 'LOGIN'], rows) + warnings.join('');
 }

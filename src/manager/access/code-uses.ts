@@ -13,8 +13,8 @@ export const plainCode = (code: string): string => code.replace(/[\s-]/g, '').to
 
 /** It does not say by how much a clock is off: that would tell a guesser a code of the future. */
 export function wrongCode({ self, clock }: AccessContext): HoldfastError {
-  return new HoldfastError('unauthenticated', 'The code is wrong, or a clock is', {
-    todo: `On ${self} it is ${utcText(clock.wallTime())}. Your device must agree within 30 seconds.`,
+  return new HoldfastError('unauthenticated', 'The code is wrong or has expired', {
+    todo: `Your device's clock must be within 30 seconds of that of ${self}, which shows ${utcText(clock.wallTime())}.`,
   });
 }
 

@@ -38,6 +38,11 @@ export function roleOfGroups(sso: SsoSetting, groups: readonly string[]): Cluste
   return roles.findLast((role) => sso.groups[role].some((one) => groups.includes(one))) ?? 'none';
 }
 
+export function loginMethodText(user: { identity?: Identity; secondFactor: boolean }): string {
+  if (user.identity !== undefined) return 'single sign-on';
+  return user.secondFactor ? 'password and code' : 'password';
+}
+
 export type SecondFactor = {
   /** Logins end with it. */
   readonly id: string;

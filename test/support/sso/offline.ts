@@ -1,17 +1,29 @@
-// The sign-in ports for tests that must not reach a network, whatever issuer they make up.
+// The sign-in ports for tests on virtual time, which must not reach a network, whatever issuer they make up. Every
+// sign-in is that of alice, and the code of a time step is its number.
 
-import { HoldfastError } from '../../../src/model/errors.ts';
-import { totp } from '../../../src/platform/sign-in/totp.ts';
-import type { IdentityProvider } from '../../../src/ports/sign-in.ts';
+import type { IdentityProvider, Totp } from '../../../src/ports/sign-in.ts';
 
-const down = () => Promise.reject(new HoldfastError('provider-failed', 'The provider is down'));
+const alice = async () => ({ sub: '1', preferred_username: 'alice', groups: ['staff'] });
 
 const identityProvider: IdentityProvider = {
   check: async () => {},
-  authorizationUrl: down,
-  redeemCode: down,
-  beginDeviceFlow: down,
-  pollDeviceFlow: down,
+  authorizationUrl: async ({ issuer }) => issuer,
+  redeemCode: alice,
+  beginDeviceFlow: async ({ issuer }) => ({
+    deviceCode: 'a',
+    userCode: 'b',
+    url: issuer,
+    intervalMs: 1,
+    lifetimeMs: 1,
+  }),
+  pollDeviceFlow: alice,
+};
+
+let secrets = 0;
+
+const totp: Totp = {
+  create: async () => ({ secret: String((secrets += 1)).padEnd(32, 'A'), uri: 'otpauth:' }),
+  stepOf: async (_secret, code) => (/^\d+$/.test(code) ? Number(code) : null),
 };
 
 export const offlineSignIn = { totp, identityProvider };

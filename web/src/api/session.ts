@@ -58,6 +58,7 @@ export const recoveryCodes = signal<readonly string[] | null>(null);
 export async function logIn(body: BrowserLoginRequest): Promise<void> {
   loginProblem.value = null;
   const { recoveryCodes: codes, ...reply } = await call('POST /v1/browser-session', { body });
+  loginProblem.value = null;
   recoveryCodes.value = codes ?? null;
   set(reply);
 }
@@ -81,10 +82,13 @@ export async function logOut(): Promise<void> {
 }
 
 async function load(): Promise<void> {
+  const before = session.peek();
   try {
     set(await call('GET /v1/browser-session'));
   } catch (thrown) {
     const error = asApiError(thrown);
+    // An enrolment ends the session, and begins another.
+    if (session.peek() !== before) return;
     const wasLoggedIn = Boolean(session.value);
     if (error.status !== 401 && wasLoggedIn) return;
     if (error.status !== 401) loginProblem.value = error;

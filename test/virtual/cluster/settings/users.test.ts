@@ -134,3 +134,69 @@ it('opens no port and records nothing below feature level 2', async () => {
   );
   expect(events).toEqual([]);
 });
+
+async function withSecondFactor() {
+  const cluster = await QuietCluster.started({ hosts: 2 });
+  const [one, two] = [accessAt(cluster, 1), accessAt(cluster, 2)];
+  await cluster.wait(one.users.create({ name: 'ann', role: 'admin', password }));
+  const enrol = { secret: 'A', code: '1' };
+  const { recoveryCodes = [] } = await cluster.wait(
+    one.logins.login('ann', password, 'a', { enrol }),
+  );
+  const attempt = ({ logins }: Access, code: string): Promise<string> =>
+    logins.login('ann', password, unique(), { code }).then(() => 'ok', String);
+  return { cluster, one, two, recoveryCodes, attempt };
+}
+
+it('accepts a code once on all hosts, also at the same moment', async () => {
+  const { cluster, one, two, recoveryCodes, attempt } = await withSecondFactor();
+  for (const code of ['2', recoveryCodes[0]!]) {
+    expect(await cluster.wait(attempt(one, code))).toBe('ok');
+    expect(await cluster.wait(attempt(two, code))).toContain('already used');
+  }
+  for (const [delayMs, code] of ['3', '4', '5', ...recoveryCodes.slice(1)].entries()) {
+    const early = [attempt(one, code), attempt(one, code)];
+    await cluster.run(delayMs);
+    const results = await cluster.wait(Promise.all([...early, attempt(two, code)]));
+    expect(results.filter((result) => result === 'ok').length).toBeLessThan(2);
+    expect(results.join()).toContain('already used');
+  }
+});
+
+it('limits wrong codes on all hosts together, but not recovery codes', async () => {
+  const { cluster, one, two, recoveryCodes, attempt } = await withSecondFactor();
+  for (let count = 0; count < 10; count += 1) {
+    expect(await cluster.wait(attempt(count % 2 ? one : two, 'x'))).toContain('code is wrong');
+  }
+  expect(await cluster.wait(attempt(accessAt(cluster, 1), '2'))).toContain('too many wrong codes');
+  expect(await cluster.wait(attempt(two, recoveryCodes[0]!))).toBe('ok');
+});
+
+it('ends a login that a partition has let in without a second factor', async () => {
+  const { cluster, one, two } = await withSecondFactor();
+  await cluster.wait(one.factors.reset('ann'));
+  cluster.world.isolate('both', 'host-1');
+  await cluster.wait(one.factors.setRequired(true));
+  const { token } = await cluster.wait(two.logins.login('ann', password, 'a'));
+  cluster.world.heal('both');
+  await cluster.run(5000);
+  expect(() => two.tokens.authenticate(token)).toThrow('revoked');
+});
+
+it('shares a single sign-on and its revocation between hosts', async () => {
+  const cluster = await QuietCluster.started({ hosts: 2 });
+  const [one, two] = [accessAt(cluster, 1), accessAt(cluster, 2)];
+  await cluster.wait(
+    one.sso.configure({
+      issuer: 'https://id.invalid',
+      clientId: 'c',
+      groups: { viewer: ['staff'] },
+    }),
+  );
+  const { token } = await cluster.wait(
+    two.sso.finishInBrowser({ origin: '', secret: '' }, '', 'a'),
+  );
+  expect(one.tokens.authenticate(token)).toMatchObject({ user: 'sso:alice', role: 'viewer' });
+  await cluster.wait(one.users.remove('sso:alice'));
+  expect(() => two.tokens.authenticate(token)).toThrow('revoked');
+});

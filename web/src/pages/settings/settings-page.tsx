@@ -9,6 +9,7 @@ import { HighAvailability } from './high-availability.tsx';
 import { MigrationLimits } from './migration-limits.tsx';
 import { Notifications } from './notifications.tsx';
 import { Policies } from './policies.tsx';
+import { SignIn } from './sign-in.tsx';
 
 const tabs = [
   {
@@ -19,6 +20,7 @@ const tabs = [
   { key: 'policies', label: 'Storage policies', cards: [Policies] },
   { key: 'balancing', label: 'Balancing', cards: [VmBalancing, DiskBalancing] },
   { key: 'notifications', label: 'Notifications', cards: [Notifications] },
+  { key: 'login', label: 'Login', cards: [SignIn] },
 ] as const;
 
 export function SettingsPage() {

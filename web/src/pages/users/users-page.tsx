@@ -1,8 +1,9 @@
 // Users and their tokens. Others than admins see only their own tokens.
 
-import { KeyRound, Plus, Shield, Trash2 } from 'lucide-preact';
+import { KeyRound, Plus, Shield, ShieldOff, Trash2 } from 'lucide-preact';
 import type { ComponentChildren } from 'preact';
 import { useState } from 'preact/hooks';
+import { loginMethodText } from '../../../../src/model/settings/sign-in.ts';
 import type { UserReply } from '../../../../src/schema/access/access.ts';
 import { call } from '../../api/client.ts';
 import { useResource } from '../../api/resource.ts';
@@ -16,26 +17,86 @@ import { toastSaved } from '../../components/saved.ts';
 import { Loaded, Notice } from '../../components/states.tsx';
 import { type Column, Table } from '../../components/table.tsx';
 import { formatTime } from '../../format.ts';
+import { OwnSecondFactor } from './own-second-factor.tsx';
 import { Tokens } from './tokens.tsx';
 import { CreateUserDialog, PasswordDialog, RoleDialog } from './user-dialogs.tsx';
 
-function askToRemove({ id, name }: UserReply): void {
+function askToRemove({ id, name, identity }: UserReply): void {
+  const again = identity ? ' The user can sign in again while the provider allows it.' : '';
   const own = id === session.value?.userId ? ' This is you, so you will be logged out.' : '';
   confirm({
     title: `Remove user ${name}?`,
-    body: `The user's logins and API tokens end too. This cannot be undone.${own}`,
+    body: `The user's logins and API tokens end too. This cannot be undone.${again}${own}`,
     action: 'Remove',
     run: async () =>
       toastSaved(`Removed user ${name}`, await call('DELETE /v1/users/:user', { user: id })),
   });
 }
 
+function askToReset({ id, name }: UserReply): void {
+  confirm({
+    title: `Reset the second factor of ${name}?`,
+    body: "The user's logins end. Whoever has the password can then log in, and set up a new factor.",
+    action: 'Reset',
+    run: async () =>
+      toastSaved(
+        `${name} has no second factor`,
+        await call('DELETE /v1/users/:user/second-factor', { user: id }),
+      ),
+  });
+}
+
+function UserActions({
+  user,
+  open,
+}: {
+  user: UserReply;
+  open: (dialog: ComponentChildren) => void;
+}) {
+  const close = () => open(null);
+  return (
+    <span style={{ display: 'inline-flex' }}>
+      {user.secondFactor && (
+        <Button
+          variant="quiet"
+          icon={ShieldOff}
+          label={`Reset the second factor of ${user.name}`}
+          onClick={() => askToReset(user)}
+        />
+      )}
+      {user.identity === undefined && (
+        <>
+          <Button
+            variant="quiet"
+            icon={Shield}
+            label={`Change the role of ${user.name}`}
+            onClick={() => open(<RoleDialog user={user} onClose={close} />)}
+          />
+          <Button
+            variant="quiet"
+            icon={KeyRound}
+            label={`Set the password of ${user.name}`}
+            onClick={() => open(<PasswordDialog user={user} onClose={close} />)}
+          />
+        </>
+      )}
+      <Button
+        variant="quiet"
+        icon={Trash2}
+        label={`Remove ${user.name}`}
+        onClick={() => askToRemove(user)}
+      />
+    </span>
+  );
+}
+
 export function UsersPage() {
   const isAdmin = session.value?.role === 'admin';
   const users = useResource('GET /v1/users', {
     isEnabled: isAdmin,
-    when: ({ type }) => type === 'audit.change',
+    when: ({ type }) => type === 'audit.change' || type === 'audit.login',
   });
+  const own = useResource('GET /v1/session/second-factor', {}).data;
   const [dialog, open] = useState<ComponentChildren>(null);
   const close = () => open(null);
   const columns: Column<UserReply>[] = [
@@ -51,38 +112,20 @@ export function UsersPage() {
       sortBy: ({ name }) => name,
     },
     { header: 'Role', cell: ({ role }) => role, sortBy: ({ role }) => role },
+    { header: 'Login', secondary: true, cell: loginMethodText },
     { header: 'Created', secondary: true, cell: ({ createdAt }) => formatTime(createdAt) },
     {
       header: 'Actions',
       align: 'end',
-      width: '132px',
-      cell: (user) => (
-        <span style={{ display: 'inline-flex' }}>
-          <Button
-            variant="quiet"
-            icon={Shield}
-            label={`Change the role of ${user.name}`}
-            onClick={() => open(<RoleDialog user={user} onClose={close} />)}
-          />
-          <Button
-            variant="quiet"
-            icon={KeyRound}
-            label={`Set the password of ${user.name}`}
-            onClick={() => open(<PasswordDialog user={user} onClose={close} />)}
-          />
-          <Button
-            variant="quiet"
-            icon={Trash2}
-            label={`Remove ${user.name}`}
-            onClick={() => askToRemove(user)}
-          />
-        </span>
-      ),
+      width: '168px',
+      cell: (user) => <UserActions user={user} open={open} />,
     },
   ];
   const actions = (
     <>
-      <Button onClick={() => open(<PasswordDialog onClose={close} />)}>Change my password</Button>
+      {own?.local && (
+        <Button onClick={() => open(<PasswordDialog onClose={close} />)}>Change my password</Button>
+      )}
       <Button
         variant="primary"
         icon={Plus}
@@ -106,6 +149,7 @@ export function UsersPage() {
       ) : (
         <Notice>Only an admin can list and change users. These are your own tokens.</Notice>
       )}
+      {own?.local && <OwnSecondFactor {...own} />}
       <Tokens users={users.data ?? []} />
       {dialog}
     </Page>

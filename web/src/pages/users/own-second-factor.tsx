@@ -1,0 +1,81 @@
+// The second factor of the user who is logged in.
+
+import type { ComponentChildren } from 'preact';
+import { useState } from 'preact/hooks';
+import type { OwnSecondFactorReply } from '../../../../src/schema/access/sign-in.ts';
+import { call } from '../../api/client.ts';
+import { logIn, session } from '../../api/session.ts';
+import {
+  beginEnrolment,
+  CodeField,
+  type Enrolment,
+  EnrolmentFields,
+} from '../../app/second-factor.tsx';
+import { Button } from '../../components/button.tsx';
+import { Card } from '../../components/card.tsx';
+import { Dialog } from '../../components/dialog.tsx';
+import { binder, TextField } from '../../components/fields.tsx';
+import { toastSaved } from '../../components/saved.ts';
+
+/** Without `enrolment`, it removes the factor. */
+function FactorDialog(props: { enrolment?: Enrolment; hasOne: boolean; onClose: () => void }) {
+  const { enrolment, hasOne, onClose } = props;
+  const [form, setForm] = useState({ password: '', code: '', newCode: '' });
+  const bind = binder(form, setForm);
+  async function save(): Promise<void> {
+    const { newCode, ...body } = form;
+    if (enrolment === undefined) {
+      toastSaved(
+        'Removed your second factor',
+        await call('POST /v1/session/second-factor/remove', { body }),
+      );
+    } else {
+      const enrol = { secret: enrolment.secret, code: newCode };
+      await logIn({ ...body, user: session.value?.user ?? '', enrol });
+    }
+  }
+  return (
+    <Dialog
+      title={enrolment ? 'Set up a second factor' : 'Remove your second factor'}
+      submitLabel="Confirm"
+      onClose={onClose}
+      onSubmit={save}
+    >
+      {enrolment && <EnrolmentFields enrolment={enrolment} {...bind('newCode')} />}
+      <TextField
+        label="Password"
+        type="password"
+        autocomplete="current-password"
+        required
+        {...bind('password')}
+      />
+      {hasOne && <CodeField label="Code of the present factor" {...bind('code')} />}
+      <p class="muted">This ends {enrolment ? 'your other' : 'all your'} logins.</p>
+    </Dialog>
+  );
+}
+
+export function OwnSecondFactor({ enrolled, required, recoveryCodesLeft }: OwnSecondFactorReply) {
+  const [dialog, open] = useState<ComponentChildren>(null);
+  const common = { hasOne: enrolled, onClose: () => open(null) };
+  const setUp = async () =>
+    open(<FactorDialog {...common} enrolment={await beginEnrolment(session.value?.user ?? '')} />);
+  const actions = (
+    <>
+      {enrolled && !required && (
+        <Button onClick={() => open(<FactorDialog {...common} />)}>Turn off</Button>
+      )}
+      <Button onClick={setUp}>{enrolled ? 'Replace' : 'Set up'}</Button>
+    </>
+  );
+  return (
+    <Card title="Your second factor" actions={actions}>
+      <p>
+        {enrolled
+          ? `Your logins need a code. Recovery codes left: ${recoveryCodesLeft}.`
+          : 'You have none. With one, a login also needs a code from an authenticator app.'}
+      </p>
+      {dialog}
+    </Card>
+  );
+}
