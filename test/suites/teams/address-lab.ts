@@ -9,7 +9,7 @@ import { bridgedLab } from '../../e2e/support/bridged-lab.ts';
 
 export const clusterIp = segmentAddress(100);
 export const clusterUrl = `https://${clusterIp}:7443`;
-export const password = 'a long test password';
+const password = 'a long test password';
 export const patiently = { timeout: 60_000, interval: 100 };
 
 export async function addressLab(signal: AbortSignal) {

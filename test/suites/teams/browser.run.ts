@@ -1,11 +1,14 @@
-// A user's page at the cluster address, while the host behind it loses power.
+// A user signs in through the provider at the cluster address, and works on while the host behind it loses power.
 
+import { spawn } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
+import { createInterface } from 'node:readline';
 import { chromium } from 'playwright-core';
 import { expect, it, onTestFinished } from 'vitest';
+import { segmentAddress } from '../../../src/lab/infra/guest-network.ts';
 import { besideHosts } from '../../../src/lab/infra/namespaces.ts';
 import { violations } from '../../e2e/support/browser.ts';
-import { addressLab, clusterIp, clusterUrl, password, patiently } from './address-lab.ts';
+import { addressLab, clusterIp, clusterUrl, patiently } from './address-lab.ts';
 
 async function pageOnClient(lab: string, folder: string) {
   const executablePath = `${folder}/chromium`;
@@ -19,8 +22,24 @@ async function pageOnClient(lab: string, folder: string) {
   return page;
 }
 
+/** Resolves with the settings for single sign-on. The provider ends with the lab. */
+async function providerOnClient(lab: string) {
+  const script = ['scripts/node.sh', 'test/support/sso/provider-process.ts'];
+  const [program, ...args] = [
+    ...besideHosts(lab),
+    ...script,
+    segmentAddress(1),
+    `${clusterUrl}/sso/callback`,
+  ];
+  const { stdout } = spawn(program, args, { stdio: ['pipe', 'pipe', 'inherit'] });
+  for await (const line of createInterface(stdout))
+    if (line.startsWith('{')) return JSON.parse(line);
+  throw new Error('The provider has not started');
+}
+
 it('keeps a page and its console working when the holder loses power', async ({ signal }) => {
   const { cli, ip, cluster, folder, names, holderAfter } = await addressLab(signal);
+  await cluster.client.call('PATCH /v1/sso', { body: await providerOnClient(cluster.lab.id) });
   await cli(`cluster address set ${clusterIp}/24`);
   const vmHost = names.at((await holderAfter(null)) === 'h3' ? 0 : -1);
   await cli('vm create web --memory 96M --disk 16M');
@@ -30,9 +49,10 @@ it('keeps a page and its console working when the holder loses power', async ({ 
   const click = (role: 'button' | 'link', name: string) =>
     page.getByRole(role, { name, exact: true }).click();
   await page.goto(`${clusterUrl}/vms/web/console`);
-  await page.getByLabel('User').fill('alice');
-  await page.getByLabel('Password').fill(password);
-  await click('button', 'Log in');
+  await click('button', 'Use single sign-on');
+  await page.getByLabel('Account').fill('alice');
+  await click('button', 'Sign in');
+  await page.getByText('sso:alice').waitFor();
   await page.getByText(`Connected on ${vmHost}`).waitFor();
   await page.evaluate('window.isSamePage = true');
 
@@ -72,7 +92,6 @@ it('keeps a page and its console working when the holder loses power', async ({ 
   expect(await violations(page)).toEqual([]);
   await click('button', 'Set address');
   await page.getByLabel('Address', { exact: true }).fill('');
-  await page.screenshot({ path: '/tmp/address.png' });
   await click('button', 'Remove');
   await expect.poll(() => cli('cluster address show', next), patiently).toContain('no address');
   expect(await page.evaluate('window.isSamePage')).toBe(true);
