@@ -16,7 +16,7 @@ SUITES := $(sort unit e2e debian long $(notdir $(wildcard test/suites/*)))
 BENCHMARKS := $(basename $(notdir $(wildcard bench/*.ts)))
 
 .PHONY: build help setup demo package check test bench lint format golden reference screenshots clean
-.PHONY: explore soak planted-bugs crash-test packages node24 minio guest debian-image package-root
+.PHONY: explore fuzz soak planted-bugs crash-test packages node24 minio guest debian-image package-root
 .DELETE_ON_ERROR:
 
 build: dist/.built dist/web/index.html dist/qemu/guard dist/process-guest/process-guest ## compile the program into dist/
@@ -66,6 +66,9 @@ clean: ## remove dist/ and build/
 
 explore: build ## random faults on virtual time; SEEDS=100000, ARGS="--minutes 60 --from 5000"
 	@bin/holdfast sim explore --seeds $(or $(SEEDS),1000) $(ARGS)
+
+fuzz: node24 node_modules/.stamp ## mutated input for the parsers; RUNS=100000 for each, SEED=7
+	@FUZZ_RUNS=$(or $(RUNS),30000) FUZZ_SEED=$(or $(SEED),$$(date +%s)) $(SANDBOX) $(TS_NODE) $(VITEST) --project machine test/machine/fuzz $(ARGS)
 
 soak: packages-test build guest ## random faults on real daemons, for hours; HOURS=0.1 SEED=7
 	@$(RUN) scripts/soak.ts $(if $(HOURS),--hours $(HOURS)) $(if $(SEED),--seed $(SEED)) $(ARGS)

@@ -313,7 +313,13 @@ async function assertComplete(image: Image, info: Info): Promise<void> {
   }
   const file = await stat(path);
   if (!file.isFile() || extents.some(({ filename }) => filename !== path)) return;
-  let endBytes = format === 'qcow2' ? await compressedEnd(path) : 0;
+  const compressedBytes = format === 'qcow2' ? await compressedEnd(path) : 0;
+  if (compressedBytes === null)
+    throw new UsageError(
+      `${path} is damaged or truncated: its tables do not fit into it.`,
+      copyAgain,
+    );
+  let endBytes = compressedBytes;
   const map = await qemuImg(['map', '--output=json', ...alone], (line) => {
     const [, length, offset] = /"length": (\d+).*"data": true.*"offset": (\d+)/.exec(line) ?? [];
     if (offset !== undefined) endBytes = Math.max(endBytes, Number(offset) + Number(length));

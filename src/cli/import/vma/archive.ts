@@ -73,6 +73,14 @@ export async function readHeader(file: string, input: ByteReader): Promise<VmaHe
     if (sizeBytes > limits.maxDiskBytes)
       throw new UsageError(`${file} has a disk that is too large for Holdfast.`, '');
   }
+  // `MissingClusters` takes 2 MiB for each TiB.
+  if (
+    [...devices.values()].reduce((sum, { sizeBytes }) => sum + sizeBytes, 0) > limits.maxDiskBytes
+  )
+    throw new UsageError(
+      `The disks in ${file} are too large together.`,
+      'Unpack it with `vma extract`, and import the disks.',
+    );
   return { uuid: header.subarray(8, 24), configs, devices };
 }
 

@@ -160,12 +160,18 @@ export async function* runsOf(store: Datastore, extent: Extent): AsyncGenerator<
   }
   const { grainBytes, tableEntries, entryBytes } = format;
   const count = Math.ceil(sizeBytes / (grainBytes * tableEntries));
-  const directory = await readExactly(store, path, format.directoryOffset, count * entryBytes);
+  // The directory and the tables do not overlap, so together they fit into the file. A server may not tell its size.
+  let unreadBytes = (await store.status(path))?.sizeBytes || Number.POSITIVE_INFINITY;
+  const readMetadata = (offset: number, entries: number): Promise<Buffer> => {
+    unreadBytes -= entries * entryBytes;
+    if (unreadBytes < 0) throw truncated(path);
+    return readExactly(store, path, offset, entries * entryBytes);
+  };
+  const directory = await readMetadata(format.directoryOffset, count);
   const runsOfTable = async (index: number): Promise<Run[]> => {
     const place = format.table(directory, index * entryBytes);
     if (place === absent) return [];
-    const table =
-      place === zeros ? null : await readExactly(store, path, place, tableEntries * entryBytes);
+    const table = place === zeros ? null : await readMetadata(place, tableEntries);
     const runs: Run[] = [];
     for (let entry = 0; entry < tableEntries; entry++) {
       const at = (index * tableEntries + entry) * grainBytes;
