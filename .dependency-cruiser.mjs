@@ -40,6 +40,7 @@ const mayImport = {
     'ha',
     'manager',
     'import',
+    'platform/net/identity.ts',
     'platform/net/nbd-socket.ts',
   ],
   yaml: ['model'],

@@ -10,14 +10,16 @@ import { dirname } from 'node:path';
 import type { CertificateStore } from '../host/options.ts';
 import { HoldfastError } from '../model/errors.ts';
 import type { HostId } from '../model/ids.ts';
+import { type CertificateVersion, isOlder } from '../model/revocation.ts';
 import { smallFile, syncFolder, writeFileDurably } from '../platform/disk/durable-file.ts';
-import { readIdentity, type TlsCredentials } from '../platform/net/identity.ts';
+import { type HostIdentity, readIdentity, type TlsCredentials } from '../platform/net/identity.ts';
 import { installationOf, type Members } from '../platform/net/members.ts';
 import { createHostRequest, isIssuedFor, signHost } from '../platform/net/pki.ts';
 import { readCaKey } from './ca-key.ts';
 import type { HostConfig } from './config.ts';
 
 type Config = Pick<HostConfig, 'name' | 'dataDir' | 'tls'>;
+type MemberEntries = Pick<Members, 'get' | 'mergeInBackground'>;
 
 const nextKeyPath = (keyPath: string): string => `${keyPath}.next`;
 const identityOf = (certificate: string) =>
@@ -26,14 +28,14 @@ const identityOf = (certificate: string) =>
 export class HostCredentials implements CertificateStore {
   readonly installation: number;
   readonly #config: Config;
-  readonly #members: Pick<Members, 'get'>;
+  readonly #members: MemberEntries;
   readonly #listeners: ((credentials: TlsCredentials) => void)[] = [];
   #current: TlsCredentials;
   #isReplacing = false;
 
   /** Rejects with `bad-request` if the files are another host's, as in a copy of its folder: the others would take this
    * host for that one. */
-  static async open(config: Config, members: Pick<Members, 'get'>): Promise<HostCredentials> {
+  static async open(config: Config, members: MemberEntries): Promise<HostCredentials> {
     const { name, tls } = config;
     const ca = await readFile(tls.ca, 'utf8');
     const certificate = await readFile(tls.certificate, 'utf8');
@@ -47,14 +49,25 @@ export class HostCredentials implements CertificateStore {
     }
     // A folder that cannot be written must not keep the host from running its guests.
     const next = await smallFile(nextKeyPath(await realpath(tls.key))).read();
-    await settleKey(tls).catch(() => {});
+    const isSettled = await settleKey(tls).then(
+      () => true,
+      () => false,
+    );
     const key = next !== null && fits(certificate, next) ? next : await readFile(tls.key, 'utf8');
-    return new HostCredentials(config, members, { ca, certificate, key }, identity.installation);
+    const opened = new HostCredentials(
+      config,
+      members,
+      { ca, certificate, key },
+      identity.installation,
+    );
+    // Completes a rotation that was interrupted after its commit.
+    if (isSettled) opened.revokeBefore(name, identity);
+    return opened;
   }
 
   private constructor(
     config: Config,
-    members: Pick<Members, 'get'>,
+    members: MemberEntries,
     credentials: TlsCredentials,
     installation: number,
   ) {
@@ -68,11 +81,23 @@ export class HostCredentials implements CertificateStore {
     return this.#current;
   }
 
+  get version(): Required<CertificateVersion> {
+    const { installation, generation } = identityOf(this.#current.certificate) as HostIdentity;
+    return { installation, generation };
+  }
+
+  revokeBefore(host: HostId, version: Required<CertificateVersion>): boolean {
+    const member = this.#members.get(host);
+    if (member === undefined || installationOf(member) !== version.installation) return false;
+    const entry = { ...member, generation: version.generation };
+    return isOlder(member, version) && this.#members.mergeInBackground([entry], host);
+  }
+
   onChange(listener: (credentials: TlsCredentials) => void): void {
     this.#listeners.push(listener);
   }
 
-  async sign(host: HostId, request: string): Promise<string> {
+  async sign(host: HostId, request: string, generation?: number): Promise<string> {
     const member = this.#members.get(host);
     if (member === undefined || member.removed) {
       throw new HoldfastError('unknown-host', `The cluster has no host ${host}`);
@@ -82,7 +107,14 @@ export class HostCredentials implements CertificateStore {
       throw new HoldfastError('unauthorized', `${this.#config.name} does not have the CA key`);
     }
     const authority = { certificate: this.#current.ca, key };
-    return signHost(authority, request, host, undefined, installationOf(member));
+    return signHost(
+      authority,
+      request,
+      host,
+      undefined,
+      installationOf(member),
+      generation ?? member.generation,
+    );
   }
 
   async replace(certify: (request: string) => Promise<string>): Promise<string> {
@@ -95,7 +127,11 @@ export class HostCredentials implements CertificateStore {
       const { ca } = this.#current;
       const identity = (await isIssuedFor(ca, certificate, key)) ? identityOf(certificate) : null;
       const isOwn = identity?.role === 'host' && identity.name === name;
-      if (!isOwn || identity.installation !== this.installation) {
+      if (
+        !isOwn ||
+        identity.installation !== this.installation ||
+        isOlder(identity, this.version)
+      ) {
         throw new HoldfastError('conflict', `The new certificate does not fit ${name}`);
       }
       await this.#install({ ca, certificate, key });

@@ -6,6 +6,7 @@ import type { RemoteOptions } from '../api/server/access/remote-access.ts';
 import type { Host } from '../host/create-host.ts';
 import { createAccess } from '../manager/access/access.ts';
 import { parseAddress } from '../model/address.ts';
+import { formatRevocations, revocationsOf } from '../model/revocation.ts';
 import type { Members } from '../platform/net/members.ts';
 import { createSecrets } from '../platform/secrets.ts';
 import { createIdentityProvider } from '../platform/sign-in/identity-provider.ts';
@@ -45,6 +46,7 @@ export function remoteOptions(
     https: {
       url: configuredUrl(config),
       webFolder,
+      revoked: () => formatRevocations(revocationsOf(members.all())),
       announce: () => publishUrl(config, host.settings),
       address: api.listen?.host ?? parseAddress(ha.address)?.host ?? 'localhost',
       port: api.listen?.port ?? null,

@@ -1,7 +1,8 @@
 // The daemon's connections to other hosts: its two networks, the streams of migrations, and those of its I/O workers.
 
 import { HoldfastError } from '../model/errors.ts';
-import { installationOf, type Members } from '../platform/net/members.ts';
+import { oldestAccepted } from '../model/revocation.ts';
+import type { Members } from '../platform/net/members.ts';
 import { TlsMigrationStreams } from '../platform/net/migration-streams.ts';
 import { createTlsTransport } from '../platform/net/tls-transport.ts';
 import type { HostPorts } from '../ports/ports.ts';
@@ -36,7 +37,7 @@ export function createTransports(daemon: Daemon) {
       random,
       log,
       idleTimeoutMs,
-      installationOf: (other) => installationOf(members.get(other)),
+      memberOf: members.get,
       onSuperseded(by) {
         if (noteSuperseded(members, config.name, by)) membersChanged();
       },
@@ -64,6 +65,10 @@ export function createTransports(daemon: Daemon) {
   for (const user of [storageNetwork, haNetwork, migrations]) {
     certificates.onChange((next) => user.setCredentials(next));
   }
+  for (const user of [storageNetwork, haNetwork, migrations, workers]) {
+    // Deferred, because the change may come from within a frame of a session that ends.
+    members.onChange(() => clock.defer(() => user?.closeRevoked()));
+  }
   return { storageNetwork, haNetwork, migrations, workers };
 }
 
@@ -82,7 +87,7 @@ function openWorkers(
     peer(host) {
       const member = members.get(host);
       if (member === undefined || member.removed) return null;
-      return { address: member.storageAddress, installation: installationOf(member) };
+      return { address: member.storageAddress, ...oldestAccepted(member) };
     },
   });
 }

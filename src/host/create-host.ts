@@ -75,7 +75,8 @@ export class Host {
     );
     const { caKey, certificates } = options;
     this.#caKeySharing = caKey && new CaKeySharing(base, caKey, () => this.#broadcastMembers());
-    this.#certificateRotation = certificates && new CertificateRotation(base, certificates);
+    this.#certificateRotation =
+      certificates && new CertificateRotation(base, certificates, () => this.membersChanged());
     this.#nameReuse = new NameReuse(base);
     this.claimName = createNameClaims({
       peer: networks.storage,

@@ -13,8 +13,20 @@ export interface MemberMessages {
   'cluster.fetchCaKey': Message<{ readonly holders: readonly HostId[] }>;
   /** The receiver is to replace its key and certificate. The response is the new certificate's fingerprint. */
   'cluster.rotateCertificate': Message<null, string>;
+  /** The same, with a certificate of the next generation. The sender then revokes the earlier ones. */
+  'cluster.nextCertificate': Message<
+    null,
+    {
+      readonly certificateFingerprint: string;
+      readonly installation: number;
+      readonly generation: number;
+    }
+  >;
   /** The response is a certificate for the sender's own name and the key of this signing request, as PEM. */
-  'cluster.signCertificate': Message<{ readonly request: string }, string>;
+  'cluster.signCertificate': Message<
+    { readonly request: string; readonly generation?: number },
+    string
+  >;
   /** The sender wants to give a removed host's name to a new installation. It may after `waitMs`. */
   'cluster.reuseName': Message<{ readonly host: HostId }, { readonly waitMs: number }>;
   /** The sender is about to admit a host under a new name. The response is the issuer that is doing so already, or null. */

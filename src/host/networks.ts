@@ -22,9 +22,9 @@ export class Networks {
     this.#ports = ports;
     this.#members = members;
     // Removed hosts are still dialled, so that they learn of their removal. Nothing that they send is accepted: what
-    // they know may have been deleted here, and must not come back.
+    // they know may have been deleted here, and must not come back. They are sent only the member list.
     const isHeard = (host: HostId) => !members.isRemoved(host);
-    const common = { self, clock: ports.clock, log, isHeard };
+    const common = { self, clock: ports.clock, log, isHeard, toUnheard: 'cluster.members' };
     this.storage = createPeer({ ...common, network: 'storage', transport: ports.storageNetwork });
     this.ha = createPeer({ ...common, network: 'HA', transport: ports.haNetwork });
   }

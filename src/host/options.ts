@@ -5,6 +5,7 @@ import type { Build } from '../model/feature-level.ts';
 import type { HostKind } from '../model/host.ts';
 import type { HostId, VmId } from '../model/ids.ts';
 import type { Timings } from '../model/limits.ts';
+import { type CertificateVersion } from '../model/revocation.ts';
 import type { SmallFile } from '../ports/small-file.ts';
 import type { RequestCheck } from '../schema/vm/vm-request-check.ts';
 import type { FullnessThresholds } from '../storage/devices/fullness.ts';
@@ -58,8 +59,12 @@ export interface CaKeyStore {
 
 /** This host's key and certificate. */
 export interface CertificateStore {
+  /** Of this host's certificate. */
+  readonly version: Required<CertificateVersion>;
+  /** Notes in the member list that a host has saved this certificate. Returns whether the list has changed. */
+  revokeBefore(host: HostId, version: Required<CertificateVersion>): boolean;
   /** Certifies the key of a signing request for a member. Rejects if this host does not have the CA key. */
-  sign(host: HostId, request: string): Promise<string>;
+  sign(host: HostId, request: string, generation?: number): Promise<string>;
   /** Generates a key, has `certify` answer its signing request, saves both and uses them for new connections. Resolves
    * with the SHA-256 fingerprint of the certificate. */
   replace(certify: (request: string) => Promise<string>): Promise<string>;

@@ -74,6 +74,7 @@ export const featureLevels = {
   'A paused backup schedule': 3,
   'A project': 3,
   'A queue of standby guests': 3,
+  'Revoking a certificate': 3,
   'A schedule that verifies or tests': 3,
   'A second factor': 3,
   'A service check': 3,

@@ -18,15 +18,23 @@ export class Links {
   readonly #transport: Transport;
   readonly #clock: Clock;
   readonly #loopback: (frame: Frame) => void;
+  readonly #maySend: (to: HostId, frame: Frame) => boolean;
   readonly #up = new Set<HostId>();
   readonly #sessionNumbers = new Map<HostId, number>();
   #isStopped = false;
 
-  constructor(self: HostId, transport: Transport, clock: Clock, loopback: (frame: Frame) => void) {
+  constructor(
+    self: HostId,
+    transport: Transport,
+    clock: Clock,
+    loopback: (frame: Frame) => void,
+    maySend: (to: HostId, frame: Frame) => boolean,
+  ) {
     this.#self = self;
     this.#transport = transport;
     this.#clock = clock;
     this.#loopback = loopback;
+    this.#maySend = maySend;
   }
 
   get isStopped(): boolean {
@@ -57,7 +65,7 @@ export class Links {
 
   /** Returns false if the frame cannot be sent. With `onSent`, the frame may queue while others overtake it. */
   send(to: HostId, frame: Frame, onSent?: () => void): boolean {
-    if (this.#isStopped) return false;
+    if (this.#isStopped || (to !== this.#self && !this.#maySend(to, frame))) return false;
     // This reference travels with the frame, which may outlast its request.
     retainBuffer(frame.payload);
     if (to !== this.#self) return this.#transport.send(to, encodeFrame(frame), onSent);
@@ -74,7 +82,7 @@ export class Links {
     const encode = hosts.length > manyHosts ? encodeForMany : encodeFrame;
     for (const host of hosts) {
       if (host === this.#self || this.#isStopped) this.send(host, frame);
-      else this.#transport.send(host, (chunks ??= encode(frame)));
+      else if (this.#maySend(host, frame)) this.#transport.send(host, (chunks ??= encode(frame)));
     }
   }
 

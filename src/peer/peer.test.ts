@@ -15,13 +15,15 @@ import { createPeer, type Reply } from './peer.ts';
 const a = hostId('a');
 
 /** A peer on a transport that the test controls. */
-function peerWithTransport() {
+function peerWithTransport(isHeard = () => true) {
   const sent: string[] = [];
   const clock = new VirtualClock();
   let events: TransportEvents | null = null;
   const peer = createPeer({
     self: hostId('b'),
     network: 'storage',
+    isHeard,
+    toUnheard: 'members',
     clock,
     log: new SilentLog(),
     transport: {
@@ -187,4 +189,13 @@ test.each([
   peer.serve('slow', () => pause(clock, 5000), options);
   const outcome = peer.ask(peer.self, 'slow', null, 1000).catch(({ code }: HoldfastError) => code);
   expect(await clock.wait(outcome)).toBe(expected);
+});
+
+test('a removed host is sent only the member list', () => {
+  const { peer, sent } = peerWithTransport(() => false);
+  peer.send(a, 'settings', 'secret');
+  peer.sendAll([a], 'settings', 'secret');
+  peer.request(a, 'settings', 'secret', noPayload, 1000, () => {});
+  peer.send(a, 'members', 'list');
+  expect(sent).toEqual(['oneWay "list"']);
 });

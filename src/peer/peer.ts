@@ -25,14 +25,17 @@ export function createPeer(options: {
   readonly transport: Transport;
   readonly clock: Clock;
   readonly log: Log;
-  /** Frames from hosts for which this is false are dropped, though messages can still be sent to them. By default all
-   * are accepted. */
+  /** Frames from hosts for which this is false are dropped. By default all are accepted. */
   readonly isHeard?: (host: HostId) => boolean;
+  /** The only type of message that is sent to such a host. */
+  readonly toUnheard?: string;
 }): Peer & { start(): void; stop(): Promise<void> } {
   const { self, network, transport, clock, log, isHeard = () => true } = options;
   const handlers = new Map<string, Handler>();
   const listeners: SessionListener[] = [];
-  const links = new Links(self, transport, clock, (frame) => receive(self, frame));
+  const maySend = (to: HostId, { kind, type }: Frame): boolean =>
+    (kind !== 'request' && kind !== 'oneWay') || isHeard(to) || type === options.toUnheard;
+  const links = new Links(self, transport, clock, (frame) => receive(self, frame), maySend);
   const requests = new Requests(network, links, clock, log);
 
   function receive(from: HostId, frame: Frame): void {

@@ -25,7 +25,7 @@ export async function streamHost(text: string, members: Map<HostId, Member>) {
     clock,
     log,
     random: createRandom(),
-    installationOf: (host) => members.get(host)?.installation ?? 1,
+    memberOf: (host) => members.get(host),
     onMigrationStream: (host, socket) => streams.accept(host, socket),
     onMigrationChannel: (token, socket) => streams.channels.accept(token, socket),
   });

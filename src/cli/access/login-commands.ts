@@ -8,14 +8,16 @@ import { ApiError, createClient } from '../../api/client/client.ts';
 import { presentedChain } from '../../api/client/remote/certificate.ts';
 import { registerRemote } from '../../api/client/remote/transport.ts';
 import { utcText } from '../../model/calendar/local-time.ts';
+import { parseRevocations } from '../../model/revocation.ts';
 import { defaultHttpsPort } from '../../model/settings/access.ts';
 import { confirm, isInteractive } from '../shell/confirm.ts';
 import { describeError, Interrupted, UsageError } from '../shell/failure.ts';
 import { readInput } from '../shell/input.ts';
 import type { Io } from '../shell/io.ts';
 import type { Session } from '../shell/session.ts';
-import { isTokenText, loadLogin, loginPath, saveLogin } from './login-file.ts';
+import { configFolder, isTokenText, loadLogin, loginPath, saveLogin } from './login-file.ts';
 import { ask, passwordFileOption, readPassword } from './prompts.ts';
+import { learnRevocations } from './revocations.ts';
 import { changeText, rolesText } from './texts.ts';
 
 const statusCommand = '`holdfast cluster remote-access status`';
@@ -37,6 +39,11 @@ export function loginCommand(session: Session) {
       'trust the CA with this fingerprint (default: ask)',
       fingerprintDigits,
     )
+    .option(
+      '--revoked <list>',
+      'refuse these certificates, besides those that the hosts name',
+      revocationText,
+    )
     .note(
       `${statusCommand} on a host prints the URL and the fingerprint. The token is kept in ~/.config/holdfast/login.json. --socket and --context take precedence over it.`,
     )
@@ -45,6 +52,7 @@ export function loginCommand(session: Session) {
       const { io } = session;
       const urls = hosts.map(urlOf);
       const ca = await trustedCa(io, urls, options.fingerprint);
+      await learnRevocations(configFolder(io.env), { urls, ca, revoked: options.revoked }, 'login');
       const clientWith = (token: string | null) => {
         for (const url of urls) registerRemote(url, { ca, token });
         return createClient(urls, { noAnswerTodo: '' });
@@ -107,6 +115,11 @@ function urlOf(text: string): string {
   if (url?.protocol === 'https:' && url.href === `${url.origin}/`) return url.origin;
   // The text is not quoted: it may contain a password.
   throw new UsageError(`Expected a URL such as https://h1:${defaultHttpsPort}, and nothing more.`);
+}
+
+function revocationText(text: string): string {
+  if (parseRevocations(text) !== null) return text;
+  throw new InvalidArgumentError(`Expected the list that ${statusCommand} prints.`);
 }
 
 export function fingerprintDigits(text: string): string {

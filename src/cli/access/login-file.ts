@@ -35,6 +35,8 @@ export async function loadLogin(env: Io['env']): Promise<Login | null> {
       'Run `holdfast login` again, or `holdfast logout`.',
     );
   }
+  const { learnRevocations } = await import('./revocations.ts');
+  await learnRevocations(configFolder(env), login, 'command');
   for (const url of login.urls) registerRemote(url, login);
   return login;
 }

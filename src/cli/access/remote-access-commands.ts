@@ -59,13 +59,13 @@ function portNumber(text: string): number {
 
 function statusText(
   io: Io,
-  { enabled, host, url, fingerprint, problem }: RemoteAccessReply,
+  { enabled, host, url, fingerprint, revoked, problem }: RemoteAccessReply,
 ): string {
   if (!enabled) return 'Remote access is off.';
   if (url === null) {
     return `Remote access is on, but ${io.style('red', `${host} cannot listen`)}: ${problem}`;
   }
-  const login = `holdfast login ${url} --fingerprint ${fingerprint}`;
+  const login = `holdfast login ${url} --fingerprint ${fingerprint}${revoked ? ` --revoked ${revoked}` : ''}`;
   const warning = problem === null ? '' : `\n${io.style('red', `${host} ${problem}`)}`;
   return `Remote access is on. To log in at ${host} as a user from \`holdfast user list\`, run:\n  ${login}${warning}`;
 }

@@ -9,15 +9,18 @@ export function addRotateCertificate(group: Command, session: Session): void {
     .description('Give a host a new key and certificate, without a restart')
     .argument('<host>', 'name of the host')
     .note(
-      'The host must reach one that has the CA key. Its old key is deleted, but the old certificate is not revoked, and the CA stays the same.',
+      'The host must reach one that has the CA key. Its earlier certificates are revoked, so it reconnects to the other hosts, and a task that involves it may fail. The CA stays the same.',
     )
     .examples('holdfast host rotate-certificate h2')
     .action(async (host) => {
       const rotated = await session.call('POST /v1/hosts/:host/certificate/rotate', { host });
+      const old = rotated.oldRevoked
+        ? 'Its earlier certificates are revoked.'
+        : 'Its earlier certificates stay valid. Rotate again when the cluster is at feature level 3.';
       session.print(
         rotated,
         () =>
-          `${rotated.host} has a new key and certificate, with the SHA-256 fingerprint\n  ${rotated.certificateFingerprint}\n`,
+          `${rotated.host} has a new key and certificate, with the SHA-256 fingerprint\n  ${rotated.certificateFingerprint}\n${old}\n`,
       );
     });
 }

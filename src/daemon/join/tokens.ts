@@ -14,6 +14,7 @@ import { isLevel, type Levels } from '../../model/feature-level.ts';
 import { wantedCaKeyHolders } from '../../model/host.ts';
 import type { HostId } from '../../model/ids.ts';
 import type { JsonValue } from '../../model/json.ts';
+import { oldestAccepted } from '../../model/revocation.ts';
 import { writeFileDurably } from '../../platform/disk/durable-file.ts';
 import type { JoinHandler, JoinTicket } from '../../platform/net/join-channel.ts';
 import {
@@ -77,7 +78,12 @@ export function createJoinTokens(
         advertisedAddress(ha.address, own?.haAddress ?? ha.address),
       ];
       return {
-        token: await createJoinToken(issuer, { cluster, issuer: name, addresses }),
+        token: await createJoinToken(issuer, {
+          cluster,
+          issuer: name,
+          issuerVersion: own && oldestAccepted(own),
+          addresses,
+        }),
         expiresAt,
       };
     },
@@ -97,6 +103,7 @@ function readRequest(request: JsonValue) {
     joinVersion,
     // The issuer decides these.
     installation: _installation,
+    generation: _generation,
     caKeySent: _caKeySent,
     caKeyUnconfirmed: _caKeyUnconfirmed,
     ...described

@@ -51,6 +51,7 @@ function run({ core, platform }: ThreadPorts): void {
   });
   main.serve<ThreadProcedures>({
     accept: (descriptor) => network.accept(index, descriptor),
+    closeRevoked: () => network.closeRevoked(),
     // The thread then ends by itself, when no call on a device is left. To terminate it would abandon these.
     stop() {
       network.stop();

@@ -135,6 +135,10 @@ export class IoThreads implements WorkerThreads {
     calls.call('accept', descriptor).then(ended, ended);
   }
 
+  closeRevoked(): void {
+    for (const calls of this.#running.values()) calls.notify('closeRevoked');
+  }
+
   sharedMemory(bytes: number): ArrayBufferLike {
     return new SharedArrayBuffer(bytes);
   }

@@ -32,6 +32,7 @@ export interface MainProcedures {
 export interface ThreadProcedures {
   /** Resolves when the connection has ended. */
   accept(descriptor: number): Promise<void>;
+  closeRevoked(): void;
   stop(): void;
 }
 

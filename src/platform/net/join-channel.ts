@@ -13,6 +13,7 @@ import {
 } from '../../model/errors.ts';
 import type { HostId } from '../../model/ids.ts';
 import type { JsonValue } from '../../model/json.ts';
+import { isOlder } from '../../model/revocation.ts';
 import type { Log } from '../../ports/log.ts';
 import { readIdentity } from './identity.ts';
 import type { JoinToken } from './pki.ts';
@@ -73,7 +74,7 @@ export function serveJoin(
  */
 export function requestJoin(
   address: string,
-  { issuer, credentials, expiresAt }: JoinToken,
+  { issuer, issuerVersion, credentials, expiresAt }: JoinToken,
   request: JsonValue,
 ): Promise<JsonValue> {
   return new Promise((resolve, reject) => {
@@ -88,7 +89,10 @@ export function requestJoin(
       checkServerIdentity: (_, certificate) => {
         const identity = readIdentity(certificate);
         const isIssuer = identity?.role === 'host' && identity.name === issuer;
-        return isIssuer ? undefined : new Error(`it is not ${issuer}`);
+        if (!isIssuer) return new Error(`it is not ${issuer}`);
+        return isOlder(identity, issuerVersion)
+          ? new Error('its certificate was revoked')
+          : undefined;
       },
     });
     let sent = false;

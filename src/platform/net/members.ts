@@ -12,7 +12,7 @@ import type { HostId } from '../../model/ids.ts';
 import type { JsonValue } from '../../model/json.ts';
 import { hostNameRule, labelRule } from '../../model/names.ts';
 import { writeFileDurably } from '../disk/durable-file.ts';
-import { isInstallation } from './identity.ts';
+import { isOrdinal } from './identity.ts';
 
 // A type, not an interface: it is sent as JSON.
 export type Member = {
@@ -29,6 +29,8 @@ export type Member = {
   readonly caKeyUnconfirmed?: true;
   /** Counts the hosts that have had this name; absent: 1. The host's certificate has the same number. */
   readonly installation?: number;
+  /** Certificates of an earlier generation are revoked; absent: 1. It never falls within an installation. */
+  readonly generation?: number;
   /** The failure domain, such as a building or a server room. */
   readonly site?: string;
   /** Identifies the request with which the host joined: another machine that asks for the same name has another one. */
@@ -54,6 +56,7 @@ export interface Members {
   /** Like `merge`, for entries that other hosts have too: they take effect at once and are written in the background.
    * If this host's device is full or dead, its guests need the new hosts all the more. */
   mergeInBackground(entries: readonly Member[], sender: HostId): boolean;
+  onChange(listener: () => void): void;
 }
 
 const writeAgainMs = 10_000;
@@ -68,6 +71,7 @@ export async function openMembers(path: string): Promise<Members> {
   let known = loaded;
   /** Each heartbeat asks for the list several times. */
   let listed: readonly Member[] | null = null;
+  const listeners: (() => void)[] = [];
   let written = format(known);
   let last: Promise<unknown> = Promise.resolve();
 
@@ -96,6 +100,7 @@ export async function openMembers(path: string): Promise<Members> {
     const isKnown = (member: Member) => isDeepStrictEqual(member, before.get(member.name));
     if ([...known.values()].every(isKnown)) return false;
     listed = null;
+    for (const listener of listeners) listener();
     return format(known) !== format(before);
   }
 
@@ -121,6 +126,7 @@ export async function openMembers(path: string): Promise<Members> {
       saved.catch(writeSoon);
     },
     get: (name) => known.get(name),
+    onChange: (listener) => void listeners.push(listener),
     merge,
     mergeInBackground(entries, sender) {
       const hasChanged = hear(entries, sender);
@@ -146,6 +152,8 @@ function merged(
     if (member.removed) next.set(member.name, { ...(before ?? member), removed: true });
     else if (before === undefined || member.name === sender || isLater(member, before))
       next.set(member.name, member);
+    const generation = Math.max(member.generation ?? 1, before?.generation ?? 1);
+    if (generation > 1) next.set(member.name, { ...(next.get(member.name) ?? member), generation });
   }
   return next;
 }
@@ -194,7 +202,8 @@ export function readMembers(value: JsonValue | undefined): Member[] {
       (site === undefined || (typeof site === 'string' && labelRule.allows(site))) &&
       (joinedWith === undefined || typeof joinedWith === 'string') &&
       (changedAtMs === undefined || typeof changedAtMs === 'number') &&
-      (otherFields.installation === undefined || isInstallation(otherFields.installation)) &&
+      (otherFields.installation === undefined || isOrdinal(otherFields.installation)) &&
+      (otherFields.generation === undefined || isOrdinal(otherFields.generation)) &&
       (removed === undefined || removed === true);
     if (!valid) {
       throw new HoldfastError(

@@ -13,14 +13,16 @@ import { connect, type TLSSocket } from 'node:tls';
 import { parseAddress } from '../../model/address.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import type { HostId } from '../../model/ids.ts';
+import { isOlder } from '../../model/revocation.ts';
 import type { StreamEndpoint } from '../../ports/hypervisor/migration.ts';
 import type { Log } from '../../ports/log.ts';
 import { ChannelAdmissions, dialChannels } from './data/migration-channels.ts';
-import { readIdentity, type TlsCredentials } from './identity.ts';
-import { installationOf, type Member } from './members.ts';
+import { hostAt, readIdentity, type TlsCredentials } from './identity.ts';
+import type { Member } from './members.ts';
 
 export const migrationProtocol = 'holdfast-migration-1';
 
+const revoked = 'the certificate of the other host was revoked';
 const tokenBytes = 32;
 const admitted = Buffer.from('+');
 const admissionTimeoutMs = 5000;
@@ -74,6 +76,7 @@ export class TlsMigrationStreams {
   readonly #options: MigrationStreamOptions;
   /** By token. */
   readonly #admissions = new Map<string, Admission>();
+  readonly #streams = new Set<TLSSocket>();
   #credentials: TlsCredentials;
 
   constructor(options: MigrationStreamOptions) {
@@ -102,9 +105,10 @@ export class TlsMigrationStreams {
       const admission = this.#admissions.get(token);
       if (this.#member(host) === null) throw new Error('it is not a member of the cluster');
       if (admission?.source !== host) throw new Error('no migration from it has this token');
+      if (this.#isRevoked(socket)) throw new Error(revoked);
       this.#admissions.delete(token);
       socket.write(admitted);
-      admission.onStream(prepared(socket));
+      admission.onStream(this.#track(socket));
     };
     readExactly(socket, tokenBytes)
       .then(admit)
@@ -121,8 +125,9 @@ export class TlsMigrationStreams {
       socket = this.#dial(target);
       socket.write(Buffer.from((endpoint as { readonly token: string }).token, 'hex'));
       const answer = await readExactly(socket, admitted.length);
+      if (this.#isRevoked(socket)) throw new Error(revoked);
       if (socket.alpnProtocol === migrationProtocol && answer.equals(admitted)) {
-        return prepared(socket);
+        return this.#track(socket);
       }
       throw new Error('it speaks another protocol');
     } catch (cause) {
@@ -138,6 +143,22 @@ export class TlsMigrationStreams {
     } catch (cause) {
       throw cannotOpen(target, cause);
     }
+  }
+
+  closeRevoked(): void {
+    for (const socket of this.#streams)
+      if (this.#isRevoked(socket)) socket.destroy(new Error(revoked));
+  }
+
+  #isRevoked(socket: TLSSocket): boolean {
+    const identity = hostAt(socket);
+    const member = identity && this.#member(identity.name);
+    return identity === null || member === null || isOlder(identity, member);
+  }
+
+  #track(socket: TLSSocket): TLSSocket {
+    this.#streams.add(socket);
+    return prepared(socket).once('close', () => this.#streams.delete(socket));
   }
 
   #member(host: HostId): Member | null {
@@ -165,7 +186,7 @@ export class TlsMigrationStreams {
       checkServerIdentity: (_, certificate) => {
         const identity = readIdentity(certificate);
         const isTarget = identity?.role === 'host' && identity.name === target;
-        if (isTarget && identity.installation >= installationOf(member)) return undefined;
+        if (isTarget && !isOlder(identity, member)) return undefined;
         return new Error(`the certificate at ${member.storageAddress} is not that of ${target}`);
       },
     });

@@ -6,6 +6,7 @@
 // it is removed, and must not lose its peers because a certificate expired or a clock starts at 1970. Tokens are
 // backdated by a day, in case their issuer's clock is set back.
 
+import { type CertificateVersion } from '../../model/revocation.ts';
 import 'reflect-metadata';
 import { createHash, webcrypto } from 'node:crypto';
 import * as x509 from '@peculiar/x509';
@@ -13,6 +14,7 @@ import { HoldfastError } from '../../model/errors.ts';
 import type { HostId } from '../../model/ids.ts';
 import { hostNameRule, labelRule } from '../../model/names.ts';
 import {
+  generationUriPrefix,
   hostRoleUri,
   installationUriPrefix,
   issuerUriPrefix,
@@ -39,6 +41,8 @@ export interface JoinToken {
   readonly cluster: string;
   /** The host that made the token, and the only one that accepts it. */
   readonly issuer: HostId;
+  /** Older certificates of the issuer are revoked. */
+  readonly issuerVersion?: CertificateVersion | undefined;
   /** Where to find the issuer. */
   readonly addresses: readonly string[];
   readonly credentials: TlsCredentials;
@@ -96,6 +100,7 @@ export async function signHost(
   name: string,
   validity = always,
   installation = 1,
+  generation = 1,
 ): Promise<string> {
   checkName(name, 'host');
   let csr: x509.Pkcs10CertificateRequest;
@@ -119,6 +124,9 @@ export async function signHost(
       { type: 'url', value: hostRoleUri },
       ...(installation > 1
         ? [{ type: 'url' as const, value: `${installationUriPrefix}${installation}` }]
+        : []),
+      ...(generation > 1
+        ? [{ type: 'url' as const, value: `${generationUriPrefix}${generation}` }]
         : []),
     ],
   });
@@ -166,6 +174,7 @@ export async function createJoinToken(
     pemToBase64(authority.certificate),
     pemToBase64(certificate),
     pemToBase64(await exportKey(keys.privateKey)),
+    token.issuerVersion ?? {},
   ];
   return tokenPrefix + Buffer.from(JSON.stringify(content)).toString('base64url');
 }
@@ -178,14 +187,9 @@ export function readJoinToken(text: string): JoinToken {
   if (!trimmed.startsWith(tokenPrefix)) throw new HoldfastError('bad-request', problem);
   try {
     const content = Buffer.from(trimmed.slice(tokenPrefix.length), 'base64url').toString('utf8');
-    const [cluster, issuer, addresses, ca, certificate, key] = JSON.parse(content) as [
-      string,
-      HostId,
-      string[],
-      string,
-      string,
-      string,
-    ];
+    const [cluster, issuer, addresses, ca, certificate, key, issuerVersion] = JSON.parse(
+      content,
+    ) as [string, HostId, string[], string, string, string, CertificateVersion?];
     const hasNames = labelRule.allows(cluster) && hostNameRule.allows(issuer);
     if (!hasNames || !Array.isArray(addresses)) throw new Error(problem);
     const credentials = {
@@ -194,7 +198,14 @@ export function readJoinToken(text: string): JoinToken {
       key: base64ToPem(key, 'PRIVATE KEY'),
     };
     const expiresAt = new x509.X509Certificate(credentials.certificate).notAfter;
-    return { cluster, issuer, addresses: addresses.map(String), credentials, expiresAt };
+    return {
+      cluster,
+      issuer,
+      issuerVersion,
+      addresses: addresses.map(String),
+      credentials,
+      expiresAt,
+    };
   } catch (cause) {
     throw new HoldfastError('bad-request', `${problem}; a part of it may be missing`, { cause });
   }

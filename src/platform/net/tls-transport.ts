@@ -20,13 +20,14 @@ import {
 } from 'node:tls';
 import { supportedLevel } from '../../model/feature-level.ts';
 import type { HostId } from '../../model/ids.ts';
+import { type CertificateVersion, isOlder } from '../../model/revocation.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { Log } from '../../ports/log.ts';
 import type { Random } from '../../ports/random.ts';
 import type { Transport, TransportEvents } from '../../ports/transport.ts';
 import { bindServer } from './bind.ts';
 import { createSortingListener, type SortingEvents } from './data/sorting-listener.ts';
-import { readIdentity, type TlsCredentials } from './identity.ts';
+import { type HostIdentity, hostAt, readIdentity, type TlsCredentials } from './identity.ts';
 import { type JoinHandler, serveJoin } from './join-channel.ts';
 import { levelProtocols, negotiatedLevel } from './level-negotiation.ts';
 import { migrationProtocol } from './migration-streams.ts';
@@ -51,8 +52,10 @@ export interface TlsTransportOptions {
   readonly onMigrationChannel?: SortingEvents['channel'];
   /** Takes the connections of other hosts' workers. Default: they are refused. */
   readonly onWorkerConnection?: SortingEvents['worker'];
-  /** The latest installation that is known of a host; earlier ones get no session. Default: 1. */
-  readonly installationOf?: (host: HostId) => number;
+  /** The member entry of a host. A certificate that is older than it gets no session. */
+  readonly memberOf?: (
+    host: HostId,
+  ) => (CertificateVersion & { readonly removed?: true }) | undefined;
   /** Another host has refused this one, because a later installation has its name. */
   readonly onSuperseded?: (by: HostId) => void;
   /** A session that receives nothing for this long is closed. The layers above send heartbeats. */
@@ -72,6 +75,8 @@ export interface TlsTransport extends Transport {
   listen(options?: ListenOptions): Promise<string | null>;
   /** New connections present this certificate. Sessions that are up stay up. */
   setCredentials(credentials: TlsCredentials): void;
+  /** Closes the sessions whose certificates `memberOf` no longer allows. */
+  closeRevoked(): void;
 }
 
 const hello = Buffer.from('holdfast transport 2');
@@ -80,13 +85,24 @@ const hello = Buffer.from('holdfast transport 2');
 const upgradeRequired = Buffer.from('holdfast upgrade required');
 /** Sent instead of the hello to a former installation of a host, which may not know that it was removed. */
 const superseded = Buffer.from('holdfast superseded');
-const formerInstallation = 'it is a former installation of that host; stop its daemon';
+/** Sent instead of the hello to a host whose certificate was rotated out. It remains a member. */
+const revoked = Buffer.from('holdfast revoked');
+const formerInstallation: Refusal = {
+  greeting: superseded,
+  why: 'it is a former installation of that host; stop its daemon',
+};
+const rotatedOut: Refusal = { greeting: revoked, why: 'its certificate was rotated out' };
 const tooOld = 'its build is older than the feature level of the cluster allows; upgrade it';
 const defaultIdleTimeoutMs = 2000;
 /** The most accepted connections of a listener. Those that it has passed to I/O workers are limited to as many again. */
 export const maxConnections = 1024;
 /** Minimum interval between warnings about refused connections, which anybody can cause. */
 const refusalLogIntervalMs = 1000;
+
+interface Refusal {
+  readonly greeting: Uint8Array;
+  readonly why: string;
+}
 
 type Addresses = ReadonlyMap<HostId, string>;
 
@@ -96,6 +112,7 @@ export function createTlsTransport(options: TlsTransportOptions): TlsTransport {
   return {
     listen: (how) => transport.listen(how),
     setCredentials: (credentials) => transport.setCredentials(credentials),
+    closeRevoked: () => transport.closeRevoked(),
     start: (events) => transport.start(events),
     setPeers: (peers, former) => transport.setPeers(peers, former),
     admit: (isAdmitted) => transport.admit(isAdmitted),
@@ -114,12 +131,6 @@ export function contextOptions({ ca, certificate, key }: TlsCredentials): Secure
     // No session resumption: every connection proves its certificate.
     secureOptions: constants.SSL_OP_NO_TICKET,
   };
-}
-
-/** 0 if the peer has no host certificate. */
-function installationAt(socket: TLSSocket): number {
-  const identity = readIdentity(socket.getPeerCertificate() ?? {});
-  return identity?.role === 'host' ? identity.installation : 0;
 }
 
 class MutualTlsTransport implements TlsTransport {
@@ -209,6 +220,14 @@ class MutualTlsTransport implements TlsTransport {
     this.#server.setSecureContext(tls);
   }
 
+  closeRevoked(): void {
+    for (const session of [...this.#sessions.values()]) {
+      const identity = hostAt(session.socket);
+      const refusal = identity && this.#refusalOf(identity);
+      if (refusal) session.close(refusal.why);
+    }
+  }
+
   start(events: TransportEvents): void {
     this.#events = events;
     this.#addRoutes();
@@ -260,8 +279,11 @@ class MutualTlsTransport implements TlsTransport {
     return !this.#isAdmitted(host, negotiatedLevel(socket));
   }
 
-  #isSuperseded(host: HostId, installation: number): boolean {
-    return installation < (this.#options.installationOf?.(host) ?? 1);
+  /** A removed host gets a session, in which the layer above only tells it of its removal. */
+  #refusalOf(identity: HostIdentity): Refusal | null {
+    const member = this.#options.memberOf?.(identity.name);
+    if (identity.installation < (member?.installation ?? 1)) return formerInstallation;
+    return isOlder(identity, member) && !member?.removed ? rotatedOut : null;
   }
 
   #addRoutes(): void {
@@ -295,9 +317,10 @@ class MutualTlsTransport implements TlsTransport {
     socket.on('error', () => {}); // `close` follows
     const identity = socket.authorized ? readIdentity(socket.getPeerCertificate()) : null;
     if (identity === null) return this.#refuse(socket, 'it has no host certificate');
-    if (identity.role === 'host' && this.#isSuperseded(identity.name, identity.installation)) {
-      this.#logRefusal(`${identity.name} at ${socket.remoteAddress}`, formerInstallation);
-      return this.#openSession(identity.name, socket).greet(superseded);
+    const refusal = identity.role === 'host' && this.#refusalOf(identity);
+    if (identity.role === 'host' && refusal) {
+      this.#logRefusal(`${identity.name} at ${socket.remoteAddress}`, refusal.why);
+      return this.#openSession(identity.name, socket).greet(refusal.greeting);
     }
     if (identity.role === 'host' && socket.alpnProtocol === migrationProtocol) {
       return this.#options.onMigrationStream?.(identity.name, socket);
@@ -346,14 +369,15 @@ class MutualTlsTransport implements TlsTransport {
   }
 
   #openSession(host: HostId, socket: TLSSocket): TlsSession {
-    let installation: number | null = null;
+    let identity: HostIdentity | null = null;
     return new TlsSession(host, socket, {
       clock: this.#options.clock,
       idleTimeoutMs: this.#options.idleTimeoutMs ?? defaultIdleTimeoutMs,
       onFrame: (session, frame) => {
-        // Checked for each frame, because the name may be given out again while a session is up.
-        installation ??= installationAt(socket);
-        if (this.#isSuperseded(host, installation)) return session.close(formerInstallation);
+        // Checked for each frame, because the certificate may be revoked while a session is up.
+        identity ??= hostAt(socket);
+        const why = identity ? this.#refusalOf(identity)?.why : 'it has no host certificate';
+        if (why !== undefined) return session.close(why);
         if (session.isUp) this.#events?.frame(host, frame);
         else this.#onHello(session, frame);
       },
@@ -367,6 +391,10 @@ class MutualTlsTransport implements TlsTransport {
       session.close('another installation has the name of this host');
       return this.#options.onSuperseded?.(host);
     }
+    if (revoked.equals(frame))
+      return session.close(
+        'the certificate of this host was rotated out; remove the host and join it again',
+      );
     if (upgradeRequired.equals(frame))
       return session.close('it requires a newer build on this host');
     if (!hello.equals(frame)) return session.close('the peer speaks another protocol');

@@ -138,6 +138,7 @@ const remoteAccess = {
   url: textOrNull('Where it listens.'),
   fingerprint: textOrNull('SHA-256 of the last certificate in its chain, normally the CA.'),
   certificateFingerprint: textOrNull('SHA-256 of its own certificate, which a browser shows.'),
+  revoked: text('The revoked certificates that it knows, for `holdfast login --revoked`.'),
   problem: textOrNull(
     'Why it does not listen although it should, or still uses its old certificate.',
   ),

@@ -27,7 +27,11 @@ export const webVm = {
 export const hostCommands: ApiOptions['hostCommands'] = {
   createToken: async () => 'join',
   shareCaKey: async () => ({ added: [], holders: [] }),
-  rotateCertificate: async (host: string) => ({ host, certificateFingerprint: 'AB:CD' }),
+  rotateCertificate: async (host: string) => ({
+    host,
+    certificateFingerprint: 'AB:CD',
+    oldRevoked: true,
+  }),
 };
 /** In virtual time; longer than any timeout of the product's own. */
 const hangMs = 20 * 60_000;

@@ -35,7 +35,7 @@ async function twoHosts(callersCredentials?: TlsCredentials) {
   for (const host of [caller, callee, 'host-3']) members.set(host, { address, installation: 1 });
   const connect = (worker = 3, host = callee) =>
     new Promise<DataConnection | null>((resolve) => from.connect(host, worker, resolve));
-  return { members, address, accepted, connect };
+  return { members, address, accepted, connect, networks: [from, to] };
 }
 
 test('one port serves sessions and the workers that run', async () => {
@@ -76,4 +76,13 @@ test('a host of another cluster is refused', async () => {
   });
   expect(await connect()).toBeNull();
   expect(accepted).toEqual([]);
+});
+
+test.each([caller, callee])('ends the connections of a revoked worker: %s', async (host) => {
+  const { members, address, connect, networks } = await twoHosts();
+  const connection = (await connect()) as DataConnection;
+  members.set(host, { address, generation: 2 });
+  for (const network of networks) network.closeRevoked();
+  await new Promise<void>((closed) => connection.handle({ frame() {}, closed }));
+  expect(await connect()).toBeNull();
 });

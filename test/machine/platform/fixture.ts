@@ -113,6 +113,7 @@ export async function startHost(
     address?: string;
     credentials?: TlsCredentials;
     idleTimeoutMs?: number;
+    memberOf?: () => { generation: number };
     onJoin?: JoinHandler;
     onWorkerConnection?: (worker: number, descriptor: number) => void;
     supportedLevel?: number;
@@ -130,6 +131,7 @@ export async function startHost(
     idleTimeoutMs: options.idleTimeoutMs ?? 60_000,
     ...(options.supportedLevel === undefined ? {} : { supportedLevel: options.supportedLevel }),
     ...(options.onWorkerConnection && { onWorkerConnection: options.onWorkerConnection }),
+    ...(options.memberOf && { memberOf: options.memberOf }),
     ...(options.onJoin ? { onJoin: options.onJoin } : {}),
   });
   const address = (await transport.listen()) ?? '';

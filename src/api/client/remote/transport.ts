@@ -5,6 +5,8 @@ import { X509Certificate } from 'node:crypto';
 import type * as http from 'node:http';
 import { request as plainRequest } from 'node:http';
 import type { ConnectionOptions, PeerCertificate } from 'node:tls';
+import { isOlder, type RevocationList } from '../../../model/revocation.ts';
+import { readIdentity } from '../../../platform/net/identity.ts';
 import { hostServerName } from '../../../schema/protocol.ts';
 
 export interface RemoteCredentials {
@@ -15,6 +17,8 @@ export interface RemoteCredentials {
 }
 
 const remotes = new Map<string, RemoteCredentials>();
+/** By the PEM of a cluster's CA. */
+const revocations = new Map<string, RevocationList>();
 
 export function isRemote(endpoint: string): boolean {
   return endpoint.startsWith('https://');
@@ -22,6 +26,14 @@ export function isRemote(endpoint: string): boolean {
 
 export function registerRemote(url: string, credentials: RemoteCredentials): void {
   remotes.set(url, credentials);
+}
+
+export function registerRevocations(ca: string, list: RevocationList): void {
+  revocations.set(ca, list);
+}
+
+export function isClusterCa(ca: string): boolean {
+  return new X509Certificate(ca).subject.startsWith('O=Holdfast\nCN=Holdfast cluster ');
 }
 
 export function hostAndPort(url: string): { readonly host: string; readonly port: number } {
@@ -60,17 +72,23 @@ export function request(
 function trustOptions(ca: string | null): ConnectionOptions {
   if (ca === null) return { rejectUnauthorized: true };
   const pinned = { ca, rejectUnauthorized: true, allowPartialTrustChain: true };
-  const isClusterCa = new X509Certificate(ca).subject.startsWith(
-    'O=Holdfast\nCN=Holdfast cluster ',
-  );
-  return isClusterCa
-    ? { ...pinned, servername: hostServerName, checkServerIdentity: checkHost }
-    : pinned;
+  if (!isClusterCa(ca)) return pinned;
+  return {
+    ...pinned,
+    servername: hostServerName,
+    checkServerIdentity: (_name, certificate) => checkHost(certificate, revocations.get(ca)),
+  };
 }
 
 /** All hosts share the key of the cluster address, so a removed host has it too. */
-function checkHost(_name: string, { subjectaltname = '' }: PeerCertificate): Error | undefined {
-  if (subjectaltname.split(', ').includes('URI:holdfast:host')) return undefined;
-  const error = new Error('its certificate is not that of a host');
+function checkHost(certificate: PeerCertificate, revoked?: RevocationList): Error | undefined {
+  const identity = readIdentity(certificate);
+  const isHost = identity?.role === 'host';
+  if (isHost && !isOlder(identity, revoked?.get(identity.name))) return undefined;
+  const error = new Error(
+    isHost
+      ? `it presents a revoked certificate of ${identity.name}, so nothing was sent`
+      : 'its certificate is not that of a host',
+  );
   return Object.assign(error, { code: 'ERR_TLS_CERT_ALTNAME_INVALID' });
 }

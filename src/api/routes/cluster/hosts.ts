@@ -39,7 +39,7 @@ export const hostRoutes = {
   'POST /v1/hosts/:host/certificate/rotate': {
     role: 'admin',
     summary: 'Give a host a new key and certificate.',
-    details: 'Open connections stay open. The old certificate is not revoked.',
+    details: 'Its earlier certificates are revoked, and it reconnects to the other hosts.',
     reply: RotatedCertificateSchema,
   },
   'POST /v1/host/prepare-restart': {

@@ -10,7 +10,9 @@ import type { Handlers } from '../handlers.ts';
 import { callerOf, setToken, sourceOf } from './callers.ts';
 import type { ListenerStatus } from './https-listener.ts';
 
-type HostListener = () => Promise<ListenerStatus & { readonly host: string }>;
+type HostListener = () => Promise<
+  ListenerStatus & { readonly host: string; readonly revoked: string }
+>;
 
 export function accessHandlers(
   access: Access,

@@ -9,6 +9,7 @@ import type { AddressInfo, Socket } from 'node:net';
 import { createSecureContext, type SecureContext } from 'node:tls';
 import type { Access } from '../../../manager/access/access.ts';
 import { formatAddress } from '../../../model/address.ts';
+import { revocationListPath } from '../../../model/revocation.ts';
 import type { Log } from '../../../ports/log.ts';
 import { hostServerName } from '../../../schema/protocol.ts';
 import type { App } from '../app.ts';
@@ -25,6 +26,8 @@ export interface HttpsOptions {
   readonly url: string | null;
   /** The built web UI. */
   readonly webFolder: string;
+  /** The revoked certificates of hosts, as `formatRevocations` writes them. */
+  revoked?(): string;
   /** Tells the other hosts the URL, each time that the port is opened. */
   announce(): Promise<void>;
   /** Reads the PEM texts. It is called every few seconds while the port is open. */
@@ -243,7 +246,9 @@ export class HttpsListener {
     const web = new WebFiles(this.#options.webFolder);
     const serve = inTurn((request, response) => {
       response.setHeaders(securityHeaders);
-      if (isForWebUi(request)) void web.serve(request, response);
+      if (request.method === 'GET' && request.url === revocationListPath)
+        response.setHeader('content-type', 'text/plain').end(this.#options.revoked?.());
+      else if (isForWebUi(request)) void web.serve(request, response);
       else this.#app.routing(request, response);
     });
     const server = createServer(

@@ -32,7 +32,11 @@ export function addRemoteAccess(
   hideSecretsFromViewers(app);
   addAuditHooks(app, access, manager, host);
   bindRoutes<typeof remoteRoutes>(app, manager, {
-    ...accessHandlers(access, async () => ({ host, ...(await listener.sync()) })),
+    ...accessHandlers(access, async () => ({
+      host,
+      revoked: https.revoked?.() ?? '',
+      ...(await listener.sync()),
+    })),
     ...projectHandlers(manager, access),
     ...signInHandlers(access, () =>
       options.hostUrls(access.port() ?? defaultHttpsPort).map(({ url }) => url),

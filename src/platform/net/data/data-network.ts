@@ -8,10 +8,11 @@ import { connect as connectTcp, Socket } from 'node:net';
 import { connect, createServer, type TLSSocket } from 'node:tls';
 import { parseAddress } from '../../../model/address.ts';
 import type { HostId } from '../../../model/ids.ts';
+import { type CertificateVersion, isOlder } from '../../../model/revocation.ts';
 import { atTick, type Clock, type Timer } from '../../../ports/clock.ts';
 import type { Log } from '../../../ports/log.ts';
 import type { DataConnection, DataNetwork } from '../../../ports/workers.ts';
-import { readIdentity, type TlsCredentials } from '../identity.ts';
+import { type HostIdentity, readIdentity, type TlsCredentials } from '../identity.ts';
 import { createNameLookup } from '../name-lookup.ts';
 import { handshakeTimeoutMs, TlsSession } from '../tls-session.ts';
 import { contextOptions } from '../tls-transport.ts';
@@ -22,10 +23,9 @@ const keepalive = new Uint8Array(1);
 /** The other worker may have to be started first. */
 const answerTimeoutMs = 3000;
 
-export interface DataPeer {
+/** Older certificates of the host are refused. */
+export interface DataPeer extends CertificateVersion {
   readonly address: string;
-  /** Certificates of earlier installations of the host are refused. */
-  readonly installation: number;
 }
 
 export interface DataNetworkOptions {
@@ -42,6 +42,7 @@ export class TlsDataNetwork implements DataNetwork {
   readonly #lookup = createNameLookup();
   /** Every connection, including those in their handshake. */
   readonly #sockets = new Set<Socket>();
+  readonly #identities = new WeakMap<Socket, HostIdentity>();
   /** Hosts whose last attempt has failed. */
   readonly #failing = new Set<HostId>();
   #onConnection: (connection: DataConnection) => void = (connection) => connection.close();
@@ -88,6 +89,18 @@ export class TlsDataNetwork implements DataNetwork {
     for (const socket of this.#sockets) socket.destroy();
   }
 
+  /** Closes the connections whose certificates `peer` no longer allows. */
+  closeRevoked(): void {
+    for (const socket of this.#sockets) void this.#closeIfRevoked(socket);
+  }
+
+  async #closeIfRevoked(socket: Socket): Promise<void> {
+    const identity = this.#identities.get(socket);
+    if (identity === undefined) return;
+    const peer = await this.#options.peer(identity.name).catch(() => null);
+    if (peer === null || isOlder(identity, peer)) socket.destroy();
+  }
+
   async #handshake(plain: Socket, worker: number): Promise<void> {
     const server = createServer({
       ...contextOptions(await this.#options.credentials()),
@@ -104,10 +117,10 @@ export class TlsDataNetwork implements DataNetwork {
     this.#track(socket);
     const identity = socket.authorized ? readIdentity(socket.getPeerCertificate()) : null;
     if (identity?.role !== 'host') throw new Error('it has no host certificate');
-    const peer = await this.#options.peer(identity.name);
-    if (peer === null || identity.installation < peer.installation || socket.destroyed) {
-      throw new Error(`${identity.name} is not a member of the cluster`);
-    }
+    this.#identities.set(socket, identity);
+    await this.#closeIfRevoked(socket);
+    if (socket.destroyed)
+      throw new Error(`${identity.name} is no member, or its certificate was revoked`);
     this.#onConnection(new Connection(identity.name, socket, this.#options, null));
   }
 
@@ -125,16 +138,20 @@ export class TlsDataNetwork implements DataNetwork {
       socket.once('close', () => reject(new Error('it closed the connection')));
       socket.write(workerByte(worker));
     }).finally(() => timer.cancel());
-    return connect({
+    const secure: TLSSocket = connect({
       ...contextOptions(credentials),
       socket,
       checkServerIdentity: (_, certificate) => {
         const identity = readIdentity(certificate);
         const isHost = identity?.role === 'host' && identity.name === host;
-        if (isHost && identity.installation >= peer.installation) return undefined;
-        return new Error(`the certificate at ${peer.address} is not that of ${host}`);
+        if (!isHost || isOlder(identity, peer))
+          return new Error(`the certificate at ${peer.address} is not that of ${host}`);
+        this.#identities.set(secure, identity);
+        void this.#closeIfRevoked(secure); // `peer` is from before the handshake
+        return undefined;
       },
     });
+    return this.#track(secure);
   }
 
   #track<Kind extends Socket>(socket: Kind): Kind {

@@ -39,9 +39,12 @@ async function hostFiles() {
     key: write('host.key', key),
   };
   const entries = { [name]: { installation: 2 }, gone: { removed: true } };
-  const members = { get: (host: string) => entries[host] as Member | undefined };
+  const members = {
+    get: (host: string) => entries[host] as Member | undefined,
+    mergeInBackground: ([entry]: readonly Member[]) => Boolean(Object.assign(entries[name], entry)),
+  };
   const open = () => HostCredentials.open({ name, dataDir, tls }, members);
-  return { tls, write, open, files: () => readdirSync(dataDir).sort() };
+  return { members, tls, write, open, files: () => readdirSync(dataDir).sort() };
 }
 
 it('rotates a key and certificate for new connections, and keeps sessions', async () => {
@@ -93,6 +96,24 @@ it('keeps a key that fits the certificate when a rotation is interrupted', async
   write('host.crt', next.certificate);
   expect([(await open()).current, files()]).toEqual([next, before]);
   expect(readFileSync(tls.key, 'utf8')).toBe(next.key);
+});
+
+it('revokes nothing before the new certificate is saved, and completes that after a crash', async () => {
+  const { open, members } = await hostFiles();
+  const store = await open();
+  const certify = (request: string) => store.sign(name, request, 2);
+  const lost = store.replace((request) =>
+    certify(request).then(() => Promise.reject(new Error('lost'))),
+  );
+  await expect(lost).rejects.toThrow('lost');
+  await open();
+  expect(members.get(name)?.generation).toBeUndefined();
+  await store.replace(certify);
+  expect((await open()).version).toEqual({ installation: 2, generation: 2 });
+  expect(members.get(name)?.generation).toBe(2);
+  await expect(store.replace((request) => store.sign(name, request, 1))).rejects.toThrow(
+    'does not fit',
+  );
 });
 
 it('certifies only members, and takes only a certificate that fits', async () => {
