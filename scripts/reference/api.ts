@@ -127,6 +127,7 @@ const exampleInputs: Partial<Record<RouteKey, object>> = {
   'PUT /v1/hosts/:host/maintenance': { on: true },
   'GET /v1/cluster/ok-to-stop': { hosts: 'h1' },
   'PUT /v1/cluster/address': { address: '192.0.2.10/24' },
+  'GET /v1/drills/plan': { kind: 'host', name: 'h2' },
   'POST /v1/drills': { kind: 'host', name: 'h2', guests: ['db', 'web'] },
   'POST /v1/cluster/what-if': { hosts: ['h1', 'h2'] },
   'PATCH /v1/cluster/migration': { maxDowntimeMs: 2000 },
