@@ -26,7 +26,7 @@ const email = {
   from: 'a@mail.invalid',
   to: ['b@mail.invalid'],
 };
-const fixedHints: Hints = {
+export const fixedHints: Hints = {
   host: hosts,
   hosts,
   on: hosts,

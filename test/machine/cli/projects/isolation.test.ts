@@ -1,0 +1,197 @@
+// Calls every route of the table as the member of one project, and aims it at the things of another.
+
+import { expect, it, onTestFinished } from 'vitest';
+import { type Route, routeList } from '../../../../src/api/routes/route-list.ts';
+import { replyFilters } from '../../../../src/api/server/projects/reply-filters.ts';
+import { requestChecks } from '../../../../src/api/server/projects/request-checks.ts';
+import { Scope } from '../../../../src/api/server/projects/scope.ts';
+import { SeededRandom } from '../../../support/seeded-random.ts';
+import { fixedHints } from '../api/route-world.ts';
+import { type Schema, Values } from '../api/schema-values.ts';
+import { twoProjects, type World } from './two-projects.ts';
+
+/** Values by the name of a parameter or key. */
+type Aim = Record<'vm' | 'id' | 'object' | 'backup' | 'project' | 'image' | 'after', string>;
+
+const nothing: Aim = {
+  vm: 'no-vm',
+  id: 'host-1.none',
+  object: 'no-object',
+  backup: '20200101-000000-00000000',
+  project: 'no-project',
+  image: 'no-image',
+  after: 'no-vm',
+};
+
+/** Gives the other project a running VM with a past, and a removed one whose name the member's VM now has. */
+async function furnish({ manager, addVm, runVm, ended, cluster }: World) {
+  const project = 'secret-team';
+  const backUp = async (vm: string) =>
+    ended(await manager.createBackup(vm, { repository: 'nas' }, 'secret-user'));
+  const former = await addVm('web', { project });
+  await backUp('web');
+  await manager.removeVm('web');
+  await runVm('web', 'host-1', { project: 'shop' });
+  await runVm('secret-db', 'host-2', { project, nics: [{ bridge: 'br1' }] });
+  await addVm('secret-unowned');
+  await ended(
+    (await manager.migrations.start('secret-db', { to: cluster.machine('host-1').name }))[0]!,
+  );
+  const task = await backUp('secret-db');
+  await manager.backupSchedules.set('secret-db', 'nightly', {
+    repository: 'nas',
+    calendar: 'daily',
+  });
+  await manager.policies.create('secret-policy', { failuresToTolerate: 1, stripes: 2 });
+  const image = await manager.images.begin({
+    name: 'secret-image',
+    kind: 'disk',
+    sizeBytes: 2 ** 20,
+    source: 'a.img',
+  });
+  image.finish();
+  await cluster.wait(image.done);
+  await cluster.run(25_000);
+  const { id, objects } = manager.vm('secret-db');
+  const [old = '', backup = ''] = (
+    await manager.repository.list({ repository: 'nas' })
+  ).backups.map((one) => one.id);
+  const byName = {
+    vm: 'secret-db',
+    id: task.id,
+    object: objects.at(-1)!.object,
+    backup,
+    project,
+    image: 'secret-image',
+    after: 'secret-db',
+  };
+  const aims: Aim[] = [
+    byName,
+    { ...byName, vm: id, backup: old },
+    { ...byName, vm: 'SECRET-DB' },
+    { ...byName, vm: 'secret-unowned' },
+  ];
+  return {
+    aims,
+    traces: new RegExp(['secret-', 'br1', id, former.id, task.id, old, backup].join('|'), 'i'),
+  };
+}
+
+/** The reply, without what it repeats of the request. */
+async function replyTo({ ann }: World, route: Route, aim: Partial<Aim>): Promise<string> {
+  const named = { ...aim, repository: 'nas', name: 'fresh', offset: '0', data: 'AA==' };
+  const hints = Object.fromEntries(Object.entries(named).map(([key, value]) => [key, [value]]));
+  const values = new Values(new SeededRandom(1), { ...fixedHints, ...hints });
+  const fill = ({ properties = {}, required = [] }: Schema = {}) =>
+    Object.fromEntries(
+      Object.entries(properties)
+        .filter(([key]) => required.includes(key) || key in aim)
+        .map(([key, schema]) => [key, values.valid(schema, key, 0) as string]),
+    );
+  const params = fill(route.params);
+  const path = route.url.replace(/:(\w+)/g, (_, key) => encodeURIComponent(params[key] ?? 'x'));
+  const query = new URLSearchParams(fill(route.query)).toString();
+  const { status, text } = await ann(
+    `${route.method} ${path}?${query}`,
+    route.body && fill(route.body),
+  );
+  const repeated = (status ?? 0) < 400 ? [] : Object.values(aim);
+  return repeated.reduce((rest, value) => rest.replaceAll(value, 'X'), `${status} ${text}`);
+}
+
+async function leaksOf(
+  world: World,
+  { aims, traces }: Awaited<ReturnType<typeof furnish>>,
+  routes: readonly Route[],
+): Promise<string[]> {
+  const leaks: string[] = [];
+  for (const route of routes) {
+    const { key, projectAccess: kind } = route;
+    const isAimed = kind !== 'open' && kind !== 'list' && key !== 'POST /v1/plans';
+    const absent = kind && (await replyTo(world, route, nothing));
+    for (const aim of kind === null || kind === 'open' ? aims.slice(0, 1) : aims) {
+      const reply = await replyTo(world, route, aim);
+      // Status 400 would mean that the request has not reached the check.
+      const isRight =
+        absent === null
+          ? reply.startsWith('403')
+          : isAimed
+            ? reply === absent && reply.startsWith('404')
+            : reply.startsWith(absent.slice(0, 3));
+      if (!isRight || traces.test(reply)) leaks.push(`${key}: ${reply.slice(0, 300)}`);
+    }
+    if (route.method !== 'GET' || (kind !== 'list' && kind !== 'vm') || route.role === 'operator')
+      continue;
+    for (const own of kind === 'list' ? [{}, { vm: 'web' }] : [{ vm: 'web' }]) {
+      const reply = await replyTo(world, route, own);
+      if (!reply.startsWith('200') || traces.test(reply))
+        leaks.push(`own ${key}: ${reply.slice(0, 300)}`);
+    }
+  }
+  return leaks;
+}
+
+it('finds no access to another project and no trace of it, unless a check is removed', {
+  timeout: 120_000,
+}, async () => {
+  const world = await twoProjects();
+  const other = await furnish(world);
+  // Logging out, or changing the password, would end the token.
+  const routes = routeList.filter(
+    ({ key, role }) =>
+      role !== 'anyone' && !['DELETE /v1/session', 'PUT /v1/session/password'].includes(key),
+  );
+  const state = () => world.manager.vms().map(({ spec, power }) => ({ spec, power }));
+  const before = state();
+  expect(await leaksOf(world, other, routes)).toEqual([]);
+  expect(state()).toEqual(before);
+
+  async function plant(
+    table: object,
+    name: string,
+    bug: unknown,
+    isAffected: (route: Route) => boolean,
+  ) {
+    const original: unknown = Reflect.get(table, name);
+    const mend = () => void Reflect.set(table, name, original);
+    onTestFinished(mend);
+    Reflect.set(table, name, bug);
+    const leaks = await leaksOf(world, { ...other, aims: other.aims.slice(0, 1) }, [
+      routes.find(isAffected)!,
+    ]);
+    expect.soft(leaks, `without ${name}`).not.toEqual([]);
+    mend();
+  }
+  // `why` names other VMs only while memory is short: members.test.ts has that case.
+  for (const [name, filter] of Object.entries(replyFilters)) {
+    if (filter !== null && !name.endsWith('/why'))
+      await plant(replyFilters, name, null, ({ key }) => key === name);
+  }
+  await plant(
+    Scope.prototype,
+    'events',
+    (event: unknown) => [event],
+    ({ url }) => url === '/v1/events',
+  );
+  await plant(
+    Scope.prototype,
+    'hasVm',
+    () => true,
+    ({ url }) => url === '/metrics',
+  );
+  await plant(
+    Scope.prototype,
+    'projectOfTask',
+    () => 'shop',
+    ({ url }) => url === '/v1/tasks',
+  );
+  for (const name of Object.keys(requestChecks).filter((one) => one !== 'open')) {
+    await plant(
+      requestChecks,
+      name,
+      () => {},
+      ({ projectAccess, url }) =>
+        name === 'list' ? url === '/v1/objects' : projectAccess === name,
+    );
+  }
+});
