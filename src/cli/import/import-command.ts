@@ -54,6 +54,7 @@ function importCommand(vm: Command) {
     .option('--map-disk <mapping>', 'where disks are; see below (repeatable)', each(diskPair))
     .option('--adopt', 'use the disks in place, on shared storage, instead of copying them')
     .option('--storage <storage>', 'copy the disks to this Ceph storage, or `builtin`', plainName)
+    .option('--project <project>', "its project (default: none, or a member's only one)")
     .option(
       '--policy <name>',
       "storage policy of its disks (default: the cluster's default policy)",
@@ -143,7 +144,7 @@ async function importAll(
       destination,
       backingFolders: flags.allowBacking ?? [],
     },
-    settings: defined({ policy, cpuModel, cpuFlags, allowDegraded }),
+    settings: defined({ project: options.project, policy, cpuModel, cpuFlags, allowDegraded }),
     tempDir: flags.tempDir ?? (session.io.env['TMPDIR'] || '/var/tmp'),
     isWarm: flags.warm === true,
     isDryRun,

@@ -55,7 +55,8 @@ export const replyFilters: { [Key in FilteredKey]: Filter<ReplyOf<Key>> | null }
       .map((one) => ({ ...one, schedules: [] })),
   'GET /v1/backups': ({ repository, backups }, scope) => ({
     repository,
-    backups: backups.filter((one) => scope.has(scope.manager.projects.ofBackup(one))),
+    backups: backups.flatMap((one) => { const project = scope.manager.projects.ofBackup(one);
+ return scope.has(project) ? { ...one, project } : []; }),
     unreadable: [],
   }),
 };

@@ -67,7 +67,7 @@ export const requestChecks: Record<
     if (input.project !== undefined && input.project !== project)
       throw forbidden('Moving a VM between projects');
     // Otherwise this request could undo a move that overtakes it.
-    if (Object.keys(input).length > 1) delete input.project;
+    delete input.project;
     if (!route.url.endsWith('/snapshots')) assertNameFree(scope, input.name);
     assertRules(scope, project, input, spec);
     assertImages(scope, input);

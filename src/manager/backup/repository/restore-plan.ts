@@ -52,6 +52,11 @@ export function planRestore(
       hosts.filter(({ offer }) => offer),
     );
   if (unmet) notes.push(`It cannot run on every host: ${unmet}`);
+  if (wanted.project !== undefined && wanted.project !== request.project) {
+ const { after, ...rest } = withoutGroups(request, notes);
+ if (after !== undefined) notes.push('It starts after no other VM, because its project differs');
+ request = rest;
+}
   if (identity === 'new') request = withoutGroups(request, notes);
   const nics = request.nics?.map((nic) => (nic.bridge && bridge ? { ...nic, bridge } : nic)) ?? [];
   return {

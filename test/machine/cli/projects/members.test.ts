@@ -12,7 +12,8 @@ import { twoProjects } from './two-projects.ts';
 const repository = 'nas';
 
 it('lets a member create, back up and restore VMs, within what the project allows', async () => {
-  const { ann, ended, run, manager, addVm } = await twoProjects();
+  const { ann, ended, run, manager, addVm, cluster } = await twoProjects();
+  cluster.allowViolation('removed-by-user'); // a restore in place deletes the former disk
   const mac = '52:54:00:00:00:07';
   await addVm('secret-db', { project: 'secret-team', nics: [{ bridge: 'br1', mac }] });
   const web = { ...webVm, nics: [{ bridge: 'br0', vlan: 25 }], separate: 'shop/web' };

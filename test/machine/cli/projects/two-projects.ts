@@ -75,7 +75,7 @@ async function textOf(response: IncomingMessage): Promise<string> {
   let text = '';
   for await (const chunk of response) {
     text += String(chunk);
-    if (text.includes(': live') || response.headers['content-type']?.includes('ndjson')) break;
+    if (/^: live/m.test(text) || response.headers['content-type']?.includes('ndjson')) break;
   }
   return text;
 }
