@@ -112,8 +112,18 @@ async function importAll(
   names: readonly string[],
   flags: ImportOptions,
 ): Promise<void> {
-  const { name, adopt, diskBus, nicModel, storage, policy, cpuModel, cpuFlags, allowDegraded } =
-    flags;
+  const {
+    project,
+    name,
+    adopt,
+    diskBus,
+    nicModel,
+    storage,
+    policy,
+    cpuModel,
+    cpuFlags,
+    allowDegraded,
+  } = flags;
   const files = await inputsOf(names);
   assertFitting(files, flags);
   const [networks, disks] = [mappingOf(flags.mapNetwork), mappingOf(flags.mapDisk)];
@@ -144,7 +154,7 @@ async function importAll(
       destination,
       backingFolders: flags.allowBacking ?? [],
     },
-    settings: defined({ project: options.project, policy, cpuModel, cpuFlags, allowDegraded }),
+    settings: defined({ project, policy, cpuModel, cpuFlags, allowDegraded }),
     tempDir: flags.tempDir ?? (session.io.env['TMPDIR'] || '/var/tmp'),
     isWarm: flags.warm === true,
     isDryRun,

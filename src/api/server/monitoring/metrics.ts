@@ -48,7 +48,7 @@ export class Metrics {
   /** A new registry for each scrape, so that the series of VMs and hosts that are gone disappear. A scope gets only
    * the series of its VMs. */
   render(state: State, scope?: Scope): Promise<string> {
-    const registry = Registry.merge(scope ? [] : [this.#observed]);
+    const registry = scope ? new Registry() : Registry.merge([this.#observed]);
     for (const { name, help, labelNames, read } of stateMetrics) {
       const vmAt = labelNames.indexOf('vm_id');
       if (scope && vmAt < 0) continue;

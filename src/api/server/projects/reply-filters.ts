@@ -55,8 +55,10 @@ export const replyFilters: { [Key in FilteredKey]: Filter<ReplyOf<Key>> | null }
       .map((one) => ({ ...one, schedules: [] })),
   'GET /v1/backups': ({ repository, backups }, scope) => ({
     repository,
-    backups: backups.flatMap((one) => { const project = scope.manager.projects.ofBackup(one);
- return scope.has(project) ? { ...one, project } : []; }),
+    backups: backups.flatMap((one) => {
+      const project = scope.manager.projects.ofBackup(one);
+      return scope.has(project) ? { ...one, project } : [];
+    }),
     unreadable: [],
   }),
 };

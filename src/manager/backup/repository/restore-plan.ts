@@ -53,10 +53,10 @@ export function planRestore(
     );
   if (unmet) notes.push(`It cannot run on every host: ${unmet}`);
   if (wanted.project !== undefined && wanted.project !== request.project) {
- const { after, ...rest } = withoutGroups(request, notes);
- if (after !== undefined) notes.push('It starts after no other VM, because its project differs');
- request = rest;
-}
+    const { after, ...rest } = withoutGroups(request, notes);
+    if (after !== undefined) notes.push('It starts after no other VM, because its project differs');
+    request = rest;
+  }
   if (identity === 'new') request = withoutGroups(request, notes);
   const nics = request.nics?.map((nic) => (nic.bridge && bridge ? { ...nic, bridge } : nic)) ?? [];
   return {

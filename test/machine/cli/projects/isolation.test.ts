@@ -79,13 +79,21 @@ async function furnish({ manager, addVm, runVm, ended, cluster }: World) {
 
 /** The reply, without what it repeats of the request. */
 async function replyTo({ ann }: World, route: Route, aim: Partial<Aim>): Promise<string> {
-  const named = { ...aim, repository: 'nas', name: 'fresh', offset: '0', data: 'AA==' };
+  const named = {
+    ...aim,
+    repository: 'nas',
+    name: 'fresh',
+    password: 'wrong',
+    currentPassword: 'wrong',
+    offset: '0',
+    data: 'AA==',
+  };
   const hints = Object.fromEntries(Object.entries(named).map(([key, value]) => [key, [value]]));
   const values = new Values(new SeededRandom(1), { ...fixedHints, ...hints });
   const fill = ({ properties = {}, required = [] }: Schema = {}) =>
     Object.fromEntries(
       Object.entries(properties)
-        .filter(([key]) => required.includes(key) || key in aim)
+        .filter(([key]) => required.includes(key) || (key in aim && key !== 'image'))
         .map(([key, schema]) => [key, values.valid(schema, key, 0) as string]),
     );
   const params = fill(route.params);
@@ -136,10 +144,9 @@ it('finds no access to another project and no trace of it, unless a check is rem
 }, async () => {
   const world = await twoProjects();
   const other = await furnish(world);
-  // Logging out, or changing the password, would end the token.
+  // Logging out would end the token.
   const routes = routeList.filter(
-    ({ key, role }) =>
-      role !== 'anyone' && !['DELETE /v1/session', 'PUT /v1/session/password'].includes(key),
+    ({ key, role }) => role !== 'anyone' && key !== 'DELETE /v1/session',
   );
   const state = () => world.manager.vms().map(({ spec, power }) => ({ spec, power }));
   const before = state();

@@ -11,6 +11,7 @@ import { hasTaskEnded } from '../../../../src/model/operations/task.ts';
 import { createRandom } from '../../../../src/platform/random.ts';
 import { createSecrets } from '../../../../src/platform/secrets.ts';
 import { Cluster } from '../../../support/cluster.ts';
+import { offlineSignIn } from '../../../support/sso/offline.ts';
 import { hostCredentials, password } from '../access/remote-host.ts';
 import { served } from '../served-cluster.ts';
 
@@ -53,6 +54,7 @@ function accessOf(cluster: Cluster): Access {
   const { host, name, virtual } = cluster.machine('host-1');
   const { settings, manager } = host!;
   return createAccess({
+    ...offlineSignIn,
     self: name,
     settings: {
       get: settings.get.bind(settings),
