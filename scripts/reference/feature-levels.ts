@@ -20,6 +20,7 @@ const needs = {
   'scratch-disks': 'has a scratch disk',
   snapshots: 'has snapshots',
   checkpoints: 'has saved memory',
+  standby: 'is a standby VM',
 };
 
 function levelSection(level: number): string[] {
