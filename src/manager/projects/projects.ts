@@ -124,8 +124,9 @@ export class Projects {
 
   /** Backups move with their VM. Those of a removed VM stay in the project that they were made in, and go neither to a
    * later project of that name nor to one of another cluster. */
-  ofBackup({ vm, project = '', createdAt }: Backup): string | null {
-    if (!this.#context.storage.wasRemoved(vm as VmId)) return this.ofVm(vm) ?? null;
+  ofBackup({ vm, cluster, project = '', createdAt }: Backup): string | null {
+    const now = this.ofVm(vm);
+    if (now !== undefined || cluster !== this.#context.cluster) return now ?? null;
     return createdAt >= (this.stored(project)?.createdAt ?? Infinity) ? project : null;
   }
 

@@ -93,9 +93,10 @@ function plainHosts(hosts: readonly HostReply[], scope: Scope, vms = ownVms(scop
   const networks = scope.allowed('networks').map((one) => one.split(':')[0]);
   const own = (bridges: readonly string[]) =>
     bridges.filter((one) => networks.includes(one) || networks.includes('*'));
-  return hosts.map(({ load: _, capabilities, ...host }) => ({
+  return hosts.map(({ capabilities, ...host }) => ({
     ...host,
     problem: null,
+    load: null,
     vms: vms.filter((vm) => vm.host === host.name).length,
     diskTotalBytes: 0,
     diskFreeBytes: 0,

@@ -96,7 +96,7 @@ export class Scope {
 
   /** Makes the project the request's target, if the caller has the role there. */
   enter(project: string | null | undefined, vm?: string): string {
-    if (!this.has(project)) {
+    if (!project || !this.projects.includes(project)) {
       const role = project
         ? `the role ${this.#needed} in project ${project}`
         : 'a higher role for the cluster';

@@ -13,6 +13,7 @@ import { cephDefinition } from '../../../../src/simulator/world/ceph/ceph.ts';
 import { Cluster } from '../../../support/cluster.ts';
 import { SeededRandom } from '../../../support/seeded-random.ts';
 import { SilentLog } from '../../../support/silent-log.ts';
+import { offlineSignIn } from '../../../support/sso/offline.ts';
 import { hostCredentials, password } from '../access/remote-host.ts';
 import { appOf, settle, webVm } from '../served-cluster.ts';
 import type { Hints } from './schema-values.ts';
@@ -104,6 +105,7 @@ export class RouteWorld {
     const machine = cluster.machine('host-1');
     const host = machine.host!;
     const access = createAccess({
+      ...offlineSignIn,
       self: machine.name,
       settings: host.settings,
       random: new SeededRandom(seed),
@@ -206,6 +208,8 @@ export class RouteWorld {
     this.#hangUp?.();
     this.#hangUp = null;
     if (this.#access.port() === null) await attempt(() => this.#access.setEnabled(true));
+    if (this.#access.factors.isRequired())
+      await attempt(() => this.#access.factors.setRequired(false));
     for (const name of ['admin', 'bob'].filter((one) => users.named(one).length === 0)) {
       await attempt(() => users.create({ name, role: 'admin', password }));
     }

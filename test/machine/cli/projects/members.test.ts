@@ -48,7 +48,7 @@ it('lets a member create, back up and restore VMs, within what the project allow
   }
   async function result(route: string, body: object) {
     const begun = await ann(route, body);
-    expect(begun.status, begun.text).toBe(202);
+    expect(begun).toMatchObject({ status: 202 });
     const task = (await ann(`GET /v1/tasks/${(await ended(begun.body)).id}`)).body;
     return task.result ?? task.error;
   }
@@ -105,6 +105,15 @@ it('ends a console when its VM moves, and a stream when the grant ends', async (
   ]);
   expect(events).toContain('vm.started');
   expect(events).not.toContain('secret');
+});
+
+it('lets a member import a VM', async () => {
+  const { ann, cluster } = await twoProjects();
+  const lines = await ann.open('POST /v1/imports', webVm);
+  const { id } = JSON.parse(String(await once(lines, 'data')));
+  expect((await ann(`POST /v1/imports/${id}/finish`)).status).toBe(200);
+  await Promise.all([once(lines, 'end'), cluster.run(1000)]);
+  expect((await ann('GET /v1/tasks')).body.tasks).toMatchObject([{ vm: id, state: 'succeeded' }]);
 });
 
 it('does not name the VMs that are in the way', async () => {
@@ -180,7 +189,7 @@ it('keeps the access of users and tokens that release 0.3.0 has stored', async (
     for (const { key } of routeList.filter(
       (route) => roles.findIndex((one) => one === route.role) > rank,
     )) {
-      expect((await call(key.replace(/:\w+/g, 'web'))).status, key).toBe(403);
+      expect((await call(key.replace(/:\w+/g, 'web'))).status, `${key} as ${id}`).toBe(403);
     }
     const tries = [
       ['GET /v1/vms/web'],

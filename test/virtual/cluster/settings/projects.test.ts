@@ -61,7 +61,7 @@ it('holds the quota on each path that grows, and lets a failover pass', async ()
     () => done(manager.snapshots.create('web', {}, null)),
     () => done(manager.snapshots.revert('web', 'large', false, null)),
   ]) {
-    await expect(cluster.wait<unknown>(grow()), String(grow)).rejects.toMatchObject({
+    await expect(cluster.wait<unknown>(grow())).rejects.toMatchObject({
       code: 'quota-exceeded',
     });
   }

@@ -14,6 +14,7 @@ import { toast } from '../../components/toast.tsx';
 import { usable } from '../../upload/image-field.tsx';
 import { importVm, type Uploaded } from '../../upload/import.ts';
 import { UploadProgress } from '../../upload/upload-progress.tsx';
+import { ProjectField } from '../projects/project-field.tsx';
 import { busNames } from '../vms/hardware/disk-values.ts';
 import { firmwareText, systemNames } from '../vms/hardware/machine-values.ts';
 import { defaultPlacement, PlacementFields } from '../vms/storage-fields.tsx';
@@ -134,6 +135,7 @@ export function ImportForm(props: {
   const { definition, first } = props;
   const { route } = useLocation();
   const [name, setName] = useState(first.vm.name);
+  const [project, setProject] = useState('');
   const [placement, setPlacement] = useState(defaultPlacement);
   const [error, setError] = useState<ApiError | null>(null);
   const mapped = useMappings(definition, first, setError);
@@ -158,7 +160,7 @@ export function ImportForm(props: {
         usable(files.find(({ needed }) => needed.label === label)?.image);
       const reply = await convert({ definition, name, ...JSON.parse(mappings) });
       const { body, images } = planImport(reply, chosen, placement);
-      await importVm(body, images, setUploaded, own.signal);
+      await importVm({ ...body, ...(project && { project }) }, images, setUploaded, own.signal);
       toast(
         `Imported VM ${name}`,
         'good',
@@ -197,6 +199,7 @@ export function ImportForm(props: {
                   onChange={setDiskBus}
                 />
                 <PlacementFields value={placement} onChange={setPlacement} />
+                <ProjectField value={project} onChange={setProject} />
               </div>
             </div>
             <Converted conversion={conversion} />

@@ -96,15 +96,19 @@ function SuspendedActions({ vm: { id, name } }: { vm: VmReply }) {
   );
 }
 
+function StandbyLink() {
+  const { route } = useLocation();
+  return (
+    <Button needs="viewer" onClick={() => route('/standby')}>
+      Standby VMs
+    </Button>
+  );
+}
+
 export function VmActions({ vm }: { vm: VmReply }) {
   const { route } = useLocation();
   const [dialog, setDialog] = useState<'edit' | 'migrate' | 'clone' | null>(null);
-  if (vm.spec.standby)
-    return (
-      <Button needs="viewer" onClick={() => route('/standby')}>
-        Standby VMs
-      </Button>
-    );
+  if (vm.spec.standby) return <StandbyLink />;
   const isOff = vm.power === 'off';
   const isTemplate = vm.spec.template === true;
   const isDown = isOff && vm.protection.status !== 'protected';
