@@ -18,6 +18,7 @@ import type { Session } from '../shell/session.ts';
 import { configFolder, isTokenText, loadLogin, loginPath, saveLogin } from './login-file.ts';
 import { ask, passwordFileOption, readPassword } from './prompts.ts';
 import { learnRevocations } from './revocations.ts';
+import { codeOption, logInAtProvider, logInByPassword } from './sign-in.ts';
 import { changeText, rolesText } from './texts.ts';
 
 const statusCommand = '`holdfast cluster remote-access status`';
@@ -28,11 +29,20 @@ export function loginCommand(session: Session) {
     .argument('<urls...>', 'one or more hosts of the cluster; commands use the first that answers')
     .option('--user <user>', 'your user name (default: ask)')
     .addOption(passwordFileOption())
+    .addOption(codeOption())
+    .addOption(
+      new Option('--sso', 'sign in at the identity provider, in any browser').conflicts([
+        'user',
+        'passwordFile',
+        'code',
+        'tokenFile',
+      ]),
+    )
     .addOption(
       new Option(
         '--token-file <file>',
         'use the API token in this file, or in standard input with -',
-      ).conflicts(['user', 'passwordFile']),
+      ).conflicts(['user', 'passwordFile', 'code']),
     )
     .option(
       '--fingerprint <sha256>',
@@ -47,7 +57,7 @@ export function loginCommand(session: Session) {
     .note(
       `${statusCommand} on a host prints the URL and the fingerprint. The token is kept in ~/.config/holdfast/login.json. --socket and --context take precedence over it.`,
     )
-    .examples('holdfast login https://h1.example.com:7443 --user alice')
+    .examples('holdfast login https://h1.example.com:7443 --user alice', 'holdfast login h1 --sso')
     .action(async (hosts, options) => {
       const { io } = session;
       const urls = hosts.map(urlOf);
@@ -57,14 +67,15 @@ export function loginCommand(session: Session) {
         for (const url of urls) registerRemote(url, { ca, token });
         return createClient(urls, { noAnswerTodo: '' });
       };
-      const byPassword = async (): Promise<string> => {
+      const logIn = async (): Promise<string> => {
+        if (options.sso) return (await logInAtProvider(io, clientWith(null))).token;
         const user = options.user ?? (await askUser(io));
         const password = await readPassword(io, 'Password', options.passwordFile);
-        return (await clientWith(null).call('POST /v1/session', { body: { user, password } }))
-          .token;
+        const body = { user, password, ...(options.code !== undefined && { code: options.code }) };
+        return (await logInByPassword(io, clientWith(null), urls[0] ?? '', body)).token;
       };
       const { tokenFile } = options;
-      const token = await (tokenFile === undefined ? byPassword() : readToken(tokenFile));
+      const token = await (tokenFile === undefined ? logIn() : readToken(tokenFile));
       const own = await clientWith(token).call('GET /v1/session');
       await saveLogin(io.env, { urls, ca, token });
       const text = `Logged in as ${own.user} (${rolesText(own)}) until ${utcText(own.expiresAt)}.\n`;
@@ -154,7 +165,10 @@ async function trustedCa(io: Io, urls: readonly string[], wanted?: string): Prom
 
 function askUser(io: Io): Promise<string> {
   if (isInteractive(io)) return ask(io, 'User');
-  throw new UsageError('There is no terminal to ask for the user.', 'Give --user or --token-file.');
+  throw new UsageError(
+    'There is no terminal to ask for the user.',
+    'Give --user, --sso or --token-file.',
+  );
 }
 
 async function readToken(file: string): Promise<string> {

@@ -200,7 +200,9 @@ export class Tokens {
   }
 
   #assertBelowLimits(user: User): void {
-    const { maxTokens, maxTokensPerUser } = accessLimits;
+    const { maxTokensPerUser } = accessLimits;
+    // The provider's users must leave room for a local admin.
+    const maxTokens = accessLimits.maxTokens - (user.identity ? maxTokensPerUser : 0);
     const stored = [...this.#context.settings.all('apiToken').values()];
     const owners = [...stored.map((token) => token.user), ...this.#issuing.values()];
     const own = owners.filter((id) => id === user.id).length;

@@ -7,6 +7,7 @@ import { once } from 'node:events';
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { createServer } from 'node:https';
 import type { AddressInfo } from 'node:net';
+import type { Duplex } from 'node:stream';
 import { text } from 'node:stream/consumers';
 import Provider, { type Configuration } from 'oidc-provider';
 
@@ -107,6 +108,8 @@ export async function startProvider(redirectUris: string[], address = '127.0.0.1
     const changes = faults.replies[context.path];
     if (changes !== undefined) context.body = { ...(context.body as object), ...changes };
   });
+  const sockets: Duplex[] = [];
+  server.on('connection', (socket) => sockets.push(socket));
   const serve = provider.callback();
   server.on('request', (request, response) => {
     if (faults.isHanging) return;
@@ -124,6 +127,9 @@ export async function startProvider(redirectUris: string[], address = '127.0.0.1
       ca: credentials.cert,
       groups: { admin: ['admins'], viewer: ['staff'] },
     },
-    close: (): void => server.close().closeAllConnections(),
+    close: (): void => {
+      server.close();
+      for (const socket of sockets) socket.destroy();
+    },
   };
 }

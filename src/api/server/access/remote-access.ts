@@ -39,7 +39,10 @@ export function addRemoteAccess(
     })),
     ...projectHandlers(manager, access),
     ...signInHandlers(access, () =>
-      options.hostUrls(access.port() ?? defaultHttpsPort).map(({ url }) => url),
+      [
+        { url: manager.address.url() },
+        ...options.hostUrls(access.port() ?? defaultHttpsPort),
+      ].flatMap(({ url }) => url ?? []),
     ),
     ...browserSessionHandlers(options, () => listener.sync()),
   });
