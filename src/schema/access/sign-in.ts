@@ -24,6 +24,8 @@ const line = (maxLength: number) =>
     pattern: '^[^\\x00-\\x1f\\x7f]+$',
     description: `a line of at most ${maxLength} characters`,
   });
+/** The audit log records it, so it must have no login or query. */
+const Issuer = Type.String({ maxLength: 512, pattern: '^[^@?]+$' });
 const Lines = Type.Array(line(256), { maxItems: 64 });
 
 const sso = {
@@ -54,7 +56,7 @@ const sso = {
 export const SsoSchema = closed(sso);
 export const SsoChangeSchema = closed({ ...sso, ...saved });
 export const SsoRequestSchema = closed({
-  issuer: optional(line(512), 'URL of the OpenID Connect provider. Needed at first.'),
+  issuer: optional(Issuer, 'URL of the OpenID Connect provider. Needed at first.'),
   clientId: optional(line(256), "The cluster's client id there. Needed at first."),
   clientSecret: optional(
     nullable(line(1024)),

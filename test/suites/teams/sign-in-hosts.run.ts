@@ -53,8 +53,8 @@ it('finishes a sign-in on another host, and keeps secrets out of support bundles
 
   const file = join(cluster.folder, 'bundle.tar.gz');
   await cluster.ask('host-1', 'support-bundle', file);
-  const written =
-    gunzipSync(readFileSync(file)).toString() + cluster.log('host-1') + cluster.log('host-2');
+  const logs = ['host-1', 'host-2'].map((name) => readFileSync(cluster.log(name), 'utf8'));
+  const written = gunzipSync(readFileSync(file)).toString() + logs.join('');
   expect(written).toContain('configured single sign-on');
   for (const hidden of [provider.settings.clientSecret, secret])
     expect(written).not.toContain(hidden);

@@ -156,6 +156,9 @@ it('shows the client secret to nobody', async () => {
   const seen = JSON.stringify([
     await configure({ clientSecret }),
     await configure({ clientSecret: [clientSecret] }).catch(String),
+    await configure({
+      issuer: provider.settings.issuer.replace('//', `//a:${clientSecret}@`),
+    }).catch(String),
     await local.call('GET /v1/sso'),
     await call('POST /v1/sso/browser-flows', null),
     await call('POST /v1/sso/device-sessions', null, { deviceCode: 'unknown' }),

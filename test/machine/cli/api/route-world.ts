@@ -75,10 +75,12 @@ export const fixedHints: Hints = {
   checksum: [`sha256:${'0'.repeat(64)}`],
   removedKeys: ['A'.repeat(24)],
   keyFile: ['/shared/backup.key'],
+  issuer: ['https://id.invalid'],
   toKeyFile: ['/shared/copy.key'],
 };
 
 const settingKinds = [
+  ...(['singleSignOn', 'secondFactor', 'secondFactorPolicy'] as const),
   ...(['maintenance', 'disarmed', 'admission', 'balancing', 'shutdown', 'webhook'] as const),
   ...(['storage', 'defaultStorage', 'remoteAccess', 'user', 'userRole', 'userPassword'] as const),
   ...(['apiToken', 'timingProfile', 'email', 'project', 'projectGrant'] as const),
