@@ -158,7 +158,12 @@ export class StandbyVms {
 
   async remove(nameOrId: string): Promise<void> {
     const { settings } = this.#context;
-    const { vm, spec } = await this.#find(nameOrId);
+    const { vm, name, spec } = await this.#find(nameOrId);
+    if (standbyOf(spec).demoting !== undefined) {
+      const text = `VM ${name} has data that no backup has, because its demotion is not complete`;
+      const todo = `Complete it with \`holdfast standby demote ${name}\`, or call it off with \`holdfast standby promote ${name}\`.`;
+      throw new HoldfastError('conflict', text, { todo });
+    }
     for (const [tag, rule] of settings.all('standbyTag')) {
       if (spec.tags?.includes(tag) !== true) continue;
       await settings.set(

@@ -120,6 +120,7 @@ export class Demotions {
     const isOwn = isReadable || known === undefined ? isOwner(view, last) : isKnownOwner;
     if (!isOwn && isReadable)
       await changeOwnership(context, vm, (now) => ({ ...now, repository, entry: last }));
+    if (isOwn) assertNoPromotionBegun(view, last);
     let mark = view.spec.standby ?? (await this.#stopAndMark(group, view, settings, number));
     try {
       const isNew = mark.demoting !== undefined;
@@ -203,6 +204,18 @@ export class Demotions {
     const winner = await requireRepositories(context).addHandover(repository, entry);
     if (winner.kind !== 'released' || winner.backup !== at.backup) throw overtaken;
   }
+}
+
+/** A promotion has won its number, and ended before it removed the mark. That mark can release nothing any more. */
+function assertNoPromotionBegun({ name, spec: { standby } }: VmView, last: Handover | null): void {
+  if (!standby || last?.kind !== 'promoted' || last.number < (standby.demotion ?? 0)) return;
+  throw new HoldfastError(
+    'conflict',
+    `The promotion of VM ${name} in this cluster is not complete`,
+    {
+      todo: `Run \`holdfast standby promote ${name} --no-start\`, and then this command again.`,
+    },
+  );
 }
 
 function notOwnerText(last: Handover | null, hasBackedUp: boolean): string {

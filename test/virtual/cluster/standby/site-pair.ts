@@ -23,7 +23,7 @@ export class Site extends Cluster {
   }
 
   async result<Result>(begun: Promise<Task<Result>>): Promise<Result> {
-    return this.manager.tasks.resultOf(await begun) as Promise<Result>;
+    return (await this.manager.tasks.resultOf(await begun)) as Result;
   }
 
   /** This and `promote` resolve with the messages of the failures. */

@@ -53,6 +53,40 @@ it('can be called off or repeated after a failure at each step', async () => {
   );
 });
 
+it('goes on after the hosts have died in a demotion or a promotion', async () => {
+  const pair = await new SitePair().start();
+  const { first, second } = pair;
+  async function dieAt(site: Site, command: 'demote' | 'promote', step: Step): Promise<void> {
+    const reached = holdOnce(site, step);
+    site[command]().catch(() => undefined);
+    await pair.wait(reached);
+    for (const machine of site.machines) machine.crash();
+    await site.start();
+    await pair.run(15_000);
+    expect(pair.guests).toEqual([0, 0]);
+  }
+  await dieAt(first, 'demote', 'back up');
+  await expect(pair.wait(first.manager.standbys.remove('web'))).rejects.toThrow('no backup has');
+  await dieAt(first, 'demote', 'confirm entry');
+  await dieAt(first, 'promote', 'confirm entry');
+  expect(await pair.wait(first.demote())).toEqual(failure('promotion of VM web in this cluster'));
+  expect(await pair.wait(first.promote())).toEqual([]);
+  expect(await pair.wait(first.demote())).toEqual([]);
+  await dieAt(second, 'promote', 'confirm entry');
+  expect(await pair.wait(second.promote())).toEqual([]);
+  expect(pair.guests).toEqual([0, 1]);
+});
+
+it('starts a VM on another host although its repository hangs', async () => {
+  const pair = await new SitePair().start();
+  const { first } = pair;
+  await pair.wait(first.manager.stopVm('web', true));
+  first.disturb = hang;
+  const host = first.machines[2]!.name;
+  await pair.wait(first.manager.startVm('web', { on: host }));
+  expect(first.running('web')).toEqual([host]);
+});
+
 it('lets no late release or late promotion through', async () => {
   const pair = await new SitePair().start();
   const { first, second } = pair;
