@@ -23,6 +23,8 @@ export interface OperationRule {
   readonly copiesMemory?: true;
   /** It gives way to every other operation, and continues afterwards. */
   readonly yields?: true;
+  /** Although it yields, it takes turns with the repair of a stopped VM. */
+  readonly pausesRepair?: boolean;
   /** It has no task in which it could wait. */
   readonly neverWaits?: true;
   /** A second one would have nothing left to do. */
@@ -214,6 +216,7 @@ const rules = {
     content: 'changes',
     copiesVm: true,
     yields: true,
+    pausesRepair: true,
   },
   firmware: {
     title: 'change of firmware or TPM',

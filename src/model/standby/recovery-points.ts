@@ -57,11 +57,15 @@ export function pointName(
   return snapshots.some(({ name }) => name === backup) ? `${backup}-${id}` : backup;
 }
 
-/** Gives up all but the newest recovery points, and resumes the removals that a full device has stopped. */
-export function withOldPointsRemoving(spec: VmSpec): VmSpec {
+/** Gives up all but the newest recovery points, and resumes the removals that a full device has stopped. While the
+ * snapshot with the id `read` is being read, the points up to it stay, and the newest. */
+export function withOldPointsRemoving(spec: VmSpec, read?: number): VmSpec {
   const ready =
     spec.snapshots?.filter(({ recovery, state }) => recovery && state === 'ready') ?? [];
-  const old = ready.slice(0, -standbyOf(spec).keep);
+  const old =
+    read === undefined
+      ? ready.slice(0, -standbyOf(spec).keep)
+      : ready.slice(0, -1).filter(({ id }) => id > read);
   const snapshots = spec.snapshots?.map((one) => {
     const { stopped: _, ...resumed } = one;
     if (old.includes(one)) return { ...one, state: 'removing' as const };

@@ -1,6 +1,6 @@
 // How a standby VM gets the disks and the definition that a backup calls for.
 
-import { coveredDisks } from '../snapshots/chain.ts';
+import { coveredDisks, deviceDisks } from '../snapshots/chain.ts';
 import { withDiskRetired, withDisksNoted } from '../snapshots/disk-history.ts';
 import { withAddedDisk } from '../vm/disk-list.ts';
 import { withDiskSettings } from '../vm/disk-settings.ts';
@@ -32,6 +32,16 @@ export function needsNewDisks(spec: VmSpec, wanted: VmSpec): boolean {
       isRemovedDisk(own) || isScratch(own) !== isScratch(disk) || (isSmaller && !isScratch(own))
     );
   });
+}
+
+/** Whether only their content differs. */
+export function hasSameDisks(spec: VmSpec, wanted: VmSpec): boolean {
+  const shapeOf = ({ disks }: VmSpec): string =>
+    deviceDisks(disks)
+      .map((disk) => `${disk.name} ${sizeOf(disk)}`)
+      .sort()
+      .join();
+  return shapeOf(spec) === shapeOf(wanted) && !needsNewDisks(spec, wanted);
 }
 
 /** Those that are missing. What has no layers is also created anew when its size changes. */

@@ -52,12 +52,16 @@ export async function whileLocked<Result>(
   context: RunnerContext,
   vms: LocalVms,
   vm: VmId,
-  { yields, content }: OperationRule,
+  { yields, content, pausesRepair = false }: OperationRule,
   work: (hold: Hold) => Promise<Result>,
 ): Promise<Result> {
   const { storage, log } = context;
   const use = yields ? 'repair' : 'serve';
-  const epoch = await storage.lock(vm, { use, evenIfSuspended: content !== 'changes' });
+  const epoch = await storage.lock(vm, {
+    use,
+    pausesRepair,
+    evenIfSuspended: content !== 'changes',
+  });
   const name = storage.vm(vm)?.name ?? vm;
   const isOver = (): boolean => vms.isClosed || storage.vm(vm)?.lock.epoch !== epoch;
   try {

@@ -25,8 +25,13 @@ export class VmObjects {
   /** For a VM without a guest: only the objects that are needed get opened. */
   #own: Promise<OpenDisks> | null = null;
   #areWritesLost = false;
+  readonly #lender: VmObjects | undefined;
+  readonly #opened = new Set<string>();
 
-  constructor(context: RunnerContext, diskSets: DiskSets, held: Operation) {
+  /** `lender` has the disks of the stopped VM open already, under the same lock. */
+  constructor(context: RunnerContext, diskSets: DiskSets, held: Operation, lender?: VmObjects) {
+    this.#lender = lender;
+    if (lender !== undefined) this.#own = lender.#disks();
     this.#context = context;
     this.#diskSets = diskSets;
     this.#held = held;
@@ -103,6 +108,7 @@ export class VmObjects {
 
   /** The object stays open until it is dropped or the work ends; a running guest keeps it. */
   async open(name: string): Promise<ServedObject> {
+    this.#opened.add(name);
     const opened = await this.unlessOver((await this.#disks()).openLate(name));
     if ('reason' in opened) throw new HoldfastError('inaccessible', `${name}: ${opened.reason}`);
     return { name, socket: opened.socket };
@@ -211,7 +217,12 @@ export class VmObjects {
 
   /** Closes what was opened for a VM without a guest. */
   async close(): Promise<void> {
-    await (await this.#own?.catch(() => null))?.close();
+    const disks = await this.#own?.catch(() => null);
+    if (this.#lender === undefined) await disks?.close();
+    else {
+      for (const name of this.#opened)
+        if (!this.#lender.#opened.has(name)) await disks?.closeDisk(name);
+    }
   }
 
   readonly #onWritesLost = (): void => {

@@ -6,7 +6,10 @@ import { HoldfastError } from '../../model/errors.ts';
 import type { VmId } from '../../model/ids.ts';
 import { Control } from '../../model/operations/control.ts';
 import type { RunnerContext } from '../context.ts';
+import type { Operation } from '../operations/held.ts';
+import { Turn } from '../operations/turn.ts';
 import { SnapshotCapture } from './capture.ts';
+import type { VmObjects } from './objects.ts';
 import type { HoldVm, SnapshotVm } from './participant.ts';
 import type { SnapshotSteps } from './steps.ts';
 
@@ -20,6 +23,13 @@ class Signal<Value> {
   });
 }
 
+/** The readers in whose hold a standby VM is updated. */
+export interface Readers {
+  readonly objects: VmObjects;
+  /** The id of the newest snapshot that they read. It and the earlier ones must not be merged. */
+  readonly newest: number;
+}
+
 interface SharedHold {
   readonly held: Promise<SnapshotVm>;
   /** The function that breaks each capture. */
@@ -29,6 +39,10 @@ interface SharedHold {
   readonly ended: Promise<unknown>;
   /** Captures are opened one at a time, because they share objects. */
   opening: Promise<unknown>;
+  /** The names of those that have been asked for. */
+  readonly snapshots: Set<string>;
+  /** Updates of a standby VM, which queue in `opening`. They give way when a reader comes or the last one leaves. */
+  readonly updates: Set<Turn>;
   /** It takes no more captures. */
   isEnding: boolean;
 }
@@ -50,9 +64,34 @@ export class SnapshotReaders {
     return this.#shared.has(vm);
   }
 
+  /** Updates a standby VM in the hold of its readers. Resolves with false if that has ended first. */
+  async update(
+    vm: VmId,
+    control: Control,
+    work: (operation: Operation, readers: Readers) => Promise<boolean>,
+  ): Promise<boolean> {
+    const shared = this.#shared.get(vm);
+    if (shared === undefined) return false;
+    const turn = new Turn('standbyUpdate', control);
+    const done = shared.opening.then(async () => {
+      const held = await shared.held.catch(() => null);
+      if (held === null || held.running !== null || shared.isEnding) return false;
+      turn.assertWanted();
+      const { objects } = held;
+      const read = objects.spec.snapshots?.findLast(({ name }) => shared.snapshots.has(name));
+      const operation = turn.on({ ...held, isOver: () => objects.obstacle !== null });
+      return work(operation, { objects, newest: read?.id ?? 0 });
+    });
+    shared.updates.add(turn);
+    shared.opening = done.catch(() => undefined);
+    return done.finally(() => shared.updates.delete(turn));
+  }
+
   async open(vm: VmId, request: SnapshotCaptureRequest): Promise<VmCapture> {
     while (this.#shared.get(vm)?.isEnding === true) await this.#shared.get(vm)?.ended;
     const shared = this.#shared.get(vm) ?? this.#hold(vm, request);
+    shared.snapshots.add(request.snapshot);
+    for (const turn of shared.updates) turn.interrupt('a recovery point is to be read');
     const broken = new Signal<HoldfastError>();
     let capture: SnapshotCapture | null = null;
     let reason: HoldfastError | null = null;
@@ -97,6 +136,7 @@ export class SnapshotReaders {
     shared.captures.delete(capture);
     if (shared.captures.size > 0) return;
     shared.isEnding = true;
+    for (const turn of shared.updates) turn.interrupt('its lock is being released');
     shared.release();
     await shared.ended;
   }
@@ -120,6 +160,7 @@ export class SnapshotReaders {
       let timer = clock.after(pollMs, poll);
       await released.promise;
       timer.cancel();
+      if (shared.updates.size > 0) await shared.opening;
     };
     // Its own token: the first reader's must not end the hold for the others.
     const control = new Control(
@@ -134,6 +175,8 @@ export class SnapshotReaders {
     const shared: SharedHold = {
       held: Promise.race([granted.promise, work.then(() => granted.promise)]),
       captures: new Set(),
+      snapshots: new Set(),
+      updates: new Set(),
       release() {
         released.resolve();
         control.cancel();

@@ -50,7 +50,7 @@ import { GuestChains } from './guest-chains.ts';
 import { mergesOf } from './merge.ts';
 import { VmObjects } from './objects.ts';
 import type { HoldVm, SnapshotParticipant, SnapshotVm } from './participant.ts';
-import { SnapshotReaders } from './readers.ts';
+import { type Readers, SnapshotReaders } from './readers.ts';
 import { SnapshotSteps } from './steps.ts';
 
 const followMs = 500;
@@ -160,16 +160,17 @@ export class Snapshots implements Snapshotter {
     }
   }
 
-  updateStandby(
+  async updateStandby(
     vm: VmId,
     seen: Standby,
     next: NextPoint | null,
     control: Control,
   ): Promise<boolean> {
     const parts = { ...this.#parts, steps: this.#steps };
-    return parts.operations.run(vm, 'standbyUpdate', control, (operation) =>
-      new StandbyUpdate(this.#context, parts, operation).run(seen, next),
-    );
+    const work = (operation: Operation, readers?: Readers): Promise<boolean> =>
+      new StandbyUpdate(this.#context, parts, operation, readers).run(seen, next);
+    if (this.#readers.has(vm)) return next !== null && this.#readers.update(vm, control, work);
+    return parts.operations.run(vm, 'standbyUpdate', control, work);
   }
 
   async promote(vm: VmId, backup: string, control: Control, seen?: Demotion): Promise<void> {

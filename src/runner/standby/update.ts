@@ -13,6 +13,7 @@ import {
 import {
   diskIn,
   disksToCreate,
+  hasSameDisks,
   needsNewDisks,
   sizeOf,
   withCreatedDisk,
@@ -30,6 +31,7 @@ import { pendingResize, Resizer } from '../disk-resize/resizer.ts';
 import type { Operation } from '../operations/held.ts';
 import { VmObjects } from '../snapshots/objects.ts';
 import type { SnapshotVm } from '../snapshots/participant.ts';
+import type { Readers } from '../snapshots/readers.ts';
 import type { SnapshotSteps } from '../snapshots/steps.ts';
 import { writeDisk } from './write-disk.ts';
 
@@ -42,13 +44,15 @@ interface Parts {
 export class StandbyUpdate {
   readonly #context: RunnerContext;
   readonly #parts: Parts;
+  readonly #readers: Readers | undefined;
   #held: SnapshotVm;
 
-  constructor(context: RunnerContext, parts: Parts, operation: Operation) {
+  constructor(context: RunnerContext, parts: Parts, operation: Operation, readers?: Readers) {
     this.#context = context;
     this.#parts = parts;
+    this.#readers = readers;
     // It has no final step: a promotion may interrupt it anywhere.
-    const objects = new VmObjects(context, parts.diskSets, operation);
+    const objects = new VmObjects(context, parts.diskSets, operation, readers?.objects);
     this.#held = { ...operation, commit: operation.assertWanted, objects };
   }
 
@@ -71,7 +75,9 @@ export class StandbyUpdate {
   }
 
   async #advance(next: NextPoint, wasClean: boolean): Promise<void> {
+    this.#assertFitsReaders(next);
     await this.#rollBack();
+    this.#assertFitsReaders(next); // the rollback may have changed the disks
     // What is left to merge may take the space, or the last free snapshot.
     await this.#prune().catch(() => this.#held.assertWanted());
     if (needsNewDisks(this.#spec, next.definition)) return this.#replaceDisks(next);
@@ -95,6 +101,14 @@ export class StandbyUpdate {
       await this.#freeSpace().catch(() => undefined); // the next update or a promotion does the same
       throw error;
     }
+  }
+
+  /** Beside readers, an update only writes above the last snapshot. */
+  #assertFitsReaders({ definition }: NextPoint): void {
+    if (this.#readers === undefined) return;
+    const isResizing = pendingResize(this.#context.storage, this.#held.vm) !== null;
+    if (isResizing || !hasSameDisks(this.#spec, definition))
+      throw new HoldfastError('lock-held', 'one of its recovery points is being read');
   }
 
   /** The content stays unknown, because of the CD-ROMs. */
@@ -194,9 +208,10 @@ export class StandbyUpdate {
   }
 
   async #prune(): Promise<void> {
-    await this.#held.objects.edit(withOldPointsRemoving);
+    const read = this.#readers?.newest;
+    await this.#held.objects.edit((spec) => withOldPointsRemoving(spec, read));
     for (const one of this.#spec.snapshots ?? []) {
-      if (one.state === 'removing' && one.stopped === undefined)
+      if (one.state === 'removing' && one.stopped === undefined && one.id > (read ?? -1))
         await this.#parts.steps.completeRemoval(this.#held, one);
     }
   }
@@ -210,7 +225,12 @@ export class StandbyUpdate {
     await this.#held.objects.close();
     this.#held = {
       ...this.#held,
-      objects: new VmObjects(this.#context, this.#parts.diskSets, this.#held),
+      objects: new VmObjects(
+        this.#context,
+        this.#parts.diskSets,
+        this.#held,
+        this.#readers?.objects,
+      ),
     };
   }
 

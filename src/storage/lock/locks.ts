@@ -72,6 +72,8 @@ export class Locks {
   readonly #commitMs = new Map<HostId, number>();
   readonly #timeouts: VoterTimeouts;
   readonly #yielders: ((vm: VmId) => Promise<void>)[] = [];
+  /** Ends this host's offline repair of the VM, unless that would lose its progress. */
+  pauseRepair: (vm: VmId) => Promise<void> = async () => {};
 
   constructor(options: LocksOptions) {
     this.#options = options;
@@ -90,6 +92,9 @@ export class Locks {
     this.#peer.on('lock.yield', (_from, { vm }, _payload, reply) => {
       const failed = (error: unknown) => reply.fail(asHoldfastError(error));
       this.#yieldHere(vm).then(() => reply.ok(null), failed);
+    });
+    this.#peer.on('lock.pauseRepair', (_from, { vm }, _payload, reply) => {
+      void this.pauseRepair(vm).then(() => reply.ok(null));
     });
   }
 
@@ -118,6 +123,7 @@ export class Locks {
     const { log, probe, directory, records, holder } = this.#options;
     assertSupportedWithDisks(directory, this.#known(vm));
     if (wanted.use !== 'repair') await this.#yieldHere(vm);
+    else if (wanted.pausesRepair) await this.#askRepairToPause(vm);
     await this.#releasing.get(vm);
     this.#assertUnusedHere(vm);
     const byHa = wanted.onlyIfProtected === true && wanted.endProtection !== true;
@@ -273,6 +279,16 @@ export class Locks {
 
   async #yieldHere(vm: VmId): Promise<void> {
     await Promise.all(this.#yielders.map((yielded) => yielded(vm)));
+  }
+
+  async #askRepairToPause(vm: VmId): Promise<void> {
+    const { holder, use } = this.#known(vm).lock;
+    if (holder === null || use !== 'repair') return;
+    if (holder === this.#self) return this.pauseRepair(vm);
+    await this.#peer
+      .ask(holder, 'lock.pauseRepair', { vm }, statusTimeoutMs)
+      .catch(() => undefined);
+    await pause(this.#options.clock, yieldPauseMs);
   }
 
   /** Marks a lock that this host uses without a guest, so that it is not released as stale. */

@@ -12,6 +12,8 @@ export interface LockMessages {
   'lease.status': Message<{ readonly object: ObjectId }, StatusAnswer>;
   /** Asks a host to release a lock that it holds for repair. Answered when the lock is free. */
   'lock.yield': Message<{ readonly vm: VmId }>;
+  /** The same for an offline repair only, which may decline. From feature level 3 on. */
+  'lock.pauseRepair': Message<{ readonly vm: VmId }>;
 }
 
 /** `storage.heartbeat`: one per pair of hosts, not per VM. */

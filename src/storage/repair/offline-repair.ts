@@ -36,6 +36,8 @@ const maxRunning = { recent: 2, total: 8 };
 const recentMs = 60_000;
 /** After a repair, the lock is left to others for this long. The time doubles with each repair that changed nothing. */
 const cooldown = { minMs: 10_000, maxMs: 600_000 };
+/** A repair runs for this long before it pauses for an update of a standby VM, so that both make progress. */
+const minTurnMs = 15_000;
 
 export interface OfflineRepair {
   start(): void;
@@ -89,6 +91,7 @@ class OfflineScheduler {
     directory.onChange((record) => this.onRecord(record));
     options.relocations.onWanted((record) => this.onRecord(record));
     locks.onYield((vm) => this.yieldLock(vm));
+    locks.pauseRepair = (vm) => this.pause(vm);
     holder.onLease({
       extended() {},
       // A resync blocks until the lease is valid again, so there is nothing to pause.
@@ -132,6 +135,15 @@ class OfflineScheduler {
     );
     running.session.isInterrupted = true;
     await running.ended;
+  }
+
+  private async pause(vm: VmId): Promise<void> {
+    const { clock, directory } = this.options;
+    const session = this.running.get(vm)?.session;
+    const record = directory.namespace(vm);
+    if (!session || !record || clock.now() - session.startedAtMs < minTurnMs) return;
+    // A resync resumes, but a restriping would start over each time.
+    if (!disksOf(directory, record).some(({ next }) => next)) await this.yieldLock(vm);
   }
 
   poll(): void {

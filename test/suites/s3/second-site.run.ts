@@ -1,5 +1,7 @@
 // The runbook for a second site, with two real clusters that share only an encrypted bucket with Object Lock.
 
+import { execFileSync } from 'node:child_process';
+import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import type { Outcomes, PromotionPlan } from '../../../src/schema/standby/promotion.ts';
 import { RealCluster, until } from '../../e2e/support/real-cluster.ts';
@@ -102,6 +104,45 @@ test('a guest is switched over and back without loss, and survives the destructi
   expect(await second.promote(' --force')).toBeGreaterThanOrEqual(promised);
   expect(await second.type('backup schedule list')).toContain('minutely');
   await second.type('backup verify --from offsite');
+});
+
+test('a standby VM follows while one of its recovery points is served', async () => {
+  const [first, second] = await twoSites();
+  const api = second.api(host);
+  async function nextPoint(): Promise<string> {
+    await first.count();
+    await first.type('backup create db --to offsite');
+    await second.type('standby update db');
+    return (await api.call('GET /v1/standbys/:vm', { vm: 'db' })).points.at(-1)!.backup;
+  }
+  const body = {
+    socket: `${second.folder}/point.sock`,
+    readOnly: true,
+    snapshot: await nextPoint(),
+  };
+  const over = new AbortController();
+  cleanUp(() => over.abort());
+  await new Promise((onServing, onEnded) => {
+    api
+      .serveDisk({ vm: 'db', disk: 'disk0' }, body, { signal: over.signal, onServing })
+      .then(onEnded, onEnded);
+  });
+  const read = (): Buffer => {
+    const file = `${second.folder}/point.raw`;
+    execFileSync('qemu-img', [
+      'convert',
+      '-f',
+      'raw',
+      `nbd+unix:///disk0?socket=${body.socket}`,
+      file,
+    ]);
+    return readFileSync(file);
+  };
+  const before = read();
+  expect(new Set([body.snapshot, await nextPoint(), await nextPoint()]).size).toBe(3);
+  expect(read().equals(before)).toBe(true);
+  over.abort();
+  await switchOver(first, second);
 });
 
 test('a cluster that returns after a forced promotion keeps its diverged VM off, and takes it back', async () => {

@@ -34,7 +34,7 @@ const updatesAtOnce = 4;
 
 /** Another holder has the VM, or has asked for it. */
 const isDisplaced = (error: unknown): boolean =>
-  isError(error, 'lock-held') || isError(error, 'stopped');
+  isError(error, 'lock-held') || isError(error, 'already-running') || isError(error, 'stopped');
 
 export class Follower {
   readonly listings: Listings;

@@ -177,7 +177,7 @@ export class FollowedCluster {
   }
 
   /** Of a snapshot, or of the present disks. */
-  async read(snapshot: string | null): Promise<Content> {
+  async read(snapshot: string | null, whileOpen = async () => {}): Promise<Content> {
     const { runner } = this.modules;
     const vm = this.manager.vm('db').id;
     const capture = await this.cluster.wait(
@@ -185,6 +185,7 @@ export class FollowedCluster {
         ? runner.captures.open(vm, { purpose: 'cloned' })
         : runner.snapshots.read(vm, { purpose: 'cloned', snapshot }),
     );
+    await whileOpen();
     const content: Record<string, number[]> = {};
     for (const { name, socket, exportName } of capture.disks) {
       content[name] = await this.cluster.wait(

@@ -3,7 +3,7 @@
 import { expect, it } from 'vitest';
 import { HoldfastError } from '../../../../src/model/errors.ts';
 import type { VmId } from '../../../../src/model/ids.ts';
-import { MiB } from '../tasks/support.ts';
+import { ended, MiB } from '../tasks/support.ts';
 import { FollowedCluster, policy } from './followed-cluster.ts';
 
 const all = (value: number) => [value, value, value];
@@ -136,6 +136,65 @@ it('is followed by another host when one dies in an update', async () => {
   await site.expectPointsWhole();
 });
 
+it.each(['builtin', 'ceph'])('follows while a recovery point in %s is read', async (storage) => {
+  const { site, cluster, first } = await following(storage);
+  const second = site.backUp({ disk0: [1, 2, 2] });
+  await site.follow(second);
+  let shrunk = '';
+  const content = await site.read(second, async () => {
+    site.onBlock = () => {
+      site.onBlock = () => {};
+      throw new HoldfastError('disk-full', 'It has failed');
+    };
+    for (const value of [3, 4, 5]) await site.follow(site.backUp({ disk0: [3, value, 2] }));
+    expect(site.db.points.map(({ backup }) => backup)).toEqual([first, second, expect.anything()]);
+    // Further readers interrupt an update.
+    const before = site.writtenBlocks;
+    site.onBlock = () => new Promise(() => {});
+    site.backUp({ disk0: all(6) });
+    await cluster.until(() => site.writtenBlocks > before, 30_000);
+    site.onBlock = () => {};
+    shrunk = site.backUp({ disk0: all(7) }, { mebibytes: 8 });
+    await site.expectPointsWhole();
+    await cluster.run(10_000);
+    expect(site.db.points).toHaveLength(3);
+  });
+  expect(content).toEqual({ disk0: [1, 2, 2] });
+  await site.follow(shrunk);
+  await site.expectPointsWhole();
+});
+
+it('keeps its point after a power cut while its disks are replaced', async () => {
+  const { site, cluster, first } = await following();
+  site.onBlock = () => new Promise(() => {});
+  site.backUp({ disk0: all(2) }, { mebibytes: 8 });
+  await cluster.until(() => site.writtenBlocks > 3, 30_000);
+  for (const machine of cluster.machines) machine.crash();
+  await cluster.start();
+  await cluster.run(15_000);
+  await site.promote(first);
+  expect(await site.read(null)).toEqual({ disk0: all(1) });
+});
+
+it('reports a stopped VM as unchanged only if nobody has locked it, and not on Ceph', async () => {
+  for (const storage of ['builtin', 'ceph']) {
+    const { site, cluster, first } = await following(storage);
+    const vm = site.db.vm as VmId;
+    await site.promote(first);
+    async function backUp(name: string, trackFor = 'one'): Promise<string | undefined> {
+      const request = { purpose: 'backed up', trackFor } as const;
+      const capture = await cluster.wait(site.modules.runner.captures.open(vm, request));
+      await cluster.wait(capture.close(name));
+      return capture.disks[0]!.changes?.since;
+    }
+    await backUp('a');
+    expect(await backUp('b')).toBe(storage === 'ceph' ? undefined : 'a');
+    const { manager } = cluster.machines[0]!;
+    await ended(cluster, manager, manager.snapshots.revert('db', first, false, null));
+    expect([await backUp('c'), await backUp('d', 'other')]).toEqual([undefined, undefined]);
+  }
+});
+
 it('is promoted while an update hangs', async () => {
   const { site, cluster, first } = await following();
   site.onBlock = () => new Promise(() => {});
@@ -197,4 +256,26 @@ it('adds the VMs that get a tag later, with their mappings, but not one that was
   const { nics, disks } = site.manager.vm('web').spec;
   expect(nics).toEqual([{ ...nic, bridge: 'br0' }]);
   expect(disks[0]).toMatchObject({ policy: { failuresToTolerate: 0 } });
+});
+
+it.each([0, 2])('takes turns with the rebuild of a replica, asked on host %i', async (index) => {
+  const site = await FollowedCluster.start({ hosts: 5 });
+  const { cluster } = site;
+  const scattered: number[] = [];
+  for (let mebibyte = 0; mebibyte < 256; mebibyte += 2) scattered[mebibyte * 256] = 1;
+  site.backUp({ disk0: scattered }, { mebibytes: 256 });
+  await site.add({ vm: 'db', rpoMs: 3_600_000 });
+  const replicas = () => site.manager.object('db/disk0').inSync.length;
+  await cluster.wait(site.manager.setDiskPolicy('db', 'disk0', 'mirror-3'));
+  for (const { virtual } of cluster.machines) virtual.disk.slowerByMs = 100;
+  await cluster.until(() => site.manager.object('db/disk0').components.length === 3, 30_000);
+  const before = site.writtenBlocks;
+  site.backUp({ disk0: all(2) }, { mebibytes: 256 });
+  const update = cluster.machines[index]!.manager.standbys.catchUp('db');
+  await cluster.until(() => site.writtenBlocks > before, 40_000);
+  expect(replicas()).toBe(2);
+  for (const { virtual } of cluster.machines) virtual.disk.slowerByMs = 0;
+  await cluster.wait(update);
+  await cluster.until(() => replicas() === 3, 90_000);
+  expect(await site.read(null)).toEqual({ disk0: all(2) });
 });
