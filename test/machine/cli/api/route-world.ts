@@ -76,6 +76,7 @@ export const fixedHints: Hints = {
   removedKeys: ['A'.repeat(24)],
   keyFile: ['/shared/backup.key'],
   issuer: ['https://id.invalid'],
+  secret: ['A'.repeat(32)],
   toKeyFile: ['/shared/copy.key'],
 };
 
@@ -217,6 +218,7 @@ export class RouteWorld {
     }
     if (!tokens.list(null).some(({ id, user }) => user === 'admin' && this.#token.includes(id))) {
       await attempt(() => users.setPassword('admin', password));
+      await attempt(() => this.#access.factors.reset('admin'));
       const source = String(this.cluster.now());
       this.#token = (await this.cluster.wait(logins.login('admin', password, source))).token;
     }
