@@ -108,7 +108,8 @@ it('ends a console when its VM moves, and a stream when the grant ends', async (
 });
 
 it('lets a member import a VM', async () => {
-  const { ann, cluster } = await twoProjects();
+  const { ann, cluster, manager } = await twoProjects();
+  manager.tasks.during = (work) => work; // virtual time must not run while the import waits for its client
   const lines = await ann.open('POST /v1/imports', webVm);
   const { id } = JSON.parse(String(await once(lines, 'data')));
   expect((await ann(`POST /v1/imports/${id}/finish`)).status).toBe(200);
