@@ -60,8 +60,9 @@ it('refuses addresses that cannot work', async () => {
 it.each(['cutPower', 'freezeDaemon', 'killDaemon'] as const)(
   'moves when the lease ends, after %s',
   async (fault) => {
-    const { held, set } = await started();
+    const { cluster, held, set } = await started();
     const holder = await set();
+    await cluster.run(1000); // until the guard has a renewed deadline
     holder.virtual[fault]();
     expect((await held(4500, holder.name)).events).toContainEqual(
       expect.objectContaining({ type: 'address.taken' }),
