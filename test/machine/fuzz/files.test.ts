@@ -11,6 +11,7 @@ import { readChain } from '../../../src/cli/import/vmware/vmdk-chain.ts';
 import { runsOf } from '../../../src/cli/import/vmware/vmdk-extent.ts';
 import { UsageError } from '../../../src/cli/shell/failure.ts';
 import { chunkBytes } from '../../../src/model/backup/backup.ts';
+import { isError } from '../../../src/model/errors.ts';
 import { Codec, maxOverheadBytes } from '../../../src/platform/backup/worker/codec.ts';
 import {
   frameBytes,
@@ -31,7 +32,8 @@ import { lengthPrefixed } from '../platform/fixture.ts';
 import { fuzz, isAccepted, type Meter, type Target } from './fuzz.ts';
 
 const mib = 2 ** 20;
-const isUsageError = (error: unknown) => error instanceof UsageError;
+const isUsageError = (error: unknown) =>
+  error instanceof UsageError || isError(error, 'bad-request');
 
 /** Zeros, with texts and numbers of 32 bits at these offsets. */
 function fileOf(

@@ -213,7 +213,7 @@ describe('a stranger', () => {
   });
 
   it('that speaks no TLS, or nothing at all, is let go', async () => {
-    const host = await startHost('host-m');
+    const host = await startHost('host-m', { idleTimeoutMs: 2000 });
     const silent = rawClient(host.address, await credentialsOf('host-a'));
     await until(() => silent.received().length === hello.length); // it is greeted, but does not answer
     await silent.closed;
