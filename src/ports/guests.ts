@@ -151,6 +151,8 @@ export interface Guest {
   extendAndConfirm(deadlineMs: number): Promise<void>;
   /** The deadline that the guard had when this daemon connected to it; 0 if it has not, and the guest is being killed. */
   readonly foundDeadlineMs: number;
+  /** Known also while the VM's record is out of reach. */
+  readonly memoryBytes: number;
   /** Stops the guest's processors at once (SIGSTOP); resolves when they have stopped. */
   pause(): Promise<void>;
   /** Resumes a paused guest until the deadline. That replaces the deadline of a standby guest, even by an earlier one. */

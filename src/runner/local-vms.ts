@@ -268,7 +268,7 @@ export class LocalVms {
 
   usedMemoryBytes(): number {
     const hypervisor = this.#context.guests.capabilities();
-    const here = [...this.all()].flatMap((entry) => this.spec(entry) ?? []);
+    const here = [...this.all()].map((entry) => this.#sizeOf(entry));
     const arriving = [...this.#incoming.values()].filter(({ vm }) => !this.has(vm));
     return [...here, ...arriving].reduce((sum, vm) => sum + footprintBytes(vm, hypervisor), 0);
   }
@@ -299,10 +299,16 @@ export class LocalVms {
     return this.#isClosed || entry.life.is('stopping');
   }
 
+  /** A daemon that has adopted a guest may not have its definition yet. */
+  #sizeOf(entry: LocalVm): Pick<VmSpec, 'cpus' | 'memoryBytes'> {
+    return this.spec(entry) ?? { cpus: 1, memoryBytes: entry.guest?.memoryBytes ?? 0 };
+  }
+
   #rowOf(entry: LocalVm): RunningVm {
     if (entry.row !== null) return entry.row;
     const { vm, name, epoch, life, heartbeat, hang, service } = entry;
     const spec = this.spec(entry);
+    const { cpus, memoryBytes } = this.#sizeOf(entry);
     const row: RunningVm = {
       vm,
       name,
@@ -311,8 +317,8 @@ export class LocalVms {
       hung: hang.isHung,
       ready: heartbeat.isReady,
       wasHeard: heartbeat.hasResponded,
-      cpus: spec?.cpus ?? 1,
-      memoryBytes: spec?.memoryBytes ?? 0,
+      cpus,
+      memoryBytes,
       ...(service.status === null ? {} : { service: service.status }),
       ...(service.failedForMs === null ? {} : { serviceFailedForMs: service.failedForMs }),
       ...(entry.addresses.length === 0 ? {} : { addresses: entry.addresses }),

@@ -46,6 +46,10 @@ export class GuestHandle implements Guest {
     this.wasMigrating = !guest.isIncoming && (guest.isSwitching || guest.isSaving);
   }
 
+  get memoryBytes(): number {
+    return this.#guest.memoryBytes;
+  }
+
   get vm() {
     return this.#guest.vm;
   }
