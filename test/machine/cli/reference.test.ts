@@ -44,7 +44,7 @@ it('the manual names only commands and options that exist', () => {
   expect(lines).toContain('vm list');
   const program = silentProgram();
   const wrong = lines.filter((line) => {
-    const { command, tokens } = scanLine(program, line.trim().split(/ +/));
+    const { command, tokens } = scanLine(program, line.match(/'[^']*'|\S+/g) ?? []);
     const isGroup = command.commands.length > 0;
     return tokens.some((one) =>
       one.kind === 'option' ? !one.option : isGroup && one.kind === 'operand',
