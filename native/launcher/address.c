@@ -74,6 +74,21 @@ static int change(unsigned short type, unsigned short flags)
 	return -error;
 }
 
+/* A refresh just after the interface was flushed makes this the primary IPv4 address. By default, deleting that also
+ * deletes the secondary ones, which then include the host's own. */
+static void promote_secondaries(void)
+{
+	char name[IF_NAMESIZE], path[64 + IF_NAMESIZE];
+	if (address.family != AF_INET || if_indextoname(address.device, name) == NULL)
+		return;
+	snprintf(path, sizeof path, "/proc/sys/net/ipv4/conf/%s/promote_secondaries", name);
+	FILE *setting = fopen(path, "w");
+	if (setting == NULL)
+		return;
+	fputs("1", setting);
+	fclose(setting);
+}
+
 /* An ARP probe or announcement (RFC 5227). */
 static void send_arp(bool announces)
 {
@@ -204,6 +219,7 @@ int hold_address(const char *device, const char *text, int prefix_length)
 	if (read(0, &deadline_ms, sizeof deadline_ms) != sizeof deadline_ms)
 		return 0;
 
+	promote_secondaries();
 	sigfillset(&all);
 	sigprocmask(SIG_SETMASK, &all, NULL);
 	int signals = signalfd(-1, &all, 0), timer = timerfd_create(CLOCK_BOOTTIME, 0);
