@@ -11,6 +11,9 @@ import { providerFetch } from './provider-fetch.ts';
 type WallClock = Pick<Clock, 'wallTime'>;
 type Tokens = oidc.TokenEndpointResponse & oidc.TokenEndpointResponseHelpers;
 
+/** Microsoft Entra ID dates its tokens back by this much. */
+const backdatedMs = 300_000;
+
 export class RelyingParty {
   readonly #config: oidc.Configuration;
   readonly #client: ProviderClient;
@@ -106,7 +109,9 @@ export class RelyingParty {
       throw new Error(`its ID token names the issuer ${claims.iss}`);
     }
     const aheadMs = this.#clock.wallTime() - claims.iat * 1000;
-    if (Math.abs(aheadMs) > signInLimits.maxClockSkewMs) throw skewError(aheadMs);
+    const { maxClockSkewMs } = signInLimits;
+    if (aheadMs < -maxClockSkewMs || aheadMs > maxClockSkewMs + backdatedMs)
+      throw skewError(aheadMs);
     const isComplete = this.#client.nameClaim in claims && this.#client.groupsClaim in claims;
     if (isComplete || this.#config.serverMetadata().userinfo_endpoint === undefined) return claims;
     return {

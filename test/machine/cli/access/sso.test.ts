@@ -123,6 +123,12 @@ it('lets nothing of such a user outlast the login', async () => {
   expect(await roleOf(token)).toBe('ended');
 });
 
+it('accepts an ID token that is dated back by five minutes', async () => {
+  const { signIn, time } = await company();
+  time.ms = Date.now() + 301_000;
+  expect((await signIn('alice')).body).toMatchObject({ user: 'sso:alice' });
+});
+
 it('names a wrong issuer, CA, secret, clock or claim', async () => {
   const { signIn, configure, provider, time, access } = await company();
   const { issuer } = provider.settings;
@@ -132,7 +138,7 @@ it('names a wrong issuer, CA, secret, clock or claim', async () => {
   provider.faults.replies['/.well-known/openid-configuration'] = { issuer: `${issuer}/other` };
   await expect(access.sso.beginOnDevice('a')).rejects.toThrow(`names its issuer ${issuer}/other`);
   provider.faults.replies = {};
-  for (const minutes of [60, 5, -60]) {
+  for (const minutes of [60, 8, -5, -60]) {
     time.ms = Date.now() + minutes * 60_000;
     expect((await signIn('alice')).message).toContain(
       `clock is ${Math.abs(minutes)} minutes ${minutes > 0 ? 'ahead' : 'behind'}`,
