@@ -33,5 +33,5 @@ export interface SerialStatus {
 /** The largest part of an upload. */
 export const maxPartBytes = 8 * 1024 * 1024;
 
-/** The TLS server name for which a host presents its own certificate, even at the cluster address. */
-export const hostServerName = 'host.holdfast.invalid';
+/** A client that also offers this ALPN protocol gets a host's own certificate, even at the cluster address. */
+export const hostCertificateProtocol = 'holdfast-host-certificate';

@@ -7,7 +7,7 @@ import { request as plainRequest } from 'node:http';
 import type { ConnectionOptions, PeerCertificate } from 'node:tls';
 import { isOlder, type RevocationList } from '../../../model/revocation.ts';
 import { readIdentity } from '../../../platform/net/identity.ts';
-import { hostServerName } from '../../../schema/protocol.ts';
+import { hostCertificateProtocol } from '../../../schema/protocol.ts';
 
 export interface RemoteCredentials {
   /** PEM of the pinned certificate; null: the system's trust store. */
@@ -75,7 +75,7 @@ function trustOptions(ca: string | null): ConnectionOptions {
   if (!isClusterCa(ca)) return pinned;
   return {
     ...pinned,
-    servername: hostServerName,
+    ALPNProtocols: ['http/1.1', hostCertificateProtocol],
     checkServerIdentity: (_name, certificate) => checkHost(certificate, revocations.get(ca)),
   };
 }

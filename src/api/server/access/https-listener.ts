@@ -6,12 +6,12 @@ import { createPrivateKey, X509Certificate } from 'node:crypto';
 import { once } from 'node:events';
 import { createServer, type Server } from 'node:https';
 import type { AddressInfo, Socket } from 'node:net';
-import { createSecureContext, type SecureContext } from 'node:tls';
+import { createSecureContext, type TLSSocket } from 'node:tls';
 import type { Access } from '../../../manager/access/access.ts';
 import { formatAddress } from '../../../model/address.ts';
 import { revocationListPath } from '../../../model/revocation.ts';
 import type { Log } from '../../../ports/log.ts';
-import { hostServerName } from '../../../schema/protocol.ts';
+import { hostCertificateProtocol } from '../../../schema/protocol.ts';
 import type { App } from '../app.ts';
 import { isForWebUi, WebFiles } from '../browser/web-files.ts';
 import { routeUpgrade } from '../console-upgrade.ts';
@@ -223,9 +223,11 @@ export class HttpsListener {
     }
   }
 
-  #contextFor(serverName: string): SecureContext | undefined {
-    if (serverName !== hostServerName || this.#credentials === null) return undefined;
-    return createSecureContext({ cert: this.#credentials.chain, key: this.#credentials.key });
+  #negotiate(socket: TLSSocket, protocols: readonly string[]): string | undefined {
+    const own = this.#credentials;
+    if (protocols.includes(hostCertificateProtocol) && own !== null)
+      socket.setKeyCert(createSecureContext({ cert: own.chain, key: own.key }));
+    return protocols.find((one) => one === 'http/1.1');
   }
 
   #closePort(): void {
@@ -251,12 +253,15 @@ export class HttpsListener {
       else if (isForWebUi(request)) void web.serve(request, response);
       else this.#app.routing(request, response);
     });
+    const negotiate = this.#negotiate.bind(this);
     const server = createServer(
       {
         ...serverLimits,
         cert: chain,
         key,
-        SNICallback: (name, done) => done(null, this.#contextFor(name)),
+        ALPNCallback(this: TLSSocket, { protocols }) {
+          return negotiate(this, protocols);
+        },
       },
       serve,
     );

@@ -1,8 +1,10 @@
 // HTTPS at the cluster address, which is a second loopback address here.
 
 import { once } from 'node:events';
-import { connect } from 'node:tls';
-import { expect, it } from 'vitest';
+import { createServer } from 'node:https';
+import type { AddressInfo } from 'node:net';
+import { connect, type TLSSocket } from 'node:tls';
+import { expect, it, onTestFinished } from 'vitest';
 import { createClient } from '../../../../src/api/client/client.ts';
 import { registerRemote } from '../../../../src/api/client/remote/transport.ts';
 import { readIdentity } from '../../../../src/platform/net/identity.ts';
@@ -47,7 +49,10 @@ it('serves at the address while it is held, and the CLI waits for a move', async
     return host.local.call('GET /v1/cluster/remote-access');
   };
   await hold(ip);
-  const browser = connect({ host: ip, port, ca }).on('error', () => {});
+  const browser = connect({ host: ip, port, ca, ALPNProtocols: ['h2', 'http/1.1'] }).on(
+    'error',
+    () => {},
+  );
   await once(browser, 'secureConnect');
   expect(readIdentity(browser.getPeerCertificate())).toBeNull();
   const direct = connect({ host: '127.0.0.1', port, ca, servername: 'host-1' });
@@ -70,4 +75,17 @@ it('refuses the certificate of the cluster address in place of a host', async ()
   const { url } = await remoteHost({ credentials: async () => shared });
   registerRemote(url, { ca, token: null });
   await expect(createClient([url]).hosts()).rejects.toThrow('not that of a host');
+});
+
+it("sends the URL's server name, by which a proxy may route", async () => {
+  const { ca, own } = await certificates();
+  const server = createServer({ cert: own.chain, key: own.key }, ({ socket }, response) => {
+    response.setHeader('content-type', 'application/json');
+    response.end(JSON.stringify([(socket as TLSSocket).servername]));
+  });
+  onTestFinished(() => void server.close());
+  await once(server.listen(0, 'localhost'), 'listening');
+  const url = `https://localhost:${(server.address() as AddressInfo).port}`;
+  registerRemote(url, { ca, token: null });
+  expect(await createClient([url]).hosts()).toEqual(['localhost']);
 });
