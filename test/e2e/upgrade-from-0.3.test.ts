@@ -5,6 +5,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { supportedLevel } from '../../src/model/feature-level.ts';
+import { accessOf, createAccounts } from './support/accounts.ts';
 import { buildRelease, currentProgram, MixedCluster } from './support/releases.ts';
 
 const [upgraded, old] = ['host-1', 'host-2'];
@@ -20,6 +21,7 @@ const newFeatures = [
 let oldProgram: string;
 let cluster: MixedCluster;
 let repository: string;
+let tokens: string[];
 let backup: { readonly id: string; readonly wrote: number };
 
 /** Runs a command on a host, with the program that is installed there. */
@@ -51,6 +53,7 @@ beforeAll(async () => {
     /\d{8}-\d{6}-\w+/.exec(await on(upgraded, `backup create web --to ${repository}`)) ?? [];
   backup = { id, wrote };
   await on(upgraded, 'snapshot create web before --memory');
+  tokens = await createAccounts(cluster.api(upgraded));
 }, 600_000);
 
 afterEach(({ task }) => {
@@ -62,7 +65,26 @@ afterEach(({ task }) => {
 
 afterAll(() => cluster?.end());
 
+async function expectSameAccess(): Promise<void> {
+  const [viewer, operator, admin] = [
+    [200, 403, 403, 403],
+    [200, 200, 403, 403],
+    [200, 200, 200, 200],
+  ];
+  const routes = ['vms/web', 'vms/web/logs', 'users', `backups?repository=${repository}`];
+  expect(await accessOf(cluster, upgraded, tokens, routes)).toEqual([
+    viewer,
+    operator,
+    admin,
+    viewer,
+    [401, 401, 401, 401],
+    operator,
+  ]);
+}
+
 describe('an upgrade from 0.3.0', () => {
+  it('begins with users and tokens of the old release', () => expectSameAccess());
+
   it('keeps the guest running, and gives a new VM the old defaults', async () => {
     await cluster.install(upgraded, currentProgram);
     expect(await bootsOnceOn(upgraded, 'web')).toBe(1);
@@ -117,6 +139,12 @@ describe('an upgrade from 0.3.0', () => {
     expect(finished).toMatchObject({ state: 'complete', level: supportedLevel });
     for (const command of newFeatures) await on(upgraded, command);
     expect((await vm('plain')).spec).toMatchObject({ freeze: false, generation: 1 });
+  });
+
+  it('leaves them exactly their access, also to a VM in a project', async () => {
+    await on(upgraded, 'project create shop --networks * --policies *');
+    await on(upgraded, 'vm set web --project shop');
+    await expectSameAccess();
   });
 
   it('continues from the saved memory and the snapshot of the old release', async () => {
