@@ -4,7 +4,13 @@ import { useResource } from '../../api/resource.ts';
 import { operatedProjects, refusal, shownVm } from '../../api/session.ts';
 import { SelectField } from '../../components/fields.tsx';
 
-export function ProjectField(props: { value: string; onChange: (project: string) => void }) {
+interface Props {
+  readonly value: string;
+  readonly onChange: (project: string) => void;
+  readonly emptyLabel?: string;
+}
+
+export function ProjectField({ emptyLabel = 'None', ...props }: Props) {
   const mayMove = refusal('clusterOperator') === null;
   const all = useResource('GET /v1/projects', {
     isEnabled: mayMove,
@@ -14,7 +20,7 @@ export function ProjectField(props: { value: string; onChange: (project: string)
   const names = mayMove ? (all.data ?? []).map(({ name }) => name) : operatedProjects();
   if (mayMove ? names.length === 0 : names.length < 2 || shownVm.value !== null) return null;
   const options = [
-    { value: '', label: mayMove ? 'None' : 'Choose one' },
+    { value: '', label: mayMove ? emptyLabel : 'Choose one' },
     ...names.map((value) => ({ value, label: value })),
   ];
   return <SelectField label="Project" options={options} {...props} />;

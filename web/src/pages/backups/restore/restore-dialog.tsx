@@ -6,6 +6,7 @@ import type { BackupReply } from '../../../../../src/schema/backup/backups.ts';
 import type { ReplaceRequestBody } from '../../../../../src/schema/backup/restore.ts';
 import type { RestoreTaskResult } from '../../../../../src/schema/backup/results.ts';
 import { call } from '../../../api/client.ts';
+import { refusal } from '../../../api/session.ts';
 import { resultOf } from '../../../api/task.ts';
 import { confirm, Dialog } from '../../../components/dialog.tsx';
 import {
@@ -17,6 +18,7 @@ import {
 } from '../../../components/fields.tsx';
 import { toast, toastError } from '../../../components/toast.tsx';
 import { formatTime, plural } from '../../../format.ts';
+import { ProjectField } from '../../projects/project-field.tsx';
 import { defaultPlacement, PlacementFields } from '../../vms/storage-fields.tsx';
 import { type RepositoryForm, repositoryKeys } from '../backup-values.ts';
 
@@ -70,6 +72,7 @@ export function RestoreDialog({ backup, name, at, onClose }: Props) {
     name,
     identity: '' as keyof typeof identities,
     bridge: '',
+    project: '',
   });
   const [placement, setPlacement] = useState(defaultPlacement);
   const bind = binder(form, setForm);
@@ -94,6 +97,9 @@ export function RestoreDialog({ backup, name, at, onClose }: Props) {
       ) : (
         <>
           <TextField label="Name of the new VM" required {...bind('name')} />
+          {refusal('admin') === null && (
+            <ProjectField emptyLabel="That of the original" {...bind('project')} />
+          )}
           <SelectField
             label="MAC addresses and UUID"
             options={optionsFrom(identities)}
