@@ -5,6 +5,7 @@ import { hasLabels } from '../../ha/placement/rule-index.ts';
 import { errorData, HoldfastError } from '../../model/errors.ts';
 import type { VmId } from '../../model/ids.ts';
 import { foldName } from '../../model/names.ts';
+import { withDisksNoted } from '../../model/snapshots/disk-history.ts';
 import { vmEntityTag } from '../../model/vm/entity-tag.ts';
 import { canBoot, objectDisks, pathDisks, rbdDisks, type VmSpec } from '../../model/vm/vm.ts';
 import type { Storage, VmView } from '../../storage/api/storage.ts';
@@ -66,12 +67,14 @@ function withRulesCompared(
 class Planner {
   readonly #context: ManagerContext;
   readonly #place: ReturnType<Storage['trialPlacement']>;
+  readonly #admit: ReturnType<ManagerContext['projectLimits']['trial']>;
   /** The names, UUIDs, MAC addresses, paths and images of the definitions so far, with their VMs. */
   readonly #taken = new Map<string, string>();
 
   constructor(context: ManagerContext) {
     this.#context = context;
     this.#place = context.storage.trialPlacement();
+    this.#admit = context.projectLimits.trial();
   }
 
   async plan(definition: VmDefinition): Promise<VmPlan> {
@@ -91,6 +94,7 @@ class Planner {
   async #create(request: VmDefinition): Promise<VmPlan> {
     const spec = await this.#context.creation.check(request);
     this.#takeDevices(spec);
+    await this.#admit(spec);
     this.#place(spec, request);
     return { name: spec.name, id: null, action: 'create', ...nothing };
   }
@@ -121,6 +125,7 @@ class Planner {
         if (sizeBytes !== undefined && isObject) storage.diskSizes.check(id, disk, sizeBytes);
         if (policy !== undefined) storage.checkDiskPolicy(id, disk, policy);
       }
+      if (differences.length > 0) await this.#admit(withPlannedDisks(changed, disks), view);
       const [first] = changed.disks;
       const required = request.disks[0]?.required ?? true;
       if (first !== undefined && !canBoot({ ...changed, disks: [{ ...first, required }] })) {
@@ -155,6 +160,14 @@ class Planner {
       this.#taken.set(thing, vm);
     }
   }
+}
+
+function withPlannedDisks(spec: VmSpec, plans: VmPlan['disks']): VmSpec {
+  const disks = spec.disks.map((one) => {
+    const { sizeBytes, policy } = plans.find(({ disk }) => disk === one.name) ?? {};
+    return { ...one, ...(sizeBytes !== undefined && { sizeBytes }), ...(policy && { policy }) };
+  });
+  return { ...withDisksNoted(spec), disks };
 }
 
 /** Throws unless this host can tell what the VM's definition is. */

@@ -9,14 +9,16 @@ import {
   allowsNetwork,
   networkOf,
   notAllowed,
+  quotaKinds,
   type StoredProject,
 } from '../../model/settings/projects.ts';
 import { withDisksNoted } from '../../model/snapshots/disk-history.ts';
 import type { MoveDestination } from '../../model/storage/disk-move.ts';
 import { builtInStorage } from '../../model/storage/storage.ts';
 import { isScratch, separateLabels, type VmSpec } from '../../model/vm/vm.ts';
+import type { VmView } from '../../storage/api/storage.ts';
 import type { HostContext } from '../context/host.ts';
-import { Quotas } from './quotas.ts';
+import { Quotas, quotaExceeded } from './quotas.ts';
 import { countedDisks, totalOf, type Usage, usageBy, usageOf } from './usage.ts';
 
 export interface Growth {
@@ -60,6 +62,34 @@ export class ProjectLimits {
     return this.#admit({ vm, spec, base: totalOf([]), usage }, work);
   }
 
+  /** Returns a check of new and changed definitions, in which the earlier ones count. It reserves nothing. */
+  trial(): (spec: VmSpec, present?: VmView) => Promise<void> {
+    const { settings, storage } = this.#context;
+    const planned = new Map<string, { spec: VmSpec }>(storage.vms().map((view) => [view.vm, view]));
+    return async (spec, present) => {
+      const { project = '' } = spec;
+      const stored = settings.get('project', project);
+      const used = (): Usage =>
+        totalOf([...planned.values()].filter((one) => one.spec.project === project).map(usageOf));
+      const before = present?.spec.project === spec.project ? present : undefined;
+      if (present && !before) this.#assertUnbound(present.vm, spec);
+      if (stored !== null) {
+        await this.#assertAllowed(stored, spec, before?.spec);
+        const [total, base, usage] = [
+          used(),
+          before ? usageOf(before) : totalOf([]),
+          usageOf({ spec }),
+        ];
+        for (const kind of quotaKinds.filter((one) => usage[one] > base[one])) {
+          const amount = total[kind] + usage[kind] - base[kind];
+          const limit = stored.quota[kind] ?? Infinity;
+          if (amount > limit) throw quotaExceeded(project, kind, amount, limit);
+        }
+      }
+      planned.set(present?.vm ?? spec.name, { spec });
+    };
+  }
+
   /** Rejects unless the VM's project may have a disk there. Only an admin can name a path. */
   async assertPlace({ project: name = '' }: VmSpec, place: MoveDestination): Promise<void> {
     const { settings, policies, runner } = this.#context;
@@ -92,6 +122,16 @@ export class ProjectLimits {
     const { name, project = '' } = spec;
     const stored = this.#context.settings.get('project', project);
     if (stored === null) return work();
+    await this.#assertAllowed(stored, spec, before);
+    const gain = usageBy((kind) => Math.max(0, usage[kind] - base[kind]));
+    return this.#quotas.holding(
+      { project, vm, name, base, gain, isGranted: false },
+      stored.quota,
+      work,
+    );
+  }
+
+  async #assertAllowed(stored: StoredProject, spec: VmSpec, before?: VmSpec): Promise<void> {
     assertNetworks(stored, spec, before);
     for (const disk of countedDisks(spec).filter((one): boolean => !isScratch(one))) {
       const isKept = before?.disks.some(
@@ -99,12 +139,6 @@ export class ProjectLimits {
       );
       if (isKept !== true) await this.assertPlace(spec, disk);
     }
-    const gain = usageBy((kind) => Math.max(0, usage[kind] - base[kind]));
-    return this.#quotas.holding(
-      { project, vm, name, base, gain, isGranted: false },
-      stored.quota,
-      work,
-    );
   }
 
   /** Through a rule, the members of one project would steer a VM of another. */

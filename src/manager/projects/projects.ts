@@ -116,6 +116,13 @@ export class Projects {
     return [...(byId === null ? [] : [byId]), ...storage.vmsNamed(nameOrId)];
   }
 
+  /** Whether a VM outside the project starts after this name. */
+  isAwaitedOutside(project: string, name: string): boolean {
+    return this.#context.storage
+      .vms()
+      .some(({ spec }) => spec.project !== project && spec.after?.includes(name));
+  }
+
   /** Null: the VM is in no project. Undefined: this host knows no VM with this id. */
   ofVm(id: string): string | null | undefined {
     const view = this.#context.storage.vm(id as VmId);

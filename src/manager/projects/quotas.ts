@@ -4,6 +4,7 @@
 import { HoldfastError } from '../../model/errors.ts';
 import {
   amountText,
+  type QuotaKind,
   quotaKinds,
   quotaNames,
   type StoredProject,
@@ -16,6 +17,16 @@ import { totalOf, type Usage, usageBy, usageOf } from './usage.ts';
 
 const requestTimeoutMs = 2000;
 const backoffMs = { first: 50, max: 10_000 };
+
+export function quotaExceeded(
+  project: string,
+  kind: QuotaKind,
+  amount: number,
+  limit: number,
+): HoldfastError {
+  const text = `Project ${project} would exceed its ${quotaNames[kind]} quota: ${amountText(kind, amount)} of ${amountText(kind, limit)}`;
+  return new HoldfastError('quota-exceeded', text);
+}
 
 export class Quotas {
   readonly #context: HostContext;
@@ -65,10 +76,7 @@ export class Quotas {
     const excess = (usage: Usage) => limited.find((kind) => usage[kind] > (quota[kind] ?? 0));
     const certain = this.#total(accounts, [wanted, ...all.filter((one) => one.isGranted)]);
     const kind = excess(certain);
-    if (kind !== undefined) {
-      const text = `Project ${project} would exceed its ${quotaNames[kind]} quota: ${amountText(kind, certain[kind])} of ${amountText(kind, quota[kind] ?? 0)}`;
-      throw new HoldfastError('quota-exceeded', text);
-    }
+    if (kind !== undefined) throw quotaExceeded(project, kind, certain[kind], quota[kind] ?? 0);
     wanted.isGranted = excess(this.#total(accounts, all)) === undefined;
     return wanted.isGranted;
   }

@@ -68,7 +68,7 @@ export const requestChecks: Record<
       throw forbidden('Moving a VM between projects');
     // Otherwise this request could undo a move that overtakes it.
     delete input.project;
-    if (!route.url.endsWith('/snapshots')) assertNameFree(scope, input.name);
+    if (!route.url.endsWith('/snapshots')) assertNameFree(scope, project, input.name);
     assertRules(scope, project, input, spec);
     assertImages(scope, input);
     assertRepositories(scope, input);
@@ -81,11 +81,15 @@ export const requestChecks: Record<
   definition(scope, { input }) {
     const earlier: Input[] = [];
     for (const vm of input.vms ?? [input]) {
-      assertNameFree(scope, vm.name);
-      const present = input.vms && scope.manager.projects.vmsCalled(vm.name ?? '')[0]?.spec;
+      const present =
+        input.vms &&
+        scope.manager.projects
+          .vmsCalled(vm.name ?? '')
+          .find(({ name, spec }) => name === vm.name && scope.sees(spec.project))?.spec;
       const project = present ? scope.enter(present.project) : enterNamed(scope, vm.project);
       if ((vm.project ?? project) !== project) throw forbidden('Moving a VM between projects');
       vm.project = project;
+      assertNameFree(scope, project, vm.name);
       const after = vm.after?.filter((name) => !earlier.some((one) => one.name === name)) ?? [];
       assertRules(scope, project, { ...vm, after }, present);
       if (!present) assertImages(scope, vm);
@@ -101,7 +105,7 @@ export const requestChecks: Record<
     if (route.method === 'GET') return;
     if ((input.project ?? project) !== project) throw forbidden('Moving a VM between projects');
     input.project = project;
-    assertNameFree(scope, input.name ?? vmName);
+    assertNameFree(scope, project, input.name ?? vmName);
   },
 
   async task(scope, { route, params: { id } }) {
@@ -152,10 +156,14 @@ function enterNamed(scope: Scope, name: string | null | undefined): string {
 }
 
 /** Names are unique in the cluster, so this much is revealed. A name that looks like an id would catch the requests for
- * the VM with that id. */
-function assertNameFree(scope: Scope, name: string | undefined): void {
-  const others = name === undefined ? [] : scope.manager.projects.vmsCalled(name);
-  if (others.every(({ vm, spec }) => vm !== name && scope.sees(spec.project))) return;
+ * the VM with that id, and one that is left over in a foreign `after` would hold up that VM's restart. */
+function assertNameFree(scope: Scope, project: string, name: string | undefined): void {
+  if (name === undefined) return;
+  const { projects } = scope.manager;
+  const others = projects.vmsCalled(name);
+  const isAwaited =
+    others.every((one) => one.name !== name) && projects.isAwaitedOutside(project, name);
+  if (!isAwaited && others.every(({ vm, spec }) => vm !== name && scope.sees(spec.project))) return;
   throw new HoldfastError('name-in-use', `The name ${name} is not available`, {
     todo: 'Choose another name.',
   });

@@ -50,14 +50,24 @@ export class NewVmRestores {
   }
 
   async order(id: string, request: RestoreRequestBody, checks: BackupChecks): Promise<Order> {
-    const { ha, runner } = this.#context;
+    const { ha, runner, storage } = this.#context;
     if (request.project && !this.#context.settings.get('project', request.project))
       throw unknownProject(request.project);
     const at = addressOf(request);
     const detail = await repositoriesOf(this.#context).read(at, id);
     const hasStorage = (name: string): boolean => !runner.cephPools.isUndefined(name);
+    // Backups move with their VM.
+    const project = request.project ?? storage.vm(detail.backup.vm as VmId)?.spec.project;
     const plan = (wanted: RestoreRequestBody): VmCopy =>
-      planRestore(detail, wanted, { hosts: ha.hosts(), hasStorage }, checks.vmProblem);
+      this.#confined(
+        planRestore(
+          detail,
+          { ...wanted, ...(project && { project }) },
+          { hosts: ha.hosts(), hasStorage },
+          checks.vmProblem,
+        ),
+        request.project,
+      );
     return {
       at,
       backup: detail.backup,
@@ -65,6 +75,20 @@ export class NewVmRestores {
       renewed: request.identity === undefined ? plan({ ...request, identity: 'new' }) : null,
       salvage: request.salvage === true,
       schedules: savedSchedulesOf(detail, checks.isSchedule),
+    };
+  }
+
+  /** Since the backup, a name in its `after` may have gone to a VM outside the project that the request names. */
+  #confined(copy: VmCopy, project: string | undefined): VmCopy {
+    const { after = [], ...rest } = copy.request;
+    const own = after.filter((name) =>
+      this.#context.storage.vmsNamed(name).every(({ spec }) => spec.project === project),
+    );
+    if (project === undefined || own.length === after.length) return copy;
+    return {
+      ...copy,
+      request: { ...rest, ...(own.length > 0 && { after: own }) },
+      notes: [...copy.notes, 'It starts after no VM outside its project'],
     };
   }
 

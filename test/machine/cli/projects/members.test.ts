@@ -78,6 +78,50 @@ it('lets a member create, back up and restore VMs, within what the project allow
   }
 });
 
+it('checks the limits in a plan, with its VMs together', async () => {
+  const { ann, run } = await twoProjects();
+  await ann('POST /v1/vms', webVm);
+  await run('project set shop --cpus 2 --disk 1G');
+  const named = (name: string, more = {}) => ({ ...webVm, name, ...more });
+  const plan = async (...vms: object[]) => (await ann('POST /v1/plans', { vms })).body;
+  const refusal = (code: string) => ({ refusals: [{ code }] });
+  expect(
+    await plan(named('a', { nics: [{ bridge: 'br1' }] }), named('b'), named('c'), webVm),
+  ).toMatchObject([
+    refusal('forbidden'),
+    { action: 'create' },
+    refusal('quota-exceeded'),
+    { action: 'none' },
+  ]);
+  expect(await plan(named('web', { cpus: 2 }))).toMatchObject([{ action: 'update' }]);
+  await run('project set shop --disk 1M');
+  expect(await plan(named('web', { disks: [{ sizeBytes: 2 ** 25 }] }))).toMatchObject([
+    refusal('quota-exceeded'),
+  ]);
+  expect((await plan(named('WEB', { disks: [{ from: 'image:other' }] }))).message).toBe(
+    'Your project has no image other',
+  );
+});
+
+it('binds no projects through a reused name, and restores a moved VM into its new project', async () => {
+  const { ann, run, addVm, manager, ended } = await twoProjects();
+  const specOf = (name: string) => manager.vms().find((vm) => vm.name === name)?.spec;
+  await addVm('secret-web', { project: 'secret-team', after: ['gone'] });
+  await addVm('web', { project: 'shop', after: ['db', 'cache'] });
+  expect((await ann('POST /v1/vms', { ...webVm, name: 'gone' })).body.code).toBe('name-in-use');
+  for (const route of ['PATCH /v1/vms/web', 'POST /v1/vms/web/clone'])
+    expect((await ann(route, { name: 'gone' })).body.code).toBe('name-in-use');
+  const { result } = await ended(await manager.createBackup('web', { repository }, null));
+  const { id } = result as { id: string };
+  await ann('PATCH /v1/vms/web', { after: null });
+  await addVm('db', { project: 'secret-team' });
+  await ended((await ann(`POST /v1/backups/${id}/restore`, { repository, name: 'again' })).body);
+  expect(specOf('again')?.after).toEqual(['cache']);
+  await run('vm set web --project secret-team');
+  await run(`backup restore ${id} --from nas --as moved`);
+  expect(specOf('moved')?.project).toBe('secret-team');
+});
+
 it('ends a console when its VM moves, and a stream when the grant ends', async () => {
   const { ann, run, manager } = await twoProjects();
   const key = { 'idempotency-key': 'one' };
