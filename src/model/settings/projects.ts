@@ -69,6 +69,7 @@ export function networkOf(nic: Nic): string {
 
 /** A bridge alone allows only cards without a VLAN. */
 export function allowsNetwork(allowed: readonly string[], nic: Nic): boolean {
+  if (isBridged(nic) && networkOf(nic) === 'user') return allowed.includes('*'); // `user` names no bridge
   if (allows(allowed, networkOf(nic))) return true;
   return allowed.some((one) => {
     const [, bridge, from, to] = /^(.+):(\d+)-(\d+)$/.exec(one) ?? [];
