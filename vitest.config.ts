@@ -15,6 +15,7 @@
 // checks   Service checks of real guests, for `make test-checks`.
 // mixed    The random sequences of `make test-mixed`.
 // teams    The cluster address, with a browser, for `make test-teams`.
+// lab      The lab and the built-in guest themselves, for `make test-lab`.
 // drill    Drills against their rehearsals, for `make test-drill`.
 // ceph     Faults of a real Ceph, for `make test-ceph`.
 // monitoring  Prometheus and real daemons, for `make test-monitoring`.
@@ -171,6 +172,14 @@ export default defineConfig({
           name: 'kvm',
           include: ['test/suites/kvm/*.run.ts'],
           testTimeout: 20 * MINUTE_MS,
+          hookTimeout: 2 * MINUTE_MS,
+        },
+      },
+      {
+        test: {
+          name: 'lab',
+          include: ['test/suites/lab/*.run.ts'],
+          testTimeout: 5 * MINUTE_MS,
           hookTimeout: 2 * MINUTE_MS,
         },
       },

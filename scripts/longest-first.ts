@@ -7,7 +7,6 @@ const slowest = [
   'test/e2e/demo.test.ts',
   'test/e2e/crash.test.ts',
   'test/e2e/mixed.test.ts',
-  'test/e2e/guest.test.ts',
   'test/e2e/rolling-reboot.test.ts',
   'test/e2e/upgrade-from-0.3.test.ts',
   'test/machine/qemu/driver.test.ts',

@@ -9,7 +9,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import { LoneGuest, type LoneGuestOptions } from './support/lone-guest.ts';
+import { LoneGuest, type LoneGuestOptions } from '../../e2e/support/lone-guest.ts';
 
 const MiB = 1024 * 1024;
 

@@ -7,11 +7,11 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import type { ScenarioResult } from '../../src/scenario/scenario.ts';
-import { until } from './support/real-cluster.ts';
+import type { ScenarioResult } from '../../../src/scenario/scenario.ts';
+import { until } from '../../e2e/support/real-cluster.ts';
 
-const program = fileURLToPath(new URL('../../bin/holdfast', import.meta.url));
-const guest = fileURLToPath(new URL('../../dist/process-guest/process-guest', import.meta.url));
+const program = fileURLToPath(new URL('../../../bin/holdfast', import.meta.url));
+const guest = fileURLToPath(new URL('../../../dist/process-guest/process-guest', import.meta.url));
 
 let folder: string;
 beforeEach(() => {
