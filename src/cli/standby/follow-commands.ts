@@ -29,7 +29,7 @@ function addAdd(group: Command, session: Session): void {
   const command = group
     .command('add')
     .description("Keep a stopped copy of another cluster's VM up to date from its backups")
-    .argument('[vm]', 'name or id of the VM in the other cluster')
+    .argument('[vm]', 'the VM in the other cluster, by name or id')
     .option('--tag <tag>', 'all VMs that have this tag, now or later')
     .requiredOption(
       '--from <repository>',

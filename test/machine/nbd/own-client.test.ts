@@ -4,7 +4,7 @@ import { randomBytes } from 'node:crypto';
 import { join } from 'node:path';
 import { buffer } from 'node:stream/consumers';
 import { expect, it } from 'vitest';
-import { writePart } from '../../../src/api/server/vm/upload.ts';
+import { Part, writePart } from '../../../src/api/server/vm/upload.ts';
 import { createStreams } from '../../../src/platform/net/streams.ts';
 import {
   openMemoryObject,
@@ -41,7 +41,8 @@ it('reads saved memory as it was written', async () => {
 
 it('uploads a part, unless it does not fit or the import has ended', async () => {
   const { socket, name, content } = await served();
-  const part = Buffer.of(1, 2);
+  const part = new Part();
+  part.append(Buffer.of(1, 2));
   await writePart(socket, name, 1, part);
   expect([...content.subarray(0, 4)]).toEqual([0, 1, 2, 0]);
   await expect(writePart(socket, name, content.length, part)).rejects.toThrow('the part ends at');

@@ -13,7 +13,7 @@ const pieceBytes = 512 * 1024;
 const zeros = Buffer.alloc(pieceBytes);
 
 /** A body in pooled buffers. Fresh ones would cause a full garbage collection every few requests. */
-class Part {
+export class Part {
   readonly pieces: Uint8Array[] = [];
   length = 0;
 

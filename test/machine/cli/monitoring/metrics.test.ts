@@ -7,6 +7,7 @@ import { expect, it } from 'vitest';
 import { parse } from 'yaml';
 import { hostId } from '../../../../src/model/ids.ts';
 import { Cluster } from '../../../support/cluster.ts';
+import { FollowedCluster } from '../../../virtual/cluster/standby/followed-cluster.ts';
 import { served } from '../served-cluster.ts';
 
 const root = join(import.meta.dirname, '../../../..');
@@ -53,6 +54,15 @@ async function scrape(): Promise<string> {
   return body.replaceAll(manager.vm('web').id, 'ID');
 }
 
+async function scrapeSecondSite(): Promise<string> {
+  const site = new FollowedCluster();
+  const { run, send } = await served(site.cluster);
+  await site.cluster.wait(site.nameRepository());
+  site.backUp({ disk0: [1, 1, 1] });
+  await run('standby add db --from offsite --rpo 5m');
+  return (await send('GET /metrics')).body;
+}
+
 it('serves metrics that follow the conventions of Prometheus', async () => {
   const text = await scrape();
   expect(promtool(['check', 'metrics'], text)).toBe('accepted');
@@ -92,7 +102,7 @@ it('answers probes without details', async () => {
 });
 
 it('has rules and a dashboard that name only metrics and label values that exist', async () => {
-  const text = await scrape();
+  const text = (await scrape()) + (await scrapeSecondSite());
   const series = text.split('\n').filter((line) => /^\w/.test(line));
   const panels: { targets?: { expr: string }[] }[] = JSON.parse(
     read('monitoring/grafana-dashboard.json'),
