@@ -178,7 +178,6 @@ const protectionOf = (record) => recorded(record) && { ...recorded(record), prot
     find: 'missed.addAll(regions);',
     replace: 'missed.deleteAll(missed);',
     foundBy: durability,
-    isEasyToFind: true,
   },
   {
     name: 'FLUSH of one copy only',
