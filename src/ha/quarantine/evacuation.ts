@@ -99,8 +99,12 @@ export class Evacuation {
     const views = [...rows.keys()].flatMap((vm) => storage.vm(vm) ?? []);
     const rules = this.#options.rules(views.map(({ vm, spec }) => ({ ...spec, vm })));
     for (const { vm } of offered) this.#reserve([vm], refuges, rules);
+    // An adopted guest stays paused under a valid lease until its disks can be opened.
+    const holdsLease = ({ vm, state }: RunningVm): boolean =>
+      state === 'running' || (state === 'paused' && storage.leaseDeadline(vm) !== null);
     const mayOffer = (row: RunningVm | undefined): row is RunningVm =>
-      row?.state === 'running' &&
+      row !== undefined &&
+      holdsLease(row) &&
       row.migratingTo === undefined && // otherwise it may leave without a restart
       sinceOfferMs(row) >= retryMs &&
       isProtected(row.vm);

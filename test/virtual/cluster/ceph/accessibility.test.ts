@@ -54,6 +54,21 @@ it('the VMs of a host that is cut off from Ceph are restarted on one that is not
   expect(web.events('storage.available')).toEqual([expect.stringContaining('host-1')]);
 });
 
+it('so is a paused guest whose hot-plugged image a new daemon cannot open', async () => {
+  const web = await WebOnCeph.running();
+  const { cluster, ceph } = web;
+  const owner = cluster.machine('host-1');
+  await cluster.wait(web.manager.addDisk('web', onCeph, null));
+  await cluster.run(3000);
+  owner.killDaemon();
+  ceph.rados.cut('host-1');
+  await cluster.until(() => !owner.isRunning('web'), 5000, 10);
+  await owner.boot();
+  await cluster.run(7000);
+  expect([owner.guest('web').state, cluster.boots('web')]).toEqual(['paused', 1]);
+  await web.restarted(25_000);
+});
+
 it('a guest that waits for frozen OSDs is neither hung nor moved', async () => {
   const timings = { guestSilentAfterMs: 3000, guestHungAfterMs: 6000 };
   const web = await WebOnCeph.running([onCeph], timings);
