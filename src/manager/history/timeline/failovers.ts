@@ -11,6 +11,7 @@ import {
   endsOutage,
   type Failure,
   failuresIn,
+  hasSeenFailure,
   isConfirmed,
   lastReport,
   outcomeOf,
@@ -20,9 +21,6 @@ import { type Mark, type Present, partsOf } from './parts.ts';
 
 /** A guest's host reports that it has resumed at about the time that the master sees it. */
 const resumeSlackMs = 5000;
-
-/** A master that has not seen a failure happen takes the moment of its detection for it. */
-const sameMomentMs = 100;
 
 const partAfter: Partial<Record<EventType, TimelinePartName>> = {
   'failover.lockFree': 'storage',
@@ -63,8 +61,7 @@ export function failoverEntries(
     const isOngoing = end === undefined && next === undefined && !present.isRunning;
     if (!isOutage(failure, end, isOngoing)) return [];
     const cause = causeOf(failure, events);
-    const { failedAt, detectedAt } = failure.first.details;
-    const isStartKnown = cause !== undefined || detectedAt - failedAt > sameMomentMs;
+    const isStartKnown = cause !== undefined || hasSeenFailure(failure.first);
     const marks = marksOf(failure, isStartKnown);
     const outcome = isOngoing ? 'ongoing' : ((end && outcomeAfter[end.type]) ?? 'unknown');
     const isRestarted = end !== undefined && outcome === 'restarted';

@@ -6,6 +6,9 @@ import type { FailureDetails, HistoryEvent } from '../../../model/monitoring/his
 /** Masters that saw the same failure agree on its time at least this well. */
 const sameFailureMs = 10_000;
 
+/** A master that has not seen a failure happen takes the moment of its detection for it. */
+const sameMomentMs = 100;
+
 /** What one master reported, from its `failover.detected` on. */
 export interface Report {
   readonly detected: HistoryEvent;
@@ -33,6 +36,10 @@ export function outcomeOf({ steps }: Report): HistoryEvent | undefined {
 
 export function cancellationOf({ steps }: Report): HistoryEvent | undefined {
   return steps.find(({ type }) => type === 'failover.cancelled');
+}
+
+export function hasSeenFailure({ details }: Report): boolean {
+  return details.detectedAt - details.failedAt > sameMomentMs;
 }
 
 /** Only a free lock shows that the VM did not simply run elsewhere. */
@@ -75,6 +82,10 @@ function reportsIn(events: readonly HistoryEvent[]): Report[] {
 function belongsTo(report: Report, failure: Failure, ends: readonly HistoryEvent[]): boolean {
   const last = lastReport(failure);
   if (report.details.epoch !== last.details.epoch) return false;
+  // A sign of life after a cancelled report shows that it was a false alarm.
+  const cancelledAt = cancellationOf(last)?.at ?? Number.POSITIVE_INFINITY;
+  if (!isConfirmed(last) && hasSeenFailure(report) && report.details.failedAt > cancelledAt)
+    return false;
   const isNear = Math.abs(report.details.failedAt - last.details.failedAt) < sameFailureMs;
   const hasEnded =
     (outcomeOf(last)?.at ?? Number.POSITIVE_INFINITY) <= report.detected.at ||
