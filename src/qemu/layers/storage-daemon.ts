@@ -36,6 +36,8 @@ interface ChainRequest {
 }
 
 const startTimeoutMs = 30_000;
+/** QEMU greets when its nodes are open, so its first answer waits for no disk. */
+const firstNegotiationMs = 1000;
 const connectAgainMs = 10;
 const quitMs = 2000;
 const firstDescriptor = 3;
@@ -75,7 +77,7 @@ export class StorageDaemon {
 
   /** Leaves no process and no socket behind if it rejects. */
   static async start(options: StorageDaemonOptions, request: ChainRequest): Promise<StorageDaemon> {
-    return StorageDaemon.#launch(options, request).catch((error: unknown) => {
+    return StorageDaemon.#launch(options, request, firstNegotiationMs).catch((error: unknown) => {
       // On a busy host, QEMU 7.2's monitor rarely greets an early client and then never answers anyone.
       if (!isError(error, 'timeout')) throw error;
       return StorageDaemon.#launch(options, request);
@@ -85,6 +87,7 @@ export class StorageDaemon {
   static async #launch(
     options: StorageDaemonOptions,
     request: ChainRequest,
+    negotiationMs?: number,
   ): Promise<StorageDaemon> {
     const { serve } = request;
     const settings = await options.jail();
@@ -92,7 +95,7 @@ export class StorageDaemon {
     if (serve !== undefined) await removeStale(serve.socket);
     try {
       const argumentsOf = (monitor: string) => [...jail, ...commandOf(request, monitor)];
-      return await StorageDaemon.launch(options, storageDaemonProgram, argumentsOf);
+      return await StorageDaemon.launch(options, storageDaemonProgram, argumentsOf, negotiationMs);
     } catch (error) {
       if (serve !== undefined) await removeStale(serve.socket).catch(() => undefined);
       throw error;
@@ -104,11 +107,12 @@ export class StorageDaemon {
     options: StorageDaemonOptions,
     program: string,
     argumentsOf: (monitor: string) => readonly string[],
+    negotiationMs = startTimeoutMs,
   ): Promise<StorageDaemon> {
     const monitor = join(options.runDir, `.tool-${randomBytes(4).toString('hex')}`);
     const tool = new StorageDaemon(options, program, ['--tool', ...argumentsOf(monitor)]);
     try {
-      await tool.#connect(monitor);
+      await tool.#connect(monitor, negotiationMs);
       return tool;
     } catch (error) {
       await tool.stop();
@@ -136,7 +140,7 @@ export class StorageDaemon {
   }
 
   /** The monitor answers when all nodes are open and the exports are served. */
-  async #connect(path: string): Promise<void> {
+  async #connect(path: string, negotiationMs: number): Promise<void> {
     const { clock, log } = this.#options;
     const giveUpAtMs = clock.now() + startTimeoutMs;
     const events = { event() {}, closed() {} };
@@ -144,7 +148,7 @@ export class StorageDaemon {
       try {
         this.#qmp = await QmpClient.connect(
           path,
-          { clock, log, timeoutMs: startTimeoutMs },
+          { clock, log, timeoutMs: startTimeoutMs, negotiationMs },
           events,
         );
       } catch (error) {

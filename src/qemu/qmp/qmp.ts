@@ -63,10 +63,16 @@ export class QmpClient {
    */
   static async connect(
     path: string,
-    options: { readonly clock: Clock; readonly log: Log; readonly timeoutMs?: number },
+    options: {
+      readonly clock: Clock;
+      readonly log: Log;
+      readonly timeoutMs?: number;
+      /** The timeout for the first answer after the greeting. */
+      readonly negotiationMs?: number;
+    },
     events: QmpEvents,
   ): Promise<QmpClient> {
-    const { clock, log, timeoutMs = defaultTimeoutMs } = options;
+    const { clock, log, timeoutMs = defaultTimeoutMs, negotiationMs = timeoutMs } = options;
     const socket = await LineSocket.connect(path, { clock, timeoutMs, maxLineBytes });
     const client = new QmpClient(socket, clock, log, events);
     let ready = false;
@@ -89,7 +95,7 @@ export class QmpClient {
       });
     });
     try {
-      await client.execute('qmp_capabilities', {}, timeoutMs);
+      await client.execute('qmp_capabilities', {}, negotiationMs);
     } catch (error) {
       socket.close();
       throw error;

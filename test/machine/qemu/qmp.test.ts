@@ -76,6 +76,17 @@ async function connect(timeoutMs?: number): Promise<QmpClient> {
   return client;
 }
 
+test('the negotiation can have a shorter timeout than the greeting', async () => {
+  answer = () => '';
+  const options = { clock, log, timeoutMs: 30_000, negotiationMs: 20 };
+  await expect(QmpClient.connect(path, options, { event() {}, closed() {} })).rejects.toMatchObject(
+    {
+      code: 'timeout',
+      message: 'QEMU did not respond to qmp_capabilities within 20 ms',
+    },
+  );
+});
+
 test('negotiates, asks, and hears events in between', async () => {
   const qmp = await connect();
   answer = (request) =>
