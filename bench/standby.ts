@@ -113,6 +113,7 @@ async function promote(first: LabCluster, second: LabCluster): Promise<void> {
     const ms = performance.now() - begunMs;
     await done;
     await command(second, `vm stop ${vm} --force`);
+    await waitFor(`${vm} is off`, async () => !(await second.client.vm(vm)).ready, null, 100);
     return ms;
   }
   for (const size of ['1GiB', '1TiB']) {
