@@ -201,6 +201,30 @@ describe('making a VM', () => {
     expect([...outcomes].sort()).toEqual(['nothing', 'ready']);
   });
 
+  it('is cleared away soon after the hosts are back, though their restarts broke off the cleanup', async () => {
+    let cleanups = 0;
+    for (let seed = 0; seed < 40; seed += 1) {
+      await clusterOf(3, `restarts ${seed}`);
+      const random = new SeededRandom(seed);
+      store(1)
+        .createVm(spec('web'))
+        .catch(() => undefined);
+      while (files().length === 0) await world.clock.run(1);
+      host(1).crash(false);
+      for (let round = 0; round < 3; round += 1) {
+        await world.clock.run(random.next() * 4000);
+        random.pick(world.hosts.filter((one) => one.store !== null)).crash(false);
+        await world.clock.run(random.next() * 4000);
+        await random.pick(world.hosts.filter((one) => one.store === null)).boot();
+      }
+      for (const one of world.hosts) if (one.store === null) await one.boot();
+      if (files().length > 0) cleanups += 1;
+      await world.clock.run(25_000);
+      expect(files(), `seed ${seed}`).toEqual([]);
+    }
+    expect(cleanups).toBeGreaterThan(0);
+  });
+
   it('does not make ready what was removed while its maker was cut off', async () => {
     for (let seed = 0; seed < 6; seed += 1) {
       await clusterOf(3, `cut ${seed}`);

@@ -3,6 +3,7 @@
 
 import { isError } from '../../model/errors.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
+import { backoffMs } from '../../model/primitives/backoff.ts';
 import {
   type DiskRecord,
   isQuorum,
@@ -19,8 +20,8 @@ import type { Records } from '../directory/records.ts';
 import type { VmCreator } from './create.ts';
 import { hasImages, isIncomplete, type VmRemover } from './remove.ts';
 
-/** Pause after a failed attempt to remove an incomplete VM. */
-const retryMs = 60_000;
+/** Pause after a failed attempt to remove an incomplete VM. The first failures are usually those of hosts that restart. */
+const retry = { minMs: 1000, maxMs: 60_000 };
 
 interface JanitorOptions {
   readonly self: HostId;
@@ -38,8 +39,8 @@ interface JanitorOptions {
 
 export class Janitor {
   readonly #options: JanitorOptions;
-  /** VMs that some host is creating or removing, and since when this host knows. */
-  readonly #incomplete = new Map<VmId, number>();
+  /** VMs that some host is creating or removing, and since when this host knows or has paused. */
+  readonly #incomplete = new Map<VmId, { sinceMs: number; failures: number }>();
   #mayHaveOrphans = true;
   #timer: Timer | null = null;
 
@@ -63,7 +64,8 @@ export class Janitor {
     const { clock, directory } = this.#options;
     if (directory.isRemoved(record.vm)) this.#mayHaveOrphans = true;
     if (record.kind === 'namespace' && isIncomplete(record)) {
-      if (!this.#incomplete.has(record.vm)) this.#incomplete.set(record.vm, clock.now());
+      if (!this.#incomplete.has(record.vm))
+        this.#incomplete.set(record.vm, { sinceMs: clock.now(), failures: 0 });
     } else if (record.kind === 'namespace' || previous?.kind === 'namespace') {
       // The tombstone of a disk says nothing: the VM exists until its namespace object is gone.
       this.#incomplete.delete(record.vm);
@@ -72,10 +74,10 @@ export class Janitor {
 
   #removeIncompleteVms(): void {
     const { clock, log, intervalMs, directory, creator, remover } = this.#options;
-    for (const [vm, sinceMs] of this.#incomplete) {
+    for (const [vm, cleanup] of this.#incomplete) {
       // Voters protect the lock of a new VM only once its creator has asked them to, some milliseconds after its first
       // record. Without this pause, about one in 2000 new VMs would be mistaken for an interrupted one.
-      if (clock.now() - sinceMs < intervalMs) continue;
+      if (clock.now() - cleanup.sinceMs < intervalMs) continue;
       const record = directory.namespace(vm);
       if (record === null || remover.isRemoving(vm) || creator.isCreating(record.name)) continue;
       if (!this.#isResponsibleFor(record)) continue;
@@ -84,8 +86,8 @@ export class Janitor {
         (error: unknown) => {
           log.debug(`VM ${record.name} is not removed yet: ${String(error)}`);
           // Most attempts take the lock and write, so the next one has to wait. A lock that is held is only queried.
-          const pauseMs = isError(error, 'lock-held') ? 0 : retryMs;
-          if (this.#incomplete.has(vm)) this.#incomplete.set(vm, clock.now() + pauseMs);
+          const pauseMs = isError(error, 'lock-held') ? 0 : backoffMs(retry, cleanup.failures++);
+          cleanup.sinceMs = clock.now() + pauseMs;
         },
       );
     }

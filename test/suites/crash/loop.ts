@@ -286,7 +286,7 @@ class World {
     const client = this.#daemons.client(this.#daemons.hosts[0] as string);
     const { folder } = this.#daemons.cluster;
     let left: string[] = [];
-    await within(15_000, async () => {
+    await within(patienceMs, async () => {
       left = unnamedFiles(folder, this.#daemons.hosts, await client.call('GET /v1/objects'));
       return left.length === 0;
     });
