@@ -30,7 +30,9 @@ export function hindranceOf(
   const state = life.is('running') ? guest.state : life.state;
   const { drains } = operationRules[kind];
   const fault = state === 'running' ? stallOf(context, entry, drains) : `it is ${state}`;
-  if (fault !== null) return { reason: fault, isPassing: false };
+  // A daemon that has just adopted the guest is reopening its disks.
+  const isReopening = state === 'running' && entry.disks === null && entry.reopenProblem === null;
+  if (fault !== null) return { reason: fault, isPassing: isReopening };
   return passing(unfinishedInGuest(context, entry, kind) ?? unfinishedResize(context, vm, kind));
 }
 

@@ -106,6 +106,15 @@ async function settled({ hosts, client }: LabCluster, vm: string): Promise<LabHo
     migrations: (await client.call('GET /v1/migrations')).filter((one) => !hasEnded(one)),
     processes: hosts.filter((host) => host.guestOf(vm) !== null).length,
     protection: (await client.vm(vm)).protection.status,
+    // A target that the master has not heard of again is refused.
+    connected: await Promise.all(
+      hosts.map(async (one) =>
+        (await one.client.hosts())
+          .map(({ state }) => state)
+          .sort()
+          .join(),
+      ),
+    ),
     redundant: await Promise.all(
       hosts.map(
         async (one) =>
@@ -118,6 +127,7 @@ async function settled({ hosts, client }: LabCluster, vm: string): Promise<LabHo
     migrations: [],
     processes: 1,
     protection: 'protected',
+    connected: hosts.map(() => 'connectedToMaster,connectedToMaster,master'),
     redundant: hosts.map(() => true),
   };
   await vi.waitFor(async () => expect(await state()).toEqual(well), patiently);

@@ -73,3 +73,14 @@ it.each([
   await cluster.run(1000);
   expect(await cluster.history(3)).toEqual(['a host-1>host-2 user completed']);
 });
+
+it('waits for a restarted daemon to reopen the disks of its guest', async () => {
+  const cluster = await MigrationCluster.with({ a: { on: 2 } });
+  cluster.at(2).killDaemon();
+  for (const other of [1, 3]) cluster.at(other).disk.slowerByMs = 150;
+  await cluster.at(2).boot();
+  await cluster.run(100);
+  const [migration] = await cluster.migrate('a', 3);
+  expect(await cluster.outcome(migration)).toMatchObject({ phase: 'completed' });
+  expect(cluster.boots('a')).toBe(1);
+});
