@@ -16,7 +16,7 @@ SUITES := $(sort unit e2e debian long $(notdir $(wildcard test/suites/*)))
 BENCHMARKS := $(basename $(notdir $(wildcard bench/*.ts)))
 
 .PHONY: build help setup demo package check test bench lint format golden reference screenshots clean
-.PHONY: explore fuzz soak planted-bugs crash-test packages node24 minio guest debian-image package-root
+.PHONY: explore fuzz soak planted-bugs crash-test packages node24 minio tofu guest debian-image package-root
 .DELETE_ON_ERROR:
 
 build: dist/.built dist/web/index.html dist/qemu/guard dist/process-guest/process-guest ## compile the program into dist/
@@ -94,6 +94,9 @@ test-package: $(if $(filter npm% checkout%,$(ARGS)),,package-root)
 test-package: TESTS = --project 'package*' --maxWorkers=1
 test-s3: node24 minio debian-image
 test-s3: TEST_NODE := scripts/own-network.sh $(TS_NODE)
+test-terraform: tofu
+test-terraform: TEST_NODE := scripts/own-network.sh $(NODE)
+test-ansible: packages-ansible debian-image
 crash-test: test-crash
 
 test-files: packages-files build/file-disks/built
@@ -152,7 +155,10 @@ node24:
 	@scripts/node24.sh
 
 minio:
-	@scripts/minio.sh
+	@scripts/conda-program.sh minio minio-server
+
+tofu:
+	@scripts/conda-program.sh tofu opentofu
 
 dist/.built: $(SOURCES) src/platform/disk/block-crc.c tsconfig.json tsconfig.build.json scripts/bundle.mjs bin/cache.mjs node_modules/.stamp | packages
 	@npm run --silent compile

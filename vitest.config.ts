@@ -15,6 +15,8 @@
 // checks   Service checks of real guests, for `make test-checks`.
 // mixed    The random sequences of `make test-mixed`.
 // teams    The cluster address, with a browser, for `make test-teams`.
+// terraform  The provider under OpenTofu, for `make test-terraform`.
+// ansible  The inventory and the role under ansible-core, for `make test-ansible`.
 // lab      The lab and the built-in guest themselves, for `make test-lab`.
 // drill    Drills against their rehearsals, for `make test-drill`.
 // ceph     Faults of a real Ceph, for `make test-ceph`.
@@ -197,6 +199,22 @@ export default defineConfig({
           include: ['test/suites/teams/*.run.ts'],
           testTimeout: 10 * MINUTE_MS,
           hookTimeout: 2 * MINUTE_MS,
+        },
+      },
+      {
+        test: {
+          name: 'terraform',
+          include: ['test/suites/terraform/*.run.ts'],
+          testTimeout: 15 * MINUTE_MS,
+          hookTimeout: 10 * MINUTE_MS,
+        },
+      },
+      {
+        test: {
+          name: 'ansible',
+          include: ['test/suites/ansible/*.run.ts'],
+          testTimeout: 15 * MINUTE_MS,
+          hookTimeout: 10 * MINUTE_MS,
         },
       },
       { test: { name: 'crash', include: ['test/suites/crash/*.run.ts'] } },

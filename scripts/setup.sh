@@ -1,7 +1,7 @@
 #!/bin/sh
 # Installs the Debian packages that are missing; silent if none is.
 #
-# Usage: scripts/setup.sh demo|ceph|debian|test|files|package|test-package|bench
+# Usage: scripts/setup.sh demo|ceph|debian|test|files|ansible|package|test-package|bench
 #
 # Root installs directly, other users through sudo. If neither is possible, the script prints the command to run.
 set -eu
@@ -21,6 +21,8 @@ test="$test lzop openssh-server"
 # To read files from backups. libguestfs boots an installed kernel, which a container lacks.
 files="$demo guestfish libguestfs-xfs"
 ls /boot/vmlinuz-* >/dev/null 2>&1 || files="$files linux-image-cloud-amd64"
+# To test the inventory and the role.
+ansible="$debian ansible-core"
 # To build the Debian package.
 package="$demo build-essential debhelper"
 # To test the package: its checker, and containers that boot systemd.
@@ -34,11 +36,12 @@ ceph) packages=$ceph ;;
 debian) packages=$debian ;;
 test) packages=$test ;;
 files) packages=$files ;;
+ansible) packages=$ansible ;;
 package) packages=$package ;;
 test-package) packages=$test_package ;;
 bench) packages=$bench ;;
 *)
-    echo 'usage: scripts/setup.sh demo|ceph|debian|test|files|package|test-package|bench' >&2
+    echo 'usage: scripts/setup.sh demo|ceph|debian|test|files|ansible|package|test-package|bench' >&2
     exit 2
     ;;
 esac
