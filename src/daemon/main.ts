@@ -54,6 +54,7 @@ import { probeLog } from './probe-log.ts';
 import { remoteOptions } from './remote-access.ts';
 import { runDirInUse } from './run-dir.ts';
 import { serveUntilStopped } from './serve.ts';
+import { hostSoftware } from './software/host-software.ts';
 import { createTransports, listenOnNetworks } from './transports.ts';
 
 /** Opening the store usually takes milliseconds. */
@@ -145,6 +146,7 @@ async function runOnce(
       webhookSender: createWebhookSender(),
       mailSender: createMailSender(),
       floatingAddress: floatingAddress(config, log),
+      software: hostSoftware(config),
       probe: probeLog(log.child('points')),
       restart,
     };

@@ -52,6 +52,7 @@ import { TakeoverWatch } from './standby/promotion/takeover-watch.ts';
 import { StandbyVms } from './standby/standbys.ts';
 import { assertNotTemporary } from './temporary/mark.ts';
 import { TemporaryVms } from './temporary/temporary-vms.ts';
+import { ClusterUpdate } from './update/cluster-update.ts';
 import { createVmRequests } from './vm/life-cycle.ts';
 import { createVmRecoverer } from './vm/recover.ts';
 import { createExplainer } from './why/explainer.ts';
@@ -148,6 +149,7 @@ export function createManager(context: ManagerContext, parts: HostedParts) {
     maintenance: parts.downtime.maintenance,
     shutdown: parts.downtime.shutdown,
     upgrade: context.upgrade,
+    update: new ClusterUpdate(loggingAs(context, 'update'), capacity, parts.downtime),
     ha: createHaControl(context),
     drills: new Drills(context, capacity, parts.history),
     capacity,

@@ -11,6 +11,7 @@ import { byName } from './name-order.ts';
 import type { ClusterStatus, HostInfo } from './replies.ts';
 import { supersededWarnings } from './standby/promotion/ownership.ts';
 import { standbyInfo, standbyViews } from './standby/records.ts';
+import { updateWarnings } from './update/standing.ts';
 import type { VmInfo } from './vm/info.ts';
 import { settingWarnings } from './warnings/settings.ts';
 import { standbyWarnings } from './warnings/standbys.ts';
@@ -97,6 +98,7 @@ export function createStatus(context: VmContext) {
           schedules: scheduleInfos(context),
           caKeyHolders: context.caKeyHolders(),
         }),
+        ...updateWarnings(context),
         ...addressWarnings(context),
         ...standbyWarnings(standbyViews(context).map((view) => standbyInfo(context, view))),
       ],

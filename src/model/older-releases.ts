@@ -63,6 +63,7 @@ export const featureLevels = {
   'A CPU model of the hosts': 3,
   'A backup test': 3,
   'A cluster address': 3,
+  'A cluster update': 3,
   'A default limit for migrations': 3,
   'A downtime limit': 3,
   'A drill': 3,

@@ -6,6 +6,7 @@ export const warningCodes = [
   'settings-damaged',
   'no-master',
   'cluster-shutdown',
+  'update-stopped',
   'address-down',
   'host-maintenance',
   'host-shutting-down',

@@ -9,6 +9,7 @@ import type { CephPort } from './disk-provider.ts';
 import type { FloatingAddress } from './floating-address.ts';
 import type { GuestDriver } from './guests.ts';
 import type { HistoryFiles } from './history-files.ts';
+import type { HostSoftware } from './host-software.ts';
 import type { GuestConsoles } from './hypervisor/consoles.ts';
 import type { LoadPort } from './hypervisor/load.ts';
 import type { ImageDownloads } from './image-downloads.ts';
@@ -53,6 +54,8 @@ export interface HostPorts {
   readonly imageDownloads?: ImageDownloads;
   /** Absent if the host cannot hold the cluster address. */
   readonly floatingAddress?: FloatingAddress;
+  /** Absent if the host cannot take part in `cluster update`. */
+  readonly software?: HostSoftware;
   /** Observes the protocols' probe points; a no-op in production. */
   readonly probe: Probe;
   /** Ends this host and starts it again, as if its daemon had been restarted. Returns at once. */

@@ -12,6 +12,7 @@ import { drillRoutes } from './cluster/drills.ts';
 import { haRoutes } from './cluster/ha.ts';
 import { hostRoutes } from './cluster/hosts.ts';
 import { maintenanceRoutes } from './cluster/maintenance.ts';
+import { updateRoutes } from './cluster/update.ts';
 import { emailRoutes } from './monitoring/email.ts';
 import { historyRoutes } from './monitoring/history.ts';
 import { monitoringRoutes } from './monitoring/monitoring.ts';
@@ -45,6 +46,7 @@ export const generalRoutes = {
   ...maintenanceRoutes,
   ...haRoutes,
   ...addressRoutes,
+  ...updateRoutes,
   ...drillRoutes,
   ...whyRoutes,
   ...vmRoutes,

@@ -17,6 +17,7 @@ import { drillHandlers } from './cluster/drill-handlers.ts';
 import { haHandlers } from './cluster/ha-handlers.ts';
 import { type HostCommands, hostHandlers } from './cluster/host-handlers.ts';
 import { maintenanceHandlers } from './cluster/maintenance-handlers.ts';
+import { updateHandlers } from './cluster/update-handlers.ts';
 import { routeUpgrades } from './console-upgrade.ts';
 import { listenPrivately } from './listen.ts';
 import { emailHandlers } from './monitoring/email-handlers.ts';
@@ -142,6 +143,7 @@ export function addRoutes(
     ...promotionHandlers(manager),
     ...taskHandlers(manager),
     ...addressHandlers(manager),
+    ...updateHandlers(manager),
     ...drillHandlers(manager),
     ...historyHandlers(manager, streams),
     ...webhookHandlers(manager),

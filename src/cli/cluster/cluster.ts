@@ -23,6 +23,7 @@ const parts: Parts = {
   admission: async () => (await import('../capacity/admission.ts')).addAdmission,
   migration: async () => (await import('../migration/migration-limits.ts')).addMigrationLimits,
   balance: async () => (await import('../capacity/balance.ts')).addBalance,
+  update: async () => (await import('./update.ts')).addUpdate,
   upgrade: async () => {
     const { upgradeCommands } = await import('./upgrade.ts');
     return (cluster, session) => cluster.addCommand(upgradeCommands(session));

@@ -14,6 +14,8 @@ const publicSettings = new Set([
   'migrationLimits',
   'migrationRate',
   'shutdown',
+  'update',
+  'updateProgress',
   'remoteAccess',
 ]);
 

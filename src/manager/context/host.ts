@@ -30,6 +30,7 @@ type Ports = Pick<
   | 'webhookSender'
   | 'mailSender'
   | 'floatingAddress'
+  | 'software'
 >;
 
 export interface HostContext extends Ports {

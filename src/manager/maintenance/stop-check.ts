@@ -14,9 +14,15 @@ export function findHost({ ha }: HostContext, name: string): HostId {
   return found.host;
 }
 
-export function stopBlockers(context: HostContext, hosts: readonly HostId[]): StopBlocker[] {
+export function stopBlockers(
+  context: HostContext,
+  hosts: readonly HostId[],
+  isIgnored: (object: ObjectView) => boolean = () => false,
+): StopBlocker[] {
   const absent = absentHosts(context);
-  return blockers(context, (name, object) => stopBlocker(name, object, hosts, absent));
+  return blockers(context, (name, object) =>
+    isIgnored(object) ? null : stopBlocker(name, object, hosts, absent),
+  );
 }
 
 export function evacuationBlockers(context: HostContext, host: HostId): StopBlocker[] {

@@ -41,6 +41,16 @@ export function stopBlocker(
   };
 }
 
+/** Whether the object needs the host even while all its other hosts are up and in sync. */
+export function dependsOn({ voters, components }: StoredObject, host: HostId): boolean {
+  const isAlone = (stripe: number): boolean =>
+    components.every((it) => it.stripe !== stripe || it.host === host);
+  const others = voters.filter((it) => it !== host);
+  return (
+    others.length < majority(voters.length) || components.some(({ stripe }) => isAlone(stripe))
+  );
+}
+
 /** Why the object's replicas and vote cannot leave `host` for `others`; null if they can. */
 export function evacuationBlocker(
   name: string,

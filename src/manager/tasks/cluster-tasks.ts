@@ -1,6 +1,7 @@
 // The long operations on hosts and on the whole cluster, as tasks.
 
 import { HoldfastError } from '../../model/errors.ts';
+import { isUpdating, stepTexts } from '../../model/ha/update.ts';
 import type {
   ClusterShutdownReply,
   HostShutdownReply,
@@ -54,6 +55,23 @@ export function maintenanceTask(
     const left = status.vms.length + dataLeft(status);
     if (status.confirmed && left === 0) return { host };
     show(task, left, maintenanceText(status));
+    return null;
+  });
+}
+
+/** Follows a cluster update while hosts are at work. It ends with this daemon, which the update outlives. */
+export function updateTask({ tasks, update }: Manager, user: User): StartedTask<object> {
+  const cancel = () => update.cancel();
+  const spec = { kind: 'cluster.update', title: 'Update the cluster', user, cancel };
+  return tasks.follow('', spec, async (task) => {
+    const { state, hosts, problem } = await update.status();
+    const done = hosts.filter(({ step }) => step === 'done').length;
+    const current = hosts.find(({ step }) => step !== 'done');
+    if (current === undefined) return { hosts: hosts.map(({ name }) => name) };
+    if (state === 'failed')
+      throw new HoldfastError('conflict', `The update has failed: ${problem}`);
+    if (!isUpdating(state)) throw new HoldfastError('stopped', `The update was ${state}`);
+    task.progress(`${current.name}: ${stepTexts[current.step]}`, (100 * done) / hosts.length);
     return null;
   });
 }

@@ -43,6 +43,7 @@ export const defaultEmailEvents: readonly EventType[] = [
   'storage.hostFull',
   'storage.unavailable',
   'storage.unreadable',
+  'update.failed',
   'backup.failed',
   'backup.missed',
   'standby.failed',

@@ -2,6 +2,7 @@
 // never grants the right to run a VM. See docs/internals/protocols/settings.md.
 
 import type { NamedRepository } from '../backup/named-repository.ts';
+import type { UpdateOrder, UpdateProgress } from '../ha/update.ts';
 import type { HostId } from '../ids.ts';
 import type { EmailNotification } from '../monitoring/email.ts';
 import type { StandbyTag } from '../standby/standby.ts';
@@ -56,6 +57,10 @@ export interface SettingValues {
     /** The hosts that were unreachable or shutting down when it was ordered. */
     readonly absent?: readonly string[];
   };
+  /** The last `cluster update`. */
+  readonly update: UpdateOrder;
+  /** By host. */
+  readonly updateProgress: UpdateProgress;
   /** The hosts serve the API over HTTPS. */
   readonly remoteAccess: { readonly port: number };
   /** By the id of a record of the cluster address, which exists or is being created. */
@@ -105,6 +110,7 @@ interface SettingRule {
 export const settingRules: Readonly<Partial<Record<SettingKind, SettingRule>>> = {
   maintenance: { isByHost: true },
   migrationRate: { isByHost: true },
+  updateProgress: { isByHost: true },
   hostUrl: { isByHost: true },
   user: { isRemovalFinal: true },
   userPassword: { isRemovalFinal: true },

@@ -15,6 +15,7 @@ import type { HostCapabilities } from '../../model/vm/capabilities.ts';
 import type { BackupRepositories } from '../../ports/backup-repositories.ts';
 import type { FloatingAddress } from '../../ports/floating-address.ts';
 import type { GuestLaunch } from '../../ports/guests.ts';
+import type { HostSoftware } from '../../ports/host-software.ts';
 import type { LoadPort } from '../../ports/hypervisor/load.ts';
 import type { MailSender, WebhookSender } from '../../ports/notifications.ts';
 import type { Point } from '../../ports/probe.ts';
@@ -160,6 +161,8 @@ export class Machine {
   mailSender: MailSender | null = null;
   /** The interfaces of its next daemon, if a test has any. */
   floatingAddress: ((process: Process, clock: MachineClock) => FloatingAddress) | null = null;
+  /** The operating system of its next daemon, if a test has one. */
+  software: (() => HostSoftware) | null = null;
   readonly #world: Surroundings;
   readonly cpus: number;
   /** Passed to its next daemon. */
@@ -482,6 +485,7 @@ export class Machine {
         ...(this.floatingAddress && {
           floatingAddress: this.floatingAddress(process, this.#clock),
         }),
+        ...(this.software && { software: this.software() }),
         ...(this.load && { load: this.load }),
         scratchFiles: virtualScratchFiles(this.disk),
         ...(this.history === null ? {} : { history: this.history.attach(process) }),

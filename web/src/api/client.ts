@@ -88,7 +88,11 @@ function failure(status: number, body: string): ApiError {
   return new ApiError(status, { code: 'internal', message, todo: '' });
 }
 
-const readOnlyPosts: readonly RouteKey[] = ['POST /v1/cluster/what-if', 'POST /v1/conversions'];
+const readOnlyPosts: readonly RouteKey[] = [
+  'POST /v1/cluster/what-if',
+  'POST /v1/cluster/update/plan',
+  'POST /v1/conversions',
+];
 
 /** `call('POST /v1/vms/:vm/start', { vm: 'web', body: { on: 'h2' } })` */
 export async function call<Key extends RouteKey>(

@@ -16,7 +16,7 @@ export function Layout({ children }: { children: ComponentChildren }) {
   const [isMenuOpen, setMenuOpen] = useState(false);
   const main = useRef<HTMLElement>(null);
   const section = `/${path.split('/')[1] ?? ''}`
-    .replace(/^\/(devices|what-if)$/, '/hosts')
+    .replace(/^\/(devices|what-if|updates)$/, '/hosts')
     .replace(/^\/import$/, '/vms');
   useEffect(() => setMenuOpen(false), [path]);
 

@@ -39,6 +39,7 @@ export const pages: Readonly<Record<string, ComponentType>> = {
   '/hosts': hosts,
   '/devices': hosts,
   '/what-if': hosts,
+  '/updates': hosts,
   '/hosts/:host': lazy(async () => (await import('../pages/hosts/host-page.tsx')).HostPage),
   '/storage': storage,
   '/storage/storages': storage,

@@ -137,6 +137,7 @@ const patterns: Readonly<Record<string, (a: string, b: string, c: string) => Sug
   'storage (list|show *|default *)': () => '/storage/storages',
   'cluster status': () => '/',
   'cluster rehearse': () => '/rehearsal',
+  'cluster update( (resume|cancel|pause|status|log *))?': () => '/updates',
   'cluster what-if': () => '/what-if',
   'cluster balance( --only disks)?': () => '/settings/balancing',
   '(cluster admission|ha status)': () => '/settings/ha',

@@ -1,4 +1,4 @@
-// The hosts of the cluster, their devices, and what their failure would cost.
+// The hosts of the cluster, their devices, what their failure would cost, and their updates.
 
 import { useLocation } from 'preact-iso';
 import type { HostReply } from '../../../../src/schema/cluster/cluster.ts';
@@ -15,9 +15,10 @@ import { AddHostButton } from './add-host.tsx';
 import { Devices } from './devices.tsx';
 import { HostBadges, isConnected } from './host-state.tsx';
 import { useLoadColumns } from './load-columns.tsx';
+import { Updates } from './updates.tsx';
 import { WhatIf } from './what-if.tsx';
 
-const views = { hosts: 'Hosts', devices: 'Devices', 'what-if': 'What if' };
+const views = { hosts: 'Hosts', devices: 'Devices', 'what-if': 'What if', updates: 'Updates' };
 
 function HostTable({ hosts }: { hosts: readonly HostReply[] }) {
   const memory = memoryByHost(
@@ -91,6 +92,8 @@ export function HostsPage() {
         <Loading />
       ) : view === 'what-if' ? (
         <WhatIf status={status} />
+      ) : view === 'updates' ? (
+        <Updates />
       ) : (
         <Card flush>
           {view === 'devices' ? (

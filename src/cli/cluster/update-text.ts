@@ -1,0 +1,66 @@
+// The plan and the progress of a cluster update, as text.
+
+import { oldCodeTexts, stepTexts } from '../../model/ha/update.ts';
+import { roughDuration } from '../../model/text/rough-duration.ts';
+import type { HostSoftwareReply, UpdatePlan, UpdateReply } from '../../schema/cluster/update.ts';
+import type { Io } from '../shell/io.ts';
+import { columns, pairs } from '../shell/tables.ts';
+import { inline } from '../shell/terminal.ts';
+
+export function planText(io: Io, { hosts }: UpdatePlan): string {
+  const table = columns(
+    io,
+    ['HOST', 'VMS', 'MIGRATION', 'SCRIPT'],
+    hosts.map(({ name, vms, migrationMs, script }) => [
+      name,
+      vms,
+      vms === 0 ? '-' : roughDuration(migrationMs),
+      script ?? 'apt-get upgrade',
+    ]),
+  );
+  const notes = hosts.flatMap(({ name, stuck, blockers }) => [
+    ...stuck.map((vm) => `${name}: VM ${vm.name} stays. ${vm.reason}`),
+    ...blockers.map((text) => `${name}: ${text}`),
+  ]);
+  return [table, ...(notes.length === 0 ? [] : [`${notes.map(inline).join('\n')}\n`])].join('\n');
+}
+
+function stepText({ step, detail, hasRebooted }: UpdateReply['hosts'][number]): string {
+  if (step === 'done' && hasRebooted) return 'done, rebooted';
+  return detail === null ? stepTexts[step] : `${stepTexts[step]} (${detail})`;
+}
+
+export function currentText({ hosts, current }: UpdateReply): string {
+  const index = hosts.findIndex(({ name }) => name === current);
+  const host = hosts[index];
+  return host === undefined
+    ? 'done'
+    : `${current} (${index + 1}/${hosts.length}): ${stepText(host)}`;
+}
+
+export function statusText(
+  io: Io,
+  status: UpdateReply,
+  software: readonly HostSoftwareReply[] = [],
+): string {
+  const { state, problem, nextStep, hosts, current } = status;
+  const summary = pairs(io, [
+    ['Update', state === 'failed' ? io.style('red', state) : state],
+    ...(problem === null ? [] : [['Problem', problem] as const]),
+    ...(nextStep === null ? [] : [['Next step', nextStep] as const]),
+  ]);
+  const steps = hosts.map((host) => [
+    host.name,
+    host.name === current && problem !== null ? io.style('red', 'failed') : stepText(host),
+  ]);
+  const code = software.map((host) => [
+    host.name,
+    host.version ?? '-',
+    host.answered ? oldCodeTexts(host).join('; ') || '-' : 'unknown',
+  ]);
+  return [
+    summary,
+    ...(steps.length === 0 ? [] : [columns(io, ['HOST', 'STEP'], steps)]),
+    ...(code.length === 0 ? [] : [columns(io, ['HOST', 'VERSION', 'OLD CODE'], code)]),
+  ].join('\n');
+}

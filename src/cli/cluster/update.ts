@@ -1,0 +1,164 @@
+// `holdfast cluster update`: updates and reboots the hosts, one at a time.
+
+import { setTimeout as sleep } from 'node:timers/promises';
+import { type Command, type CommandUnknownOpts, Option } from '@commander-js/extra-typings';
+import { type ApiClient, ApiError } from '../../api/client/client.ts';
+import { HoldfastError } from '../../model/errors.ts';
+import { isUpdating, rebootChoices, updateRefusal } from '../../model/ha/update.ts';
+import { printableLines } from '../../model/text/printable.ts';
+import type { UpdateReply } from '../../schema/cluster/update.ts';
+import { progressLine } from '../maintenance/drain-progress.ts';
+import { confirm, isInteractive } from '../shell/confirm.ts';
+import { AlreadyReported, Interrupted, UsageError } from '../shell/failure.ts';
+import type { Session } from '../shell/session.ts';
+import { inline } from '../shell/terminal.ts';
+import { counted } from '../shell/texts.ts';
+import { showView, watchOption } from '../shell/watch.ts';
+import { accumulated } from '../values/option-rules.ts';
+import { currentText, planText, statusText } from './update-text.ts';
+
+const pollMs = 1000;
+const names = accumulated((text: string) => text.split(','));
+const allowDowntime =
+  'go on although VMs cannot migrate or objects depend on one host; a reboot interrupts them';
+const noWait = 'return at once';
+
+export function addUpdate(cluster: Command, session: Session): void {
+  const update = cluster
+    .command('update')
+    .description('Update and reboot all hosts, one at a time')
+    .option('--dry-run', 'only show the plan')
+    .option('--hosts <names>', 'only these hosts, in this order, separated by commas', names)
+    .addOption(
+      new Option('--reboot <when>', 'whether a host reboots after its script; auto: if needed')
+        .choices(rebootChoices)
+        .default('auto' as const),
+    )
+    .option('--allow-downtime', allowDowntime)
+    .option('-y, --yes', 'do not ask for confirmation')
+    .option('--no-wait', noWait)
+    .note(
+      'Each host is emptied, runs its own `update.sh` or else upgrades the distribution, and gets its VMs back. The update goes on after Ctrl-C. The exit status is 1 if it is refused or stops early.',
+    )
+    .examples('holdfast cluster update --dry-run', 'holdfast cluster update')
+    .action(async (options) => {
+      const { io } = session;
+      const { hosts, reboot, dryRun, yes, wait } = options;
+      const body = { hosts, reboot, allowDowntime: options.allowDowntime };
+      const plan = await session.call('POST /v1/cluster/update/plan', { body });
+      if (dryRun) session.print(plan, () => planText(io, plan));
+      else if (!session.json) io.err(`${planText(io, plan)}\n`);
+      if (plan.refusals.length > 0) throw updateRefusal(plan.refusals);
+      if (dryRun) return;
+      const what = `${counted(plan.hosts.length, 'host')} will be updated${reboot === 'never' ? '' : ', and may reboot'}.`;
+      if (!yes && !isInteractive(io)) throw new UsageError(what, 'Add --yes to confirm.');
+      if (!yes && !(await confirm(io, `${what} Go on?`)))
+        throw new Interrupted('The update was not confirmed.', 'Nothing was changed.');
+      await show(session, await session.call('POST /v1/cluster/update', { body }), wait);
+    });
+  update.hook('preAction', refuseForeignOptions);
+  addControls(update, session);
+  addViews(update, session);
+}
+
+/** Commander gives `update` its options wherever they stand, so `cancel --dry-run` would cancel. */
+function refuseForeignOptions(update: CommandUnknownOpts, action: CommandUnknownOpts): void {
+  const foreign = update.options.find(
+    (option) =>
+      update.getOptionValueSource(option.attributeName()) === 'cli' &&
+      !action.options.some(({ long }) => long === option.long),
+  );
+  if (foreign !== undefined) throw new UsageError(`Unknown option '${foreign.long}'.`);
+}
+
+function addControls(update: Command, session: Session): void {
+  for (const [verb, description] of [
+    ['pause', 'Stop the update before the next script'],
+    ['cancel', 'End the update before the next script'],
+  ] as const) {
+    update
+      .command(verb)
+      .description(description)
+      .note('A host whose script has begun finishes its turn.')
+      .examples(`holdfast cluster update ${verb}`)
+      .action(async () => {
+        await show(session, await session.call(`POST /v1/cluster/update/${verb}`), false);
+      });
+  }
+  update
+    .command('resume')
+    .description('Go on after a pause or a failure')
+    .option('--skip <names>', 'leave out these hosts, separated by commas', names)
+    .option('--allow-downtime', allowDowntime)
+    .option('--no-wait', noWait)
+    .examples('holdfast cluster update resume', 'holdfast cluster update resume --skip h2')
+    .action(async ({ skip }) => {
+      const { allowDowntime, wait } = update.opts() as { allowDowntime?: true; wait: boolean };
+      const body = { skip, allowDowntime };
+      await show(session, await session.call('POST /v1/cluster/update/resume', { body }), wait);
+    });
+}
+
+function addViews(update: Command, session: Session): void {
+  update
+    .command('status')
+    .description('Show the progress, and which hosts and guests run old code')
+    .addOption(watchOption())
+    .examples('holdfast cluster update status')
+    .action(async ({ watch }) => {
+      await showView(session, {
+        watch,
+        load: async (client) => ({
+          ...(await client.call('GET /v1/cluster/update')),
+          software: await client.call('GET /v1/cluster/software'),
+        }),
+        text: (status) => statusText(session.io, status, status.software),
+      });
+    });
+  update
+    .command('log')
+    .description("Show the output of a host's last update script")
+    .argument('<host>', 'name of the host')
+    .examples('holdfast cluster update log h2')
+    .action(async (host) => {
+      const log = await session.call('GET /v1/hosts/:host/update-log', { host });
+      session.print(log, () => printableLines(log.output.replaceAll(/\r\n?/g, '\n')));
+    });
+}
+
+async function show(session: Session, first: UpdateReply, waits: boolean): Promise<void> {
+  const client = await session.client();
+  const status = waits ? await follow(session, client, first) : first;
+  session.print(status, () => statusText(session.io, status));
+  if (!waits) return;
+  if (status.state !== 'done') throw new AlreadyReported();
+  const upgrade = await client.call('GET /v1/cluster/upgrade').catch(() => null);
+  if (upgrade?.nextStep && !session.json)
+    session.io.err(`The new release has more features. ${inline(upgrade.nextStep)}\n`);
+}
+
+async function follow(session: Session, client: ApiClient, first: UpdateReply) {
+  const line = progressLine(session);
+  if (!session.json)
+    session.io.err(
+      'The update goes on if this command ends. `holdfast cluster update status` shows it.\n',
+    );
+  let status = first;
+  try {
+    while (isUpdating(status.state)) {
+      await sleep(pollMs);
+      try {
+        status = await client.call('GET /v1/cluster/update');
+        if (isUpdating(status.state)) line.show(inline(currentText(status)));
+      } catch (error) {
+        // The host that is asked has its turn too.
+        const isAway = error instanceof ApiError || error instanceof HoldfastError;
+        if (!isAway || !['unreachable', 'timeout', 'stopped'].includes(error.code)) throw error;
+        line.show('waiting for the host that was asked');
+      }
+    }
+    return status;
+  } finally {
+    line.end();
+  }
+}

@@ -1,0 +1,58 @@
+// The `HostSoftware` port of a real host.
+
+import { execFile } from 'node:child_process';
+import { readFile, stat } from 'node:fs/promises';
+import { dirname, join, resolve } from 'node:path';
+import { promisify } from 'node:util';
+import { HoldfastError } from '../../model/errors.ts';
+import { bootId } from '../../platform/linux/boot-id.ts';
+import type { HostSoftware, UpdateMeans } from '../../ports/host-software.ts';
+import type { HostConfig } from '../config.ts';
+import { oldGuests, rebootReason } from './old-code.ts';
+import { UpdateScript } from './update-script.ts';
+
+/** It installs the new packages that a kernel needs, removes none, and keeps changed configuration files. */
+const distributionUpgrade = `apt-get --error-on=any update
+apt-get --yes --with-new-pkgs -o DPkg::Lock::Timeout=600 \\
+    -o Dpkg::Options::=--force-confdef -o Dpkg::Options::=--force-confold upgrade`;
+
+export function hostSoftware(
+  config: Pick<HostConfig, 'file' | 'dataDir' | 'runDir'>,
+): HostSoftware {
+  const path = join(dirname(resolve(config.file)), 'update.sh');
+  const script = new UpdateScript(join(config.dataDir, 'update'));
+  return {
+    bootId: bootId(),
+    means: () => meansOf(path),
+    runScript: (run) =>
+      script.run(run, async () => {
+        const means = await meansOf(path);
+        if (means.problem !== null) throw new HoldfastError('conflict', means.problem);
+        return means.script === null ? ['/bin/sh', '-exc', distributionUpgrade] : [means.script];
+      }),
+    output: () => script.output(),
+    rebootReason,
+    oldGuests: () => oldGuests(config.runDir),
+    async reboot() {
+      await promisify(execFile)('systemctl', ['reboot', '--no-block'], { timeout: 60_000 });
+    },
+  };
+}
+
+async function meansOf(path: string): Promise<UpdateMeans> {
+  // A daemon of a demo or a lab must neither upgrade nor reboot the machine that it happens to run on.
+  const cgroups = await readFile('/proc/self/cgroup', 'utf8').catch(() => '');
+  const canReboot = /\/holdfast\.service$/m.test(cgroups);
+  const file = await stat(path).catch((error: NodeJS.ErrnoException) => {
+    if (error.code === 'ENOENT') return null;
+    throw error;
+  });
+  if (file === null) {
+    const problem = `there is no ${path}, and only the systemd service upgrades the distribution`;
+    return { script: null, canReboot, problem: canReboot ? null : problem };
+  }
+  const isOwn = [0, process.getuid?.()].includes(file.uid) && (file.mode & 0o022) === 0;
+  const isFit = file.isFile() && isOwn && (file.mode & 0o100) !== 0;
+  const problem = `${path} must be an executable file that only root can change`;
+  return { script: path, canReboot, problem: isFit ? null : problem };
+}

@@ -1,0 +1,48 @@
+// Finds what runs code that an update has replaced on the disk: the kernel, the daemon, and guests.
+
+import { readdir, readFile, stat } from 'node:fs/promises';
+import { uptime } from 'node:os';
+import { type VmId, vmId } from '../../model/ids.ts';
+
+/** USER_HZ, which is the same on every Linux. */
+const ticksPerSecond = 100;
+
+const read = (path: string): Promise<string> => readFile(path, 'latin1').catch(() => '');
+
+export async function rebootReason(): Promise<string | null> {
+  if (await stat('/run/reboot-required').catch(() => null)) return 'a package asks for it';
+  if (await hasNewKernel()) return 'its kernel or initramfs has changed';
+  const file = await replacedFile('self');
+  return file === null ? null : `the daemon uses the old ${file}`;
+}
+
+/** Debian does not create /run/reboot-required by itself, and an update may keep the kernel's version. */
+async function hasNewKernel(): Promise<boolean> {
+  // The start of process 1, because a container's uptime is that of the machine around it.
+  const init = await read('/proc/1/stat');
+  const startTicks = Number(init.slice(init.lastIndexOf(')') + 2).split(' ')[19] ?? 0);
+  const bootedAt = Date.now() - 1000 * (uptime() - startTicks / ticksPerSecond);
+  for (const name of await readdir('/boot').catch(() => [])) {
+    if (!/^(vmlinuz|initrd\.img)-/.test(name)) continue;
+    const file = await stat(`/boot/${name}`).catch(() => null);
+    if (file !== null && file.ctimeMs > bootedAt) return true;
+  }
+  return false;
+}
+
+/** A guest's guard, QEMU and swtpm all name its run directory. */
+export async function oldGuests(runDir: string): Promise<VmId[]> {
+  const found = new Set<VmId>();
+  for (const pid of (await readdir('/proc')).filter((name) => /^\d+$/.test(name))) {
+    const [, rest = ''] = (await read(`/proc/${pid}/cmdline`)).split(`${runDir}/`);
+    const [id] = /^[0-9a-f]{32}/.exec(rest) ?? [];
+    if (id !== undefined && (await replacedFile(pid)) !== null) found.add(vmId(id));
+  }
+  return [...found];
+}
+
+/** A program or library of the process that no longer has its name. Memory that never was a file does not count. */
+async function replacedFile(pid: string): Promise<string | null> {
+  const mapped = /^\S+ r-xp \S+ \S+ \d+ +(\/(?!memfd:|dev\/|SYSV).*) \(deleted\)$/m;
+  return mapped.exec(await read(`/proc/${pid}/maps`))?.[1] ?? null;
+}

@@ -1,0 +1,160 @@
+// `cluster update` on the host that the user has asked. It writes the order; each host does its own turn (turn.ts).
+
+import { HoldfastError } from '../../model/errors.ts';
+import { isUpdating, type UpdateOrder, updateRefusal } from '../../model/ha/update.ts';
+import type { HostId } from '../../model/ids.ts';
+import { AnyNetwork } from '../../peer/any-network.ts';
+import type { HostSoftware } from '../../ports/host-software.ts';
+import type {
+  HostSoftwareReply,
+  UpdatePlan,
+  UpdateReply,
+  UpdateRequest,
+  UpdateResume,
+} from '../../schema/cluster/update.ts';
+import type { Capacity } from '../capacity/capacity.ts';
+import type { HostContext } from '../context/host.ts';
+import type { PlannedDowntime } from '../maintenance/planned-downtime.ts';
+import { findHost } from '../maintenance/stop-check.ts';
+import { faultOf } from './health.ts';
+import { requestTimeoutMs, type UpdateMessages } from './messages.ts';
+import { type PlanContext, planUpdate } from './plan.ts';
+import { nextStepOf, progressOf, type Standing, standingOf } from './standing.ts';
+import { UpdateTurn } from './turn.ts';
+
+const detailTimeoutMs = 500;
+const none = { since: null, current: null, problem: null, nextStep: null, hosts: [] } as const;
+
+export class ClusterUpdate {
+  readonly #context: PlanContext;
+
+  constructor(context: HostContext, capacity: Capacity, downtime: PlannedDowntime) {
+    const network = new AnyNetwork<UpdateMessages>(context.peers);
+    this.#context = { ...context, capacity, network, maintenance: downtime.maintenance };
+    const { software, runner } = context;
+    const turn = software && new UpdateTurn(context, downtime, software);
+    const own = (): HostSoftware => {
+      if (software !== undefined) return software;
+      throw new HoldfastError('conflict', `${context.self} has no operating system to update`);
+    };
+    network.serve('update.means', () => own().means());
+    network.serve('update.output', () => own().output());
+    network.serve('update.detail', () => turn?.detail ?? null);
+    network.serve('update.software', async () => {
+      const old = new Set(await own().oldGuests());
+      const oldGuests = runner.running().flatMap(({ vm, name }) => (old.has(vm) ? name : []));
+      return { rebootReason: await own().rebootReason(), oldGuests: oldGuests.sort() };
+    });
+  }
+
+  async plan(request: UpdateRequest): Promise<UpdatePlan> {
+    this.#context.upgrade.require('A cluster update');
+    const plan = await planUpdate(this.#context, request);
+    const state = standingOf(this.#context)?.state ?? 'none';
+    if (state === 'none' || state === 'done' || state === 'cancelled') return plan;
+    const refusal = isUpdating(state)
+      ? 'another update is under way'
+      : `another update is ${state}; resume or cancel it first`;
+    return { ...plan, refusals: [refusal] };
+  }
+
+  /** Resolves when the order is saved. */
+  async begin(request: UpdateRequest): Promise<UpdateReply> {
+    const { self, settings, clock } = this.#context;
+    const { hosts, refusals } = await this.plan(request);
+    if (refusals.length > 0) throw updateRefusal(refusals);
+    const since = clock.wallTime();
+    await settings.set('update', {
+      id: `${self}-${since}`,
+      since,
+      hosts: hosts.map(({ name }) => name),
+      state: 'running',
+      attempt: 0,
+      resumedAt: since,
+      reboot: request.reboot ?? 'auto',
+      allowDowntime: request.allowDowntime ?? false,
+    });
+    return this.status();
+  }
+
+  async pause(): Promise<UpdateReply> {
+    return this.#change({ ...this.#open().order, state: 'paused' });
+  }
+
+  async cancel(): Promise<UpdateReply> {
+    return this.#change({ ...this.#open().order, state: 'cancelled' });
+  }
+
+  async resume({ skip = [], allowDowntime }: UpdateResume): Promise<UpdateReply> {
+    const { order, state, current } = this.#open();
+    const skipped = new Set<string>(skip.map((name) => findHost(this.#context, name)));
+    const isAtWork = current !== null && isUpdating(state) && !faultOf(this.#context, current);
+    if (isAtWork && skipped.has(current)) {
+      const todo = 'Wait for its turn to end, or run `holdfast cluster update pause`.';
+      throw new HoldfastError('conflict', `${current} is being updated`, { todo });
+    }
+    return this.#change({
+      ...order,
+      hosts: order.hosts.filter((host) => !skipped.has(host)),
+      state: 'running',
+      attempt: order.attempt + 1,
+      resumedAt: this.#context.clock.wallTime(),
+      allowDowntime: allowDowntime ?? order.allowDowntime,
+    });
+  }
+
+  async status(): Promise<UpdateReply> {
+    const context = this.#context;
+    const working = standingOf(context)?.current;
+    const detail = await (working == null
+      ? null
+      : context.network
+          .ask(working as HostId, 'update.detail', null, detailTimeoutMs)
+          .catch(() => 'it does not answer'));
+    const standing = standingOf(context);
+    if (standing === null) return { state: 'none', ...none };
+    const { order, state, current, problem } = standing;
+    const hosts = standing.hosts.map((name) => {
+      const own = progressOf(context, order, name);
+      const { step = 'pending', since = null, hasRebooted = false } = own ?? {};
+      const isAsked = name === working && name === current && isUpdating(state);
+      return { name, step, since, detail: isAsked ? detail : null, hasRebooted };
+    });
+    const nextStep = nextStepOf(context, standing);
+    return { state, since: order.since, current, problem, nextStep, hosts };
+  }
+
+  software(): Promise<HostSoftwareReply[]> {
+    const { network, upgrade, members } = this.#context;
+    return Promise.all(
+      [...members()].sort().map(async (name) => {
+        const report = await network
+          .ask(name, 'update.software', null, requestTimeoutMs)
+          .catch(() => null);
+        const known = { name, answered: report !== null, version: upgrade.versionOf(name) };
+        return { ...known, ...(report ?? { rebootReason: null, oldGuests: [] }) };
+      }),
+    );
+  }
+
+  async output(name: string): Promise<{ output: string }> {
+    const { network, upgrade } = this.#context;
+    upgrade.require('A cluster update');
+    const host = findHost(this.#context, name);
+    return { output: await network.ask(host, 'update.output', null, requestTimeoutMs) };
+  }
+
+  /** The update that has not ended yet. */
+  #open(): Standing {
+    const standing = standingOf(this.#context);
+    if (standing !== null && standing.state !== 'done' && standing.state !== 'cancelled')
+      return standing;
+    const todo = '`holdfast cluster update` begins one.';
+    throw new HoldfastError('conflict', 'No update is under way', { todo });
+  }
+
+  async #change(order: UpdateOrder): Promise<UpdateReply> {
+    await this.#context.settings.set('update', order);
+    return this.status();
+  }
+}

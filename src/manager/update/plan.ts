@@ -1,0 +1,102 @@
+// The order in which hosts are updated, what each turn would cost, and the reasons to refuse an update.
+
+import { asHoldfastError } from '../../model/errors.ts';
+import type { HostId } from '../../model/ids.ts';
+import type { AnyNetwork } from '../../peer/any-network.ts';
+import type { UpdatePlan, UpdateRequest } from '../../schema/cluster/update.ts';
+import type { Capacity } from '../capacity/capacity.ts';
+import type { HostContext } from '../context/host.ts';
+import type { Maintenance } from '../maintenance/api.ts';
+import { findHost, stopBlockers } from '../maintenance/stop-check.ts';
+import { dependsOn } from '../maintenance/stop-impact.ts';
+import { byName } from '../name-order.ts';
+import { faultOf } from './health.ts';
+import { requestTimeoutMs, type UpdateMessages } from './messages.ts';
+
+export interface PlanContext extends HostContext {
+  readonly capacity: Capacity;
+  readonly maintenance: Maintenance;
+  readonly network: AnyNetwork<UpdateMessages>;
+}
+
+type HostPlan = UpdatePlan['hosts'][number];
+
+const allowIt = '--allow-downtime accepts that';
+
+export async function planUpdate(
+  context: PlanContext,
+  request: UpdateRequest,
+): Promise<UpdatePlan> {
+  await context.storage.caughtUp();
+  const hosts: HostPlan[] = [];
+  const refusals = context.settings.get('shutdown') === null ? [] : ['the cluster is shut down'];
+  for (const host of turnsOf(context, request)) {
+    const planned = await planHost(context, host, request);
+    hosts.push(planned.plan);
+    refusals.push(...planned.refusals);
+  }
+  // A host that is down is also the cause of most other refusals.
+  const faults = hosts.flatMap(({ name }) => faultOf(context, name) ?? []);
+  return { hosts, refusals: faults.length > 0 ? faults : refusals };
+}
+
+/** The master comes late, which saves elections, and this host last, so that its user sees the others. */
+function turnsOf(context: PlanContext, { hosts }: UpdateRequest): HostId[] {
+  const { self, ha } = context;
+  if (hosts !== undefined) return [...new Set(hosts)].map((name) => findHost(context, name));
+  const lateness = (host: HostId): number => (host === self ? 2 : Number(host === ha.master()));
+  return [...context.members()].sort().sort((a, b) => lateness(a) - lateness(b));
+}
+
+async function planHost(
+  context: PlanContext,
+  name: HostId,
+  { reboot, allowDowntime = false }: UpdateRequest,
+): Promise<{ plan: HostPlan; refusals: string[] }> {
+  const means = await context.network
+    .ask(name, 'update.means', null, requestTimeoutMs)
+    .catch((error: unknown) => ({
+      script: null,
+      canReboot: true,
+      problem: asHoldfastError(error).message,
+    }));
+  const { estimate } = await context.maintenance.status(name);
+  const { vms, stuck } = await guestsOf(context, name);
+  const lasting = (isInherent: boolean): string[] =>
+    stopBlockers(context, [name], (object) => dependsOn(object, name) !== isInherent)
+      .filter(({ isResyncing }) => isInherent || !isResyncing)
+      .map(({ text }) => text);
+  const [inherent, faults] = [lasting(true), lasting(false)];
+  const more = (texts: readonly string[]): string =>
+    `${texts[0]}${texts.length > 1 ? `, and ${texts.length - 1} more` : ''}`;
+  const names = stuck.map((vm) => vm.name);
+  const refusals = [
+    means.problem !== null && `${name} cannot update itself: ${means.problem}`,
+    reboot === 'always' && !means.canReboot && `${name} does not run as the systemd service`,
+    faults.length > 0 && `without ${name}, ${more(faults)}`,
+    !allowDowntime && inherent.length > 0 && `without ${name}, ${more(inherent)} (${allowIt})`,
+    !allowDowntime && names.length > 0 && `${more(names)} cannot leave ${name} (${allowIt})`,
+  ].filter((text) => text !== false);
+  const migrationMs = estimate?.durationMs ?? 0;
+  const blockers = [...faults, ...inherent];
+  return { plan: { name, script: means.script, vms, migrationMs, stuck, blockers }, refusals };
+}
+
+/** Each VM must have a target, and all together must fit the other hosts. */
+async function guestsOf(
+  { ha, capacity }: PlanContext,
+  host: HostId,
+): Promise<Pick<HostPlan, 'vms' | 'stuck'>> {
+  const rows = ha.hosts().find((it) => it.host === host)?.running ?? [];
+  if (rows.length === 0) return { vms: 0, stuck: [] };
+  const { failures } = await capacity.whatIf({ hosts: [host] });
+  const crowded = new Map(
+    failures.flatMap(({ lost }) => lost.map((it) => [it.vm, it.cause === 'memory' && it.text])),
+  );
+  const stuck = rows.flatMap(({ vm, name, state, migratingTo }) => {
+    if (migratingTo !== undefined || state === 'starting' || state === 'stopping') return [];
+    const reason = ha.migrations.refusal(vm) ?? crowded.get(vm);
+    return reason ? [{ name, reason }] : [];
+  });
+  return { vms: rows.length, stuck: stuck.sort(byName) };
+}

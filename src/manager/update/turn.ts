@@ -1,0 +1,174 @@
+// This host's part in an update. It watches the settings, works when all hosts before it are done, and records each
+// step before it acts. So there is no coordinator whose reboot could end the update.
+
+import { asHoldfastError } from '../../model/errors.ts';
+import {
+  stepTexts,
+  type UpdateOrder,
+  type UpdateProgress,
+  type UpdateStep,
+  updateLimits,
+} from '../../model/ha/update.ts';
+import { formatDuration } from '../../model/quantities.ts';
+import { pause } from '../../ports/clock.ts';
+import type { HostSoftware } from '../../ports/host-software.ts';
+import type { HostContext } from '../context/host.ts';
+import type { PlannedDowntime } from '../maintenance/planned-downtime.ts';
+import { progressOf, type Standing, standingOf } from './standing.ts';
+import { StepRun } from './steps.ts';
+
+const pollMs = 1000;
+/** For this long a daemon counts as just started. */
+const startMs = 60_000;
+const wasAway = `it was away for over ${formatDuration(updateLimits.awayMs)}`;
+
+export class UpdateTurn {
+  /** What the present step waits for. */
+  detail: string | null = null;
+  readonly #context: HostContext;
+  readonly #downtime: PlannedDowntime;
+  readonly #software: HostSoftware;
+  #run: StepRun | null = null;
+  #faultSinceMs: number | null = null;
+  #state: 'idle' | 'working' | 'woken' | 'stopped' = 'idle';
+
+  constructor(context: HostContext, downtime: PlannedDowntime, software: HostSoftware) {
+    this.#context = context;
+    this.#downtime = downtime;
+    this.#software = software;
+    context.settings.onChange(() => this.#wake());
+    context.onStop(() => {
+      this.#state = 'stopped';
+    });
+    this.#wake();
+  }
+
+  #wake(): void {
+    if (this.#state === 'working') this.#state = 'woken';
+    if (this.#state !== 'idle' || this.#context.settings.get('update') === null) return;
+    this.#state = 'woken';
+    void this.#work();
+  }
+
+  async #work(): Promise<void> {
+    const { clock, log } = this.#context;
+    const isWoken = (): boolean => this.#state === 'woken';
+    while (isWoken()) {
+      await pause(clock, pollMs);
+      if (!isWoken()) return;
+      this.#state = 'working';
+      const isWorkLeft = await this.#advance().catch((error: unknown) => {
+        log.warn(`cannot record the progress of the update: ${asHoldfastError(error).message}`);
+        return true;
+      });
+      if (this.#state === 'working') this.#state = isWorkLeft ? 'woken' : 'idle';
+    }
+  }
+
+  /** Returns whether to look again without a change of the settings. */
+  async #advance(): Promise<boolean> {
+    const { self, settings } = this.#context;
+    const standing = standingOf(this.#context);
+    if (standing === null) return false;
+    const { order, current, hosts } = standing;
+    const last = settings.get('updateProgress', self);
+    const own = hosts.includes(self) ? progressOf(this.#context, order, self) : null;
+    if (last !== null && (await this.#callOff(last, own === null ? null : order))) return true;
+    // The removal of the host before this one changes no setting.
+    if (current !== self) return order.state === 'running' && own === null && hosts.includes(self);
+    if (own !== null && own.step !== 'pending' && own.problem === null)
+      await this.#step(order, own);
+    else if (order.state !== 'running' || standing.problem !== null) return false;
+    else await this.#begin(standing, own);
+    return true;
+  }
+
+  /** Ends a turn that the order no longer covers, and returns whether it did. A host whose script has begun is not
+   * fit for VMs, so it finishes its turn, or else stays in maintenance. */
+  async #callOff(last: UpdateProgress, order: UpdateOrder | null): Promise<boolean> {
+    if (last.step === 'pending' || last.step === 'done' || order?.state === 'running') return false;
+    if (last.isTouched) {
+      if (order !== null || last.problem !== null) return false;
+      this.#run?.abort(last.step);
+      await this.#record({ ...last, problem: 'it was left out of the update' });
+      return true;
+    }
+    if (order?.state === 'paused' && last.problem !== null) return false;
+    if (last.ownsMaintenance)
+      await this.#downtime.maintenance.set(this.#context.self, { on: false });
+    await this.#record({ ...last, step: 'pending', ownsMaintenance: false, problem: null });
+    return true;
+  }
+
+  /** Begins the turn, or takes it up after a failure. */
+  async #begin({ order, hosts }: Standing, last: UpdateProgress | null): Promise<void> {
+    const { self, clock, upSinceMs } = this.#context;
+    const fresh = { ownsMaintenance: false, isTouched: false, hasRebooted: false, problem: null };
+    const base = { update: order.id, attempt: order.attempt, since: 0, bootId: '' };
+    const own: UpdateProgress = last ?? { ...fresh, ...base, step: 'pending' };
+    const before = hosts[hosts.indexOf(self) - 1];
+    const freedAt =
+      before === undefined ? 0 : (progressOf(this.#context, order, before)?.since ?? 0);
+    // Nobody expects an update to go on days later. Only a new daemon compares the clocks of two hosts.
+    const isLate = clock.wallTime() - Math.max(order.resumedAt, freedAt) > updateLimits.awayMs;
+    if (isLate && clock.now() - upSinceMs() < startMs)
+      return this.#fail(order, { ...own, step: last?.problem ? last.step : 'waiting' }, wasAway);
+    const hasRebooted = own.step === 'rebooting' && own.bootId !== this.#software.bootId;
+    if (hasRebooted) return this.#enter(order, { ...own, hasRebooted }, 'recovering');
+    const isInstalled = own.step === 'recovering' || own.step === 'returning';
+    return this.#enter(order, own, isInstalled ? 'recovering' : 'waiting');
+  }
+
+  async #step(order: UpdateOrder, own: UpdateProgress): Promise<void> {
+    const { clock } = this.#context;
+    if (own.bootId !== this.#software.bootId) {
+      if (own.step !== 'rebooting') return this.#fail(order, own, 'it has restarted unexpectedly');
+      const isLate = clock.wallTime() - own.since > updateLimits.awayMs;
+      if (isLate) return this.#fail(order, own, wasAway);
+      return this.#enter(order, { ...own, hasRebooted: true }, 'recovering');
+    }
+    this.#run ??= new StepRun(this.#context, this.#downtime, this.#software);
+    const outcome = await this.#run.advance(order, own).catch((error: unknown) => ({
+      problem: asHoldfastError(error).message,
+    }));
+    if (this.#state === 'stopped') return;
+    if (typeof outcome === 'string') return this.#enter(order, own, outcome);
+    if ('problem' in outcome) return this.#fail(order, own, outcome.problem);
+    this.detail = outcome.text === '' ? null : outcome.text;
+    this.#faultSinceMs = outcome.isProgress ? null : (this.#faultSinceMs ?? clock.now());
+    if (clock.now() - (this.#faultSinceMs ?? Infinity) >= updateLimits.faultMs)
+      await this.#fail(order, own, outcome.text);
+  }
+
+  async #enter(order: UpdateOrder, own: UpdateProgress, step: UpdateStep): Promise<void> {
+    const { self, settings, emit } = this.#context;
+    const isTaken = step === 'emptying' && settings.get('maintenance', self) === null;
+    await this.#record({
+      ...own,
+      step,
+      attempt: order.attempt,
+      bootId: this.#software.bootId,
+      ownsMaintenance: own.ownsMaintenance || isTaken,
+      isTouched: own.isTouched || step === 'installing',
+      problem: null,
+    });
+    emit('update.step', `Update of ${self}: ${stepTexts[step]}`, undefined, { step });
+    if (standingOf(this.#context)?.state === 'done') emit('update.finished', 'The update is done');
+  }
+
+  async #fail(order: UpdateOrder, own: UpdateProgress, why: string): Promise<void> {
+    const { self, emit } = this.#context;
+    const problem = `${self} was ${stepTexts[own.step]}, but ${why}`;
+    this.#run?.abort(own.step);
+    await this.#record({ ...own, attempt: order.attempt, problem });
+    emit('update.failed', `The update has stopped: ${problem}`, undefined, { step: own.step });
+  }
+
+  async #record(own: UpdateProgress): Promise<void> {
+    const { self, settings, clock } = this.#context;
+    await settings.set('updateProgress', { ...own, since: clock.wallTime() }, self);
+    this.#run = null;
+    this.#faultSinceMs = null;
+    this.detail = null;
+  }
+}

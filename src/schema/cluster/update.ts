@@ -1,0 +1,108 @@
+// Schemas for the rolling update of a cluster.
+
+import { Type } from 'typebox';
+import { rebootChoices, updateStates, updateSteps } from '../../model/ha/update.ts';
+import {
+  boolean,
+  closed,
+  Flag,
+  field,
+  HostName,
+  type Infer,
+  integer,
+  nullable,
+  optional,
+  text,
+  textOrNull,
+  texts,
+} from '../common.ts';
+
+const HostNames = Type.Array(HostName, {
+  minItems: 1,
+  maxItems: 1000,
+  description: 'a list of hosts',
+});
+const Reboot = Type.Enum([...rebootChoices], { description: rebootChoices.join(', ') });
+const timeOrNull = (meaning: string) =>
+  field(nullable(Type.Number()), `${meaning}, in milliseconds since 1970.`);
+
+export const UpdateRequestSchema = closed({
+  hosts: optional(
+    HostNames,
+    'The hosts to update, in this order.',
+    'all; the master and the host that is asked come last',
+  ),
+  reboot: optional(Reboot, 'Whether a host reboots after its script. `auto`: if needed.', '`auto`'),
+  allowDowntime: optional(
+    Flag,
+    'Go on although VMs cannot migrate, or objects are inaccessible without a host. A reboot shuts such guests down or pauses them.',
+    '`false`',
+  ),
+});
+export type UpdateRequest = Infer<typeof UpdateRequestSchema>;
+
+export const UpdateResumeSchema = closed({
+  skip: optional(HostNames, 'Hosts to leave out. One that is in maintenance stays so.'),
+  allowDowntime: optional(Flag, 'As for the start.', 'unchanged'),
+});
+export type UpdateResume = Infer<typeof UpdateResumeSchema>;
+
+export const UpdatePlanSchema = closed({
+  hosts: field(
+    Type.Array(
+      closed({
+        name: text('Name of the host.'),
+        script: textOrNull("The path of its own script. Null: the distribution's upgrade."),
+        vms: integer('Number of its guests.'),
+        migrationMs: integer('How long they are expected to take to leave.'),
+        stuck: field(
+          Type.Array(closed({ name: text('Name of the VM.'), reason: text('Why not.') })),
+          'Its VMs that cannot migrate.',
+        ),
+        blockers: texts('What would be inaccessible without it.'),
+      }),
+    ),
+    'The hosts, in the order of their turns.',
+  ),
+  refusals: texts('Why the update would be refused. Empty if it can begin.'),
+});
+export type UpdatePlan = Infer<typeof UpdatePlanSchema>;
+
+export const UpdateStatusSchema = closed({
+  state: field(
+    Type.Enum([...updateStates]),
+    'Of the last update. While it is `pausing` or `cancelling`, a host finishes its turn.',
+  ),
+  since: timeOrNull('When it was ordered'),
+  current: textOrNull('The host whose turn it is.'),
+  problem: textOrNull('Why it has failed.'),
+  nextStep: textOrNull('What to do now.'),
+  hosts: field(
+    Type.Array(
+      closed({
+        name: text('Name of the host.'),
+        step: field(Type.Enum([...updateSteps]), 'Where it stands.'),
+        since: timeOrNull('When that step began or failed'),
+        detail: textOrNull('What the step waits for.'),
+        hasRebooted: boolean('The update has rebooted it.'),
+      }),
+    ),
+    'The hosts, in the order of their turns.',
+  ),
+});
+export type UpdateReply = Infer<typeof UpdateStatusSchema>;
+
+export const HostSoftwareSchema = closed({
+  name: text('Name of the host.'),
+  answered: boolean('Otherwise the rest is unknown, or the last that was known.'),
+  version: textOrNull('The release of its daemon.'),
+  rebootReason: textOrNull('Why it runs old code until it reboots.'),
+  oldGuests: texts(
+    'Its VMs whose QEMU, guard or libraries were replaced. A migration renews them.',
+  ),
+});
+export type HostSoftwareReply = Infer<typeof HostSoftwareSchema>;
+
+export const UpdateOutputSchema = closed({
+  output: text("The last 64 KiB that the host's last update script has printed."),
+});
