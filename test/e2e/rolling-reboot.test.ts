@@ -5,18 +5,9 @@ import { text } from 'node:stream/consumers';
 import { expect, test } from 'vitest';
 import { bridgedLab } from './support/bridged-lab.ts';
 import { guestReports } from './support/guest-reports.ts';
+import { slowRequest } from './support/slow-request.ts';
 
 const patiently = { timeout: 120_000, interval: 200 };
-
-/** Sends an endless HTTP header, and prints the guest's answer once SIGUSR2 has ended it. It fails if the connection
- * breaks. */
-const slowRequest = `
-  const socket = require('net').connect(80, process.argv[1], () => {
-    const timer = setInterval(() => socket.write('x'), 100);
-    process.on('SIGUSR2', () => (clearInterval(timer), socket.write('\\n\\n')));
-    socket.on('end', () => clearInterval(timer)).pipe(process.stdout);
-    console.log('connected');
-  });`;
 
 test('guests keep their connections and their writes while every host is rebooted', async ({
   signal,

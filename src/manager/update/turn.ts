@@ -30,6 +30,7 @@ export class UpdateTurn {
   readonly #software: HostSoftware;
   #run: StepRun | null = null;
   #faultSinceMs: number | null = null;
+  #isStepNew = false;
   #state: 'idle' | 'working' | 'woken' | 'stopped' = 'idle';
 
   constructor(context: HostContext, downtime: PlannedDowntime, software: HostSoftware) {
@@ -54,7 +55,8 @@ export class UpdateTurn {
     const { clock, log } = this.#context;
     const isWoken = (): boolean => this.#state === 'woken';
     while (isWoken()) {
-      await pause(clock, pollMs);
+      await pause(clock, this.#isStepNew ? 0 : pollMs);
+      this.#isStepNew = false;
       if (!isWoken()) return;
       this.#state = 'working';
       const isWorkLeft = await this.#advance().catch((error: unknown) => {
@@ -168,6 +170,7 @@ export class UpdateTurn {
     const { self, settings, clock } = this.#context;
     await settings.set('updateProgress', { ...own, since: clock.wallTime() }, self);
     this.#run = null;
+    this.#isStepNew = true;
     this.#faultSinceMs = null;
     this.detail = null;
   }

@@ -1,7 +1,9 @@
 // The operations that sequences draw from. To add one, add a row; the copies that it leaves are found and checked.
 
+import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { ApiClient } from '../../../src/api/client/client.ts';
+import { isUpdating } from '../../../src/model/ha/update.ts';
 import type { VmReply } from '../../../src/schema/vm/vm.ts';
 import type { SeededRandom } from '../../support/seeded-random.ts';
 import type { Copies } from './copies.ts';
@@ -235,6 +237,29 @@ const table = {
         const hosts = await testbed.client.hosts();
         const isOn = hosts.some(({ maintenance }) => maintenance === true);
         return isOn && host === vm.host ? `the VM is still there: ${note}` : null;
+      });
+    },
+  },
+  /** Of the VM's host, without a reboot. After a failure, its user resumes it. */
+  update: {
+    weight: 1,
+    isPossible: runs,
+    needsAllHosts: true,
+    get partners() {
+      const ofHosts = ['maintenance', 'drainHost', 'drill'];
+      return Object.keys(operations).filter((name) => !ofHosts.includes(name));
+    },
+    async run({ client, testbed, vm }) {
+      const host = testbed.host(vm.host as string);
+      writeFileSync(join(host.folder, 'update.sh'), '#!/bin/sh\nsleep 1\n', { mode: 0o700 });
+      const body = { hosts: [host.name], reboot: 'never', allowDowntime: true } as const;
+      await client.call('POST /v1/cluster/update', { body });
+      await testbed.until('the update has ended', async () => {
+        const status = await testbed.client.call('GET /v1/cluster/update');
+        if (status.state === 'failed') await testbed.client.call('POST /v1/cluster/update/resume');
+        return isUpdating(status.state) || status.state === 'failed'
+          ? JSON.stringify(status)
+          : null;
       });
     },
   },

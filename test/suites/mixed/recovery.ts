@@ -43,8 +43,13 @@ export async function recover(testbed: Testbed, mayBeOff: boolean): Promise<VmRe
   return client.vm(vmName);
 }
 
-/** Also ends a maintenance and calls a shutdown off. */
+/** Also ends a maintenance, and calls an update or a shutdown off. */
 async function hostProblem(testbed: Testbed): Promise<string | null> {
+  const update = await testbed.client.call('GET /v1/cluster/update');
+  if (!['none', 'done', 'cancelled'].includes(update.state)) {
+    await testbed.client.call('POST /v1/cluster/update/cancel');
+    return `an update is ${update.state}`;
+  }
   for (const host of testbed.hosts) {
     const client = clientOf([host]);
     for (const { name, state, storage, maintenance, drain, diskFill } of await client.hosts()) {

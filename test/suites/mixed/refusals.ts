@@ -48,9 +48,10 @@ const refusals: readonly Refusal[] = [
   { of: ['reboot'], beside: ['memorySnapshot'], error: /is busy/ },
   {
     of: ['reboot', 'migrate'],
-    beside: ['migrate', 'maintenance', 'drainHost'],
+    beside: ['migrate', 'maintenance', 'drainHost', 'update'],
     error: /^conflict.* migrat/,
   },
+  { of: ['update'], beside: ['update'], error: /another update/ },
   { of: ['restore', 'prune'], beside: ['prune'], error: /^unknown-backup/ },
 ];
 

@@ -17,6 +17,9 @@ import {
   type Release,
 } from './machine.ts';
 
+/** The exit status with which systemd-nspawn asks to be started again. */
+const rebootStatus = 133;
+
 function read(path: string): string {
   try {
     return readFileSync(path, 'utf8');
@@ -41,6 +44,7 @@ export class Container extends Machine {
   readonly #shared: string;
   readonly #cgroup: string;
   #nspawn: ChildProcess | null = null;
+  #rebooting: Promise<void> | null = null;
 
   constructor(name: string, release: Release, shared: string) {
     super();
@@ -71,6 +75,9 @@ export class Container extends Machine {
       stdio: ['ignore', 'ignore', 'pipe'],
     });
     this.#nspawn = nspawn;
+    nspawn.once('exit', (status) => {
+      if (status === rebootStatus) this.#rebooting = this.cutPower().then(() => this.boot());
+    });
     let complaint = '';
     nspawn.stderr.on('data', (text) => (complaint += text));
     await eventually(`${this.name} has booted`, async () => {
@@ -116,6 +123,7 @@ export class Container extends Machine {
   }
 
   async remove(): Promise<void> {
+    await this.#rebooting?.catch(() => undefined);
     await this.cutPower();
     await here.run(`ip netns delete ${this.netns}`);
     rmSync(this.#folder, { recursive: true, force: true });
@@ -125,7 +133,8 @@ export class Container extends Machine {
 export class Containers {
   /** Every container sees this folder at /mnt. */
   readonly shared = mkdtempSync(join(tmpdir(), 'holdfast-test-'));
-  readonly #switch = basename(this.shared);
+  /** The network namespace of the switch, whose address is 192.0.2.9. */
+  readonly switch = basename(this.shared);
   readonly #all: Container[] = [];
 
   /** The container is off. The nth one has the address 192.0.2.n. */
@@ -141,11 +150,12 @@ export class Containers {
       ! grep -q 'populated 0' "$old/cgroup.events" || find "$old" -type d -delete
     done`);
     await here.sh(`chmod 755 ${this.shared}
-      ip netns add ${this.#switch}
-      ip -n ${this.#switch} link add switch up type bridge`);
+      ip netns add ${this.switch}
+      ip -n ${this.switch} link add switch up type bridge
+      ip -n ${this.switch} address add 192.0.2.9/24 dev switch`);
     for (const [index, { name, netns }] of this.#all.entries()) {
       await here.sh(`ip netns add ${netns}
-        ip -n ${this.#switch} link add ${name} up master switch type veth peer eth0 netns ${netns}
+        ip -n ${this.switch} link add ${name} up master switch type veth peer eth0 netns ${netns}
         ip -n ${netns} link add br0 up address 02:00:00:00:00:0${index + 1} type bridge
         ip -n ${netns} link set eth0 up master br0
         ip -n ${netns} link set lo up
@@ -154,9 +164,13 @@ export class Containers {
     await Promise.all(this.#all.map((container) => container.boot()));
   }
 
+  onSwitch(command: string): Promise<string> {
+    return here.sh(`ip netns exec ${this.switch} timeout 20 ${command}`);
+  }
+
   async removeAll(): Promise<void> {
     await Promise.all(this.#all.map((container) => container.remove()));
-    await here.run(`ip netns delete ${this.#switch}`);
+    await here.run(`ip netns delete ${this.switch}`);
     rmSync(this.shared, { recursive: true, force: true });
   }
 }

@@ -1,0 +1,41 @@
+// `holdfast cluster update`, on a simulated cluster.
+
+import { expect, it } from 'vitest';
+import { Cluster } from '../../support/cluster.ts';
+import { served } from './served-cluster.ts';
+
+it('shows its plan, asks, reports a failure with the output, and resumes without that host', async () => {
+  const cluster = new Cluster({ hosts: 4 });
+  const ran = new Set<string>();
+  for (const { name, virtual } of cluster.machines) {
+    virtual.software = () => ({
+      bootId: '1',
+      means: async () => ({ script: '/etc/update.sh', problem: null, canReboot: false }),
+      runScript: async () => (ran.add(name), { status: name === 'host-4' ? 7 : 0 }),
+      output: async () => 'E: \u001b[2Jbroken\r\n',
+      rebootReason: async () => (ran.has(name) ? null : 'a package asks for it'),
+      oldGuests: async () => [],
+      reboot: () => Promise.reject(new Error('must not reboot')),
+    });
+  }
+  const { run, runVm, json } = await served(cluster);
+  await runVm('web');
+  const fails = (status: number, err: string) => ({ status, err: expect.stringContaining(err) });
+  expect((await run('cluster update status')).out).toMatch(/host-2 .*needs a reboot: a package/);
+  expect((await run('cluster update --dry-run')).out).toMatch(/host-1 +1 .*update\.sh\n$/);
+  expect(await run('cluster update')).toMatchObject(fails(2, '--yes'));
+  expect(await run('cluster update -y --hosts h9')).toMatchObject(fails(1, 'no host h9'));
+  expect(await run('cluster update -y --reboot always')).toMatchObject(fails(1, 'systemd service'));
+  expect(await run('cluster update pause')).toMatchObject(fails(1, 'No update is under way'));
+  expect(ran.size).toBe(0);
+
+  const failed = await run('cluster update -y --hosts host-4,host-1');
+  expect(failed).toMatchObject({ status: 1, out: expect.stringMatching(/status 7[^]*log host-4/) });
+  expect((await run('cluster update log host-4')).out).toBe('E: \\u001b[2Jbroken\n');
+  expect(await run('cluster update cancel --dry-run')).toMatchObject(fails(2, "'--dry-run'"));
+  expect(await json('cluster update resume --skip host-4')).toMatchObject({
+    state: 'done',
+    hosts: [{ name: 'host-1', hasRebooted: false }],
+  });
+  expect([cluster.running('web'), cluster.boots('web')]).toEqual([['host-1'], 1]);
+});
