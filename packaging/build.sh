@@ -79,7 +79,7 @@ add_program() {
 add_manual() {
     cp -a README.md docs "$doc"
     cp CHANGELOG.md "$doc/NEWS"
-    mkdir "$doc/examples"
+    cp -a examples "$doc"
     cp scenarios/*/*.yaml "$doc/examples"
     typescript packaging/man-pages.ts "$tree/usr/share/man/man1"
 }

@@ -90,6 +90,10 @@ it('stops at the first host whose apt fails, and says why', async () => {
 
 it('upgrades and reboots every host, also the one that was asked, and the guest does not notice', async () => {
   await onEach(`echo 'deb [trusted=yes] file:/mnt/archive ./' >/etc/apt/sources.list`);
+  // Two hosts get the package from the archive, and one through the example's script.
+  await gamma.sh(`: >/etc/apt/sources.list
+    cp /mnt/archive/next.deb /root/holdfast.deb
+    install -m 700 /usr/share/doc/holdfast/examples/update/update.sh /var/lib/holdfast/`);
   const before = { boots: await bootIds(), guest: JSON.parse(await askGuest()) };
   const client = ['netns', 'exec', containers.switch, process.execPath, '-e', slowRequest, guest];
   request = spawn('ip', client, { stdio: ['ignore', 'pipe', 'inherit'] });
