@@ -82,12 +82,11 @@ async function runOnce(
   const paths = statePaths(configured.dataDir);
   const disk = await lockStore(configured, log);
   const clock = createClock();
-  const { leaseDurationMs } = configured.timings;
   const recordCleanStop = await backOffAfterCrashLoop({
     file: smallFile(paths.starts),
     clock,
     log,
-    leaseDurationMs,
+    leaseDurationMs: configured.timings.leaseDurationMs,
   });
   const random = createRandom();
   const config = await withRunDirInUse(configured, log);

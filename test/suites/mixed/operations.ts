@@ -245,7 +245,7 @@ const table = {
     weight: 1,
     isPossible: runs,
     needsAllHosts: true,
-    get partners() {
+    get partners(): string[] {
       const ofHosts = ['maintenance', 'drainHost', 'drill'];
       return Object.keys(operations).filter((name) => !ofHosts.includes(name));
     },

@@ -115,7 +115,7 @@ it('upgrades and reboots every host, also the one that was asked, and the guest 
   expect((await bootIds()).filter((id) => before.boots.includes(id))).toEqual([]);
   expect(await onEach('dpkg-query -W holdfast | grep -c +next')).toEqual(['1', '1', '1']);
   expect(hosts.map((host) => host.guestPids().length)).toEqual([1, 0, 0]);
-  expect(await beta.json('events --type vm.paused,failover --since 1h')).toEqual([]);
+  expect(await beta.sh('holdfast -o json events --type vm.paused,failover --since 1h')).toBe('');
 
   request.kill('SIGUSR2');
   const [, body] = (await answer).split('\r\n\r\n');
