@@ -39,7 +39,7 @@ function commandSection(command: AnyCommand): string[] {
   const { notes, examples } = helpEpilogue(command);
   const isPreformatted = /^ /m.test(notes);
   const noteText = isPreformatted ? block('text', notes) : notes;
-  if (command.commands.length > 0) return [...title, noteText];
+  if (command.commands.length > 0 && command.options.length === 0) return [...title, noteText];
   return [
     ...title,
     code(command.createHelp().commandUsage(command)),

@@ -30,7 +30,8 @@ function parse(args: readonly string[]): string {
   const program = silentProgram(args);
   let reached = '';
   for (const command of commandsOf(program)) {
-    if (command.commands.length === 0) command.action(() => void (reached = fullName(command)));
+    const isGroup = command.commands.length > 0 && command.options.length === 0;
+    if (command !== program && !isGroup) command.action(() => void (reached = fullName(command)));
   }
   program.parse(args, { from: 'user' });
   return reached;
