@@ -2,7 +2,9 @@
 // definition is possible.
 
 import { Command } from '@commander-js/extra-typings';
+import type { ApiClient } from '../../api/client/client.ts';
 import { HoldfastError } from '../../model/errors.ts';
+import type { VmSource } from '../images/import.ts';
 import { describeError, Interrupted, printVmFailure, UsageError } from '../shell/failure.ts';
 import type { Session } from '../shell/session.ts';
 import { defined } from '../shell/settings.ts';
@@ -32,17 +34,17 @@ export function applyCommand(session: Session): Command {
         note: (text) => void (json || io.err(`note: ${text}\n`)),
       });
       const client = await session.client();
-      const steps = await planSteps(
-        client,
-        sources.map((source) => ({ ...source, ...defined({ allowDegraded }) })),
-      );
+      const wanted = sources.map((source) => ({ ...source, ...defined({ allowDegraded }) }));
+      const steps = await planSteps(client, wanted);
       if (!json) io.out(planText(io, steps));
       const refused = steps.filter(({ errors }) => errors.length > 0);
       for (const { plan, errors } of refused) {
         for (const error of errors) printVmFailure(io, plan.name, error, format);
       }
       if (refused.length > 0 || dryRun) {
-        printResult(session, steps, dryRun, refused.length === 0);
+        const isPossible = refused.length === 0;
+        const changed = isPossible && steps.some(({ plan }) => plan.action !== 'none');
+        printResult(session, steps, { changed, dryRun }, isPossible);
         if (refused.length > 0) throw refusal(refused);
         return;
       }
@@ -53,7 +55,8 @@ export function applyCommand(session: Session): Command {
           printVmFailure(io, step.plan.name, error, format);
         });
       }
-      printResult(session, steps, dryRun, true);
+      const changed = json && (await hasChanged(client, steps, wanted));
+      printResult(session, steps, { changed, dryRun }, true);
       const failed = steps.filter(({ errors }) => errors.length > 0);
       if (failed.length === 0) return;
       throw new HoldfastError('conflict', `Applying failed for ${namesOf(failed)}.`, {
@@ -63,10 +66,29 @@ export function applyCommand(session: Session): Command {
   return apply;
 }
 
+/** A step that failed may have done a part of its work. A new plan then lacks that part. */
+async function hasChanged(
+  client: ApiClient,
+  steps: readonly Step[],
+  wanted: readonly VmSource[],
+): Promise<boolean> {
+  if (steps.some(({ result }) => result !== null)) return true;
+  const failed = steps.filter(({ errors }) => errors.length > 0).map(({ plan }) => plan);
+  if (failed.length === 0) return false;
+  const sources = wanted.filter(({ name }) => failed.some((plan) => plan.name === name));
+  const again = await planSteps(client, sources).catch(() => []);
+  return failed.some(({ name, id, differences }) => {
+    const now = again.find(({ plan }) => plan.name === name)?.plan;
+    // Without a new plan nobody knows, and a change must not go unreported.
+    if (now === undefined || now.id !== id) return true;
+    return differences.some(({ key }) => !now.differences.some((left) => left.key === key));
+  });
+}
+
 function printResult(
   session: Session,
   steps: readonly Step[],
-  dryRun: boolean,
+  { changed, dryRun }: { readonly changed: boolean; readonly dryRun: boolean },
   isPossible: boolean,
 ): void {
   const vms = steps.map(({ plan: { name, id, action, differences, notes }, result, errors }) => ({
@@ -78,7 +100,7 @@ function printResult(
     applied: result !== null,
     errors: errors.map(describeError),
   }));
-  session.print({ dryRun, vms }, () => (isPossible ? summaryText(steps, dryRun) : ''));
+  session.print({ changed, dryRun, vms }, () => (isPossible ? summaryText(steps, dryRun) : ''));
 }
 
 /** An image that cannot be imported is a mistake in a file; what the cluster refuses is not. */

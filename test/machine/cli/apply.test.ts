@@ -169,6 +169,37 @@ it('does not overwrite what was changed after its plan', async () => {
   expect(err).toContain('VM old has changed since it was read');
 });
 
+async function outcome(vms: readonly object[], ...options: string[]) {
+  const { status, out } = await apply(vms, '-o', 'json', ...options);
+  return [status, JSON.parse(out).changed];
+}
+
+it('says whether it has changed anything, or would', async () => {
+  for (const vms of [[vm('web')], [vm('web', { cpus: 2 })]]) {
+    expect(await outcome(vms, '--dry-run')).toEqual([0, true]);
+    expect(await outcome(vms)).toEqual([0, true]);
+    expect(await outcome(vms, '--dry-run')).toEqual([0, false]);
+    expect(await outcome(vms)).toEqual([0, false]);
+  }
+  const refused = [vm('fine'), vm('new', { policy: 'gold' })];
+  expect(await outcome(refused, '--dry-run')).toEqual([1, false]);
+  expect(await outcome(refused)).toEqual([1, false]);
+});
+
+it('says whether a run that failed has changed anything', async () => {
+  await apply([vm('web', { disks: two })]);
+  const fail = () => Promise.reject(new HoldfastError('unreachable', 'host-2 went down'));
+  host.manager.createVm = fail;
+  expect(await outcome([vm('new')])).toEqual([1, false]);
+  expect(await outcome([vm('new'), vm('web', { disks: two, cpus: 2 })])).toEqual([1, true]);
+
+  host.manager.setRequired = fail;
+  const half = [vm('web', { disks: [two[0], { size: '1MiB', required: false }], cpus: 3 })];
+  expect(await outcome(half)).toEqual([1, true]);
+  expect(host.manager.vm('web').spec.cpus).toBe(3);
+  expect(await outcome(half)).toEqual([1, false]);
+});
+
 it('leaves tasks that `task` lists, shows and waits for, but cannot cancel', async () => {
   await apply([vm('new')]);
   const { id } = JSON.parse((await cli('task', 'list', '-o', 'json')).out).tasks[0];
