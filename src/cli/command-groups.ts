@@ -11,6 +11,7 @@ const loaders = new Map<string, (word: string) => Promise<CommandGroup>>([
   ['ha', async () => (await import('./cluster/ha.ts')).haCommands],
   ['drill', async () => (await import('./drill/drill-commands.ts')).drillCommands],
   ['apply', async () => (await import('./apply/apply-command.ts')).applyCommand],
+  ['inventory', async () => (await import('./inventory/inventory-command.ts')).inventoryCommand],
   ['disk', async () => (await import('./disk/disk.ts')).diskCommands],
   ['image', async () => (await import('./images/image-commands.ts')).imageCommands],
   ['snapshot', async () => (await import('./snapshots/snapshot-commands.ts')).snapshotCommands],
