@@ -96,7 +96,11 @@ test-s3: node24 minio debian-image
 test-s3: TEST_NODE := scripts/own-network.sh $(TS_NODE)
 test-terraform: tofu
 test-terraform: TEST_NODE := scripts/own-network.sh $(NODE)
-test-ansible: packages-ansible debian-image
+test-ansible: packages-ansible debian-image $(if $(filter inventory%,$(ARGS)),,ansible-root)
+test-ansible: TESTS = --project ansible --maxWorkers=1
+.PHONY: ansible-root
+ansible-root: package packages-test-package
+	@test/suites/package/support/debian-root.sh bookworm
 crash-test: test-crash
 
 test-files: packages-files build/file-disks/built
