@@ -179,6 +179,10 @@ export function createModules(
     exportDisks: exporterOf(base, runner),
     copyExport: createExportCopier(ports.streams),
     memberAt: (ip) => memberAt(members, ip),
+    installationOf(name) {
+      const member = members.list().find((it) => it.name === name);
+      return member === undefined ? null : (member.installation ?? 1);
+    },
     isWitness: (name) => members.list().some((it) => it.name === name && it.kind === 'witness'),
     setOffline(isOffline) {
       base.storage.excuseOutage();

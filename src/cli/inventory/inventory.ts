@@ -12,9 +12,11 @@ const unsafe = (text: string): Text => ({ __ansible_unsafe: text });
 /** Valid names, tags and addresses stay plain strings. This does not rely on their having been validated. */
 const word = (text: string): Text => (/^[\w.:=+/-]*$/.test(text) ? text : unsafe(text));
 
-/** A host of such a name would get the tasks that a playbook means for Ansible's own machine, or hide a built-in group. */
+/** A host of such a name would get the tasks that a playbook means for Ansible's own machine, or for a group:
+ * Ansible looks for a host of a name first. */
 export const hasReservedName = ({ name }: VmReply): boolean =>
-  ['localhost', '127.0.0.1', 'all', 'ungrouped'].includes(name);
+  ['localhost', '127.0.0.1', 'all', 'ungrouped', 'no_address'].includes(name) ||
+  /^(holdfast|tag|project|host|power)_/.test(name);
 
 /** Templates and standby VMs cannot run, and have the addresses of other VMs. */
 export const canRun = ({ spec }: VmReply): boolean =>

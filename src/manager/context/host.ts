@@ -56,6 +56,8 @@ export interface HostContext extends Ports {
   readonly members: () => readonly HostId[];
   /** The member with this IP address on the storage or HA network. */
   readonly memberAt: (ip: string) => HostId | undefined;
+  /** It grows when a host joins again under its name; null if there is no such member. */
+  readonly installationOf: (host: string) => number | null;
   readonly isWitness: (host: HostId) => boolean;
   /** Whether no host could ever join again without this one. */
   readonly isLastIssuer: (host: HostId) => boolean;

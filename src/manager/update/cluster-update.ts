@@ -60,7 +60,7 @@ export class ClusterUpdate {
 
   /** Resolves when the order is saved. */
   async begin(request: UpdateRequest): Promise<UpdateReply> {
-    const { self, settings, clock } = this.#context;
+    const { self, settings, clock, installationOf } = this.#context;
     const { hosts, refusals } = await this.plan(request);
     if (refusals.length > 0) throw updateRefusal(refusals);
     const since = clock.wallTime();
@@ -68,6 +68,7 @@ export class ClusterUpdate {
       id: `${self}-${since}`,
       since,
       hosts: hosts.map(({ name }) => name),
+      installations: Object.fromEntries(hosts.map(({ name }) => [name, installationOf(name)])),
       state: 'running',
       attempt: 0,
       resumedAt: since,
@@ -86,7 +87,7 @@ export class ClusterUpdate {
   }
 
   async resume({ skip = [], allowDowntime }: UpdateResume): Promise<UpdateReply> {
-    const { order, state, current } = this.#open();
+    const { order, hosts, state, current } = this.#open();
     const skipped = new Set<string>(skip.map((name) => findHost(this.#context, name)));
     const isAtWork = current !== null && isUpdating(state) && !faultOf(this.#context, current);
     if (isAtWork && skipped.has(current)) {
@@ -95,7 +96,7 @@ export class ClusterUpdate {
     }
     return this.#change({
       ...order,
-      hosts: order.hosts.filter((host) => !skipped.has(host)),
+      hosts: hosts.filter((host) => !skipped.has(host)),
       state: 'running',
       attempt: order.attempt + 1,
       resumedAt: this.#context.clock.wallTime(),

@@ -34,8 +34,7 @@ export function progressOf(
 export function standingOf(context: HostContext): Standing | null {
   const order = context.settings.get('update');
   if (order === null) return null;
-  const members = new Set<string>(context.members());
-  const hosts = order.hosts.filter((host) => members.has(host));
+  const hosts = order.hosts.filter((it) => context.installationOf(it) === order.installations[it]);
   const current = hosts.find((host) => progressOf(context, order, host)?.step !== 'done') ?? null;
   const common = { order, hosts, current };
   if (current === null) return { ...common, state: 'done', problem: null };
@@ -43,7 +42,11 @@ export function standingOf(context: HostContext): Standing | null {
   const isAtWork = progress !== null && progress.step !== 'pending' && progress.problem === null;
   const failure = progress?.attempt === order.attempt ? progress.problem : null;
   const isAwaited = isAtWork || order.state === 'running';
-  const problem = failure ?? (isAwaited ? absenceOf(context, current) : null);
+  // The progress of a removed host is gone, and it may have been removed because its update had failed.
+  const before = order.hosts[order.hosts.indexOf(current) - 1];
+  const isOrphaned = progress === null && before !== undefined && !hosts.includes(before);
+  const absence = isOrphaned ? `${before} was removed` : absenceOf(context, current);
+  const problem = failure ?? (isAwaited ? absence : null);
   if (order.state === 'cancelled')
     return { ...common, state: isAtWork && problem === null ? 'cancelling' : 'cancelled', problem };
   if (problem !== null) return { ...common, state: 'failed', problem };
@@ -58,10 +61,25 @@ function absenceOf({ ha, clock, upSinceMs }: HostContext, host: string): string 
   return isLate ? `${host} has been away for over ${formatDuration(updateLimits.awayMs)}` : null;
 }
 
-/** Null while there is nothing to do, and when all is done. */
+/** Whether the host is still in the maintenance in which an update has left it after a failure. */
+export function isLeftInMaintenance({ settings }: HostContext, host: string): boolean {
+  const last = settings.get('updateProgress', host);
+  if (last === null || last.problem === null || !last.isTouched) return false;
+  return (
+    last.ownsMaintenance && (settings.get('maintenance', host)?.since ?? Infinity) <= last.since
+  );
+}
+
+/** Null if there is nothing to do. */
 export function nextStepOf(context: HostContext, standing: Standing): string | null {
   const { state, current, order } = standing;
-  if (current === null) return null;
+  if (current === null || state === 'cancelled') {
+    const left = context.members().filter((host) => isLeftInMaintenance(context, host));
+    const texts = left.map(
+      (it) => `When ${it} is well, run \`holdfast host maintenance off ${it}\`.`,
+    );
+    return texts.join(' ') || null;
+  }
   const resume = 'holdfast cluster update resume';
   if (state === 'paused') return `Go on with \`${resume}\`.`;
   const progress = progressOf(context, order, current);
@@ -70,13 +88,7 @@ export function nextStepOf(context: HostContext, standing: Standing): string | n
       progress?.step === 'installing' ? `Read \`holdfast cluster update log ${current}\`. ` : '';
     return `${log}Remove the cause and run \`${resume}\`, which can also leave a host out (--skip). \`holdfast cluster update cancel\` gives up.`;
   }
-  const isLeft =
-    progress?.isTouched &&
-    progress.ownsMaintenance &&
-    context.settings.get('maintenance', current) !== null;
-  return state === 'cancelled' && isLeft && standing.problem !== null
-    ? `When ${current} is well, run \`holdfast host maintenance off ${current}\`.`
-    : null;
+  return null;
 }
 
 export function updateWarnings(context: HostContext): Warning[] {

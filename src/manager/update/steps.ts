@@ -65,7 +65,14 @@ export class StepRun {
     if (!this.#hasActed)
       await this.#downtime.maintenance.set(this.#context.self, { on: true, force: true });
     this.#hasActed = true;
-    return (await this.#guestObstacle(order)) ?? stopObstacle(this.#context, order) ?? 'installing';
+    return (await this.#obstacle(order)) ?? 'installing';
+  }
+
+  /** A fault comes first, because the guests may wait for it to end. */
+  async #obstacle(order: UpdateOrder): Promise<Obstacle | null> {
+    const guests = await this.#guestObstacle(order);
+    const stop = stopObstacle(this.#context, order);
+    return stop?.isProgress === false ? stop : (guests ?? stop);
   }
 
   /** Null when no guest is left, or only such as may be shut down. */
@@ -107,7 +114,7 @@ export class StepRun {
     if (this.#hasActed) return fault('the operating system has not rebooted');
     if (!(await this.#software.means()).canReboot)
       throw new Error('only the systemd service can reboot its host; reboot it yourself');
-    const obstacle = (await this.#guestObstacle(order)) ?? stopObstacle(this.#context, order);
+    const obstacle = await this.#obstacle(order);
     if (obstacle !== null) return obstacle;
     // The shutdown takes time, so the checks are made once more after it.
     if (shutdown.hostStatus().phase === 'done') {

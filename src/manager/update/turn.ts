@@ -14,7 +14,7 @@ import { pause } from '../../ports/clock.ts';
 import type { HostSoftware } from '../../ports/host-software.ts';
 import type { HostContext } from '../context/host.ts';
 import type { PlannedDowntime } from '../maintenance/planned-downtime.ts';
-import { progressOf, type Standing, standingOf } from './standing.ts';
+import { isLeftInMaintenance, progressOf, type Standing, standingOf } from './standing.ts';
 import { StepRun } from './steps.ts';
 
 const pollMs = 1000;
@@ -76,8 +76,7 @@ export class UpdateTurn {
     const last = settings.get('updateProgress', self);
     const own = hosts.includes(self) ? progressOf(this.#context, order, self) : null;
     if (last !== null && (await this.#callOff(last, own === null ? null : order))) return true;
-    // The removal of the host before this one changes no setting.
-    if (current !== self) return order.state === 'running' && own === null && hosts.includes(self);
+    if (current !== self) return false;
     if (own !== null && own.step !== 'pending' && own.problem === null)
       await this.#step(order, own);
     else if (order.state !== 'running' || standing.problem !== null) return false;
@@ -105,7 +104,8 @@ export class UpdateTurn {
   /** Begins the turn, or takes it up after a failure. */
   async #begin({ order, hosts }: Standing, last: UpdateProgress | null): Promise<void> {
     const { self, clock, upSinceMs } = this.#context;
-    const fresh = { ownsMaintenance: false, isTouched: false, hasRebooted: false, problem: null };
+    const isLeft = isLeftInMaintenance(this.#context, self);
+    const fresh = { ownsMaintenance: isLeft, isTouched: isLeft, hasRebooted: false, problem: null };
     const base = { update: order.id, attempt: order.attempt, since: 0, bootId: '' };
     const own: UpdateProgress = last ?? { ...fresh, ...base, step: 'pending' };
     const before = hosts[hosts.indexOf(self) - 1];
@@ -123,12 +123,14 @@ export class UpdateTurn {
 
   async #step(order: UpdateOrder, own: UpdateProgress): Promise<void> {
     const { clock } = this.#context;
-    if (own.bootId !== this.#software.bootId) {
-      if (own.step !== 'rebooting') return this.#fail(order, own, 'it has restarted unexpectedly');
-      const isLate = clock.wallTime() - own.since > updateLimits.awayMs;
-      if (isLate) return this.#fail(order, own, wasAway);
-      return this.#enter(order, { ...own, hasRebooted: true }, 'recovering');
-    }
+    const hasBooted = own.bootId !== this.#software.bootId;
+    if (hasBooted && own.step !== 'rebooting')
+      return this.#fail(order, own, 'it has restarted unexpectedly');
+    // A step without a run is either new, or that of an earlier daemon.
+    const limitMs = own.step === 'installing' ? updateLimits.scriptMs : updateLimits.awayMs;
+    if (this.#run === null && clock.wallTime() - own.since > limitMs)
+      return this.#fail(order, own, `its daemon has started over ${formatDuration(limitMs)} later`);
+    if (hasBooted) return this.#enter(order, { ...own, hasRebooted: true }, 'recovering');
     this.#run ??= new StepRun(this.#context, this.#downtime, this.#software);
     const outcome = await this.#run.advance(order, own).catch((error: unknown) => ({
       problem: asHoldfastError(error).message,

@@ -12,6 +12,8 @@ export type UpdateOrder = {
   readonly since: number;
   /** In the order of their turns. */
   readonly hosts: readonly string[];
+  /** By host. One that is reinstalled under its name has no part in the update. */
+  readonly installations: Readonly<Record<string, number | null>>;
   readonly state: 'running' | 'paused' | 'cancelled';
   /** Each `resume` raises it, and so ends the failures before it. */
   readonly attempt: number;

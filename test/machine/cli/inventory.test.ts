@@ -23,10 +23,11 @@ it('groups the VMs, and gives their variables', async () => {
   await addVm('db', { tags: ['env=prod'] });
   await addVm('golden', { template: true });
   await addVm('localhost');
+  await addVm('tag_web');
 
   const { out, err } = await run('inventory --list');
   const { _meta, ...groups } = JSON.parse(out);
-  expect(err).toBe('warning: VM localhost is left out, because Ansible reserves its name.\n');
+  expect(err.match(/\S+(?= is left out)/g)).toEqual(['localhost', 'tag_web']);
   expect(groups).toEqual({
     holdfast_vms: { hosts: ['db', 'web'] },
     tag_env_prod: { hosts: ['db', 'web'] },

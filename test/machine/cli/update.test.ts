@@ -35,6 +35,7 @@ it('shows its plan, asks, reports a failure with the output, and resumes without
   expect(await run('cluster update cancel --dry-run')).toMatchObject(fails(2, "'--dry-run'"));
   expect(await json('cluster update resume --skip host-4')).toMatchObject({
     state: 'done',
+    nextStep: expect.stringContaining('maintenance off host-4'),
     hosts: [{ name: 'host-1', hasRebooted: false }],
   });
   expect([cluster.running('web'), cluster.boots('web')]).toEqual([['host-1'], 1]);

@@ -215,6 +215,31 @@ it('fails when a host stays away, and does not go on by itself when it returns',
   expect(systems.map(({ runs }) => runs.length)).toEqual([0, 1, 1]);
 });
 
+it('stays stopped when the host that has failed is removed', async () => {
+  const { cluster, systems, settled } = await started({ hosts: 4 });
+  systems[3].exitStatus = 1;
+  await cluster.wait(cluster.at(1).update.begin({ hosts: ['host-4', 'host-3'] }));
+  await settled();
+  cluster.machine('host-4').crash();
+  await cluster.run(10_000);
+  await cluster.wait(cluster.at(1).removeHost('host-4', { force: true }));
+  await cluster.run(10_000);
+  expect(await settled()).toMatchObject({ state: 'failed', problem: 'host-4 was removed' });
+  expect(systems[2].runs).toEqual([]);
+  await cluster.wait(cluster.at(1).update.resume({}));
+  expect(await settled()).toMatchObject({ state: 'done', hosts: [done('host-3')] });
+});
+
+it('ends the maintenance that a cancelled update has left', async () => {
+  const { cluster, systems, settled, inMaintenance } = await started();
+  for (const exitStatus of [1, 0]) {
+    systems[0].exitStatus = exitStatus;
+    await cluster.wait(cluster.at(2).update.begin({ hosts: ['host-1'] }));
+    if ((await settled()).state === 'failed') await cluster.wait(cluster.at(2).update.cancel());
+    expect(inMaintenance()).toEqual(exitStatus === 0 ? [] : ['host-1']);
+  }
+});
+
 it('lets one of two orders win that were given at the same moment', async () => {
   const { cluster, systems, settled, inMaintenance } = await started();
   const orders = [1, 2].map((n) => cluster.at(n).update.begin({ hosts: [`host-${n}`] }));
