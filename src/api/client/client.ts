@@ -97,8 +97,8 @@ export class ApiClient {
   }
 
   /** Returns the task at once, for a creation that copies images. */
-  async beginCreation(body: VmRequestBody): Promise<TaskReply<{ vm: string }>> {
-    const sent = { ...requestOf('POST /v1/vms', { body }), isAsync: true };
+  async beginCreation(body: VmRequestBody, idempotencyKey?: string): Promise<TaskReply<{ vm: string }>> {
+    const sent = { ...requestOf('POST /v1/vms', { body }), isAsync: true, idempotencyKey };
     return (await this.#command(sent, undefined)) as TaskReply<{ vm: string }>;
   }
 

@@ -18,6 +18,7 @@ export function begin(socketPath: string, sent: ApiRequest): ClientRequest {
   const { method, path, body } = sent;
   const headers = {
     ...(sent.isAsync && { prefer: 'respond-async' }),
+    ...(sent.idempotencyKey !== undefined && { 'idempotency-key': sent.idempotencyKey }),
     ...(body !== undefined && { 'content-type': 'application/json' }),
   };
   return request({ socketPath, method, path, headers, agent: false });

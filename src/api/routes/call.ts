@@ -66,6 +66,7 @@ export interface ApiRequest {
   readonly body?: unknown;
   /** It asks for its task at once, instead of the result. */
   readonly isAsync?: boolean;
+  readonly idempotencyKey?: string | undefined;
 }
 
 export function requestOf<Key extends RouteKey>(

@@ -1,16 +1,15 @@
 // Follows a task to its end, with progress on standard error.
 
-import { setTimeout as sleep } from 'node:timers/promises';
 import { type ApiClient, ApiError } from '../../api/client/client.ts';
+import { statesOf } from '../../api/client/tasks.ts';
 import { HoldfastError } from '../../model/errors.ts';
-import { hasTaskEnded, taskLimits } from '../../model/operations/task.ts';
+import { hasTaskEnded } from '../../model/operations/task.ts';
 import type { TaskReply } from '../../schema/tasks.ts';
 import { interruption } from '../shell/process/signals.ts';
 import type { Session } from '../shell/session.ts';
 import { eraseToEnd, inline, lineStart } from '../shell/terminal.ts';
 import { progressText } from './task-text.ts';
 
-const pollMs = 250;
 /** Between lines of progress, where they cannot be redrawn. */
 const linePauseMs = 2000;
 
@@ -48,7 +47,6 @@ export async function waitForTask<Result>(
 ): Promise<TaskReply<Result>> {
   const deadlineMs = performance.now() + timeoutMs;
   let task = first;
-  let answeredAtMs = performance.now();
   let shown = { line: '', atMs: Number.NEGATIVE_INFINITY };
   function show(): void {
     const line = inline(`${task.title} ... ${progressText(task)}`).trimEnd();
@@ -60,22 +58,12 @@ export async function waitForTask<Result>(
     io.err(`${line}\n`);
   }
   try {
-    while (!hasTaskEnded(task)) {
+    for await (task of statesOf(client, first)) {
+      if (hasTaskEnded(task)) break;
       if (performance.now() >= deadlineMs) {
         throw new HoldfastError('timeout', `Task ${task.id} is still ${task.state}`, { todo: '' });
       }
       if (!json) show();
-      await sleep(pollMs);
-      try {
-        task = await client.task(task);
-        answeredAtMs = performance.now();
-      } catch (error) {
-        if (!(error instanceof ApiError)) throw error;
-        const mayPass =
-          error.code === 'unreachable' && performance.now() - answeredAtMs < taskLimits.outageMs;
-        const text = `The outcome of task ${task.id} is unknown: ${error.message}`;
-        if (!mayPass) throw new HoldfastError('outcome-unknown', text, { cause: error });
-      }
     }
     return task;
   } finally {

@@ -1,0 +1,44 @@
+// Follows a task to its end, also through a short outage of its host.
+
+import { setTimeout as sleep } from 'node:timers/promises';
+import { HoldfastError } from '../../model/errors.ts';
+import { hasTaskEnded, taskLimits } from '../../model/operations/task.ts';
+import type { TaskReply } from '../../schema/tasks.ts';
+import { type ApiClient, ApiError } from './client.ts';
+
+const pollMs = 250;
+
+/** Yields the task as it is now, until it has ended. */
+export async function* statesOf<Result>(
+  client: ApiClient,
+  first: TaskReply<Result>,
+): AsyncGenerator<TaskReply<Result>, void, void> {
+  let task = first;
+  let answeredAtMs = performance.now();
+  yield task;
+  while (!hasTaskEnded(task)) {
+    await sleep(pollMs);
+    try {
+      task = await client.task(task);
+      answeredAtMs = performance.now();
+    } catch (error) {
+      if (!(error instanceof ApiError)) throw error;
+      const mayPass =
+        error.code === 'unreachable' && performance.now() - answeredAtMs < taskLimits.outageMs;
+      const text = `The outcome of task ${task.id} is unknown: ${error.message}`;
+      if (!mayPass) throw new HoldfastError('outcome-unknown', text, { cause: error });
+    }
+    yield task;
+  }
+}
+
+/** Resolves with the task's result, and rejects with its error. */
+export async function taskResult<Result>(
+  client: ApiClient,
+  begun: TaskReply<Result>,
+): Promise<Result> {
+  let last = begun;
+  for await (const task of statesOf(client, begun)) last = task;
+  if (last.error !== null) throw new ApiError(last.error);
+  return last.result as Result;
+}
