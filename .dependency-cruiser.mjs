@@ -61,6 +61,7 @@ const mayImport = {
     'scenario/verdicts.ts',
   ],
   lab: ['model', 'schema', 'api/client/', 'yaml', 'scenario'],
+  terraform: ['model', 'schema', 'api/client/', 'api/routes/'],
   cli: [
     'model',
     'schema',
@@ -78,6 +79,7 @@ const mayImport = {
     'scenario',
     'lab',
     'simulator',
+    'terraform',
   ],
 };
 

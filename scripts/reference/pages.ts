@@ -7,6 +7,7 @@ import { configurationPage } from './configuration.ts';
 import { featureLevelsPage } from './feature-levels.ts';
 import { operationsPage } from './operations.ts';
 import { sizesPage } from './sizes.ts';
+import { terraformPage } from './terraform.ts';
 import { timingsPage } from './timings.ts';
 import { vmFilePage } from './vm-file.ts';
 
@@ -15,6 +16,7 @@ export const referencePages: Readonly<Record<string, () => string>> = {
   'configuration.md': configurationPage,
   'vm-file.md': vmFilePage,
   'api.md': apiPage,
+  'terraform.md': terraformPage,
   'events.md': eventsPage,
   'errors.md': errorsPage,
   'operations.md': operationsPage,

@@ -37,6 +37,7 @@ const loaders = new Map<string, (word: string) => Promise<CommandGroup>>([
   ['login', async () => (await import('./access/login-commands.ts')).loginCommand],
   ['logout', async () => (await import('./access/login-commands.ts')).logoutCommand],
   ['api', async () => (await import('./access/api-command.ts')).apiCommands],
+  ['terraform', async () => (await import('./terraform/commands.ts')).terraformCommands],
   ['doctor', async () => (await import('./setup/doctor-command.ts')).doctorCommand],
   [
     'support-bundle',

@@ -97,7 +97,10 @@ export class ApiClient {
   }
 
   /** Returns the task at once, for a creation that copies images. */
-  async beginCreation(body: VmRequestBody, idempotencyKey?: string): Promise<TaskReply<{ vm: string }>> {
+  async beginCreation(
+    body: VmRequestBody,
+    idempotencyKey?: string,
+  ): Promise<TaskReply<{ vm: string }>> {
     const sent = { ...requestOf('POST /v1/vms', { body }), isAsync: true, idempotencyKey };
     return (await this.#command(sent, undefined)) as TaskReply<{ vm: string }>;
   }

@@ -117,7 +117,7 @@ async function revokeLogin(io: Io) {
 }
 
 /** Without `https://`, the default port is Holdfast's. */
-function urlOf(text: string): string {
+export function urlOf(text: string): string {
   const hasScheme = text.includes('://');
   const host = isIPv6(text) ? `[${text}]` : text;
   const port = /:\d+$/.test(host) ? '' : `:${defaultHttpsPort}`;

@@ -1,0 +1,62 @@
+// The data sources. Each is a list route of the API, with that route's filters and reply.
+
+import type { ApiClient } from '../api/client/client.ts';
+import { type Attributes, adjusted, routeAttributes } from './schema/attributes.ts';
+import type { Values } from './schema/values.ts';
+
+export interface DataSource {
+  readonly meaning: string;
+  readonly route: 'GET /v1/vms' | 'GET /v1/hosts' | 'GET /v1/images';
+  readonly attributes: Attributes;
+  read(client: ApiClient, config: Values): Promise<Values>;
+}
+
+type Changes = Parameters<typeof adjusted>[1];
+
+function listOf(route: DataSource['route'], meaning: string, changes: Changes = {}): DataSource {
+  const key = route.slice('GET /v1/'.length);
+  const item = { kind: 'object', attributes: reported(routeAttributes(route, 'reply')) } as const;
+  const all: Attributes = {
+    ...routeAttributes(route, 'query'),
+    [key]: { shape: { kind: 'list', item }, use: 'reported', meaning },
+  };
+  return {
+    meaning,
+    route,
+    attributes: adjusted(all, { limit: null, cursor: null, ...changes }),
+    async read(client, config) {
+      // An empty list is no filter, but the route would refuse it.
+      const filters = Object.entries(config).filter(([, value]) => String(value) !== '');
+      const input = { query: Object.fromEntries(filters) } as object;
+      return { ...config, [key]: await client.call(route, input) };
+    },
+  };
+}
+
+/** Nothing inside of a reply is a block. */
+function reported(attributes: Attributes): Attributes {
+  const shapeOf = (shape: Attributes[string]['shape']): typeof shape => {
+    if ('item' in shape) return { ...shape, item: shapeOf(shape.item) };
+    return shape.kind === 'object' ? { ...shape, attributes: reported(shape.attributes) } : shape;
+  };
+  return Object.fromEntries(
+    Object.entries(attributes).map(([key, one]) => [
+      key,
+      { ...one, shape: shapeOf(one.shape), use: 'reported' },
+    ]),
+  );
+}
+
+export const dataSources: Readonly<Record<string, DataSource>> = {
+  holdfast_vms: listOf('GET /v1/vms', 'The VMs, with their present hosts and addresses.', {
+    tags: {
+      shape: { kind: 'list', item: { kind: 'string' } },
+      meaning: 'Return only VMs that have all these tags.',
+    },
+    // Only a whole attribute can be sensitive, and `spec` would hide the whole list.
+    'vms.spec.cloudInit': null,
+    'vms.spec.idempotency': null,
+  }),
+  holdfast_hosts: listOf('GET /v1/hosts', 'The hosts.', { load: null, 'hosts.load': null }),
+  holdfast_images: listOf('GET /v1/images', 'The images of the library.'),
+};

@@ -1,0 +1,74 @@
+// `holdfast_backup_schedule`: one schedule of one VM.
+
+import { HoldfastError } from '../../model/errors.ts';
+import {
+  type BackupScheduleBody,
+  BackupScheduleParamsSchema,
+  BackupScheduleRequestSchema,
+} from '../../schema/backup/schedules.ts';
+import { closed } from '../../schema/common.ts';
+import { nullFor } from '../diagnostics.ts';
+import { routeAttributes, textAttribute } from '../schema/attributes.ts';
+import type { Values } from '../schema/values.ts';
+import { type Context, changedKeys, type Resource, requestCheck, type Work } from './resource.ts';
+
+const route = 'PUT /v1/vms/:vm/backup-schedules/:schedule';
+const params = BackupScheduleParamsSchema.properties;
+
+function placeOf(id: unknown): { vm: string; schedule: string } {
+  const [vm = '', schedule = ''] = String(id).split('/');
+  return { vm, schedule };
+}
+
+async function observe({ client }: Context, { id }: Values): Promise<Values | null> {
+  const { vm, schedule } = placeOf(id);
+  const all = await client
+    .call('GET /v1/backup-schedules', { query: { vm } })
+    .catch(nullFor('unknown-vm'));
+  const found = all?.find(({ name }) => name === schedule);
+  if (found !== undefined) return { ...found, id: `${found.vm}/${found.name}` };
+  // The schedules are in the VM's record.
+  if (all === null || (await client.vm(vm)).accessible) return null;
+  throw new HoldfastError('inaccessible', 'Its VM is inaccessible');
+}
+
+async function put(
+  { client, config, note }: Work,
+  place: ReturnType<typeof placeOf>,
+): Promise<void> {
+  const { vm: _vm, name: _name, ...body } = config;
+  const saved = await client.call(route, { ...place, body: body as BackupScheduleBody });
+  note({ id: `${saved.vm}/${saved.name}` });
+}
+
+export const scheduleResource: Resource = {
+  noun: 'backup schedule',
+  meaning: 'A backup schedule of a VM. A new `vm` or `name` replaces it. Its backups outlive it.',
+  attributes: {
+    id: textAttribute('reported', "The VM's id and the name, as `VM/NAME`."),
+    vm: textAttribute('required', 'Id of the VM.'),
+    name: textAttribute('required', 'Name of the schedule.'),
+    ...routeAttributes(route, 'body'),
+  },
+  importSyntax: 'VM/NAME',
+  problems: requestCheck(
+    closed({ vm: params.vm, name: params.schedule, ...BackupScheduleRequestSchema.properties }),
+  ),
+  replacedBy: (prior, planned) => changedKeys(prior, planned, ['vm', 'name']),
+  observe,
+  adopt: (context, id) => observe(context, { id }),
+  async create(work) {
+    const id = `${String(work.config['vm'])}/${String(work.config['name'])}`;
+    // The request would replace it.
+    if ((await observe(work, { id })) !== null) {
+      throw new HoldfastError('name-in-use', 'The VM has a schedule of this name', {
+        todo: `Choose another name, or import it with the id ${id}.`,
+      });
+    }
+    await put(work, placeOf(id));
+  },
+  update: (work, { id }) => put(work, placeOf(id)),
+  async remove({ client }, { id }) {
+    await client.call('DELETE /v1/vms/:vm/backup-schedules/:schedule', placeOf(id));
+  },
+};

@@ -1,0 +1,74 @@
+// The attributes of `holdfast_vm`: the request that creates a VM, with its power state, and with labelled disks.
+
+import {
+  type Attribute,
+  type Attributes,
+  adjusted,
+  innerAttributes,
+  routeAttributes,
+  type Shape,
+  textAttribute,
+} from '../../schema/attributes.ts';
+
+const chosen = { use: 'chosen' } as const;
+
+const request = adjusted(routeAttributes('POST /v1/vms', 'body'), {
+  // What `holdfast apply` keeps if a definition lacks it.
+  boot: chosen,
+  cpuModel: chosen,
+  machineType: chosen,
+  firmware: chosen,
+  secureBoot: chosen,
+  tpm: chosen,
+  uuid: chosen,
+  project: chosen,
+  'nics.mac': chosen,
+  'disks.sizeBytes': {
+    ...chosen,
+    meaning: 'It can only grow. Give this, `from`, `path` or `image`.',
+  },
+  'disks.storage': chosen,
+  'disks.format': chosen,
+
+  cpus: { defaultValue: 1 },
+  cloudInit: { meaning: 'Gives the guest a NoCloud seed, with the name of the VM as host name.' },
+  'cloudInit.userData': { isSensitive: true },
+  'cloudInit.ip': { meaning: 'The address of the card that the label names, such as `nic0`.' },
+  'cloudInit.ip.address': { meaning: '`dhcp`, or an address such as `192.0.2.50/24`.' },
+  cdrom: { meaning: 'An ISO image in the CD-ROM drive.' },
+  cdrom2: { meaning: 'An ISO image in a second drive.' },
+  'cdrom.from': { use: 'required' },
+  'cdrom2.from': { use: 'required' },
+
+  // Only uploads, plans and Holdfast itself set these.
+  'cdrom.sizeBytes': null,
+  'cdrom2.sizeBytes': null,
+  efivars: null,
+  skipRuleCheck: null,
+  'cloudInit.userDataRevision': null,
+  'cloudInit.removedKeys': null,
+});
+
+const disk: Attributes = {
+  name: textAttribute('reported', 'Its name in Holdfast, such as `disk1`.'),
+  ...innerAttributes(request['disks']?.shape as Shape),
+};
+
+/** A label, unlike a position, still means the same disk after another is removed. */
+const disks: Attribute = {
+  shape: { kind: 'map', item: { kind: 'object', attributes: disk } },
+  use: 'required',
+  meaning:
+    'A disk, identified by its label. A new VM has `boot` first, and the others in the order of their labels.',
+};
+
+export const vmAttributes: Attributes = {
+  id: textAttribute('reported', 'Id of the VM. It survives a rename.'),
+  ...request,
+  disks,
+  power: {
+    ...textAttribute('optional', '`running` or `off`.'),
+    defaultText: '`running`; `off` for a template',
+    defaultValue: 'running',
+  },
+};

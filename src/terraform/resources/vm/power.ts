@@ -1,0 +1,47 @@
+// Starts, stops and removes a VM, and repeats what a failover or another operation has got in the way of.
+
+import { setTimeout as sleep } from 'node:timers/promises';
+import { codeOf, nullFor } from '../../diagnostics.ts';
+import type { Values } from '../../schema/values.ts';
+import type { Context } from '../resource.ts';
+import { disksOf } from './definition.ts';
+import { isOwned } from './plan.ts';
+
+const passingCodes = ['conflict', 'lock-held', 'outcome-unknown', 'unreachable', 'rate-limited'];
+const patienceMs = 60_000;
+const retryMs = 500;
+
+/** Only for requests that do no harm if they are carried out twice. */
+export async function patiently<Result>(request: () => Promise<Result>): Promise<Result> {
+  for (let waitedMs = 0; ; waitedMs += retryMs) {
+    try {
+      return await request();
+    } catch (error) {
+      if (!passingCodes.includes(codeOf(error) ?? '') || waitedMs >= patienceMs) throw error;
+    }
+    await sleep(retryMs);
+  }
+}
+
+export async function start({ client, diagnostics }: Context, vm: string): Promise<void> {
+  const started = await patiently(() =>
+    client.call('POST /v1/vms/:vm/start', { vm, body: {} }).catch(nullFor('already-running')),
+  );
+  if (started?.warning !== undefined)
+    diagnostics.warn(`Started VM ${started.name}`, started.warning);
+}
+
+export async function stop({ client }: Context, vm: string, force = false): Promise<void> {
+  await patiently(() =>
+    client.call('POST /v1/vms/:vm/stop', { vm, body: { force } }).catch(nullFor('not-running')),
+  );
+}
+
+export async function removeVm(context: Context, prior: Values): Promise<void> {
+  const vm = String(prior['id']);
+  // A clean shutdown matters only for disks that stay.
+  await stop(context, vm, Object.values(disksOf(prior)).every(isOwned));
+  await patiently(() =>
+    context.client.call('DELETE /v1/vms/:vm', { vm }).catch(nullFor('unknown-vm')),
+  );
+}

@@ -1,0 +1,75 @@
+// What the provider decides about a VM without a cluster: its plan, and its power state.
+
+import { expect, it } from 'vitest';
+import type { VmReply } from '../../../src/schema/vm/vm.ts';
+import { Diagnostics } from '../../../src/terraform/diagnostics.ts';
+import { plan } from '../../../src/terraform/life-cycle.ts';
+import { labelsOf, powerOf } from '../../../src/terraform/resources/vm/definition.ts';
+import { vmResource } from '../../../src/terraform/resources/vm/vm.ts';
+import { unknownValue, type Values } from '../../../src/terraform/schema/values.ts';
+
+const boot = { sizeBytes: 2 ** 20 };
+const config = { name: 'web', memoryBytes: 2 ** 27, disks: { boot } };
+
+function planned(wanted: Values, prior: Values | null) {
+  const diagnostics = new Diagnostics(vmResource.attributes);
+  const values = plan(vmResource, { ...config, ...wanted }, prior, diagnostics);
+  return { values, summaries: diagnostics.list.map(({ summary }) => summary) };
+}
+
+const existing = (disks: Values): Values => planned({ disks }, null).values;
+
+it('leaves to the cluster what it chooses, and keeps that afterwards', () => {
+  expect(planned({}, null).values).toMatchObject({ cpuModel: unknownValue, priority: 'medium' });
+  const prior = { ...existing({ boot }), cpuModel: 'host', priority: 'high' };
+  expect(planned({}, prior).values).toMatchObject({ cpuModel: 'host', priority: 'medium' });
+});
+
+it('does not start a template', () => {
+  expect(planned({ template: true }, null).values['power']).toBe('off');
+});
+
+it('warns of a removed disk only if its data is deleted', () => {
+  const prior = existing({ boot, data: boot, shared: { path: '/mnt/a.raw' } });
+  expect(planned({}, prior).summaries).toEqual(['This plan destroys disk "data" of VM web']);
+});
+
+it('refuses a plan that cannot tell which disks it destroys', () => {
+  const { summaries } = planned({ disks: unknownValue }, existing({ boot }));
+  expect(summaries).toEqual(['The disks of VM web are not known']);
+});
+
+it('never replaces a disk', () => {
+  const prior = existing({ boot: { from: 'image:a' }, swap: boot });
+  const disks = { boot: { from: 'image:b' }, swap: { ...boot, scratch: true } };
+  expect(planned({ disks }, prior).summaries).toEqual([
+    'A new `from` does not change VM web',
+    'Disk "swap" of VM web cannot be changed',
+  ]);
+});
+
+it('checks only the values that are known', () => {
+  const open = {
+    ...config,
+    name: unknownValue,
+    disks: unknownValue,
+    nics: [{ vlan: unknownValue }],
+  };
+  expect(vmResource.problems(open)).toEqual([]);
+  expect(vmResource.problems({ ...open, cpus: 0 })).toMatchObject([{ path: ['cpus'] }]);
+});
+
+it('creates the boot disk first', () => {
+  expect(labelsOf({ d10: {}, d2: {}, boot: {}, a: {} })).toEqual(['boot', 'a', 'd2', 'd10']);
+});
+
+it.each([
+  ['off', { status: 'protected' }, 'running'],
+  ['off', { status: 'protected', error: 'it has failed 3 times' }, 'off'],
+  ['off', { status: 'unprotected' }, 'off'],
+  ['off', { status: 'unknown' }, null],
+  ['unknown', { status: 'unprotected' }, null],
+  ['paused', { status: 'protected' }, 'running'],
+])('takes a VM that is %s and %j for %s', (power, protection, expected) => {
+  expect(powerOf({ power, protection } as VmReply)).toBe(expected);
+});
