@@ -50,7 +50,10 @@ writeFileSync(
     name         = "vm-\${count.index}"
     memory_bytes = ${2 ** 26}
     power        = "off"
-    disk "boot" { size_bytes = ${2 ** 20} }
+    disk {
+      label      = "boot"
+      size_bytes = ${2 ** 20}
+    }
   }\n`,
 );
 await run('holdfast', 'terraform', 'install');

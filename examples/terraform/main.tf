@@ -36,10 +36,12 @@ resource "holdfast_vm" "web" {
   priority     = "high"
   checks       = ["tcp:22"]
 
-  disk "boot" {
-    from = "image:${holdfast_image.base.name}"
+  disk {
+    label = "boot"
+    from  = "image:${holdfast_image.base.name}"
   }
-  disk "data" {
+  disk {
+    label      = "data"
     size_bytes = var.data_mib * local.mib
     policy     = holdfast_storage_policy.striped.name
   }

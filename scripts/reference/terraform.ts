@@ -7,18 +7,12 @@ import { resources } from '../../src/terraform/resources/resources.ts';
 import {
   type Attribute,
   type Attributes,
-  blockAttributes,
   inTerraformWords,
   type Shape,
   terraformName,
+  writtenAttributes,
 } from '../../src/terraform/schema/attributes.ts';
 import { code, link, page, table } from './markdown.ts';
-
-const blockTypes: Partial<Record<Shape['kind'], string>> = {
-  object: 'block',
-  list: 'blocks',
-  map: 'labelled blocks',
-};
 
 const typeText = (shape: Shape): string =>
   'item' in shape ? `${shape.kind}(${typeText(shape.item)})` : shape.kind;
@@ -33,8 +27,8 @@ function rowsOf(attributes: Attributes, prefix = ''): string[][] {
   return Object.entries(attributes).flatMap(([key, attribute]) => {
     const { shape, meaning, isSensitive } = attribute;
     const name = prefix + terraformName(key, attribute);
-    const inner = blockAttributes(attribute);
-    const type = inner === null ? typeText(shape) : blockTypes[shape.kind];
+    const inner = writtenAttributes(attribute);
+    const type = inner === null ? typeText(shape) : 'item' in shape ? 'blocks' : 'block';
     const texts = [defaultText(attribute), meaning].map(inTerraformWords);
     const row = [code(name), `${type}${isSensitive ? ', sensitive' : ''}`, ...texts];
     return [row, ...rowsOf(inner ?? {}, `${name}.`)];

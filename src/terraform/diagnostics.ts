@@ -9,7 +9,7 @@ import {
   terraformName,
 } from './schema/attributes.ts';
 
-type Step = { attributeName: string } | { elementKeyString: string } | { elementKeyInt: number };
+type Step = { attributeName: string } | { elementKeyInt: number };
 
 export interface Diagnostic {
   readonly severity: 1 | 2;
@@ -18,7 +18,7 @@ export interface Diagnostic {
   readonly attribute?: { readonly steps: readonly Step[] };
 }
 
-/** The API's keys, from the root of the resource. */
+/** The API's keys and the positions of blocks, from the root of the resource. */
 type Path = readonly string[];
 
 /** A failure that one attribute has caused. */
@@ -75,8 +75,8 @@ export class Diagnostics {
 export function stepsOf(shape: Shape, [key, ...rest]: Path): Step[] {
   if (key === undefined) return [];
   if ('item' in shape) {
-    const step = shape.kind === 'map' ? { elementKeyString: key } : { elementKeyInt: Number(key) };
-    return [step, ...stepsOf(shape.item, rest)];
+    const isIndex = /^\d+$/.test(key);
+    return isIndex ? [{ elementKeyInt: Number(key) }, ...stepsOf(shape.item, rest)] : [];
   }
   const attribute = shape.kind === 'object' ? shape.attributes[key] : undefined;
   if (attribute === undefined) return [];

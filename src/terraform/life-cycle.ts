@@ -81,7 +81,7 @@ export async function apply(
     }
     if (noted['id'] === undefined) return { state: null, baseline: null };
   }
-  const known = { ...resolved(resource, planned, noted), ...noted };
+  const known = resolved(resource, planned, noted);
   // What was done must reach the state even if no host answers now.
   const observed = await observe(resource, context, known).catch(() => null);
   const applied = resolved(resource, planned, observed ?? known);

@@ -112,8 +112,13 @@ class ResourceCall {
   }
 
   validate({ config }: Requests['Config']): Replies['Checked'] {
-    for (const { path, text } of this.#resource.problems(this.#decode(config) ?? {})) {
-      this.#diagnostics.error(`Invalid ${this.#resource.noun}`, text, path);
+    const summary = `Invalid ${this.#resource.noun}`;
+    try {
+      for (const { path, text } of this.#resource.problems(this.#decode(config) ?? {})) {
+        this.#diagnostics.error(summary, text, path);
+      }
+    } catch (error) {
+      this.#diagnostics.failure(summary, error);
     }
     return { diagnostics: this.#diagnostics.list };
   }

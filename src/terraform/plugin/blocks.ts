@@ -3,23 +3,24 @@
 import {
   type Attribute,
   type Attributes,
-  blockAttributes,
   inTerraformWords,
   type Shape,
   terraformName,
+  writtenAttributes,
 } from '../schema/attributes.ts';
 
-const nestings: Partial<Record<Shape['kind'], number>> = { object: 1, list: 2, map: 4 };
+const nestings = { single: 1, list: 2 };
 
 export function blockOf(attributes: Attributes, meaning: string): object {
   const [plain, blockTypes]: [object[], object[]] = [[], []];
   for (const [key, attribute] of Object.entries(attributes)) {
     const name = terraformName(key, attribute);
-    const inner = blockAttributes(attribute);
+    const inner = writtenAttributes(attribute);
     if (inner === null) plain.push({ name, ...described(attribute) });
     else {
       const block = blockOf(inner, attribute.meaning);
-      blockTypes.push({ typeName: name, block, nesting: nestings[attribute.shape.kind] });
+      const nesting = 'item' in attribute.shape ? nestings.list : nestings.single;
+      blockTypes.push({ typeName: name, block, nesting });
     }
   }
   return { attributes: plain, blockTypes, description: inTerraformWords(meaning) };

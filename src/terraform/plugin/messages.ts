@@ -9,7 +9,7 @@ import type { Diagnostic } from '../diagnostics.ts';
 const declarations = `syntax = "proto3";
 message Nothing {}
 message Value { bytes msgpack = 1; }
-message Step { oneof by { string attribute_name = 1; string element_key_string = 2; int64 element_key_int = 3; } }
+message Step { oneof by { string attribute_name = 1; int64 element_key_int = 3; } }
 message Path { repeated Step steps = 1; }
 message Diagnostic { int32 severity = 1; string summary = 2; string detail = 3; Path attribute = 4; }
 

@@ -19,6 +19,8 @@ export interface Attribute {
   /** What its absence means, where that is a constant. */
   readonly defaultValue?: string | number | boolean | readonly string[] | undefined;
   readonly isSensitive?: boolean;
+  /** Of a map of blocks: the attribute that holds the key, if that is not `label`. */
+  readonly labelName?: string;
 }
 
 export type Attributes = Readonly<Record<string, Attribute>>;
@@ -100,6 +102,20 @@ export function innerAttributes(shape: Shape): Attributes | null {
 /** Objects that a user writes are blocks, because Terraform silently drops a mistyped key of an object value. */
 export function blockAttributes({ shape, use }: Attribute): Attributes | null {
   return use === 'reported' ? null : innerAttributes(shape);
+}
+
+/** A map of blocks is written as a list, and this attribute of each block is its key. Terraform's own labelled blocks
+ * cannot be made from a variable. Null for any other attribute. */
+export function labelNameOf(attribute: Attribute): string | null {
+  const isMap = attribute.shape.kind === 'map' && blockAttributes(attribute) !== null;
+  return isMap ? (attribute.labelName ?? 'label') : null;
+}
+
+/** As `blockAttributes`, with the label. */
+export function writtenAttributes(attribute: Attribute): Attributes | null {
+  const [label, inner] = [labelNameOf(attribute), blockAttributes(attribute)];
+  if (label === null) return inner;
+  return { [label]: textAttribute('required', 'Identifies the block.'), ...inner };
 }
 
 /** Changes attributes by their path, such as `disks.sizeBytes`. Null removes one. Throws if the path leads nowhere. */

@@ -7,6 +7,7 @@ import {
   type Attributes,
   blockAttributes,
   innerAttributes,
+  labelNameOf,
   type Shape,
   terraformName,
 } from './attributes.ts';
@@ -53,7 +54,9 @@ function read(shape: Shape, value: unknown): unknown {
   if (shape.kind !== 'object') return shape.kind === 'number' ? Number(value) : value;
   return mapItems(shape.attributes, (_, key) => {
     const attribute = shape.attributes[key] as Attribute;
-    const inner = read(attribute.shape, valueAt(value, terraformName(key, attribute)));
+    const given = valueAt(value, terraformName(key, attribute));
+    const label = labelNameOf(attribute);
+    const inner = read(attribute.shape, label === null ? given : byLabel(given, label));
     const isRepeated = blockAttributes(attribute) !== null && 'item' in attribute.shape;
     return isRepeated && Object.keys(inner ?? {}).length === 0 ? undefined : inner;
   });
@@ -66,12 +69,40 @@ function write(shape: Shape, value: unknown): unknown {
   if (shape.kind === 'map') return mapItems(value, (item) => write(shape.item, item));
   if (shape.kind !== 'object') return value;
   const entries = Object.entries(shape.attributes).map(([key, attribute]) => {
-    const { kind } = attribute.shape;
-    const none = blockAttributes(attribute) === null || kind === 'object' ? null : [];
-    const inner = valueAt(value, key) ?? (none && kind === 'map' ? {} : none);
-    return [terraformName(key, attribute), write(attribute.shape, inner)];
+    const isRepeated = blockAttributes(attribute) !== null && 'item' in attribute.shape;
+    const inner = write(attribute.shape, valueAt(value, key)) ?? (isRepeated ? [] : null);
+    const label = labelNameOf(attribute);
+    return [terraformName(key, attribute), label === null ? inner : asList(inner, label)];
   });
   return Object.fromEntries(entries);
+}
+
+const unknownLabel = '?';
+export const isUnknownLabel = (label: string): boolean => label.startsWith(unknownLabel);
+
+/** A key that begins with a letter keeps its place in an object. */
+export function assertLabels(labels: readonly string[]): void {
+  for (const [index, label] of labels.entries()) {
+    if (labels.indexOf(label) < index) throw new Error(`Two blocks have the label "${label}".`);
+    if (/^[a-z][\w.-]*$/i.test(label)) continue;
+    throw new Error(`A label is "${label}": expected a letter, then letters, digits and _ . -`);
+  }
+}
+
+function byLabel(blocks: unknown, name: string): unknown {
+  if (!Array.isArray(blocks)) return blocks;
+  const labels = blocks.map((block) => valueAt(block, name));
+  assertLabels(labels.filter((label) => typeof label === 'string'));
+  const keys = labels.map((it, index) => (typeof it === 'string' ? it : unknownLabel + index));
+  return Object.fromEntries(keys.map((key, index) => [key, blocks[index]]));
+}
+
+function asList(blocks: unknown, name: string): unknown {
+  if (!isObject(blocks)) return blocks;
+  return Object.entries(blocks).map(([label, block]) => ({
+    [name]: isUnknownLabel(label) ? unknownValue : label,
+    ...(block as Values),
+  }));
 }
 
 /** `counterpart` is the value at the same place in `other`. `isNew`: `other` lacks the whole block. */

@@ -53,6 +53,15 @@ describe('values', () => {
     expect(decodeValues(attributes, bytes)).toEqual(values);
   });
 
+  it('keep the order and the labels of blocks, also unknown ones', () => {
+    const disk = [{ label: 'z' }, { label: unknownValue }, { label: 'a' }];
+    const values = decodeValues(vmAttributes, encode({ disk }));
+    expect(values).toMatchObject({ disks: { z: {}, a: {} } });
+    expect(decode(encodeValues(vmAttributes, values))).toMatchObject({ disk });
+    const numbered = encode({ disk: [{ label: '1' }] });
+    expect(() => decodeValues(vmAttributes, numbered)).toThrow('A label is "1"');
+  });
+
   it('are unknown also with bounds', () => {
     const bytes = encode({ card: [{ host_port: new ExtData(12, Uint8Array.of(0x80)) }] });
     expect(decodeValues(attributes, bytes)).toEqual({ cards: [{ hostPort: unknownValue }] });

@@ -4,7 +4,7 @@ import { expect, it } from 'vitest';
 import type { VmReply } from '../../../src/schema/vm/vm.ts';
 import { Diagnostics } from '../../../src/terraform/diagnostics.ts';
 import { plan } from '../../../src/terraform/life-cycle.ts';
-import { labelsOf, powerOf } from '../../../src/terraform/resources/vm/definition.ts';
+import { powerOf } from '../../../src/terraform/resources/vm/definition.ts';
 import { vmResource } from '../../../src/terraform/resources/vm/vm.ts';
 import { unknownValue, type Values } from '../../../src/terraform/schema/values.ts';
 
@@ -27,6 +27,11 @@ it('leaves to the cluster what it chooses, and keeps that afterwards', () => {
 
 it('does not start a template', () => {
   expect(planned({ template: true }, null).values['power']).toBe('off');
+});
+
+it('does not require a scratch disk', () => {
+  const { values } = planned({ disks: { boot, swap: { ...boot, scratch: true } } }, null);
+  expect(values['disks']).toMatchObject({ boot: { required: true }, swap: { required: false } });
 });
 
 it('warns of a removed disk only if its data is deleted', () => {
@@ -57,10 +62,6 @@ it('checks only the values that are known', () => {
   };
   expect(vmResource.problems(open)).toEqual([]);
   expect(vmResource.problems({ ...open, cpus: 0 })).toMatchObject([{ path: ['cpus'] }]);
-});
-
-it('creates the boot disk first', () => {
-  expect(labelsOf({ d10: {}, d2: {}, boot: {}, a: {} })).toEqual(['boot', 'a', 'd2', 'd10']);
 });
 
 it.each([

@@ -38,7 +38,7 @@ async function workspace(name: string, settings = `socket = "${cluster.socket('h
 }
 
 const disk = (label: string, size: number): string =>
-  `disk "${label}" { size_bytes = ${size * mib} }`;
+  `disk {\nlabel = "${label}"\nsize_bytes = ${size * mib}\n}`;
 
 const vm = (name: string, ...lines: string[]): string =>
   `resource "holdfast_vm" "it" {\nname = "${name}"\nmemory_bytes = ${96 * mib}\n${lines.join('\n')}\n}\n`;
@@ -75,21 +75,23 @@ it('names a wrong token, address, certificate or attribute', async () => {
     work.write('provider.tf', provider(settings));
     expect(await work.fails('plan')).toContain(expected);
   }
-  work.write('main.tf', vm('a', 'disk "boot" { size = 1 }'));
+  work.write('main.tf', vm('a', 'disk {\nlabel = "a"\nsize = 1\n}'));
   expect(await work.fails('validate')).toContain('An argument named "size" is not expected');
-  work.write(
-    'main.tf',
-    vm('a', 'disk "boot" { size_bytes = 7 }', 'when_hung = "wait"', 'power = "on"'),
-  );
+  work.write('main.tf', vm('a', disk('a', 7 / mib), 'when_hung = "wait"', 'power = "on"'));
   const text = await work.fails('validate');
-  expect(text).toContain('disk "boot": `size_bytes` is 7');
+  expect(text).toContain('`disk[0].size_bytes` is 7');
   expect(text).toContain('`when_hung` is "wait": expected restart or leave');
   expect(text).toContain('`power` is "on"');
+  work.write('main.tf', vm('a', disk('same', 1), disk('same', 2)));
+  expect(await work.fails('validate')).toContain('Two blocks have the label "same"');
 });
 
 it('removes, adds and grows the disk that a label names', async () => {
   const work = await workspace('disks');
-  work.write('main.tf', vm('disks', off, disk('a', 2), disk('b', 3), disk('boot', 1)));
+  const blocks =
+    'dynamic "disk" {\nfor_each = var.all\ncontent {\nlabel = disk.key\nsize_bytes = disk.value\n}\n}';
+  const variable = `variable "all" { default = { a = ${2 * mib}, b = ${3 * mib} } }`;
+  work.write('main.tf', vm('disks', off, disk('boot', 1), blocks) + variable);
   await work.succeeds('apply');
   expect(await sizesOf('disks')).toEqual(['disk0=1', 'disk1=2', 'disk2=3']);
   work.write('main.tf', vm('disks', off, disk('b', 5), disk('boot', 1), disk('aa', 4)));
@@ -102,8 +104,10 @@ it('removes, adds and grows the disk that a label names', async () => {
   const last = [off, disk('boot', 1), disk('aa', 4), disk('c', 6)];
   work.write('main.tf', vm('disks', ...last, 'policy = "absent"'));
   expect(await work.fails('apply')).toContain('`policy` is "absent"');
-  work.write('main.tf', vm('disks', ...last, disk('b', 5)));
+  work.write('main.tf', vm('disks', disk('b', 5), ...last));
   await work.expectEmptyPlan();
+  work.write('main.tf', vm('disks', ...last.toReversed(), disk('b', 5)));
+  expect(await work.succeeds('apply')).not.toContain('destroys');
   expect(await sizesOf('disks')).toEqual(['disk0=1', 'disk2=5', 'disk3=4', 'disk4=6']);
 
   work.write('main.tf', vm('disks', off, disk('other', 1)));
@@ -116,7 +120,7 @@ it('undoes drift, resets what is deleted, renames, and honours ignore_changes', 
   const settings = [
     'tags = ["z", "a"]\ncpu_model = "auto"\npriority = "low"\nseparate = ["pair"]',
     'nic {\nuser = true\nrestrict = true\nmac = "52:54:00:AB:CD:EF"\n}',
-    'cloud_init {\nuser_data = "#!/bin/sh\\necho s3cret"\nip "nic0" { address = "dhcp" }\n}',
+    'cloud_init {\nuser_data = "#!/bin/sh\\necho s3cret"\nip {\nnic = "nic0"\naddress = "dhcp"\n}\n}',
   ];
   work.write('main.tf', vm('first', ...common, ...settings, 'description = "ours"'));
   expect(await work.succeeds('apply')).not.toContain('s3cret');
@@ -176,7 +180,7 @@ it('continues with the VM of an apply that was killed', async () => {
     released.signal.addEventListener('abort', () => reply.end(Buffer.alloc(mib, 1)));
   });
   const work = await workspace('killed');
-  work.write('main.tf', vm('killed', off, `disk "boot" { from = "${url}/disk.raw" }`));
+  work.write('main.tf', vm('killed', off, `disk {\nlabel = "a"\nfrom = "${url}/disk.raw"\n}`));
   const killed = work.tofu('apply');
   await until('the host downloads the disk', () => downloads > 0);
   work.process?.kill('SIGKILL');

@@ -33,7 +33,7 @@ const request = adjusted(routeAttributes('POST /v1/vms', 'body'), {
   cpus: { defaultValue: 1 },
   cloudInit: { meaning: 'Gives the guest a NoCloud seed, with the name of the VM as host name.' },
   'cloudInit.userData': { isSensitive: true },
-  'cloudInit.ip': { meaning: 'The address of the card that the label names, such as `nic0`.' },
+  'cloudInit.ip': { labelName: 'nic', meaning: 'The address of one card, such as `nic0`.' },
   'cloudInit.ip.address': { meaning: '`dhcp`, or an address such as `192.0.2.50/24`.' },
   cdrom: { meaning: 'An ISO image in the CD-ROM drive.' },
   cdrom2: { meaning: 'An ISO image in a second drive.' },
@@ -58,8 +58,7 @@ const disk: Attributes = {
 const disks: Attribute = {
   shape: { kind: 'map', item: { kind: 'object', attributes: disk } },
   use: 'required',
-  meaning:
-    'A disk, identified by its label. A new VM has `boot` first, and the others in the order of their labels.',
+  meaning: 'A disk. Its label identifies it; the order counts only when the VM is created.',
 };
 
 export const vmAttributes: Attributes = {

@@ -12,9 +12,8 @@ import { maxTags } from '../../../model/vm/machine-settings.ts';
 import type { VmReply } from '../../../schema/vm/vm.ts';
 import type { VmRequestBody } from '../../../schema/vm/vm-request.ts';
 import { nullFor } from '../../diagnostics.ts';
-import type { Values } from '../../schema/values.ts';
 import type { Work } from '../resource.ts';
-import { disksOf, hardDisksOf, labelsOf, requestOf } from './definition.ts';
+import { disksOf, hardDisksOf, requestOf } from './definition.ts';
 import { patiently, start } from './power.ts';
 
 const unfinishedTag = 'terraform:creating';
@@ -29,11 +28,8 @@ export async function createVm({
   note,
   diagnostics,
 }: Work): Promise<void> {
-  const labels = labelsOf(disksOf(config));
-  const request = requestOf(
-    config,
-    labels.map((label) => disksOf(config)[label] as Values),
-  );
+  const labels = Object.keys(disksOf(config));
+  const request = requestOf(config, Object.values(disksOf(config)));
   const { name, tags = [] } = request;
   if (begun.has(name)) throw new Error(`Another resource is creating a VM named ${name}.`);
   begun.add(name);

@@ -15,14 +15,6 @@ export const disksOf = ({ disks }: Values): Disks => (isObject(disks) ? (disks a
 export const hardDisksOf = ({ spec }: VmReply): LiveDisk[] =>
   spec.disks.filter((disk) => !('media' in disk));
 
-/** In the order in which the disks are created. */
-export function labelsOf(disks: Disks): string[] {
-  return Object.keys(disks).sort(
-    (a, b) =>
-      Number(b === 'boot') - Number(a === 'boot') || a.localeCompare(b, 'en', { numeric: true }),
-  );
-}
-
 export function requestOf(config: Values, disks: readonly Values[]): VmRequestBody {
   const { power: _, cloudInit, ...settings } = config;
   const isDhcp = (card: unknown): boolean =>
@@ -83,6 +75,5 @@ function diskValues({ objects }: VmDetailReply, disk: LiveDisk): Values {
   // The disk's own record is ahead of the VM's.
   const { policy } =
     objects.find(({ kind, name }) => kind === 'disk' && name === disk.name) ?? disk;
-  const required = disk.scratch === true ? undefined : disk.required;
-  return { ...disk, storage: builtInStorage, policy: policyText(policy), required };
+  return { ...disk, storage: builtInStorage, policy: policyText(policy) };
 }

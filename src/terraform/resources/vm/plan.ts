@@ -6,28 +6,27 @@ import type { Problem } from '../../../schema/problems.ts';
 import { VmRequestSchema } from '../../../schema/vm/vm-request.ts';
 import type { Diagnostics } from '../../diagnostics.ts';
 import { snakeCase } from '../../schema/attributes.ts';
-import { hasUnknown, unknownValue, type Values, valueAt } from '../../schema/values.ts';
+import {
+  hasUnknown,
+  isUnknownLabel,
+  mapItems,
+  unknownValue,
+  type Values,
+  valueAt,
+} from '../../schema/values.ts';
 import { type Change, changedKeys, requestCheck } from '../resource.ts';
-import { disksOf, labelsOf, requestOf } from './definition.ts';
+import { disksOf, requestOf } from './definition.ts';
 
 const check = requestCheck(VmRequestSchema);
 
 export function vmProblems(config: Values): Problem[] {
   const { power = 'off', disks } = config;
-  if (disks === undefined) {
-    return [
-      { path: [], text: 'A VM needs a disk, such as `disk "boot" { size_bytes = 1073741824 }`.' },
-    ];
-  }
-  const labels = labelsOf(disksOf(config));
-  const list = labels.map((label) => disksOf(config)[label] as Values);
-  const problems = check(requestOf(config, labels.length > 0 ? list : [{}])).map((problem) => {
-    const [key, index, ...rest] = problem.path;
-    const label = key === 'disks' ? labels[Number(index)] : undefined;
-    if (label === undefined) return problem;
-    const text = problem.text.replace(/`disks\[\d+\]\.?/, () => `disk "${label}": \``);
-    return { path: ['disks', label, ...rest], text };
-  });
+  if (disks === undefined) return [{ path: [], text: 'A VM needs at least one `disk` block.' }];
+  const list = disks === unknownValue ? [{}] : Object.values(disksOf(config));
+  const problems = check(requestOf(config, list)).map(({ path, text }) => ({
+    path,
+    text: text.replace('`disks[', '`disk['),
+  }));
   const states = config['template'] === true ? ['off'] : ['running', 'off'];
   if (typeof power !== 'string' || states.includes(power)) return problems;
   return [
@@ -43,6 +42,11 @@ export function planVm({ config, prior, planned }: Change, diagnostics: Diagnost
     ...planned,
     cpus: config['cpus'] ?? (hasUnknown(topology) ? unknownValue : cpusOf(topology as object)),
     power: config['power'] ?? power,
+    disks: mapItems(planned['disks'], (disk, label) => {
+      const scratch = valueAt(disk, 'scratch');
+      if (scratch === false || disksOf(config)[label]?.['required'] !== undefined) return disk;
+      return { ...(disk as Values), required: scratch === true ? false : unknownValue };
+    }),
   };
   if (prior === null) return complete;
   // Each of the two can follow from the other.
@@ -63,42 +67,43 @@ export function planVm({ config, prior, planned }: Change, diagnostics: Diagnost
 
 function planDisks(prior: Values, planned: Values, diagnostics: Diagnostics): void {
   const vm = `VM ${String(prior['name'])}`;
-  if (planned['disks'] === unknownValue) {
+  if (planned['disks'] === unknownValue || Object.keys(disksOf(planned)).some(isUnknownLabel)) {
     const detail =
       'The `disk` blocks are known only after the apply, so the plan cannot tell which disks it destroys. Apply what they depend on first, with -target.';
     return diagnostics.error(`The disks of ${vm} are not known`, detail);
   }
   const [before, after] = [disksOf(prior), disksOf(planned)];
   if (Object.keys(before).every((label) => !(label in after))) {
-    const detail = `Its disks have the labels ${labelsOf(before).join(', ')}, and the configuration has none of them. To label them anew, import the VM as NAME:LABEL,LABEL. To rebuild it, destroy it first.`;
+    const detail = `Its disks have the labels ${Object.keys(before).join(', ')}, and the configuration has none of them. To label them anew, import the VM as NAME:LABEL,LABEL. To rebuild it, destroy it first.`;
     return diagnostics.error(`${vm} would lose all its disks`, detail);
   }
   for (const [label, disk] of Object.entries(before)) {
-    const wanted = after[label];
-    if (wanted !== undefined) planDisk(prior, label, wanted, diagnostics);
+    if (label in after) planDisk(prior, planned, label, diagnostics);
     else if (isOwned(disk)) {
-      const detail = `The configuration has no block \`disk "${label}"\`, so ${diskText(disk)} is removed with all its data.`;
+      const detail = `No block has this label, so ${diskText(disk)} is removed with all its data. The other disks stay, although the plan compares blocks by position.`;
       diagnostics.warn(`This plan destroys disk "${label}" of ${vm}`, detail);
     }
   }
 }
 
-function planDisk(prior: Values, label: string, wanted: Values, diagnostics: Diagnostics): void {
+function planDisk(prior: Values, planned: Values, label: string, diagnostics: Diagnostics): void {
+  const wanted = disksOf(planned)[label] as Values;
+  const at = String(Object.keys(disksOf(planned)).indexOf(label));
   const disk = disksOf(prior)[label] as Values;
   const subject = `Disk "${label}" of VM ${String(prior['name'])}`;
   const [from, to] = [disk['sizeBytes'], wanted['sizeBytes']];
   if (typeof from === 'number' && typeof to === 'number' && to < from) {
     const detail = `It has ${formatSize(from)}, so \`sizeBytes\` must be at least ${from}, not ${to}.`;
-    diagnostics.error(`${subject} cannot shrink`, detail, ['disks', label, 'sizeBytes']);
+    diagnostics.error(`${subject} cannot shrink`, detail, ['disks', at, 'sizeBytes']);
   }
   for (const key of changedKeys(disk, wanted, ['path', 'format', 'image', 'scratch'])) {
     if (wanted[key] === unknownValue) continue;
     const detail = `\`${key}\` is fixed when a disk is created. Add a disk with another label instead.`;
-    diagnostics.error(`${subject} cannot be changed`, detail, ['disks', label, key]);
+    diagnostics.error(`${subject} cannot be changed`, detail, ['disks', at, key]);
   }
   // An imported disk has no `from` in its state.
   if (disk['from'] !== undefined && disk['from'] !== wanted['from']) {
-    warnOfNoEffect(diagnostics, prior, wanted['from'], ['disks', label, 'from']);
+    warnOfNoEffect(diagnostics, prior, wanted['from'], ['disks', at, 'from']);
   }
 }
 

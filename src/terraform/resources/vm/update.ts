@@ -9,7 +9,7 @@ import { cdromNames } from '../../../model/vm/vm.ts';
 import type { VmReply } from '../../../schema/vm/vm.ts';
 import { mapItems, type Values, valueAt } from '../../schema/values.ts';
 import type { Work } from '../resource.ts';
-import { type Disks, disksOf, hardDisksOf, labelsOf, requestOf } from './definition.ts';
+import { type Disks, disksOf, hardDisksOf, requestOf } from './definition.ts';
 import { start, stop } from './power.ts';
 
 /** What destroys data comes after everything that the cluster may refuse. */
@@ -32,7 +32,7 @@ export async function changeVm(work: Work, prior: Values): Promise<void> {
 /** Returns the old and the new disks, each with its name. */
 async function addDisks({ client, config, note }: Work, vm: string, before: Disks): Promise<Disks> {
   let disks = before;
-  for (const label of labelsOf(disksOf(config)).filter((one) => !(one in before))) {
+  for (const label of Object.keys(disksOf(config)).filter((one) => !(one in before))) {
     const wanted = disksOf(config)[label] as Values;
     const begun = await client.call('POST /v1/vms/:vm/disks', { vm, body: wanted });
     disks = { ...disks, [label]: { ...wanted, name: (await taskResult(client, begun)).disk } };

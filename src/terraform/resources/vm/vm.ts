@@ -4,7 +4,7 @@ import { HoldfastError } from '../../../model/errors.ts';
 import type { VmDetailReply } from '../../../schema/vm/vm.ts';
 import { nullFor } from '../../diagnostics.ts';
 import { snakeCase } from '../../schema/attributes.ts';
-import { type Values } from '../../schema/values.ts';
+import { assertLabels, type Values } from '../../schema/values.ts';
 import type { Context, Resource } from '../resource.ts';
 import { vmAttributes } from './attributes.ts';
 import { createVm } from './create.ts';
@@ -55,10 +55,9 @@ async function adopt({ client }: Context, importId: string): Promise<Values> {
   const vm = await client.vm(name);
   const names = hardDisksOf(vm).map((disk) => disk.name);
   const labels = list?.split(',') ?? names;
-  if (labels.length !== names.length || new Set([...labels, '']).size <= names.length) {
-    throw new Error(
-      `Expected a label of its own for each of ${names.join(', ')}, found "${list}".`,
-    );
+  assertLabels(labels);
+  if (labels.length !== names.length) {
+    throw new Error(`Expected a label for each of ${names.join(', ')}, found "${list}".`);
   }
   const disks = Object.fromEntries(labels.map((label, index) => [label, { name: names[index] }]));
   return valuesOf(vm, { disks });
