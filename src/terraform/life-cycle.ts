@@ -5,7 +5,7 @@ import { HoldfastError } from '../model/errors.ts';
 import { codeOf, type Diagnostics } from './diagnostics.ts';
 import type { Change, Context, Resource } from './resources/resource.ts';
 import { withDrift } from './schema/drift.ts';
-import { filled, unknownValue, type Values } from './schema/values.ts';
+import { filled, mapItems, unknownValue, type Values, valueAt } from './schema/values.ts';
 
 /** The state after the last apply, and what the cluster reported then. It is the resource's private state. */
 export interface Baseline {
@@ -85,7 +85,17 @@ export async function apply(
   // What was done must reach the state even if no host answers now.
   const observed = await observe(resource, context, known).catch(() => null);
   const applied = resolved(resource, planned, observed ?? known);
-  return { state: applied, baseline: observed && { applied, observed } };
+  return { state: applied, baseline: observed && baselineOf(resource, applied, observed) };
+}
+
+/** A labelled block that somebody else has added since the plan must show as drift, or a removal would not name it. */
+function baselineOf({ attributes }: Resource, applied: Values, found: Values): Baseline {
+  const observed = mapItems(found, (value, key) => {
+    const { shape, use } = attributes[key] ?? {};
+    if (shape?.kind !== 'map' || use !== 'required') return value;
+    return mapItems(value, (item, label) => (valueAt(applied[key], label) ? item : undefined));
+  });
+  return { applied, observed: observed as Values };
 }
 
 export async function remove(resource: Resource, context: Context, prior: Values): Promise<void> {

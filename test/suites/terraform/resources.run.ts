@@ -1,7 +1,7 @@
 // The provider's harder cases, under OpenTofu, against three real daemons. Each test has a state of its own.
 
 import { once } from 'node:events';
-import { readdirSync, readFileSync } from 'node:fs';
+import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { createServer, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
@@ -82,6 +82,11 @@ it('names a wrong token, address, certificate or attribute', async () => {
   expect(text).toContain('`disk[0].size_bytes` is 7');
   expect(text).toContain('`when_hung` is "wait": expected restart or leave');
   expect(text).toContain('`power` is "on"');
+  const secret = 'variable "url" {\nsensitive = true\ndefault = "https://u:hunter2@h/a b"\n}';
+  work.write('main.tf', vm('a', 'disk {\nlabel = "a"\nfrom = var.url\n}') + secret);
+  work.write('provider.tf', provider(`socket = "${cluster.socket('host-1')}"`));
+  const refusal = await work.fails('plan');
+  expect([refusal.includes('from` is wrong'), refusal.includes('hunter2')]).toEqual([true, false]);
   work.write('main.tf', vm('a', disk('same', 1), disk('same', 2)));
   expect(await work.fails('validate')).toContain('Two blocks have the label "same"');
 });
@@ -112,6 +117,31 @@ it('removes, adds and grows the disk that a label names', async () => {
 
   work.write('main.tf', vm('disks', off, disk('other', 1)));
   expect(await work.fails('plan')).toContain('VM disks would lose all its disks');
+});
+
+it('destroys no disk that has taken the name of another since the plan', async () => {
+  const work = await workspace('stale');
+  work.write('main.tf', vm('stale', off, disk('boot', 1), disk('data', 2)));
+  await work.succeeds('apply');
+  work.write('main.tf', vm('stale', off, disk('boot', 1)));
+  await work.succeeds('plan', '-out=saved');
+  await cluster.ask('host-1', 'disk', 'remove', 'stale/disk1', '--yes');
+  await cluster.ask('host-1', 'disk', 'add', 'stale', '8M');
+  expect(await work.fails('apply', 'saved')).toContain('Disk "data" has changed since the plan');
+  expect(await sizesOf('stale')).toEqual(['disk0=1', 'disk1=8']);
+});
+
+it('boots the system on a disk that exists', async () => {
+  const work = await workspace('existing');
+  const path = join(cluster.folder, 'existing.raw');
+  writeFileSync(path, Buffer.alloc(mib));
+  work.write(
+    'main.tf',
+    vm('existing', off, `disk {\nlabel = "a"\npath = "${path}"\nformat = "raw"\n}`),
+  );
+  await work.succeeds('apply');
+  expect((await api.vm('existing')).spec.boot).toBe('disk');
+  await work.expectEmptyPlan();
 });
 
 it('undoes drift, resets what is deleted, renames, and honours ignore_changes', async () => {

@@ -14,6 +14,7 @@ import type { VmRequestBody } from '../../../schema/vm/vm-request.ts';
 import { nullFor } from '../../diagnostics.ts';
 import type { Work } from '../resource.ts';
 import { disksOf, hardDisksOf, requestOf } from './definition.ts';
+import { isOwned } from './plan.ts';
 import { patiently, start } from './power.ts';
 
 const unfinishedTag = 'terraform:creating';
@@ -29,7 +30,10 @@ export async function createVm({
   diagnostics,
 }: Work): Promise<void> {
   const labels = Object.keys(disksOf(config));
-  const request = requestOf(config, Object.values(disksOf(config)));
+  const wanted = Object.values(disksOf(config));
+  // The API's default, the built-in guest, writes to the first disk.
+  const boot = config['boot'] ?? (wanted.every(isOwned) ? undefined : 'disk');
+  const request = requestOf({ ...config, boot }, wanted);
   const { name, tags = [] } = request;
   if (begun.has(name)) throw new Error(`Another resource is creating a VM named ${name}.`);
   begun.add(name);
@@ -38,14 +42,20 @@ export async function createVm({
     if (present !== null && !present.spec.tags?.includes(unfinishedTag)) throw exists(name, labels);
     const marked = tags.length < maxTags ? [...tags, unfinishedTag] : tags;
     const vm = await createOnce(client, { ...request, tags: marked }).catch(nullFor('name-in-use'));
-    if (vm === null) throw exists(name, labels);
+    // A host that has just started may not have known the VM a moment ago.
+    const isFinished = marked !== tags && !vm?.spec.tags?.includes(unfinishedTag);
+    if (vm === null || isFinished) throw exists(name, labels);
     const disks = hardDisksOf(vm).map((disk, index) => [labels[index], { name: disk.name }]);
     note({ id: vm.id, disks: Object.fromEntries(disks) });
     try {
       if (planned['power'] === 'running') await start({ client, diagnostics }, vm.id);
     } finally {
       const body = { removeTags: [unfinishedTag] };
-      await patiently(() => client.call('PATCH /v1/vms/:vm', { vm: vm.id, body }));
+      // An error would taint the VM, and its replacement could then take over this very VM.
+      await patiently(() => client.call('PATCH /v1/vms/:vm', { vm: vm.id, body })).catch(() => {
+        const detail = `Remove it by hand. Until then, another state can take the VM over.`;
+        diagnostics.warn(`VM ${name} still has the tag ${unfinishedTag}`, detail);
+      });
     }
   } finally {
     begun.delete(name);

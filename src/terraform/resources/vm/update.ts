@@ -12,13 +12,16 @@ import type { Work } from '../resource.ts';
 import { type Disks, disksOf, hardDisksOf, requestOf } from './definition.ts';
 import { start, stop } from './power.ts';
 
+const roundingBytes = 2 ** 20;
+
 /** What destroys data comes after everything that the cluster may refuse. */
 export async function changeVm(work: Work, prior: Values): Promise<void> {
   const { client, config, planned } = work;
   const vm = String(prior['id']);
+  const present = await presentDisks(work, vm, disksOf(prior));
   if (planned['power'] === 'off' && prior['power'] !== 'off') await stop(work, vm);
-  const disks = await addDisks(work, vm, disksOf(prior));
-  await moveDisks(work, vm, disksOf(prior));
+  const disks = await addDisks(work, vm, present);
+  await moveDisks(work, vm, present);
   await changeDrives(work, vm, prior);
   await changeSettings(work, vm, disks);
   for (const [label, { name }] of Object.entries(disks)) {
@@ -27,6 +30,21 @@ export async function changeVm(work: Work, prior: Values): Promise<void> {
     await taskResult(client, await client.call('DELETE /v1/vms/:vm/disks/:disk', place));
   }
   if (planned['power'] === 'running' && prior['power'] !== 'running') await start(work, vm);
+}
+
+/** A saved plan may be old, and the name of a removed disk is used again. Throws if a disk is no longer the planned one. */
+async function presentDisks({ client, config }: Work, vm: string, before: Disks): Promise<Disks> {
+  const live = hardDisksOf(await client.vm(vm));
+  const entries = Object.entries(before).filter(([label, { name, sizeBytes }]) => {
+    const disk = live.find((one) => one.name === name);
+    const isKept = label in disksOf(config);
+    if (disk === undefined && !isKept) return false;
+    const differenceBytes = Math.abs(Number(valueAt(disk, 'sizeBytes')) - Number(sizeBytes));
+    if (disk === undefined || (!isKept && differenceBytes >= roundingBytes))
+      throw new Error(`Disk "${label}" has changed since the plan. Plan again.`);
+    return true;
+  });
+  return Object.fromEntries(entries);
 }
 
 /** Returns the old and the new disks, each with its name. */
