@@ -250,7 +250,7 @@ const table = {
       return Object.keys(operations).filter((name) => !ofHosts.includes(name));
     },
     async run({ client, testbed, vm }) {
-      const host = testbed.host(vm.host as string);
+      const host = testbed.host(vm.host);
       writeFileSync(join(host.folder, 'update.sh'), '#!/bin/sh\nsleep 1\n', { mode: 0o700 });
       const body = { hosts: [host.name], reboot: 'never', allowDowntime: true } as const;
       await client.call('POST /v1/cluster/update', { body });
