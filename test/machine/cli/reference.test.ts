@@ -40,7 +40,7 @@ it('the manual names only commands and options that exist', () => {
   ]
     .filter((page) => page.endsWith('.md'))
     .map((page) => readFileSync(join(root, page), 'utf8').replaceAll('\\\n', ''))
-    .flatMap((text) => text.match(/(?<=(?:^ *|`|[$|] )holdfast )[^`\n#|;&>]+/gm) ?? []);
+    .flatMap((text) => text.match(/(?<=(?:^ *|`|[$|] )holdfast )(?!=)[^`\n#|;&>]+/gm) ?? []);
   expect(lines).toContain('vm list');
   const program = silentProgram();
   const wrong = lines.filter((line) => {
