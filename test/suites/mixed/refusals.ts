@@ -63,6 +63,9 @@ export function isExpected({ code, message }: ApiError, step: Step, index: numbe
   if (operations[index] === 'drill' && message.startsWith('The drill is refused')) return true;
   if (operations[1 - index] === 'drill' && faults.power.errors.some((one) => one === code))
     return true;
+  // With a second host lost beside the drilled one, no new object gets a majority.
+  const isAlone = operations[1 - index] === 'drill' && (fault === 'power' || fault === 'daemon');
+  if (isAlone && code === 'policy-unsatisfiable') return true;
   const causes = [operations[1 - index], fault];
   return refusals.some(
     ({ of, beside, error }) =>
