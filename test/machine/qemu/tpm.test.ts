@@ -3,7 +3,7 @@
 
 import { execFileSync } from 'node:child_process';
 import { once } from 'node:events';
-import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { connect } from 'node:net';
 import { join } from 'node:path';
 import { beforeAll, expect, test } from 'vitest';
@@ -121,8 +121,14 @@ test("state in swtpm's own formats is taken over, and unknown content is never r
     ...['socket', '--tpm2', '--tpmstate', `backend-uri=file://${single}`],
     ...['--server', `type=unixio,path=${socket}`, '--flags', 'not-need-init,startup-clear'],
   ]);
-  await until(() => existsSync(socket));
-  const direct = connect(socket);
+  // The socket's file exists before swtpm listens on it.
+  const direct = await until(() => {
+    const attempt = connect(socket);
+    return once(attempt, 'connect').then(
+      () => attempt,
+      () => null,
+    );
+  });
   direct.write(defineIndex(4));
   await once(direct, 'data');
   direct.destroy();
