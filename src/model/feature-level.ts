@@ -15,7 +15,7 @@ import { templateNeed } from './vm/template.ts';
 import { scratchNeed } from './vm/vm.ts';
 
 /** The highest level that this build supports. */
-export const supportedLevel = 3;
+export const supportedLevel = 4;
 
 /** The entries of a record's `needs` that this build understands. */
 export const knownNeeds: readonly string[] = [
