@@ -115,7 +115,7 @@ async function cleanUp() {
     left = processesOfRun();
   }
   detachLoopDevices();
-  for (const one of foldersOfRun()) rmSync(one, { recursive: true, force: true, maxRetries: 5 });
+  for (const one of foldersOfRun()) rmSync(one, { recursive: true, force: true });
   return left;
 }
 

@@ -209,8 +209,9 @@ export interface Guest {
   /** Null if unknown at the moment. */
   usage?(): Promise<GuestUsage | null>;
   handle(onEvent: (event: GuestEvent) => void): void;
-  /** Releases the guest without touching it: the daemon stops, the guard continues. */
-  detach(): void;
+  /** Releases the guest without touching it: the daemon stops, the guard continues. Resolves when the writes to
+   * the guest's files have ended, or their device has hung for seconds. Never rejects. */
+  detach(): Promise<void>;
 }
 
 export interface GuestDriver {

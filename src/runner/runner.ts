@@ -213,9 +213,10 @@ export function createRunner(context: RunnerContext): Runner {
       ]);
       vms.close();
       await Promise.all([starter.drain(), parts.features.standbys.discardAll()]);
-      for (const entry of vms.all()) entry.guest?.detach();
+      const detached = [...vms.all()].map((entry) => entry.guest?.detach());
       const open = [...vms.all()].flatMap((entry) => entry.disks ?? []);
       await Promise.allSettled([
+        ...detached,
         ...open.map((one) => one.close()),
         ...[...vms.all()].map((entry) => closeRelays(entry)),
       ]);

@@ -60,7 +60,7 @@ describe('a real cluster', () => {
   it('lets the guest run on while its daemon is killed and started again', async () => {
     const guest = await started('host-2');
     const { boots } = cluster.reports('host-2', vm);
-    cluster.killDaemon('host-2');
+    await cluster.killDaemon('host-2');
     await cluster.boot('host-2');
     await goesOn('host-2');
     expect(cluster.guestOf('host-2', vm)).toBe(guest);
@@ -71,8 +71,8 @@ describe('a real cluster', () => {
   it('pauses the guest whose objects lost their majority, and lets it go on when a host is back', async () => {
     const guest = cluster.guestOf('host-2', vm) as number;
     const { boots } = cluster.reports('host-2', vm);
-    cluster.killDaemon('host-1');
-    cluster.killDaemon('host-3');
+    await cluster.killDaemon('host-1');
+    await cluster.killDaemon('host-3');
     await until('the guest stands still', () => stateOf(guest) === 'T');
     await cluster.boot('host-3');
     await until('the guest runs again', () => stateOf(guest) === 'S' || stateOf(guest) === 'R');
@@ -142,7 +142,7 @@ describe('a real cluster', () => {
       },
     });
     vm = id;
-    cluster.killDaemon('host-3');
+    await cluster.killDaemon('host-3');
     await started('host-1');
     expect(await show()).toMatchObject({ power: 'running', detached: ['disk1'] });
     expect(cluster.said('host-1', vm)).not.toMatch(/^holdfast: disks /m);

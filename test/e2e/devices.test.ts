@@ -45,7 +45,7 @@ beforeAll(async () => {
         status: 0,
         out: expect.stringContaining('Restart the daemon'),
       });
-      cluster.killDaemon(host);
+      await cluster.killDaemon(host);
       await cluster.boot(host);
     }),
   );
@@ -158,7 +158,7 @@ it('may be missing when the daemon starts, and are used when they are there', as
   const away = `${place('host-2')}.away`;
   renameSync(place('host-2'), away);
   await losesOnlyIts('host-2');
-  cluster.killDaemon('host-2');
+  await cluster.killDaemon('host-2');
   await cluster.boot('host-2');
   await losesOnlyIts('host-2');
   renameSync(away, place('host-2'));
@@ -179,7 +179,7 @@ async function putBack(
   // Not among the cluster's files, where copies are looked for.
   const image = `${cluster.folder}.image`;
   const lastRun = () => ageOf(folder).runs.at(-1)?.[0] as string;
-  cluster.killDaemon(host);
+  await cluster.killDaemon(host);
   cpSync(folder, image, { recursive: true });
   const before = lastRun();
   await cluster.boot(host);
@@ -188,7 +188,7 @@ async function putBack(
     const { remembered } = ageOf(join(cluster.folder, 'host-1', 'data', 'store'));
     return lastRun() !== before && remembered.some(({ run }) => run === lastRun());
   });
-  cluster.killDaemon(host);
+  await cluster.killDaemon(host);
   rmSync(folder, { recursive: true });
   renameSync(image, folder);
   await cluster.boot(host);
@@ -202,7 +202,8 @@ it('are not used as they were some time ago', async () => {
 
 it('may be replaced by an empty one, which the copy is made anew on', async () => {
   const before = await client.call('GET /v1/objects/:object', { object: 'db/disk0' });
-  rmSync(place('host-2'), { recursive: true });
+  // In one step, because the daemon tries the device every few seconds.
+  renameSync(place('host-2'), `${place('host-2')}.replaced`);
   mkdirSync(place('host-2'));
   await losesOnlyIts('host-2');
   expect((await addDevice('host-2', '--skip-mount-check')).out).toContain(

@@ -192,7 +192,7 @@ describe('holdfast disk serve', () => {
 
   it('ends with its daemon, and says so', async () => {
     const service = await serve('host-2');
-    cluster.killDaemon('host-2');
+    await cluster.killDaemon('host-2');
     expect(await service.exited).not.toBe(0);
     expect(service.text.err).toMatch(/Lost the connection .*no longer served/);
     await cluster.boot('host-2');

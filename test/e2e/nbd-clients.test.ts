@@ -54,7 +54,7 @@ const stateOfCopy = async (host: string): Promise<string> => {
 async function killAndReturn(): Promise<void> {
   // Whoever uses it is in the middle of that by then.
   await new Promise((resolve) => void setTimeout(resolve, 300));
-  cluster.killDaemon(victim);
+  await cluster.killDaemon(victim);
   await until(
     'the disk does without the copy',
     async () => (await stateOfCopy(victim)) !== 'active',

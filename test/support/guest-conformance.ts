@@ -118,7 +118,7 @@ export function guestConformance(open: OpenDriver): void {
       const runDir = tempFolder();
       const guest = await (await open(runDir)).start(launchOf(null));
       await guest.expectRestart(true);
-      guest.detach();
+      await guest.detach();
       // The next daemon presses the power button by itself.
       const [found] = await (await open(runDir)).recover();
       expect(await exitOf(found)).toMatchObject({
@@ -160,7 +160,7 @@ export function guestConformance(open: OpenDriver): void {
       const longDeadlineMs = Math.floor(clock.now() + 2 * farMs);
       await before.extendAndConfirm(longDeadlineMs);
       before.extend(clock.now() + farMs);
-      before.detach();
+      await before.detach();
       const pid = guestPid(runDir);
 
       const [running, ...others] = await (await open(runDir)).recover();
@@ -173,7 +173,7 @@ export function guestConformance(open: OpenDriver): void {
       expect(numbers(seen)[0]).toBeGreaterThan(numbers(seenBefore).at(-1) as number);
       expect(guestPid(runDir)).toBe(pid);
       await running?.pause();
-      running?.detach();
+      await running?.detach();
 
       const second = await open(runDir);
       const [paused] = await second.recover();
@@ -187,14 +187,14 @@ export function guestConformance(open: OpenDriver): void {
         await paused?.powerDown().catch(() => null);
         return lines(seenLater).includes('off');
       });
-      paused?.detach();
+      await paused?.detach();
       await until(() => stateOf(pid) === null);
 
       const third = await open(runDir);
       const [ended] = await third.recover();
       expect(await exitOf(ended as Guest)).toMatchObject({ clean: true });
       expect(ended?.state).toBe('exited');
-      ended?.detach();
+      await ended?.detach();
       // Every new daemon is told of the end, until one clears the guest away.
       const [still] = await (await open(runDir)).recover();
       expect(still?.state).toBe('exited');
@@ -219,7 +219,7 @@ export function guestConformance(open: OpenDriver): void {
       await guest.attachDisk(late);
       await until(() => lines(seen).includes('disks disk0 disk1'));
       await guest.attachDisk(late);
-      guest.detach();
+      await guest.detach();
 
       const [found] = await (await open(runDir)).recover();
       expect(found?.disks).toEqual(['disk0', 'disk1']);
@@ -303,7 +303,7 @@ export function guestConformance(open: OpenDriver): void {
       const runDir = tempFolder();
       const guest = await (await open(runDir)).start(launchOf(null));
       const log = join(runDir, guest.vm, 'guest.log');
-      guest.detach();
+      await guest.detach();
       unlinkSync(log);
       symlinkSync(log, log);
       for (const pid of processesWith(`${runDir}/`)) process.kill(pid, 'SIGKILL');
@@ -341,7 +341,7 @@ export function guestConformance(open: OpenDriver): void {
       await guest.powerOff();
       expect(stateOf(pid)).toBe(null);
       expect(guest.state).toBe('exited');
-      guest.detach();
+      await guest.detach();
       const [off] = await (await open(runDir)).recover();
       expect(await exitOf(off as Guest)).toMatchObject({ clean: true });
       await off?.kill();
@@ -353,7 +353,7 @@ export function guestConformance(open: OpenDriver): void {
       const runDir = tempFolder();
       const guest = await (await open(runDir)).start(launchOf(null));
       const pid = guestPid(runDir);
-      guest.detach();
+      await guest.detach();
       const [found] = await (await open(runDir)).recover();
       await expect(guest.pause()).rejects.toMatchObject({ code: 'unreachable' });
       await found?.resume(clock.now() + farMs);
@@ -362,13 +362,22 @@ export function guestConformance(open: OpenDriver): void {
       await expectNothingLeft(runDir);
     });
 
+    test('has its launch record written by the time that it is let go', async () => {
+      const runDir = tempFolder();
+      const guest = await (await open(runDir)).start(launchOf(null));
+      const written = guest.expectRestart(true);
+      await guest.detach();
+      const record = readFileSync(join(runDir, guest.vm, 'launch.json'), 'utf8');
+      expect(JSON.parse(record)).toMatchObject({ comesUp: false, restarts: true });
+      await written;
+    });
+
     test('of which no file is left is ended when a daemon starts', async () => {
       const runDir = tempFolder();
       const guest = await (await open(runDir)).start(launchOf(null));
       const pid = guestPid(runDir);
-      guest.detach();
-      // Again where the driver was just writing that the guest is heard.
-      rmSync(join(runDir, guest.vm), { recursive: true, maxRetries: 5, retryDelay: 20 });
+      await guest.detach();
+      rmSync(join(runDir, guest.vm), { recursive: true });
       const driver = await open(runDir);
       expect(await driver.recover()).toEqual([]);
       await until(() => stateOf(pid) === null);
@@ -380,7 +389,7 @@ export function guestConformance(open: OpenDriver): void {
       const { runDir, guest, seen } = await countingGuest(open);
       process.kill(guestPid(runDir), 'SIGTERM');
       expect(await until(() => typed(seen, 'exited'))).toMatchObject({ clean: false });
-      guest.detach();
+      await guest.detach();
       // A daemon that was not there when it happened is told, too.
       const [ended] = await (await open(runDir)).recover();
       expect(await exitOf(ended as Guest)).toMatchObject({ clean: false });

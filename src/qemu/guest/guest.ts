@@ -368,9 +368,11 @@ export class QemuGuest implements Guest {
     return this.#killing;
   }
 
-  detach(): void {
+  async detach(): Promise<void> {
     this.#disconnect();
     this.#context.gone(this, null);
+    // The next daemon reads the launch record, and writes it too.
+    await settlesWithin(this.#context.clock, filesTimeoutMs, this.#launch.idle);
   }
 
   async #kill(): Promise<void> {

@@ -18,6 +18,7 @@ import { fileURLToPath } from 'node:url';
 import { afterEach, beforeEach, expect, vi } from 'vitest';
 import { labOf } from '../../../src/cli/demo/network.ts';
 import { namespacesOf, removeNamespaces } from '../../../src/lab/infra/namespaces.ts';
+import { until } from './real-cluster.ts';
 
 const program = fileURLToPath(new URL('../../../bin/holdfast', import.meta.url));
 
@@ -32,13 +33,17 @@ afterEach(async () => {
     await once(child, 'exit');
   }
   // What a failing demo has left names the folder of this test.
-  for (const line of processesLeft()) {
-    try {
-      process.kill(Number(line.split(' ')[0]), 'SIGKILL');
-    } catch {
-      // It has ended by itself.
+  await until('nothing writes into the folder any more', () => {
+    const left = processesLeft();
+    for (const line of left) {
+      try {
+        process.kill(Number(line.split(' ')[0]), 'SIGKILL');
+      } catch {
+        // It has ended by itself.
+      }
     }
-  }
+    return left.length === 0;
+  });
   await removeNamespaces(labOf(folder));
   rmSync(join(folder, '..'), { recursive: true, force: true });
 });

@@ -146,9 +146,13 @@ export class RealCluster {
     return join(this.folder, `${host}.log`);
   }
 
-  /** SIGKILL of the daemon alone. */
-  killDaemon(host: string): void {
+  /** SIGKILL of the daemon alone. Resolves when it has ended, and so writes nothing more. */
+  async killDaemon(host: string): Promise<void> {
+    const child = this.daemons.get(host);
+    const isAlive = child !== undefined && child.exitCode === null && child.signalCode === null;
+    const ended = isAlive ? once(child, 'exit') : null;
     this.#kill(join(this.folder, host, 'config.yaml'));
+    await ended;
   }
 
   /** Tells the daemon to end, as an upgrade does, and waits until it has. */

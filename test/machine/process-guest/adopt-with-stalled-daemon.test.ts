@@ -17,7 +17,7 @@ test.each([0, 2000])(
       launchOf(null, { boot: 'disk' }),
     );
     const pid = guestPid(runDir);
-    guest.detach();
+    await guest.detach();
     let times = 0;
     const slow: Clock = {
       ...clock,

@@ -47,7 +47,7 @@ test('a guest counts on from its last number, under the new epoch, also for a la
   expect((await there.guest.usage()).residentBytes).toBeGreaterThan(0);
   await expectNothingLeft(one.runDir);
 
-  there.guest.detach();
+  await there.guest.detach();
   const [adopted] = await two.restart();
   expect(adopted).toMatchObject({ epoch: 5, state: 'running', wasMigrating: false });
   const back = await migrate(adopted, two, one, launch);
@@ -97,8 +97,8 @@ test.each(['converged', 'finished'])(
     const { one, two, guest, begin } = await running();
     const { arrived, outgoing, transfer } = await begin();
     await (step === 'converged' ? outgoing.converged() : transfer());
-    guest.detach();
-    arrived.detach();
+    await guest.detach();
+    await arrived.detach();
     expect(await two.restart()).toEqual([]);
     // A starting daemon does not wait long for the removal of the files.
     await vi.waitFor(() => expectNothingLeft(two.runDir), 30_000);
@@ -135,7 +135,7 @@ test('a machine that cannot be reproduced is refused with the reason', async () 
   await guest.expectRestart(true);
   await expect(guest.machineState()).rejects.toThrow('shutting down for a reboot');
 
-  guest.detach();
+  await guest.detach();
   const path = runFiles(one.runDir, launch.vm).launch;
   const { machine: _, ...older } = JSON.parse(readFileSync(path, 'utf8'));
   writeFileSync(path, JSON.stringify(older));

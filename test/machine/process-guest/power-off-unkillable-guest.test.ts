@@ -21,7 +21,7 @@ test('a power-off that outlasts its daemon is reported as a clean exit by the ne
   freezeGuards(runDir);
   fast.speedUp();
   await expect(guest.powerOff()).rejects.toMatchObject({ code: 'timeout' });
-  guest.detach(); // the daemon ends
+  await guest.detach(); // the daemon ends
   const [found] = await (await driverOf(shell(script), { runDir, clock: quick })).recover();
   if (found === undefined) throw new Error('it is not found');
   const seen = events(found);

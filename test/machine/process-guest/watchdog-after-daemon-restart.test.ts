@@ -14,7 +14,7 @@ function host(program: Parameters<typeof driverOf>[0]) {
   return {
     open,
     async restarted(guest: Guest): Promise<Guest> {
-      guest.detach();
+      await guest.detach();
       const [found] = await (await open()).recover();
       if (found === undefined) throw new Error('its guest is not found');
       return found;

@@ -56,7 +56,7 @@ describe('the CD-ROM drive', { timeout: patience }, () => {
     await first.reset();
     await until(() => serial(host) === 'CD');
     await first.pause();
-    first.detach();
+    await first.detach();
 
     const [guest] = await (await qemuHost(host.runDir)).driver.recover();
     await guest.setCdromEjected(false);

@@ -70,7 +70,7 @@ describe('QEMU', { timeout: patience }, () => {
     // The same without QMP's word, because no daemon listened: from the log alone.
     const unheard = await driver.start(launchOf(null));
     const pid = guestPid(runDir);
-    unheard.detach();
+    await unheard.detach();
     process.kill(pid, 'SIGTERM');
     await until(() => !existsSync(`/proc/${pid}`));
     const [ended] = await (await driverIn(runDir)).recover();

@@ -114,7 +114,7 @@ describe('an absent disk', { timeout: patience }, () => {
     // The guest counts on /dev/vda, and waits while that has size zero.
     const before = events(first);
     await until(() => lines(before).some((line) => line.startsWith('error open /dev/vda')));
-    first.detach();
+    await first.detach();
 
     const [guest] = await (await qemuHost(runDir)).driver.recover();
     const seen = events(guest);

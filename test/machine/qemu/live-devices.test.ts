@@ -46,7 +46,7 @@ const iops = async (host) => (await ask(host, 'query-block')).map(({ inserted })
 const cardsOf = async (guest) => (await guest.devices.nics()).map(({ name }) => name);
 
 async function restarted(guest, host) {
-  guest.detach();
+  await guest.detach();
   const [next] = await host.restart();
   await until(() => next.hasResponded);
   return next;
@@ -97,7 +97,7 @@ describe('a QEMU guest', { timeout: patience }, () => {
       machine({ bootOrder: ['disk1'], settings: { watchdog: true } }),
     );
     expect(await booted(one)).toBe('S');
-    guest.detach();
+    await guest.detach();
     // Through PCI configuration space: the fast clock, and then the enable bit.
     const writes = ['w 0xcf8 0x8000d060', 'h 0xcfc 4', 'w 0xcf8 0x8000d068', 'b 0xcfc 2'];
     for (const write of writes) await monitor(one, `o /${write}`);

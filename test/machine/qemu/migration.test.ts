@@ -105,7 +105,7 @@ describe('a QEMU guest', { timeout: patience }, () => {
         await (stopped === 'postmigrate' ? transfer() : outgoing.converged());
         expect(await status()).toBe(stopped);
         if (isRestarted) {
-          guest.detach();
+          await guest.detach();
           [guest] = await one.restart();
           expect(guest.state).toBe('paused');
           await guest.resume(clock.now() + farMs);

@@ -104,7 +104,7 @@ describe.runIf(isRoot)('a bridged card', { timeout: patience }, () => {
   test('has its own tap under each daemon, and leaves none after a crash', async () => {
     addBridge();
     const hosts = [await qemuHost(), await qemuHost()];
-    for (const { driver } of hosts) (await driver.start(withNic({ bridge: 'br0' }))).detach();
+    for (const { driver } of hosts) await (await driver.start(withNic({ bridge: 'br0' }))).detach();
     expect(taps()).toHaveLength(2);
     for (const { runDir } of hosts) process.kill(guardPid(runDir), 'SIGKILL');
     await until(() => taps().length === 0);
@@ -113,7 +113,7 @@ describe.runIf(isRoot)('a bridged card', { timeout: patience }, () => {
   test.each(['down nomaster', 'down'])('is attached by the next daemon (%s)', async (state) => {
     addBridge();
     const { driver, runDir } = await qemuHost();
-    (await driver.start(withNic({ bridge: 'br0' }))).detach();
+    await (await driver.start(withNic({ bridge: 'br0' }))).detach();
     ip(`link set ${taps()[0].ifname} ${state}`);
     forget();
     await (await qemuHost(runDir)).driver.recover();

@@ -2,7 +2,15 @@
 // conditions, and the certainty that no process outlives a test, whatever became of it.
 
 import { type ChildProcess, execFileSync, spawn, spawnSync } from 'node:child_process';
-import { copyFileSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
+import {
+  copyFileSync,
+  existsSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+} from 'node:fs';
 import { connect, type Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
@@ -157,7 +165,11 @@ export async function cleanUp(): Promise<void> {
 /** Runs after each test file. */
 export function removeFolders(): void {
   compiled.clear();
-  for (const folder of folders.splice(0)) rmSync(folder, { recursive: true, force: true });
+  for (const folder of folders.splice(0).filter((one) => existsSync(one))) {
+    // The drivers live on in this process. A write that one has queued finds no folder to create its file in.
+    renameSync(folder, `${folder}.gone`);
+    rmSync(`${folder}.gone`, { recursive: true });
+  }
 }
 
 /** Speaks in lines with whatever listens at a Unix socket, and keeps all that it heard. */

@@ -11,7 +11,7 @@ test('a guard that does not answer does not keep the other guests waiting', asyn
   const runDir = tempFolder();
   const daemon = () => driverOf(shell('while :; do sleep 1; done'), { runDir });
   const guest = await (await daemon()).start(launchOf(null, { deadlineMs: clock.now() + 5000 }));
-  guest.detach();
+  await guest.detach();
   for (const pid of processesWith(`${runDir}/`)) endWithItsGroup(pid);
   freezeGuards(runDir);
   const next = await daemon();

@@ -95,7 +95,7 @@ it('backs up one instant of a guest that outlives the worker and the daemon', as
   expect((await killed.ended()).error?.message).toContain('The backup worker has exited');
 
   const orphaned = await stalledBackup();
-  cluster.killDaemon(host);
+  await cluster.killDaemon(host);
   process.kill(orphaned.worker, 'SIGKILL');
   await cluster.boot(host);
   await guestWrites();

@@ -51,7 +51,7 @@ test('the source survives each fault at each moment', { timeout: 900_000 }, asyn
       if (fault === 'target dies') await arrived.kill();
       if (fault === 'target freezes') await arrived.pause();
       if (fault === 'daemon ends') {
-        guest.detach();
+        await guest.detach();
         [guest] = await one.restart();
         await guest.resume(clock.now() + farMs);
       } else await outgoing.abort();

@@ -57,7 +57,7 @@ it('all hosts refuse a certificate that was rotated out, and the guest runs on',
   const second = copyOf('host-2');
   await cluster.stopDaemon('host-3');
   await api.call('POST /v1/hosts/:host/certificate/rotate', { host: 'host-2' });
-  cluster.killDaemon('host-2');
+  await cluster.killDaemon('host-2');
   await cluster.boot('host-2');
   await cluster.boot('host-3');
   await expectRefused('host-3', second, 3);

@@ -186,7 +186,7 @@ export class GuestHandle implements Guest {
     if (this.#daemon.isAlive) this.#guest.attach(this.#daemon, onEvent);
   }
 
-  detach(): void {
+  async detach(): Promise<void> {
     if (this.#daemon.isAlive) this.#guest.detach();
   }
 }

@@ -144,7 +144,7 @@ test('a capture keeps its instant, or breaks and leaves the guest alone', {
   await countOn();
   await expect(orphaned.instant.assertPreserved()).rejects.toThrow('could not be preserved');
   expect(lines(seen).filter((line) => line.startsWith('error'))).toEqual([]);
-  guest.detach();
+  await guest.detach();
   [guest] = await (await openDriver()).recover();
   seen = events(guest);
   expect(guest.copyBeforeWrite?.isUnsettled).toBe(true);

@@ -73,7 +73,7 @@ describe('layers', { timeout: patience }, () => {
     for (const [{ name }, outcome] of merges) {
       await mergeUntilHeld(guest.layers, name);
       expect(lines(seen).filter((line) => /^(error|verify)/.test(line))).toEqual([]);
-      guest.detach();
+      await guest.detach();
       [guest] = await two.restart();
       seen = events(guest);
       expect(guest.layers.unsettled).toEqual({ kind: 'merge', disk: 'disk0', layer: name });
