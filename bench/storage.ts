@@ -10,6 +10,7 @@ import { benchDirect, benchDisk, benchReplicas } from './storage/disk.ts';
 import { benchGuest } from './storage/guest.ts';
 import { benchFlip, benchGet, benchSet } from './storage/metadata.ts';
 import { positionals } from './storage/options.ts';
+import { endRealSizes, realSizeParts } from './storage/sizes/parts.ts';
 
 const parts = {
   set: benchSet,
@@ -19,7 +20,14 @@ const parts = {
   replicas: benchReplicas,
   guest: benchGuest,
   direct: benchDirect,
+  ...realSizeParts,
 };
-await runParts(parts, positionals, ['set', 'disk']);
+// The parts at real sizes share their disks, so they run last, and in their own order.
+const realSizes = Object.keys(realSizeParts);
+const chosen = positionals
+  .flatMap((name) => (name === 'sizes' ? realSizes : name))
+  .sort((a, b) => realSizes.indexOf(a) - realSizes.indexOf(b));
+await runParts(parts, chosen, ['set', 'disk', ...realSizes]);
+await endRealSizes();
 // Connections of our own may still be open.
 process.exit();

@@ -5,22 +5,33 @@ import { join } from 'node:path';
 import { createClient } from '../../src/api/client/client.ts';
 import { changeConfig, type HostSettings } from '../../src/lab/infra/config-file.ts';
 import { run } from '../../src/lab/program.ts';
-import { type Child, program, start, waitFor } from './processes.ts';
+import { type Child, program as ownProgram, start, waitFor } from './processes.ts';
 
 export const hostNames = ['h1', 'h2', 'h3'];
 export const withoutQemu = { hypervisor: { driver: 'process' } };
 
-/** `network`: the first three numbers of the addresses. Commands go to the first daemon. */
+/** `network`: the first three numbers of the addresses. Commands go to the first daemon. `program`: the
+ * `bin/holdfast` of a built checkout. */
 export async function startDaemons(
   folder: string,
   network: string,
   settings: HostSettings,
   env = {},
+  program = ownProgram,
 ) {
-  const socket = join(folder, 'h1/data/run/api.sock');
-  const command = [program, '--socket', socket];
-  const client = createClient([socket]);
+  const socketOf = (name: string) => join(folder, name, 'data/run/api.sock');
+  const command = [program, '--socket', socketOf('h1')];
+  const clientOf = (name: string) => createClient([socketOf(name)]);
+  const client = clientOf('h1');
   const processes: Child[] = [];
+  /** Starts a host's daemon, which takes the place of its last one in `processes`. */
+  const startHost = (name: string): Child => {
+    const cwd = join(folder, name);
+    const args = ['host', 'run', '--config', join(cwd, 'config.yaml')];
+    const daemon = start([program, ...args], `${cwd}.log`, { env, cwd });
+    processes[hostNames.indexOf(name)] = daemon;
+    return daemon;
+  };
   for (const [index, name] of hostNames.entries()) {
     const [cwd, address] = [join(folder, name), `${network}.${index + 1}`];
     const make =
@@ -29,10 +40,8 @@ export async function startDaemons(
         : ['host', 'join', '--token', await client.createToken(), '--name'];
     const addresses = ['--storage-address', `${address}:7480`, '--ha-address', `${address}:7481`];
     await run([program, ...make, name, '--dir', cwd, ...addresses]);
-    const config = join(cwd, 'config.yaml');
-    changeConfig(config, settings);
-    const daemon = start([program, 'host', 'run', '--config', config], `${cwd}.log`, { env, cwd });
-    processes.push(daemon);
+    changeConfig(join(cwd, 'config.yaml'), settings);
+    const daemon = startHost(name);
     const isOnline = async () =>
       (await client.hosts()).filter(({ storage }) => storage === 'reachable').length > index;
     await waitFor(`${name} is online`, isOnline, daemon, 100);
@@ -43,5 +52,5 @@ export async function startDaemons(
       'the VM is removed',
       async () => (await holdfast('vm', 'remove', name).catch(() => null)) !== null,
     );
-  return { processes, client, command, holdfast, removeVm };
+  return { processes, client, clientOf, startHost, command, holdfast, removeVm };
 }

@@ -1,14 +1,13 @@
 // The disk parts of the storage benchmark: the workloads, the systems that run each, and the table of goals.
 
-import { once } from 'node:events';
-import { mkdirSync } from 'node:fs';
-import path from 'node:path';
 import { setTimeout } from 'node:timers/promises';
-import { endAll, start } from '../harness/processes.ts';
-import { heading, row } from '../harness/report.ts';
-import { median, round, spread } from '../harness/statistics.ts';
+import { endAll } from '../harness/processes.ts';
+import { heading } from '../harness/report.ts';
+import { round } from '../harness/statistics.ts';
+import { atLeast, atMost, type Goal, goalRow } from './goals.ts';
 import type { Load } from './nbd.ts';
 import { ms, options, repetitions } from './options.ts';
+import { profiled } from './profile.ts';
 import { divided, type Figure, figuresOf, measure, print } from './results.ts';
 import {
   bare,
@@ -20,17 +19,18 @@ import {
   many,
   mirrored,
   nbdkit,
+  ofOther,
   qemuDirect,
   qemuNbd,
   type System,
   startSystems,
   triple,
   wholeDisk,
+  withOther,
 } from './systems.ts';
 
 type Shape = Omit<Load, 'ms'> & { readonly what: string };
 type Workload = [Shape, systems: string[]];
-type Goal = [text: string, isMet: (value: number) => boolean];
 
 export const warmUpMs = 500;
 const small = { blockBytes: 4096, depth: 16 };
@@ -89,9 +89,9 @@ export const benchDirect = () =>
 
 /** V8 needs some seconds of each kind of request to compile the data path. */
 export async function warmUp(systems: Map<string, System>) {
-  for (const name of [mirrored, triple, local]) {
+  for (const name of [mirrored, triple, local].flatMap(withOther)) {
     for (const shape of [shapes.smallReads, shapes.durableWrites, shapes.smallWrites]) {
-      await systems.get(name)?.run({ ...shape, ms: name === local ? 300 : 2000 });
+      await systems.get(name)?.run({ ...shape, ms: name.startsWith(local) ? 300 : 2000 });
     }
     await systems.get(name)?.flush();
   }
@@ -102,10 +102,10 @@ async function runAll(part: string, all: Workload[]) {
   const chosen = all.map(
     ([shape, names]): Workload => [
       shape,
-      names.filter((name) => only.test(`${shape.what}: ${name}`)),
+      names.flatMap(withOther).filter((name) => only.test(`${shape.what}: ${name}`)),
     ],
   );
-  const { systems, daemons } = await startSystems(
+  const { systems, daemons, otherDaemons } = await startSystems(
     part,
     chosen.flatMap(([, names]) => names),
   );
@@ -135,6 +135,7 @@ async function runAll(part: string, all: Workload[]) {
       }
     }
     await daemons?.assertInSync();
+    await otherDaemons?.assertInSync();
     if (repetition + 1 < repetitions) for (const system of cold) await system.run(wholeDisk);
   }
   for (const system of systems.values()) await system.stop?.();
@@ -145,26 +146,11 @@ async function runAll(part: string, all: Workload[]) {
   console.log(`\nthe latest heartbeat while Holdfast was under load: ${lateMs} ms late`);
 }
 
-/** Records the system's processes with perf(1), which sees all threads and the kernel. */
-async function profiled(title: string, { processes }: System, work: () => Promise<void>) {
-  if (options.profile === undefined) return work();
-  mkdirSync(options.profile, { recursive: true });
-  const file = path.join(options.profile, title.replaceAll(/[ ,]+/g, '-'));
-  const pids = processes.map(({ pid }) => pid).join(',');
-  const args = ['record', '-g', '-F', '2000', '-p', pids, '-o', `${file}.data`];
-  const perf = start(['perf', ...args], `${file}.log`);
-  const exited = once(perf, 'exit');
-  await work().finally(() => perf.kill('SIGINT'));
-  await exited;
-}
-
 function printGoals() {
   const { smallWrites, singleWrites, durableWrites, largeWrites, largeReads } = shapes;
   const of = ({ what }: Shape, system: string, key?: Figure) => figuresOf(what, system, key);
   const ratio = (shape: Shape, ours: string, theirs: string, key?: Figure) =>
     divided(of(shape, ours, key), of(shape, theirs, key));
-  const atLeast = (goal: number): Goal => [String(goal), (value) => value >= goal];
-  const atMost = (goal: number): Goal => [`at most ${goal}`, (value) => value <= goal];
   const besideCeph = (work: string, shape: Shape, goal?: Goal) =>
     goalRow(work, 'Ceph RBD', ratio(shape, mirrored, ceph), goal);
   const besideLarge = (work: string, shape: Shape) =>
@@ -195,10 +181,9 @@ function printGoals() {
     besideCeph(shape.what, shape);
     goalRow(shape.what, qemuNbd, ratio(shape, mirrored, qemuNbd));
   }
-}
-
-function goalRow(work: string, beside: string, values: number[], goal: Goal = ['', () => true]) {
-  if (values.length === 0) return;
-  const [text, isMet] = goal;
-  row(work, beside, spread(values), isMet(median(values)) ? text : `${text}: **missed**`);
+  for (const shape of Object.values(shapes)) {
+    for (const name of [mirrored, triple, local, many]) {
+      goalRow(`${shape.what}: ${name}`, 'the other checkout', ratio(shape, name, ofOther(name)));
+    }
+  }
 }

@@ -2,7 +2,11 @@
 
 import type { Figures } from '../harness/statistics.ts';
 import type { Load } from './nbd.ts';
-export function fioFigures(output: string, { write, warmUpMs = 0 }: Load): Figures {
+
+export function fioFigures(
+  output: string,
+  { write, warmUpMs = 0 }: Pick<Load, 'write' | 'warmUpMs'>,
+): Figures {
   const json = output.slice(output.indexOf('{'), output.lastIndexOf('}') + 1);
   const [job] = json === '' ? [] : JSON.parse(json).jobs;
   if (job?.error !== 0) throw new Error(`fio failed: ${output.slice(0, 2000)}`);

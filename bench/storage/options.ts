@@ -9,7 +9,9 @@ export const { values: options, positionals } = parseArgs({
   allowPositionals: true,
   options: {
     repetitions: { type: 'string', default: '5' },
-    seconds: { type: 'string', default: '1' },
+    seconds: { type: 'string' },
+    size: { type: 'string', default: '8192' },
+    checkout: { type: 'string' },
     folder: { type: 'string' },
     without: { type: 'string', default: '' },
     accel: { type: 'string', default: 'tcg' },
@@ -19,7 +21,12 @@ export const { values: options, positionals } = parseArgs({
   },
 });
 export const repetitions = Number(options.repetitions);
-export const ms = Number(options.seconds) * 1000;
+export const ms = Number(options.seconds ?? 1) * 1000;
+/** At real sizes a measurement must outlast the caches. */
+export const longMs = Number(options.seconds ?? 5) * 1000;
+export const fullBytes = Number(options.size) * 2 ** 20;
+/** The program of the checkout that is measured beside this one. */
+export const otherProgram = options.checkout && path.resolve(options.checkout, 'bin/holdfast');
 const without = new Set(options.without.split(','));
 const at = makeFolder(options.folder);
 

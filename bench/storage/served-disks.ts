@@ -7,30 +7,46 @@ import { options } from './options.ts';
 
 export type ServedDisks = Awaited<ReturnType<typeof startServedDisks>>;
 
-export async function startServedDisks(folder: string) {
+/** `program`: that of another checkout. */
+export async function startServedDisks(folder: string, program?: string) {
   const symbols = options.profile === undefined ? '' : ' --perf-basic-prof-only-functions';
   const env = { NODE_OPTIONS: recordHeartbeats + symbols };
-  const network = `${options.network}.7`;
-  const { client, processes } = await startDaemons(folder, network, withoutQemu, env);
+  const network = `${options.network}.${program === undefined ? 7 : 8}`;
+  // Thin disks are larger than the device.
+  const settings = { ...withoutQemu, capacity: { overcommitRatio: 100 } };
+  const daemons = await startDaemons(folder, network, settings, env, program);
+  const { client } = daemons;
+  let served = 0;
   return {
-    processes,
+    ...daemons,
     folder,
-    /** Creates a VM with one disk, which h1 serves. Its replicas are on the first hosts. */
-    async serve(vm: string, sizeBytes: number, replicas: number) {
+    /** Creates a VM with one disk. Its replicas are on the first hosts. */
+    async create(vm: string, sizeBytes: number, replicas: number) {
       const policy = { failuresToTolerate: replicas === 1 ? 0 : 1, replicas, stripes: 1 };
       const disks = [{ sizeBytes, policy }];
       const hosts = replicas === 1 ? ['h1'] : hostNames;
       await client.call('POST /v1/vms', {
         body: { name: vm, memoryBytes: 96 * 2 ** 20, disks, hosts },
       });
-      const socket = path.join(folder, `${vm}.sock`);
+    },
+    /** Makes `host` the writer of the VM's disk, until `close`. */
+    async serve(vm: string, host = 'h1') {
+      served += 1;
+      const socket = path.join(folder, `${served}.sock`);
+      const closing = new AbortController();
+      let ended: Promise<unknown>;
       await new Promise((onServing, reject) => {
-        const events = { signal: new AbortController().signal, onServing };
-        client
+        const events = { signal: closing.signal, onServing };
+        ended = daemons
+          .clientOf(host)
           .serveDisk({ vm, disk: 'disk0' }, { socket, readOnly: false }, events)
-          .then((ended) => reject(new Error(`${vm} is not served: ${ended?.message}`)), reject);
+          .then((why) => reject(new Error(`${vm} is not served: ${why?.message}`)), reject);
       });
-      return socket;
+      const close = async (): Promise<void> => {
+        closing.abort();
+        await ended;
+      };
+      return { socket, close };
     },
     /** A disk that has lost a replica is faster, so its figures would be wrong. */
     async assertInSync() {

@@ -8,7 +8,7 @@ import { loader, type Process, start, waitFor } from '../harness/processes.ts';
 import { type Figures, sum } from '../harness/statistics.ts';
 import { startCeph } from './ceph.ts';
 import { type Load, openNbd } from './nbd.ts';
-import { has, newFolder, options } from './options.ts';
+import { has, newFolder, options, otherProgram } from './options.ts';
 import { type ServedDisks, startServedDisks } from './served-disks.ts';
 
 export interface System {
@@ -41,18 +41,16 @@ export const nbdkit = 'nbdkit';
 export const ceph = 'ceph rbd, 2 replicas';
 export const cephTriple = 'ceph rbd, 3 replicas';
 
+/** The name of one of Holdfast's systems when the checkout of --checkout runs it. */
+export const ofOther = (name: string): string => `${name}, other`;
+export const withOther = (name: string): string[] =>
+  otherProgram && name.startsWith('holdfast') ? [name, ofOther(name)] : [name];
+
 /** Starts those of the named systems that are installed and not excluded. */
 export async function startSystems(part: string, names: string[]) {
   const own = (name: string) => newFolder(part, name);
-  let daemons = null as ServedDisks | null;
-  const ours = async (vm: string, sizeBytes: number, replicas: number) => {
-    daemons ??= await startServedDisks(own('holdfast'));
-    const socket = await daemons.serve(vm, sizeBytes, replicas);
-    const client = await openNbd(socket);
-    // The first write to a quiet region waits for its bit to be durable. A longer warm-up would get past that too.
-    const touch = { write: true, blockBytes: 4096, stepBytes: MiB, depth: 64, ms: null };
-    return { ...daemons, ...client, socket, setIntentBits: () => client.run(touch) };
-  };
+  const ours = holdfastSystems(() => startServedDisks(own('holdfast')));
+  const others = holdfastSystems(() => startServedDisks(own('other'), otherProgram));
   const qemu = (name: string, cache: string) => {
     const args = ['-t', '-e', '2', '-f', 'raw', `--cache=${cache}`, '-k'];
     return (
@@ -64,16 +62,10 @@ export async function startSystems(part: string, names: string[]) {
     has('ceph', 'ceph-osd', 'ceph-mon', 'ceph-mgr', 'rbd', 'fio') &&
     startCeph(own('ceph'), `${options.network}.2`, diskBytes, replicas);
   const starters: Record<string, () => false | Promise<System>> = {
-    [mirrored]: () => ours('mirrored', diskBytes, 2),
-    [triple]: () => ours('triple', diskBytes, 3),
-    [local]: () => ours('local', diskBytes, 1),
-    async [many]() {
-      const disks = [];
-      while (disks.length < manyDisks) {
-        disks.push(await ours(`many-${disks.length}`, diskBytes / manyDisks, 2));
-      }
-      return together(disks);
-    },
+    ...ours.starters,
+    ...Object.fromEntries(
+      Object.entries(others.starters).map(([name, one]) => [ofOther(name), one]),
+    ),
     [bare]: () => has('bare', 'openssl') && startBare(own('bare')),
     [qemuNbd]: () => qemu('qemu', 'writeback'),
     [qemuDirect]: () => qemu('direct', 'none'),
@@ -91,7 +83,34 @@ export async function startSystems(part: string, names: string[]) {
     await system.flush();
     systems.set(name, system);
   }
-  return { systems, daemons };
+  return { systems, daemons: ours.daemons(), otherDaemons: others.daemons() };
+}
+
+/** The disks of one cluster, which starts with the first of them. */
+function holdfastSystems(startCluster: () => Promise<ServedDisks>) {
+  let daemons: ServedDisks | null = null;
+  const disk = async (vm: string, sizeBytes: number, replicas: number) => {
+    daemons ??= await startCluster();
+    await daemons.create(vm, sizeBytes, replicas);
+    const { socket } = await daemons.serve(vm);
+    const client = await openNbd(socket);
+    // The first write to a quiet region waits for its bit to be durable. A longer warm-up would get past that too.
+    const touch = { write: true, blockBytes: 4096, stepBytes: MiB, depth: 64, ms: null };
+    return { ...daemons, ...client, socket, setIntentBits: () => client.run(touch) };
+  };
+  const starters = {
+    [mirrored]: () => disk('mirrored', diskBytes, 2),
+    [triple]: () => disk('triple', diskBytes, 3),
+    [local]: () => disk('local', diskBytes, 1),
+    async [many]() {
+      const disks = [];
+      while (disks.length < manyDisks) {
+        disks.push(await disk(`many-${disks.length}`, diskBytes / manyDisks, 2));
+      }
+      return together(disks);
+    },
+  };
+  return { starters, daemons: () => daemons };
 }
 
 /** Removes a system's data from its own cache and from the page cache. Other files stay cached. */

@@ -6,7 +6,7 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
-import { closeSync, mkdirSync, openSync, writeFileSync } from 'node:fs';
+import { closeSync, mkdirSync, openSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { ApiClient } from '../../api/client/client.ts';
 import { HoldfastError } from '../../model/errors.ts';
@@ -73,8 +73,7 @@ export class LocalCeph {
         `osd pool application enable ${pool.name} rbd`,
       ]);
     };
-    const format = (uuid: string, id: number) =>
-      this.#run('ceph-osd', ['-i', String(id), '--mkfs', '--osd-uuid', uuid, '--no-mon-config']);
+    const format = (uuid: string, id: number) => this.#format(id, uuid);
     const made = await Promise.allSettled([monitor(), ...uuids.map(format)]);
     for (const one of made) if (one.status === 'rejected') throw one.reason;
     this.startOsds(...this.osds);
@@ -118,6 +117,10 @@ export class LocalCeph {
     return [...this.#daemons.values()].flatMap(({ pid }) => pid ?? []);
   }
 
+  osdPid(id: number): number | undefined {
+    return this.#daemons.get(`osd.${id}`)?.pid;
+  }
+
   async setMonitors(areUp: boolean): Promise<void> {
     if (areUp) this.#startDaemon('mon', 'a');
     else await this.#kill('mon.a');
@@ -130,6 +133,15 @@ export class LocalCeph {
   /** With SIGKILL. The other OSDs find its port closed, and report it at once. If none is left, nobody does. */
   async stopOsds(...ids: number[]): Promise<void> {
     await Promise.all(ids.map((id) => this.#kill(`osd.${id}`)));
+  }
+
+  /** Gives a stopped OSD an empty device, as after the replacement of a drive. */
+  async wipeOsd(id: number): Promise<void> {
+    const data = join(this.#options.folder, `osd-${id}`);
+    const uuid = readFileSync(join(data, 'fsid'), 'utf8').trim();
+    rmSync(data, { recursive: true });
+    mkdirSync(data, { mode: 0o700 });
+    await this.#format(id, uuid);
   }
 
   freezeOsds(...ids: number[]): void {
@@ -157,6 +169,17 @@ export class LocalCeph {
   /** The daemons have been sent SIGKILL when this returns its promise. */
   async stop(): Promise<void> {
     await Promise.all([...this.#daemons.keys()].map((name) => this.#kill(name)));
+  }
+
+  #format(id: number, uuid: string): Promise<string> {
+    return this.#run('ceph-osd', [
+      '-i',
+      String(id),
+      '--mkfs',
+      '--osd-uuid',
+      uuid,
+      '--no-mon-config',
+    ]);
   }
 
   #userEntry(): string {
