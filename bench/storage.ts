@@ -10,6 +10,7 @@ import { benchDirect, benchDisk, benchReplicas } from './storage/disk.ts';
 import { benchGuest } from './storage/guest.ts';
 import { benchFlip, benchGet, benchSet } from './storage/metadata.ts';
 import { positionals } from './storage/options.ts';
+import { benchScrub } from './storage/scrub.ts';
 import { endRealSizes, realSizeParts } from './storage/sizes/parts.ts';
 
 const parts = {
@@ -20,6 +21,7 @@ const parts = {
   replicas: benchReplicas,
   guest: benchGuest,
   direct: benchDirect,
+  scrub: benchScrub,
   ...realSizeParts,
 };
 // The parts at real sizes share their disks, so they run last, and in their own order.

@@ -196,6 +196,22 @@ groups:
             Check its SMART data and the kernel log, and replace it. `holdfast host show {{ $labels.host }}` shows how
             many components it still has.
 
+      - alert: HoldfastScrubOverdue
+        expr: |
+          max by (job, host, device) (holdfast_device_scrub_age_seconds)
+          and max by (job, host, device) (holdfast_device_scrub_overdue) == 1
+        for: 1h
+        labels:
+          severity: warning
+        annotations:
+          summary: >-
+            Device {{ $labels.device }} of {{ $labels.host }} has had no complete scrub for
+            {{ $value | humanizeDuration }}
+          runbook: >-
+            Bit rot there may go unnoticed. `holdfast host show {{ $labels.host }}` shows the progress, and a component
+            that cannot be read. The scrub catches up after an outage. Otherwise check the device, lower its load, or
+            raise `timings.scrubInterval`.
+
       - alert: HoldfastSlowRecovery
         expr: |
           sum by (job) (increase(holdfast_recovery_duration_seconds_count[30m]))

@@ -8,7 +8,7 @@ it('a damaged store is recreated only after its directory has been emptied', asy
   const clock = new VirtualClock();
   const disk = new TestDisk(clock).attach();
   const restarts: string[] = [];
-  for (const name of ['age', 'registers/superblock.a'])
+  for (const name of ['age', 'scrub', 'registers/superblock.a'])
     await clock.wait(disk.open(name, { create: true }).then((file) => file.close()));
   const watch = watchFailedStore({
     clock,

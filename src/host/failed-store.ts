@@ -8,6 +8,7 @@ import { atTick, type Clock, type Timer } from '../ports/clock.ts';
 import type { LocalDisk } from '../ports/disk.ts';
 import { tryDevice } from '../ports/disk-calls.ts';
 import type { Log } from '../ports/log.ts';
+import { scrubFile } from '../storage/component/scrub/position.ts';
 import { generationFile } from '../storage/devices/generation.ts';
 import { storeFolder } from '../storage/devices/open.ts';
 import { probeDevice } from '../storage/devices/pooled-device.ts';
@@ -64,7 +65,7 @@ export function watchFailedStore(options: {
 
 async function assertEmptied(disk: LocalDisk): Promise<void> {
   // The generation file is ignored. Another device's generation means nothing for a new device, and the file may have
-  // been written since the device was emptied.
-  const left = (await disk.list('')).find((name) => name !== generationFile);
+  // been written since the device was emptied. The same goes for the scrub's position.
+  const left = (await disk.list('')).find((name) => name !== generationFile && name !== scrubFile);
   if (left !== undefined) throw new Error(`${left} is still there`);
 }

@@ -20,6 +20,8 @@ export const warningCodes = [
   'device-failed',
   'device-full',
   'device-slow',
+  'scrub-overdue',
+  'scrub-failing',
   'storage-unavailable',
   'storage-unreachable',
   'vm-inaccessible',

@@ -7,6 +7,11 @@ export type Done = (error: DiskError | null) => void;
 
 export { DiskError };
 
+export interface FileRange {
+  readonly offset: number;
+  readonly length: number;
+}
+
 export interface DiskFile {
   /** Bytes now in the file. */
   readonly sizeBytes: number;
@@ -26,8 +31,8 @@ export interface DiskFile {
    * read. The file therefore takes no more changes and syncs until it is opened again. */
   readonly hasSyncFailed: boolean;
   /** Drops the cached content of the file that will not be written any more. From then on reads return what the device
-   * has. */
-  dropCached(): Promise<void>;
+   * has. With a range, only that is dropped, as far as the machine can. */
+  dropCached(range?: FileRange): Promise<void>;
   /** Cuts or extends (with zeros, sparse) the file. */
   resize(sizeBytes: number): Promise<void>;
   /** When the file was last written, in Unix milliseconds. Absent if the device does not record that. */

@@ -26,6 +26,7 @@ import type { Clock } from '../../src/ports/clock.ts';
 import { DiskError } from '../../src/ports/disk.ts';
 import { noProbe } from '../../src/ports/probe.ts';
 import type { BadBlock } from '../../src/storage/block/messages.ts';
+import { Scrubs } from '../../src/storage/component/scrub/scrubs.ts';
 import { type ComponentStore, createComponentStore } from '../../src/storage/component/store.ts';
 import { type Device, type DevicePool, soleDevice } from '../../src/storage/devices/pool.ts';
 import { openDisk } from '../../src/storage/disk/disk.ts';
@@ -189,6 +190,7 @@ export class DiskWorld {
     const store = createComponentStore({
       peer,
       clock,
+      scrubs: new Scrubs(),
       scrubIntervalMs: this.scrubIntervalMs,
       timeoutMs: timings.componentTimeoutMs,
       onBadBlock: (_object, text) => this.note(`found: ${text}`),

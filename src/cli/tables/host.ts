@@ -3,6 +3,7 @@
 import { offeredModels } from '../../model/cpu/cpu.ts';
 import { blackHoleText } from '../../model/link-health.ts';
 import { roundSize } from '../../model/quantities.ts';
+import { lastScrubText, scrubProblems, scrubProgressText } from '../../model/text/scrub-text.ts';
 import { hostStateText } from '../../model/text/state-words.ts';
 import type { ClusterReply, HostReply } from '../../schema/cluster/cluster.ts';
 import { storageRows } from '../ceph/storage-views.ts';
@@ -68,7 +69,18 @@ export function hostText(io: Io, host: HostReply): string {
   if (host.devices.length === 0) return `${overview}\nIts devices have not been reported yet.\n`;
   const devices = columns(
     io,
-    ['DEVICE', 'CLASS', 'HEALTH', 'FREE', 'TOTAL', 'COMPONENTS', 'LATENCY', 'PROBLEM'],
+    [
+      'DEVICE',
+      'CLASS',
+      'HEALTH',
+      'FREE',
+      'TOTAL',
+      'COMPONENTS',
+      'LATENCY',
+      'SCRUB',
+      'SCRUBBED',
+      'PROBLEM',
+    ],
     host.devices.map((device) => [
       device.name,
       device.class,
@@ -77,6 +89,7 @@ export function hostText(io: Io, host: HostReply): string {
       device.problem === null ? roundSize(device.totalBytes) : '-',
       device.components,
       device.latencyMs === null ? '-' : `${device.latencyMs.toFixed(1)} ms`,
+      ...scrubCells(device),
       device.problem ?? deviceWarnings(io, device),
     ]),
   );
@@ -105,9 +118,18 @@ function healthText(io: Io, { problem, slow }: Device): string {
   return slow ? io.style('yellow', 'slow') : io.style('green', 'ok');
 }
 
-function deviceWarnings(io: Io, { slow, probeMs, fill }: Device): string {
+/** An older daemon reports no scrub. */
+function scrubCells({ scrub, components }: Device): string[] {
+  if (scrub == null || components === 0) return ['-', '-'];
+  return [scrubProgressText(scrub), lastScrubText(scrub)];
+}
+
+function deviceWarnings(io: Io, { slow, probeMs, fill, scrub }: Device): string {
   const text = `slower than its peers: a test write takes ${Math.round(probeMs ?? 0)} ms`;
-  return [slow ? io.style('yellow', text) : '', fullnessText(io, fill)]
+  const ofScrub = (scrub == null ? [] : scrubProblems(scrub)).map((one) =>
+    io.style('yellow', `the scrub ${one}`),
+  );
+  return [slow ? io.style('yellow', text) : '', fullnessText(io, fill), ...ofScrub]
     .filter((one) => one !== '')
     .join('; ');
 }

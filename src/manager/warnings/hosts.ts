@@ -3,6 +3,7 @@
 import type { HostId } from '../../model/ids.ts';
 import { blackHoleText } from '../../model/link-health.ts';
 import { roundSize } from '../../model/quantities.ts';
+import { scrubProblems, scrubProgressText } from '../../model/text/scrub-text.ts';
 import { hostStateText } from '../../model/text/state-words.ts';
 import type { Warning } from '../../model/warnings.ts';
 import type { ClusterStatus, HostInfo } from '../replies.ts';
@@ -21,6 +22,7 @@ export function hostWarnings({
           ...faultyLink(host),
           ...devices(host),
           ...slowDevices(host),
+          ...scrubs(host),
           ...emulating(host),
         ],
   );
@@ -95,6 +97,19 @@ function slowDevices({ name, devices }: HostInfo): Warning[] {
       text: `Device ${device.name} of ${name} is much slower than its peers: a test write takes ${Math.round(device.probeMs ?? 0)} ms`,
       fix: `Check or replace it; \`holdfast host show ${name}\` shows how many components it still has.`,
     }));
+}
+
+function scrubs({ name, devices }: HostInfo): Warning[] {
+  return devices.flatMap(({ name: device, scrub }): Warning[] => {
+    const problems = scrub === null ? [] : scrubProblems(scrub);
+    if (scrub === null || problems.length === 0) return [];
+    const text = `The scrub of device ${device} of ${name} ${problems.join(', and ')}; the present pass is at ${scrubProgressText(scrub)}`;
+    const fix =
+      scrub.skipped.length > 0 || !scrub.saved
+        ? `The log of ${name} has the error. Check the device and its free space.`
+        : 'It catches up after an outage. Otherwise check the device, lower its load, or raise `timings.scrubInterval`.';
+    return [{ code: scrub.overdue ? 'scrub-overdue' : 'scrub-failing', text, fix }];
+  });
 }
 
 function emulating({ name, capabilities }: HostInfo): Warning[] {

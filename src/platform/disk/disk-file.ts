@@ -10,7 +10,7 @@
 import { fdatasync, read, writev } from 'node:fs';
 import type { FileHandle } from 'node:fs/promises';
 import { InFlight } from '../../model/primitives/in-flight.ts';
-import { DiskError, type DiskFile, type Done } from '../../ports/disk.ts';
+import { DiskError, type DiskFile, type Done, type FileRange } from '../../ports/disk.ts';
 import { DeviceLimiters } from '../linux/call-limiter.ts';
 import { dropCached } from '../linux/fadvise.ts';
 import { punchHole } from '../linux/fallocate.ts';
@@ -289,9 +289,11 @@ class NodeDiskFile implements DiskFile {
     return this.#failure !== null;
   }
 
-  async dropCached(): Promise<void> {
+  async dropCached(range?: FileRange): Promise<void> {
     try {
-      await this.#limiters.calls.runAsync(() => dropCached(this.#handle.fd));
+      await this.#limiters.calls.runAsync(() =>
+        dropCached(this.#handle.fd, range?.offset, range?.length),
+      );
     } catch (error) {
       throw toDiskError(error, `dropping the cached pages of ${this.#name}`);
     }

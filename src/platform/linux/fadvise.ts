@@ -12,11 +12,11 @@ const fadvise = koffi
   .load('libc.so.6')
   .func('int posix_fadvise(int fd, int64_t offset, int64_t length, int advice)');
 
-/** Runs on libuv's threads, like Node's own file calls. Rejects with the error's number. */
-export function dropCached(fd: number): Promise<void> {
+/** Runs on libuv's threads, like Node's own file calls. Rejects with the error's number. Length 0: to the end. */
+export function dropCached(fd: number, offset = 0, length = 0): Promise<void> {
   return new Promise((resolve, reject) => {
     limiter.run((ended) =>
-      fadvise.async(fd, 0, 0, dontNeed, (error: Error | null, result: number) => {
+      fadvise.async(fd, offset, length, dontNeed, (error: Error | null, result: number) => {
         ended();
         if (error === null && result === 0) resolve();
         else reject(error ?? new Error(`posix_fadvise: error ${result}`));

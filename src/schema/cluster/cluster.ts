@@ -14,6 +14,7 @@ import {
   QueryFlag,
   text,
   textOrNull,
+  texts,
 } from '../common.ts';
 import { StorageSchema } from '../storage/ceph.ts';
 import { CapabilitiesReply } from '../vm/devices.ts';
@@ -34,6 +35,15 @@ export const HostRemovalSchema = closed({
 
 const Fullness = Type.Enum(['ok', 'nearFull', 'full']);
 
+const Scrub = closed({
+  progress: number('How much of the present pass is done, from 0 to 1.'),
+  ageMs: number('Time since the last complete pass ended, or else since the first one began.'),
+  completed: field(Type.Boolean(), 'A pass has been completed.'),
+  overdue: field(Type.Boolean(), "`ageMs` exceeds the host's `scrubInterval`."),
+  skipped: texts('Up to 16 components that this pass or the one before could not scrub.'),
+  saved: field(Type.Boolean(), 'False if the position cannot be saved on the device.'),
+});
+
 const Device = closed({
   store: textOrNull('Id of the device.'),
   name: text('`main`, or the path of a data device.'),
@@ -42,6 +52,10 @@ const Device = closed({
   totalBytes: number('Capacity.'),
   freeBytes: number('Free space.'),
   fill: field(Fullness, 'A `full` device takes no new objects.'),
+  scrub: field(
+    nullable(Scrub),
+    'The scrub; null if the device is not used, or its host runs an older release.',
+  ),
   latencyMs: field(nullable(Type.Number()), 'Duration of a small write.'),
   probeMs: field(nullable(Type.Number()), 'Duration of a test write, corrected for load.'),
   slow: field(Type.Boolean(), 'It is much slower than the other devices of its class.'),

@@ -4,6 +4,7 @@
 import type { DeviceClass } from '../../model/device.ts';
 import type { ComponentId, HostId, ObjectId, StoreId, VmId } from '../../model/ids.ts';
 import type { StoragePolicy } from '../../model/policy.ts';
+import type { ScrubReport } from '../devices/report.ts';
 import type { Accessibility } from './access.ts';
 import type { Progress } from './progress.ts';
 
@@ -63,6 +64,8 @@ export interface DeviceView {
   readonly totalBytes: number;
   readonly freeBytes: number;
   readonly fill: 'ok' | 'nearFull' | 'full';
+  /** Null: unknown. */
+  readonly scrub: ScrubReport | null;
   /** Recent average of a small write plus its sync; null: there was none. */
   readonly latencyMs: number | null;
   /** What a test write takes, corrected for load; null: unknown. */

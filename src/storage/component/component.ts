@@ -19,6 +19,7 @@ import { openComponentFiles } from './files.ts';
 import { Reservation } from './growth/reservation.ts';
 import { ComponentHeader } from './header.ts';
 import type { ComponentMeta } from './meta.ts';
+import { CacheWindow } from './scrub/cache-window.ts';
 import { ComponentSyncs } from './syncs.ts';
 import type { WriteIntent } from './write-intent.ts';
 import { type WriteDone, WritePath } from './write-path.ts';
@@ -62,8 +63,6 @@ export interface OpenComponent {
   /** One of the component's files accepts no more writes. The component has to be reopened, and then reports
    * `mayHaveLost`. */
   readonly isSpent: boolean;
-  /** Whether requests are in flight. */
-  readonly isBusy: boolean;
   /** Whether only reads are in flight. How long a device takes for these says nothing about its progress. */
   readonly isOnlyReading: boolean;
   close(): Promise<void>;
@@ -117,6 +116,7 @@ class Component implements OpenComponent {
   private readonly blocks: CheckedBlocks;
   private readonly writePath: WritePath;
   private readonly emptyRanges: EmptyRanges;
+  private readonly cacheWindow: CacheWindow;
   /** The token of the current writer. Null: there is none. */
   private token: string | null = null;
   /** By offset: errors of writes whose writer had timed out. The writer gets the error when it resends the write, and
@@ -155,15 +155,12 @@ class Component implements OpenComponent {
     this.syncs = syncs;
     this.blocks = blocks;
     this.emptyRanges = new EmptyRanges(data, sums, timeout);
+    this.cacheWindow = new CacheWindow(data);
     this.writePath = new WritePath({ data, intent, reads, sums, syncs, blocks });
   }
 
   get meta(): ComponentMeta {
     return this.parts.header.meta;
-  }
-
-  get isBusy(): boolean {
-    return !this.inFlight.isIdle || !this.reading.isIdle;
   }
 
   get isOnlyReading(): boolean {
@@ -271,7 +268,9 @@ class Component implements OpenComponent {
     if (isSoon) intent.writeOut();
   }
 
-  verify(offset: number, length: number): Promise<number[]> {
+  async verify(offset: number, length: number): Promise<number[]> {
+    // A device that fails here fails the read, too.
+    await this.cacheWindow.moveTo(offset).catch(() => undefined);
     const first = Math.floor(offset / blockBytes);
     const last = Math.floor((Math.min(offset + length, this.meta.sizeBytes) - 1) / blockBytes);
     return this.blocks.badOffsets(first, last);

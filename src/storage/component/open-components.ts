@@ -33,7 +33,7 @@ export interface BorrowedComponent {
 /** What the inventory and the scrub need of the open components, on whichever threads these are. */
 export type ComponentOwner = Pick<
   OpenComponents,
-  'writers' | 'isStopped' | 'isBusy' | 'borrow' | 'evictDevice' | 'discard' | 'shutDown'
+  'writers' | 'isStopped' | 'borrow' | 'evictDevice' | 'discard' | 'shutDown'
 >;
 
 export class OpenComponents {
@@ -63,11 +63,6 @@ export class OpenComponents {
   /** Returns the component if it is open. */
   get(id: ComponentId): OpenComponent | undefined {
     return this.ready.get(id);
-  }
-
-  /** Whether any component has requests in flight. */
-  get isBusy(): boolean {
-    return [...this.ready.values()].some((component) => component.isBusy);
   }
 
   /** A component that is smaller than `growth` says grows first. */

@@ -16,7 +16,7 @@ import { ComponentInventory } from './inventory.ts';
 import { type BorrowedComponent, type ComponentOwner, OpenComponents } from './open-components.ts';
 import { InventoryServer } from './requests/inventory-server.ts';
 import { DeviceScheduler } from './scheduling/device-scheduler.ts';
-import { createScrub, type Scrub } from './scrub.ts';
+import type { Scrubs } from './scrub/scrubs.ts';
 import { ComponentServer } from './server.ts';
 import { SpaceReservations, type SpaceReservationsOptions } from './space-reservations.ts';
 import { Sweeper } from './sweeper.ts';
@@ -35,6 +35,8 @@ export interface ComponentStore {
 interface ComponentStoreOptions {
   readonly peer: Peer;
   readonly clock: Clock;
+  /** The store starts and stops them. */
+  readonly scrubs: Scrubs;
   readonly scrubIntervalMs: number;
   /** A writer considers a component lost after this long without a response or a keepalive. */
   readonly timeoutMs: number;
@@ -53,7 +55,7 @@ interface ComponentStoreOptions {
 }
 
 export function createComponentStore(options: ComponentStoreOptions): ComponentStore {
-  const { clock, pool, log, isDeleted, diskOf } = options;
+  const { clock, pool, log, scrubs, isDeleted, diskOf } = options;
   const peer = typedPeer<ComponentMessages>(options.peer);
   const { self } = peer;
   const open = options.owner ?? serveInThisThread(options);
@@ -75,7 +77,13 @@ export function createComponentStore(options: ComponentStoreOptions): ComponentS
     if (device.problem === null) sweeper.scan(device);
     else open.evictDevice(device);
   });
-  const scrubs = startScrubs(options, open);
+  scrubs.start(pool, {
+    clock,
+    log,
+    intervalMs: options.scrubIntervalMs,
+    borrow: (id) => open.borrow(id),
+    onBad: badBlockReporter(options, open),
+  });
   for (const device of pool.devices) {
     // A data device is scanned when it becomes available.
     if (device.problem === null || device === pool.devices[0]) sweeper.scan(device);
@@ -90,7 +98,7 @@ export function createComponentStore(options: ComponentStoreOptions): ComponentS
       return new Set(lists.flat().map(objectOf));
     },
     close(device) {
-      for (const scrub of scrubs) scrub.stop();
+      scrubs.stop();
       return open.shutDown(device);
     },
   };
@@ -103,23 +111,6 @@ function serveInThisThread(options: ComponentStoreOptions): ComponentOwner {
   const scheduler = new DeviceScheduler(clock, timeoutMs);
   new ComponentServer({ self, log, pool, open, scheduler }).listen(peer);
   return open;
-}
-
-/** Starts one scrub per device, so that a hung device does not block the others. */
-function startScrubs(options: ComponentStoreOptions, open: ComponentOwner): Scrub[] {
-  const onBad = badBlockReporter(options, open);
-  return options.pool.devices.map((device) =>
-    createScrub({
-      clock: options.clock,
-      intervalMs: options.scrubIntervalMs,
-      start: options.incarnation,
-      list: async () => (device.problem === null ? componentsOn(device.disk) : []),
-      use: (id) => open.borrow(id),
-      isBusy: () => open.isBusy,
-      onBad,
-      log: options.log,
-    }),
-  );
 }
 
 /** Returns the handler for the scrub's findings. It passes a bad block to the component's writer, or else reports it as

@@ -3,7 +3,7 @@
 
 import { LinkedList, type ListNode } from '../../model/primitives/linked-list.ts';
 import type { Clock } from '../../ports/clock.ts';
-import type { DiskError, DiskFile, LocalDisk } from '../../ports/disk.ts';
+import type { DiskError, DiskFile, FileRange, LocalDisk } from '../../ports/disk.ts';
 
 type Done = (error: DiskError | null) => void;
 
@@ -208,8 +208,8 @@ class MeasuredFile implements DiskFile {
     return this.#file.hasSyncFailed;
   }
 
-  dropCached(): Promise<void> {
-    return this.#watch.attempt(this.#file.dropCached());
+  dropCached(range?: FileRange): Promise<void> {
+    return this.#watch.attempt(this.#file.dropCached(range));
   }
 
   resize(sizeBytes: number): Promise<void> {

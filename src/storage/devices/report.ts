@@ -1,8 +1,22 @@
 // The report on its devices that a host sends with every heartbeat.
 
 import { type DeviceClass, defaultDeviceClass, mainDeviceName } from '../../model/device.ts';
-import type { StoreId } from '../../model/ids.ts';
+import type { ComponentId, StoreId } from '../../model/ids.ts';
 import type { FullnessThresholds } from './fullness.ts';
+
+export interface ScrubReport {
+  /** Of the present pass, from 0 to 1. */
+  readonly progress: number;
+  /** Time since the last complete pass ended; without `completed`, since the first one began. */
+  readonly ageMs: number;
+  readonly completed: boolean;
+  /** `ageMs` exceeds this host's scrub interval. */
+  readonly overdue: boolean;
+  /** Some of the components that this pass or the one before could not scrub. */
+  readonly skipped: readonly ComponentId[];
+  /** False: the last attempt to save the position has failed. */
+  readonly saved: boolean;
+}
 
 export interface DeviceReport {
   /** Null: unknown, because the device could never be read and the configuration does not name its id. */
@@ -21,6 +35,8 @@ export interface DeviceReport {
   readonly class?: DeviceClass;
   /** Absent: the main device. */
   readonly name?: string;
+  /** Absent: the device is not used, or the host runs an older release. */
+  readonly scrub?: ScrubReport;
   /** Recent average of a small write plus its sync; absent: there was none. */
   readonly latencyMs?: number;
   /** What a probe takes, corrected for load; absent: none has succeeded yet, or the host runs an older release. */

@@ -93,6 +93,7 @@ export class HostViews {
       totalBytes: device.totalBytes,
       freeBytes: device.freeBytes,
       fill: fullnessOf(device, report.thresholds),
+      scrub: device.scrub ?? null,
       latencyMs: device.latencyMs ?? null,
       probeMs: device.probeMs ?? null,
       slow: device.slow !== undefined,

@@ -65,7 +65,7 @@ export function addConsensus(parts: Local) {
     members: parts.memberHosts,
     voter: () => voter,
     store: () => ({
-      ...slowDevices.judge(devices.report()),
+      ...slowDevices.judge(parts.scrubs.addTo(devices.report())),
       ...commitLatency(journal),
       ...space.report(),
       ...(options.thresholds === undefined ? {} : { thresholds: options.thresholds }),

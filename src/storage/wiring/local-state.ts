@@ -14,6 +14,7 @@ import type { Random } from '../../ports/random.ts';
 import type { Streams } from '../../ports/streams.ts';
 import type { WorkerThreads } from '../../ports/workers.ts';
 import type { VmImages } from '../api/catalog.ts';
+import { Scrubs } from '../component/scrub/scrubs.ts';
 import { measured } from '../devices/measured-disk.ts';
 import { type DeviceOptions, openMainStore, openPool } from '../devices/open.ts';
 import { RollbackDetector } from '../devices/rollback-detector.ts';
@@ -110,6 +111,7 @@ export async function openLocalState(options: StoreOptions) {
     longestLease,
     devices,
     mainDevice,
+    scrubs: new Scrubs(),
     directory,
     usage,
     sync,

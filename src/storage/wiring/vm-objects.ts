@@ -95,6 +95,7 @@ function wireComponents({ options, peer, clock, log, timings, emit, ...parts }: 
     incarnation,
     pool: devices,
     owner: parts.workers?.components,
+    scrubs: parts.scrubs,
     scrubIntervalMs: timings.scrubIntervalMs,
     timeoutMs: timings.componentTimeoutMs,
     onBadBlock(object, text) {

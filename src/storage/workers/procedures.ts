@@ -81,8 +81,6 @@ export interface WorkerReport {
   readonly disks: readonly (readonly [Handle, DiskStatus])[];
   readonly exports: readonly (readonly [Handle, ExportStatus])[];
   readonly devices: readonly DeviceUse[];
-  /** Some component has requests in flight. */
-  readonly isBusy: boolean;
 }
 
 /** The right to use a device, from when it is opened until it fails. */

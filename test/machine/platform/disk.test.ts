@@ -435,6 +435,21 @@ describe('a file of the store', () => {
     await file.close();
   });
 
+  it('drops only the given range from memory', async () => {
+    const folder = join(await temporaryFolder(), 'store');
+    const file = await (await makeDisk(folder)).open('data', { create: true });
+    const half = 4 * 2 ** 20;
+    await write(file, 0, Buffer.alloc(2 * half, 7));
+    await finished((done) => file.sync(done));
+    await file.dropCached({ offset: half, length: half });
+    const run = (program: string, ...args: string[]) =>
+      execFileSync(program, args, { encoding: 'utf8' });
+    const isInMemory = /tmpfs/.test(run('stat', '-fc', '%T', folder));
+    const cachedBytes = Number(run('fincore', '-nbo', 'RES', join(folder, 'data')));
+    expect(cachedBytes).toBe(isInMemory ? 2 * half : half);
+    await file.close();
+  });
+
   it('reads from the device what it has dropped from memory', async () => {
     const folder = join(await temporaryFolder(), 'store');
     const disk = await makeDisk(folder);

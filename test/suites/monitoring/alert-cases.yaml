@@ -261,6 +261,33 @@ tests:
         exp_samples:
           - { labels: '{alertname="HoldfastDeviceFailed",host="h1",device="/a"}', value: 1 }
 
+  - name: a scrub that is overdue for long, one that soon catches up, and one with a longer interval
+    interval: 1m
+    input_series:
+      - series: 'holdfast_device_scrub_age_seconds{job="holdfast",instance="h1",host="h1",device="/a"}'
+        values: "604800+60x70 0+60x10"
+      - series: 'holdfast_device_scrub_overdue{job="holdfast",instance="h1",host="h1",device="/a"}'
+        values: "1x70 0x10"
+      - series: 'holdfast_device_scrub_age_seconds{job="holdfast",instance="h1",host="h1",device="/b"}'
+        values: "604800+60x30 0+60x50"
+      - series: 'holdfast_device_scrub_overdue{job="holdfast",instance="h1",host="h1",device="/b"}'
+        values: "1x30 0x50"
+      - series: 'holdfast_device_scrub_age_seconds{job="holdfast",instance="h1",host="h2",device="/a"}'
+        values: "2000000+60x80"
+      - series: 'holdfast_device_scrub_overdue{job="holdfast",instance="h1",host="h2",device="/a"}'
+        values: "0x80"
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 25m
+        exp_samples: []
+      - expr: *firing
+        eval_time: 65m
+        exp_samples:
+          - { labels: '{alertname="HoldfastScrubOverdue",host="h1",device="/a"}', value: 1 }
+      - expr: *firing
+        eval_time: 75m
+        exp_samples: []
+
   - name: counters that rise once
     interval: 1m
     input_series:

@@ -177,6 +177,21 @@ const hostMetrics: readonly StateMetric[] = [
     'Recent average time of a small write and its sync.',
     ({ latencyMs }) => (latencyMs === null ? null : latencyMs / 1000),
   ),
+  perDevice(
+    'device_scrub_age_seconds',
+    'Time since the last complete scrub of the device, or else since its first one began.',
+    ({ scrub }) => (scrub === null ? null : scrub.ageMs / 1000),
+  ),
+  perDevice(
+    'device_scrub_overdue',
+    'Whether the last complete scrub is older than scrubInterval.',
+    ({ scrub }) => scrub?.overdue ?? null,
+  ),
+  perDevice(
+    'device_scrub_progress_ratio',
+    'How much of the present scrub pass is done.',
+    ({ scrub }) => scrub?.progress ?? null,
+  ),
 ];
 
 const vmMetrics: readonly StateMetric[] = [

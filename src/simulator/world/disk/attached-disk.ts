@@ -4,6 +4,7 @@
 import {
   DiskError,
   type DiskFile,
+  type FileRange,
   type LocalDisk,
   type SuspectComponents,
 } from '../../../ports/disk.ts';
@@ -257,8 +258,9 @@ class AttachedFile implements DiskFile {
     return this.#failure !== null;
   }
 
-  /** Takes time only if there are changes to drop, which a sync has failed on. */
-  dropCached(): Promise<void> {
+  /** Takes time only if there are changes to drop, which a sync has failed on. A range stays cached. */
+  dropCached(range?: FileRange): Promise<void> {
+    if (range !== undefined) return Promise.resolve();
     if (!this.#file.changes.some((change) => change.state === 'doomed')) return Promise.resolve();
     return new Promise((resolve, reject) => {
       this.#perform('read', 0, 0, (error) => {

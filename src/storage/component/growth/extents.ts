@@ -3,7 +3,7 @@
 // so nothing above it knows of growth. See docs/internals/protocols/disk-resize.md.
 
 import { limits } from '../../../model/limits.ts';
-import { type DiskError, type DiskFile, type Done } from '../../../ports/disk.ts';
+import { type DiskError, type DiskFile, type Done, type FileRange } from '../../../ports/disk.ts';
 import { BlockChecksums } from '../block-checksums.ts';
 import type { ComponentMeta } from '../meta.ts';
 
@@ -94,8 +94,13 @@ class ExtentFile implements DiskFile {
     this.#file.sync(done);
   }
 
-  dropCached(): Promise<void> {
-    return this.#file.dropCached();
+  async dropCached(range?: FileRange): Promise<void> {
+    if (range === undefined) return this.#file.dropCached();
+    for (const { start, end, stored } of this.#extents) {
+      const from = Math.max(start, range.offset);
+      const length = Math.min(end, range.offset + range.length) - from;
+      if (length > 0) await this.#file.dropCached({ offset: stored + from - start, length });
+    }
   }
 
   resize(sizeBytes: number): Promise<void> {

@@ -21,8 +21,6 @@ interface WorkerComponentsOptions {
 export class ComponentsInWorkers implements ComponentOwner {
   /** As of the scrub's last finding in each component. */
   readonly writers = new Map<ComponentId, HostId>();
-  /** The workers that had requests in flight at their last poll. */
-  readonly busy = new Set<Worker>();
   isStopped = false;
   readonly #options: WorkerComponentsOptions;
   readonly #removals = new Map<ComponentId, Promise<unknown>>();
@@ -30,10 +28,6 @@ export class ComponentsInWorkers implements ComponentOwner {
 
   constructor(options: WorkerComponentsOptions) {
     this.#options = options;
-  }
-
-  get isBusy(): boolean {
-    return this.busy.size > 0;
   }
 
   /** Resolves when all devices that are being shut down are closed. */

@@ -61,8 +61,6 @@ export function createWorkers(options: WorkersOptions): Workers {
     reported(worker, report) {
       disks.reported(report);
       grants.reported(worker, report.devices);
-      if (report.isBusy) components.busy.add(worker);
-      else components.busy.delete(worker);
     },
     stuck(worker) {
       // Long enough for another host to take the lock, even if the worker recovers now.

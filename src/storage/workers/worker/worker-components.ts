@@ -50,10 +50,6 @@ export class WorkerComponents {
     });
   }
 
-  get isBusy(): boolean {
-    return this.#open.isBusy;
-  }
-
   /** Serves the requests that arrive at this peer. */
   serve(peer: Peer): void {
     for (const [type, handler] of this.#handlers) peer.on(type, handler);

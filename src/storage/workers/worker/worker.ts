@@ -46,7 +46,7 @@ function assemble(
       disks.hosts = hosts ?? disks.hosts;
       lanes.keepOnly(disks.hosts.connected);
       const devices = components.exchange(delayedCosts);
-      return { ...disks.report(), devices, isBusy: components.isBusy };
+      return { ...disks.report(), devices };
     },
     sessionChanged(host, connected) {
       disks.hosts = { ...disks.hosts, connected };

@@ -4,6 +4,7 @@ import { expect, it } from 'vitest';
 import { hostId } from '../../../../src/model/ids.ts';
 import type { Peer } from '../../../../src/peer/peer.ts';
 import { DiskError, type LocalDisk } from '../../../../src/ports/disk.ts';
+import { Scrubs } from '../../../../src/storage/component/scrub/scrubs.ts';
 import { createComponentStore } from '../../../../src/storage/component/store.ts';
 import type { Device } from '../../../../src/storage/devices/pool.ts';
 import { SilentLog } from '../../../support/silent-log.ts';
@@ -42,6 +43,7 @@ it('is no error that nobody handles', async () => {
     clock: new VirtualClock(),
     log: new SilentLog(),
     incarnation: 1,
+    scrubs: new Scrubs(),
     scrubIntervalMs: 1e9,
     timeoutMs: 2000,
 

@@ -2,6 +2,11 @@
 
 import { HardDrive } from 'lucide-preact';
 import { roundSize } from '../../../../src/model/quantities.ts';
+import {
+  lastScrubText,
+  scrubProblems,
+  scrubProgressText,
+} from '../../../../src/model/text/scrub-text.ts';
 import type { HostReply } from '../../../../src/schema/cluster/cluster.ts';
 import { path } from '../../api/client.ts';
 import { Badge } from '../../components/badge.tsx';
@@ -25,6 +30,22 @@ function Health({ host, problem, fill, slow }: Row) {
   if (slow || fill === 'nearFull')
     return <Badge tone="warning">{slow ? 'Slow' : 'Nearly full'}</Badge>;
   return <Badge tone="good">Healthy</Badge>;
+}
+
+function Scrub({ scrub, components }: Row) {
+  if (scrub === null || components === 0) return <>–</>;
+  const problems = scrubProblems(scrub);
+  return (
+    <>
+      {scrubProgressText(scrub)}{' '}
+      {problems.length > 0 && <Badge tone="warning">{scrub.overdue ? 'Overdue' : 'Failing'}</Badge>}
+      <p class="muted">
+        {problems.length > 0
+          ? `It ${problems.join(', and ')}`
+          : `Last complete: ${lastScrubText(scrub)}`}
+      </p>
+    </>
+  );
 }
 
 const columns: readonly Column<Row>[] = [
@@ -55,6 +76,7 @@ const columns: readonly Column<Row>[] = [
     cell: (device) => roundSize(device.provisionedBytes),
   },
   { header: 'Components', align: 'end', secondary: true, cell: (device) => device.components },
+  { header: 'Scrub', secondary: true, cell: (device) => <Scrub {...device} /> },
   {
     header: 'Latency',
     align: 'end',
