@@ -9,6 +9,7 @@
 // kvm      The Debian package on KVM, for `make test-kvm`.
 // crash    The long kill -9 loop of `make crash-test`.
 // migration  The faults of `make test-migration`.
+// upgrade  Upgrades from the releases before the last, for `make test-upgrade`.
 // backup   The faults of `make test-backup`.
 // s3       Backups to a real S3 server, for `make test-s3`.
 // files    Files from a backup with libguestfs, for `make test-files`.
@@ -215,6 +216,14 @@ export default defineConfig({
           include: ['test/suites/ansible/*.run.ts'],
           testTimeout: 15 * MINUTE_MS,
           hookTimeout: 10 * MINUTE_MS,
+        },
+      },
+      {
+        test: {
+          name: 'upgrade',
+          include: ['test/suites/upgrade/*.run.ts'],
+          testTimeout: 5 * MINUTE_MS,
+          hookTimeout: 2 * MINUTE_MS,
         },
       },
       { test: { name: 'crash', include: ['test/suites/crash/*.run.ts'] } },

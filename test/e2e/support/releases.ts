@@ -103,9 +103,9 @@ export class MixedCluster extends RealCluster {
   }
 
   /** Three hosts. With their long lease a guest outlives the restart of its daemon on a busy machine, too. */
-  startWith(program: string): Promise<void> {
+  startWith(program: string, timings = ''): Promise<void> {
     return this.using(program, () =>
-      this.start(3, (config) => `${config}timings:\n  leaseDuration: 50s\n`),
+      this.start(3, (config) => `${config}timings:\n  leaseDuration: 50s\n${timings}`),
     );
   }
 
@@ -113,9 +113,11 @@ export class MixedCluster extends RealCluster {
     return this.daemons.get(host)?.spawnargs[1] ?? this.program;
   }
 
-  /** Restarts a daemon with another program, and waits for what an operator waits for before the next host. */
-  async install(host: string, program: string): Promise<void> {
+  /** Restarts a daemon with another program, and waits for what an operator waits for before the next host.
+   * `meanwhile` runs while the host has no daemon. */
+  async install(host: string, program: string, meanwhile?: () => Promise<void>): Promise<void> {
     await this.stopDaemon(host);
+    await meanwhile?.();
     await this.using(program, () => this.boot(host));
     const api = this.api(host);
     await until(`${host} is back and all copies are in sync`, async () => {

@@ -4,9 +4,9 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
-import { supportedLevel } from '../../src/model/feature-level.ts';
-import { accessOf, createAccounts } from './support/accounts.ts';
-import { buildRelease, currentProgram, MixedCluster } from './support/releases.ts';
+import { supportedLevel } from '../../../src/model/feature-level.ts';
+import { accessOf, createAccounts } from '../../e2e/support/accounts.ts';
+import { buildRelease, currentProgram, MixedCluster } from '../../e2e/support/releases.ts';
 
 const [upgraded, old] = ['host-1', 'host-2'];
 const small = '--memory 96MiB --disk 8MiB --nic user,restrict=yes';
