@@ -124,6 +124,7 @@ const exampleInputs: Partial<Record<RouteKey, object>> = {
   'POST /v1/vms/:vm/disks/:disk/move': { to: 'fast' },
   'POST /v1/vms/:vm/disks/:disk/policy': { policy: 'mirror-3' },
   'POST /v1/vms/:vm/disks/:disk/serve': { socket: '/tmp/web.sock', readOnly: true },
+  'PUT /v1/hosts/:host/devices/:device/drain': {},
   'PUT /v1/hosts/:host/maintenance': { on: true },
   'GET /v1/cluster/ok-to-stop': { hosts: 'h1' },
   'PUT /v1/cluster/address': { address: '192.0.2.10/24' },

@@ -1,16 +1,13 @@
 // Initialises a mounted file system as a data device of this host. Only an operator does this. The daemon never
 // initialises a device, because an empty directory may be the mount point of a device that is not mounted.
 
-import { open, readFile, realpath, stat, statfs } from 'node:fs/promises';
+import { readFile, realpath, stat, statfs } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
-import { setTimeout as pause } from 'node:timers/promises';
 import { isMap, isSeq } from 'yaml';
 import type { DeviceClass } from '../model/device.ts';
 import { asHoldfastError, HoldfastError, isError } from '../model/errors.ts';
 import type { StoreId } from '../model/ids.ts';
 import { openExistingFolder } from '../platform/disk/disk.ts';
-import { writeFileDurably } from '../platform/disk/durable-file.ts';
-import { flock } from '../platform/linux/flock.ts';
 import { createRandom } from '../platform/random.ts';
 import { identityFile } from '../ports/device.ts';
 import { DiskError } from '../ports/disk.ts';
@@ -22,8 +19,7 @@ import {
 import { editableDocument } from '../yaml/documents.ts';
 import { readYamlText } from '../yaml/text-file.ts';
 import { configFileKind, type HostConfig, parseConfig, readConfig } from './config.ts';
-
-const lockRetryMs = 100;
+import { whileConfigLocked, writeConfig } from './config-change.ts';
 
 export interface NewDevice {
   readonly configFile: string;
@@ -45,19 +41,8 @@ export interface AddedDevice {
 
 /** Makes a folder a device and writes it into the configuration. Rejects with `conflict` if the folder is in use, not
  * empty, or not a file system of its own. */
-export async function addDevice(wanted: NewDevice): Promise<AddedDevice> {
-  const folder = dirname(resolve(wanted.configFile));
-  const handle = await open(folder).catch((error: unknown) => {
-    throw new HoldfastError('bad-request', `${folder} cannot be read: ${String(error)}`);
-  });
-  try {
-    // One at a time: otherwise two calls could read the same configuration, and one would overwrite what the other
-    // adds.
-    while (!flock(handle.fd, folder)) await pause(lockRetryMs);
-    return await addLocked(wanted);
-  } finally {
-    await handle.close();
-  }
+export function addDevice(wanted: NewDevice): Promise<AddedDevice> {
+  return whileConfigLocked(wanted.configFile, () => addLocked(wanted));
 }
 
 async function addLocked(wanted: NewDevice): Promise<AddedDevice> {
@@ -76,7 +61,7 @@ async function addLocked(wanted: NewDevice): Promise<AddedDevice> {
   const text = await withDevice(config, path, wanted, device);
   const now = parseConfig(text, config.file).devices.find((one) => one.path === path);
   const isAsBefore = known?.class === now?.class && known?.capacityBytes === now?.capacityBytes;
-  if (!isAsBefore || known?.id !== device) await write(config.file, text);
+  if (!isAsBefore || known?.id !== device) await writeConfig(config.file, text);
   return { device, path, wasConfigured: isAsBefore };
 }
 
@@ -117,28 +102,6 @@ async function assertOnlyHere(config: HostConfig, path: string, device: StoreId)
     throw new HoldfastError('conflict', text, {
       todo: 'Empty the copy, or unmount one of the two.',
     });
-  }
-}
-
-const blockBytes = 4096;
-
-/** Writes the configuration file. If the main device is full, which may be why a device is being added, the file is
- * rewritten in place, within its last block. */
-async function write(file: string, text: string): Promise<void> {
-  try {
-    await writeFileDurably(file, text);
-  } catch (error) {
-    const bytes = Buffer.from(text);
-    const allocatedBytes = Math.ceil((await stat(file)).size / blockBytes) * blockBytes;
-    if (!isError(error, 'disk-full') || bytes.length > allocatedBytes) throw error;
-    const handle = await open(file, 'r+');
-    try {
-      await handle.write(bytes, 0, bytes.length, 0);
-      await handle.truncate(bytes.length);
-      await handle.sync();
-    } finally {
-      await handle.close();
-    }
   }
 }
 

@@ -52,6 +52,7 @@ import { openMemberPorts } from './member-ports.ts';
 import { takePrecedence } from './precedence.ts';
 import { probeLog } from './probe-log.ts';
 import { remoteOptions } from './remote-access.ts';
+import { removeFromConfig } from './remove-device.ts';
 import { runDirInUse } from './run-dir.ts';
 import { serveUntilStopped } from './serve.ts';
 import { hostSoftware } from './software/host-software.ts';
@@ -131,7 +132,7 @@ async function runOnce(
       storageNetwork,
       haNetwork,
       disk,
-      devices: config.devices.map(deviceOf),
+      devices: config.devices.map((device) => deviceOf(config.file, device)),
       streams: createStreams(),
       workers,
       guests,
@@ -233,7 +234,10 @@ async function assertOwnData({ dataDir, name }: HostConfig): Promise<void> {
   throw new HoldfastError('conflict', text);
 }
 
-function deviceOf({ path, class: deviceClass, capacityBytes, id }: DeviceConfig): DevicePort {
+function deviceOf(
+  configFile: string,
+  { path, class: deviceClass, capacityBytes, id }: DeviceConfig,
+): DevicePort {
   return {
     name: path,
     id,
@@ -243,6 +247,7 @@ function deviceOf({ path, class: deviceClass, capacityBytes, id }: DeviceConfig)
       const disk = await openDeviceFolder(path);
       return { disk, close: () => disk.close() };
     },
+    remove: () => removeFromConfig(configFile, path),
   };
 }
 

@@ -32,6 +32,7 @@ import { Drills } from './drill/drills.ts';
 import { routedMetadata } from './forward/metadata.ts';
 import { GuestAgents } from './guest-agent/guest-agents.ts';
 import type { ClusterHistory } from './history/history.ts';
+import { DeviceDrains } from './host/device-drains.ts';
 import { HostRemoval } from './host/removal.ts';
 import { createDriveChanges } from './images/drives.ts';
 import { ImageLibrary } from './images/library.ts';
@@ -145,6 +146,7 @@ export function createManager(context: ManagerContext, parts: HostedParts) {
     hosts: context.hosts,
     address: new ClusterAddress(background),
     removeHost: removal.remove.bind(removal),
+    deviceDrains: new DeviceDrains(context),
     prepareRestart: (forMs: number) => runner.prepareRestart(forMs),
     maintenance: parts.downtime.maintenance,
     shutdown: parts.downtime.shutdown,

@@ -94,6 +94,10 @@ export const featureLevels = {
   'Single sign-on': 3,
   'Turning off the freeze': 3,
   'Wide physical addresses': 3,
+
+  // Release 0.5.0
+  'Draining a device': 4,
+  'Removing a device': 4,
 } as const;
 
 export type Feature = keyof typeof featureLevels;

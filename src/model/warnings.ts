@@ -22,6 +22,7 @@ export const warningCodes = [
   'device-slow',
   'scrub-overdue',
   'scrub-failing',
+  'device-draining',
   'storage-unavailable',
   'storage-unreachable',
   'vm-inaccessible',

@@ -23,6 +23,8 @@ export interface DevicePort {
   /** Opens the device; never creates anything. Rejects with a `DiskError`: `missing` if nothing there was made a device
    * of Holdfast (typically an empty mount point). Rejects with `conflict` while another process has the device. */
   open(): Promise<OpenedDevice>;
+  /** Deletes the device from the host's configuration, durably. Changes nothing on the device. */
+  remove(): Promise<void>;
 }
 
 /** Name of the file that marks a device of Holdfast and says whose it is. */

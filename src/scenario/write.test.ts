@@ -254,6 +254,8 @@ function drawStep(draw: Draw, hosts: readonly ScenarioHost[], vms: readonly Scen
     { kind: 'removeHost', host, via },
     { kind: 'heal', network },
     { kind: 'freeze', host, forMs: draw(time) + 1 },
+    { kind: 'drainDevice', host, force: true, via },
+    { kind: 'drainDevice', host, cancel: true, via },
     { kind: 'maintenance', host, on: draw(fc.boolean()), via },
     { kind: 'maintenance', host, on: true, evacuateData: true, force: true, via },
     { kind: 'ha', armed: draw(fc.boolean()), via },

@@ -65,6 +65,7 @@ export async function createStore(options: StoreOptions): Promise<Store> {
     ...handoverApi(parts),
     ...inventoryApi(parts),
     ...parts.relocation.api,
+    removeDevice: parts.deviceRemover.removeDevice,
     ...createSalvage({ ...parts, openDisk: (record) => parts.disks.openDisk(record) }),
     redundancy: (vm) => parts.vmViews.redundancy(requireVm(parts.directory, vm, parts.self)),
     quorums: (vm) => parts.vmViews.quorums(requireVm(parts.directory, vm, parts.self)),
@@ -204,12 +205,14 @@ function lifecycle(parts: StoreParts): Lifecycle {
       parts.janitor.start();
       parts.repair.start();
       parts.offlineRepair.start();
+      parts.dormantMoves.start();
       parts.relocation.balancer.start();
       parts.resyncReports.start();
     },
     async stop() {
       await parts.disks.stop();
       parts.repair.stop();
+      parts.dormantMoves.stop();
       parts.relocation.balancer.stop();
       parts.resyncReports.stop();
       await parts.offlineRepair.stop();

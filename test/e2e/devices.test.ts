@@ -214,6 +214,43 @@ it('may be replaced by an empty one, which the copy is made anew on', async () =
   expect(after.components[1]?.component).not.toBe(before.components[1]?.component);
 });
 
+it('are drained and removed while a client writes, and a new one may take their place', async () => {
+  const [old, next] = [place('host-1'), `${place('host-1')}2`];
+  const config = join(cluster.folder, 'host-1', 'config.yaml');
+  const host = (...words: string[]) =>
+    cluster.run('--context', join(cluster.folder, 'host-3', 'context.yaml'), 'host', ...words);
+  const add = async (path: string): Promise<void> => {
+    mkdirSync(path);
+    const flags = ['--class', 'fast', '--config', config, '--skip-mount-check'];
+    expect((await host('add-device', path, ...flags)).out).toContain('Restart the daemon');
+    cluster.killDaemon('host-1');
+    await cluster.boot('host-1');
+    await until('it is used', async () => (await host('show', 'host-1')).out.includes(`${path} `));
+    await written(20);
+  };
+  expect(await host('drain-device', 'host-1', old)).toMatchObject({
+    status: 1,
+    err: expect.stringContaining('db/disk0: it needs 16 MiB free on another fast device'),
+  });
+  expect((await host('remove-device', 'host-1', old)).err).toContain('still holds 1 component');
+  for (const [from, to] of [
+    [old, next],
+    [next, old],
+  ] as const) {
+    await add(to);
+    expect(await host('drain-device', 'host-1', from)).toMatchObject({
+      status: 0,
+      out: expect.stringContaining('is drained'),
+    });
+    expect(await host('remove-device', 'host-1', from)).toMatchObject({ status: 0 });
+    expect(readFileSync(config, 'utf8')).not.toContain(`${from}\n`);
+    rmSync(from, { recursive: true });
+    await written(50);
+    expect(await problem('host-1')).toBeNull();
+  }
+  await isWhole();
+});
+
 it('are not used as they were some time ago, the main one neither', async () => {
   const store = join(cluster.folder, 'host-3', 'data', 'store');
   const host3 = async () => (await client.hosts()).find(({ name }) => name === 'host-3');

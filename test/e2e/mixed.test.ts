@@ -12,6 +12,7 @@ const steps: readonly Step[] = [
   { operations: ['growDisk'] },
   { operations: ['snapshot', 'set'] },
   { operations: ['migrate'] },
+  { operations: ['drainDevice', 'backup'] },
   { operations: ['revert'] },
   { operations: ['removeSnapshot'], fault: 'daemon' },
   { operations: ['export'], power: 'suspended' },

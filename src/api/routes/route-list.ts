@@ -3,6 +3,7 @@
 
 import { type TObject, Type } from 'typebox';
 import { HostParamsSchema } from '../../schema/cluster/cluster.ts';
+import { DeviceParamsSchema } from '../../schema/cluster/devices.ts';
 import { NothingSchema } from '../../schema/common.ts';
 import { pageQuery } from '../../schema/paging.ts';
 import { DiskParamsSchema } from '../../schema/storage/disk.ts';
@@ -28,6 +29,7 @@ const usualParams: Readonly<Record<string, TObject>> = {
   ':vm': VmParamsSchema,
   ':vm:disk': DiskParamsSchema,
   ':host': HostParamsSchema,
+  ':host:device': DeviceParamsSchema,
 };
 
 export const routeList: readonly Route[] = Object.entries<RouteDefinition>({

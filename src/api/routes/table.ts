@@ -8,6 +8,7 @@ import { signInRoutes } from './access/sign-in.ts';
 import { addressRoutes } from './cluster/address.ts';
 import { capacityRoutes } from './cluster/capacity.ts';
 import { clusterRoutes } from './cluster/cluster.ts';
+import { deviceRoutes } from './cluster/devices.ts';
 import { drillRoutes } from './cluster/drills.ts';
 import { haRoutes } from './cluster/ha.ts';
 import { hostRoutes } from './cluster/hosts.ts';
@@ -43,6 +44,7 @@ export const generalRoutes = {
   ...clusterRoutes,
   ...capacityRoutes,
   ...hostRoutes,
+  ...deviceRoutes,
   ...maintenanceRoutes,
   ...haRoutes,
   ...addressRoutes,

@@ -13,6 +13,7 @@ import { bindRoutes } from './bind.ts';
 import { addressHandlers } from './cluster/address-handlers.ts';
 import { capacityHandlers } from './cluster/capacity-handlers.ts';
 import { clusterHandlers } from './cluster/cluster-handlers.ts';
+import { deviceHandlers } from './cluster/device-handlers.ts';
 import { drillHandlers } from './cluster/drill-handlers.ts';
 import { haHandlers } from './cluster/ha-handlers.ts';
 import { type HostCommands, hostHandlers } from './cluster/host-handlers.ts';
@@ -119,6 +120,7 @@ export function addRoutes(
     ...clusterHandlers(manager),
     ...capacityHandlers(manager),
     ...hostHandlers(manager, hostCommands),
+    ...deviceHandlers(manager),
     ...maintenanceHandlers(manager),
     ...haHandlers(manager),
     ...whyHandlers(manager),

@@ -21,6 +21,7 @@ const parts: Parts = {
   maintenance: async () => (await import('../maintenance/maintenance-commands.ts')).addMaintenance,
   shutdown: async () => (await import('../maintenance/shutdown-commands.ts')).addHostShutdown,
   'add-device': async () => addDeviceCommand,
+  'drain-device remove-device': async () => (await import('./device-commands.ts')).addDeviceRemoval,
   remove: async () => addRemove,
 };
 

@@ -113,9 +113,10 @@ function linkProblem({ quarantine = null, blackHoles = [] }: HostReply): string 
 
 type Device = HostReply['devices'][number];
 
-function healthText(io: Io, { problem, slow }: Device): string {
-  if (problem !== null) return io.style('red', 'failed');
-  return slow ? io.style('yellow', 'slow') : io.style('green', 'ok');
+function healthText(io: Io, { problem, slow, drain = null }: Device): string {
+  const suffix = drain === null ? '' : `, ${io.style('yellow', drain)}`;
+  if (problem !== null) return io.style('red', 'failed') + suffix;
+  return (slow ? io.style('yellow', 'slow') : io.style('green', 'ok')) + suffix;
 }
 
 /** An older daemon reports no scrub. */
@@ -208,9 +209,12 @@ function problemText(io: Io, host: HostReply): string {
   const slowDevices = host.devices.flatMap(({ name, slow }) =>
     slow ? io.style('yellow', `device ${name} is slow`) : [],
   );
+  const drained = host.devices.flatMap(({ name, drain = null }) =>
+    drain === null ? [] : io.style('yellow', `device ${name} is ${drain}`),
+  );
   const emulates = host.capabilities?.fallbackReason !== undefined;
   const slow = emulates ? io.style('yellow', 'no KVM: guests are emulated') : '';
-  return [...slowDevices, fullnessText(io, host.diskFill, 'storage '), slow]
+  return [...slowDevices, ...drained, fullnessText(io, host.diskFill, 'storage '), slow]
     .filter((text) => text !== '')
     .join('; ');
 }

@@ -1,7 +1,8 @@
 // The long operations on hosts and on the whole cluster, as tasks.
 
-import { HoldfastError } from '../../model/errors.ts';
+import { HoldfastError, isError } from '../../model/errors.ts';
 import { isUpdating, stepTexts } from '../../model/ha/update.ts';
+import type { DeviceDrainReply } from '../../schema/cluster/devices.ts';
 import type {
   ClusterShutdownReply,
   HostShutdownReply,
@@ -55,6 +56,32 @@ export function maintenanceTask(
     const left = status.vms.length + dataLeft(status);
     if (status.confirmed && left === 0) return { host };
     show(task, left, maintenanceText(status));
+    return null;
+  });
+}
+
+/** Follows a device whose drain has begun, until it is empty. Cancelling ends the drain. */
+export function deviceDrainTask(
+  { tasks, deviceDrains }: Manager,
+  user: User,
+  first: DeviceDrainReply,
+): StartedTask<object> {
+  const { host, device } = first;
+  const store = first.store ?? device;
+  const show = countdown(first.bytesLeft);
+  const cancel = () => deviceDrains.cancel(host, store);
+  const title = `Drain the device ${device} of ${host}`;
+  return tasks.follow(store, { kind: 'host.drain-device', title, user, cancel }, async (task) => {
+    const status = await deviceDrains.status(host, store).catch((error: unknown) => {
+      if (isError(error, 'unknown-object')) return null; // it has been removed already
+      throw error;
+    });
+    if (status === null || status.state === 'drained') return { host, device };
+    if (status.state === 'none') throw new HoldfastError('stopped', 'The drain was cancelled');
+    const { replicas, bytesLeft } = status;
+    const blocked = replicas.find(({ problem }) => problem !== null);
+    const left = `${counted(replicas.length, 'replica')} left`;
+    show(task, bytesLeft, blocked ? `${left}; ${blocked.disk}: ${blocked.problem}` : left);
     return null;
   });
 }

@@ -1,5 +1,6 @@
 // Warnings about hosts, their networks and their devices.
 
+import { mainDeviceName } from '../../model/device.ts';
 import type { HostId } from '../../model/ids.ts';
 import { blackHoleText } from '../../model/link-health.ts';
 import { roundSize } from '../../model/quantities.ts';
@@ -23,6 +24,7 @@ export function hostWarnings({
           ...devices(host),
           ...slowDevices(host),
           ...scrubs(host),
+          ...drainedDevices(host),
           ...emulating(host),
         ],
   );
@@ -109,6 +111,21 @@ function scrubs({ name, devices }: HostInfo): Warning[] {
         ? `The log of ${name} has the error. Check the device and its free space.`
         : 'It catches up after an outage. Otherwise check the device, lower its load, or raise `timings.scrubInterval`.';
     return [{ code: scrub.overdue ? 'scrub-overdue' : 'scrub-failing', text, fix }];
+  });
+}
+
+function drainedDevices({ name: host, devices }: HostInfo): Warning[] {
+  return devices.flatMap(({ name, drain }): Warning[] => {
+    if (drain === null) return [];
+    const command = `holdfast host drain-device ${host} ${name}`;
+    const fix =
+      drain === 'draining'
+        ? `\`${command} --status\` shows what is left.`
+        : name === mainDeviceName
+          ? `When its drive is replaced: \`${command} --cancel\`.`
+          : `Take it out with \`holdfast host remove-device ${host} ${name}\`.`;
+    const text = `Device ${name} of ${host} is ${drain === 'draining' ? 'being ' : ''}drained`;
+    return [{ code: 'device-draining', text, fix }];
   });
 }
 

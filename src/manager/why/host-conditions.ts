@@ -101,12 +101,15 @@ export function faultyLink(facts: HostFacts): Condition[] {
 export function devices(facts: HostFacts): Condition[] {
   const { name, storage, devices: all } = facts.host;
   if (storage === 'failed') return [];
-  const isUsable = all.some(({ problem, fill }) => problem === null && fill !== 'full');
+  const isUsable = all.some(
+    ({ problem, fill, drain }) => problem === null && fill !== 'full' && drain === null,
+  );
   const data = isUsable ? 'yes' : 'no';
   // Events do not say which device they are about.
   const sinceIfSole = (type: EventType, affected: readonly unknown[]) =>
     affected.length === 1 ? loggedAt(facts, type) : null;
   const failed = all.filter(({ problem }) => problem !== null);
+  const drained = all.filter(({ drain }) => drain !== null);
   const working = all.filter(({ problem }) => problem === null);
   const filled = working.filter(({ fill }) => fill !== 'ok');
   const slow = working.filter((device) => device.slow);
@@ -138,6 +141,15 @@ export function devices(facts: HostFacts): Condition[] {
         since: sinceIfSole('storage.deviceSlow', slow),
         next: 'Its replicas are moved to healthy devices where possible.',
         actions: [byHand('Check or replace the device')],
+      }),
+    ),
+    ...drained.map((device) =>
+      finding('device-draining', `${which(device)} is ${device.drain}`, {
+        since: sinceIfSole('storage.drainStarted', drained),
+        next: 'It takes no new replicas until its drain is cancelled.',
+        actions: [
+          run('See what is left on it', `host drain-device ${name} ${device.name} --status`),
+        ],
       }),
     ),
   ];

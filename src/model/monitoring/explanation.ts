@@ -77,6 +77,7 @@ export const hostReasons = [
   'device-failed',
   'device-full',
   'device-slow',
+  'device-draining',
   'storage-unavailable',
   'witness',
   'emulating',

@@ -19,6 +19,8 @@ export interface SettingValues {
     /** Replicas and votes leave it too. */
     readonly evacuateData: boolean;
   };
+  /** By the id of a device. Replicas leave it and avoid it. */
+  readonly deviceDrain: { readonly host: HostId; readonly since: number };
   /** HA restarts and moves nothing by itself. */
   readonly disarmed: { readonly since: number; readonly until: number | null };
   /** Not set: `default`. */

@@ -1,8 +1,20 @@
-// Steps that break and repair the storage devices of a host.
+// Steps that break, repair, drain and remove the storage devices of a host.
 
+import { mainDeviceName } from '../../model/device.ts';
 import { integer, label } from '../fields.ts';
-import { itsHost, type Problem, simulatorStep, step } from './definition.ts';
-import { duration, host, key, type Names, named, optional, otherHost, share } from './keys.ts';
+import { at, itsHost, type Problem, simulatorStep, step } from './definition.ts';
+import {
+  duration,
+  flag,
+  host,
+  key,
+  type Names,
+  named,
+  optional,
+  otherHost,
+  share,
+  via,
+} from './keys.ts';
 import type { OnDevice } from './stage.ts';
 
 const device = optional(key(label));
@@ -94,6 +106,25 @@ export const deviceSteps = {
     text: (on) => `${disk(on)} is unplugged`,
     affects: itsHost,
     apply: (on, stage) => stage.device(on).pull(),
+  }),
+  drainDevice: simulatorStep({
+    keys: { host, device, cancel: flag, force: flag, via },
+    problem: unknownDevice,
+    text: (on) =>
+      `an administrator ${on.cancel ? 'cancels the drain of' : 'drains'} ${disk(on)}${at(on.via)}`,
+    async request({ host, device = mainDeviceName, cancel, force = false }, { deviceDrains }) {
+      const { state } = await (cancel
+        ? deviceDrains.cancel(host, device)
+        : deviceDrains.start(host, device, { force }));
+      return state === 'none' ? 'it takes replicas again' : `it is ${state}`;
+    },
+  }),
+  removeDevice: simulatorStep({
+    keys: { host, device: key(label), via },
+    problem: unknownDevice,
+    text: (on) => `an administrator removes ${disk(on)}${at(on.via)}`,
+    request: ({ host, device }, { deviceDrains }) =>
+      deviceDrains.remove(host, device).then(() => 'it is removed'),
   }),
   plugDisk: step({
     keys: { host, device: key(label) },

@@ -120,6 +120,8 @@ export const requestKinds = [
   'migrate',
   'cancelMigration',
   'maintenance',
+  'drainDevice',
+  'removeDevice',
   'ha',
   'timing',
   'protect',

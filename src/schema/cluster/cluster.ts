@@ -59,6 +59,10 @@ const Device = closed({
   latencyMs: field(nullable(Type.Number()), 'Duration of a small write.'),
   probeMs: field(nullable(Type.Number()), 'Duration of a test write, corrected for load.'),
   slow: field(Type.Boolean(), 'It is much slower than the other devices of its class.'),
+  drain: optional(
+    nullable(Type.Enum(['draining', 'drained'])),
+    'Unless it is null, the device takes no new replicas. Older releases do not say.',
+  ),
   components: integer('Number of components on it.'),
   provisionedBytes: number('What its components may grow to.'),
   overcommitRatio: field(

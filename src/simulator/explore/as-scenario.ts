@@ -103,12 +103,17 @@ function recovery(plan: Plan, { done }: Exploration): StepKind[] {
   ];
 }
 
-/** The requests that end maintenance and disarming. */
+/** The requests that end maintenance, drains and disarming. */
 function operationEnds(done: readonly StepKind[]): StepKind[] {
   const hosts = new Set(done.flatMap((step) => (step.kind === 'maintenance' ? [step.host] : [])));
   const ends = [...hosts].map(
     (host): StepKind => ({ kind: 'maintenance', host, on: false, via: null }),
   );
+  for (const step of done) {
+    if (step.kind !== 'drainDevice' || step.cancel) continue;
+    const { force: _, ...drain } = step;
+    ends.push({ ...drain, cancel: true, via: null });
+  }
   const isDisarmed = done.some(({ kind }) => kind === 'ha');
   return isDisarmed ? [...ends, { kind: 'ha', armed: true, via: null }] : ends;
 }

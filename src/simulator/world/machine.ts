@@ -475,7 +475,9 @@ export class Machine {
         storageNetwork: world.storageNetwork.attach(name, process, this.build.supportedLevel),
         haNetwork: world.haNetwork.attach(name, process, this.build.supportedLevel),
         disk: this.disk.attach(process),
-        devices: this.devices.map((device) => device.port(process)),
+        devices: this.devices.flatMap((device) =>
+          device.isConfigured ? device.port(process) : [],
+        ),
         workers: this.threads ?? undefined,
         guests: this.#hypervisor.driver(process),
         ceph: { connect: (access) => new VirtualProvider(world.ceph, name, process, access) },

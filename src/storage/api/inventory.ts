@@ -72,6 +72,8 @@ export interface DeviceView {
   readonly probeMs: number | null;
   /** The device is much slower than its peers. */
   readonly slow: boolean;
+  /** Unless it is null, the device takes no new replicas. */
+  readonly drain: 'draining' | 'drained' | null;
   /** What the components on the device may grow to, by the directory. */
   readonly provisionedBytes: number;
   /** The multiple of its capacity up to which it is provisioned; null: it is not overcommitted. */

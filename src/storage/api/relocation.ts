@@ -1,7 +1,7 @@
-// Planned relocations of replicas: off a host, to a VM's host, and from fuller devices to emptier ones. A relocation
+// Planned relocations of replicas: off a host or a device, to a VM's host, and from fuller devices to emptier ones. A relocation
 // adds a replica and removes the old one when the new one is in sync, so it never lowers redundancy.
 
-import type { HostId, VmId } from '../../model/ids.ts';
+import type { HostId, ObjectId, StoreId, VmId } from '../../model/ids.ts';
 
 /** One replica's relocation to another host, or to another device of its host. */
 export type ReplicaRelocation = {
@@ -24,6 +24,18 @@ export type DiskBalance = {
   readonly error: string | null;
 };
 
+export interface ReplicaOnDevice {
+  readonly object: ObjectId;
+  /** `web/disk0`. */
+  readonly disk: string;
+  /** Of its components on the device. */
+  readonly sizeBytes: number;
+  /** Where its successor is being built; null: there is none yet. */
+  readonly to: HostId | null;
+  /** Why it cannot leave the device now. */
+  readonly problem: string | null;
+}
+
 export interface StorageRelocation {
   /** Begins to relocate one replica of each of the VM's disks to the host, unless it has one. Call it on the host that
    * runs the VM. Rejects with the reason if a disk cannot relocate; the others relocate all the same. */
@@ -35,6 +47,8 @@ export interface StorageRelocation {
   dataOn(host: HostId): { readonly replicas: number; readonly votes: number };
   /** Why the evacuation of the host's data cannot finish; null if nothing is in its way, or none was asked for. */
   evacuationProblem(host: HostId): string | null;
+  /** What the device has, by the directory, and what a drain meets or would meet. */
+  replicasOn(store: StoreId): Promise<ReplicaOnDevice[]>;
   /** Plans relocations that even out the devices. With `apply`, also begins to carry them out, one at a time. */
   balanceDisks(request: BalanceRequest): Promise<DiskBalance>;
 }

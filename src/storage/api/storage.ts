@@ -3,6 +3,7 @@
 
 import type { StorageAccess } from './access.ts';
 import type { StorageCatalog } from './catalog.ts';
+import type { StorageDevices } from './devices.ts';
 import type { StorageDisks } from './disks.ts';
 import type { StorageHandover } from './handover.ts';
 import type { StorageInventory } from './inventory.ts';
@@ -14,6 +15,7 @@ import type { StorageSalvage } from './salvage.ts';
 
 export type * from './access.ts';
 export type * from './catalog.ts';
+export type * from './devices.ts';
 export type * from './disks.ts';
 export type * from './handover.ts';
 export type * from './inventory.ts';
@@ -28,6 +30,7 @@ export interface Storage
     StorageMetadata,
     StorageLocks,
     StorageAccess,
+    StorageDevices,
     StorageDisks,
     StorageHandover,
     StorageSalvage,

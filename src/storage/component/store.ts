@@ -94,7 +94,8 @@ export function createComponentStore(options: ComponentStoreOptions): ComponentS
     objectDeleted: (object) => sweeper.removeObject(object),
     objectChanged: (record, previous) => sweeper.removeOrphans(record, previous),
     async objects() {
-      const lists = await Promise.all(pool.devices.map(async ({ disk }) => componentsOn(disk)));
+      const devices = pool.devices.filter(({ isRemoved }) => isRemoved !== true);
+      const lists = await Promise.all(devices.map(async ({ disk }) => componentsOn(disk)));
       return new Set(lists.flat().map(objectOf));
     },
     close(device) {

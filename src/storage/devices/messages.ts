@@ -1,7 +1,8 @@
-// The message by which hosts exchange the generations of their devices, to detect rollbacks. Its name and fields call a
-// generation an "age".
+// The messages about devices. By `storage.ages` hosts exchange the generations of their devices, to detect rollbacks;
+// its name and fields call a generation an "age".
 
 import type { Message } from '../../peer/typed-peer.ts';
+import type { DeviceRemoval } from '../api/devices.ts';
 import type { DeviceGeneration, SeenGeneration } from './generation.ts';
 
 export interface DeviceMessages {
@@ -12,4 +13,9 @@ export interface DeviceMessages {
     /** The generations that the sender has seen of the receiver's devices. */
     readonly remembered: readonly SeenGeneration[];
   }>;
+  /** To the device's host. The reply is null, or a refusal with its hint, which an error would lose. */
+  'storage.removeDevice': Message<
+    DeviceRemoval,
+    { readonly text: string; readonly todo: string } | null
+  >;
 }

@@ -20,6 +20,8 @@ export interface Device {
   readonly name: string;
   /** Why the device is not used; null: it is used. */
   readonly problem: string | null;
+  /** It is no longer a device of this host. It keeps its place in the pool, by which workers know the devices. */
+  readonly isRemoved?: boolean;
   /** Throws while the device is not used. */
   readonly disk: LocalDisk;
   /** Components on the device. Empty for the main device, which has all that are not elsewhere. */
@@ -73,6 +75,8 @@ export interface MainDevice {
 
 export interface HostDevices extends DevicePool {
   report(): StoreReport;
+  /** Without those that are removed, or being removed. */
+  dataDevices(): readonly PooledDevice[];
   /** `release` closes what is open on a device. A device that hangs is not waited for. It stays locked until it has
    * answered, so that what it still does comes before anything that the next run asks of it. */
   stop(release: (device: Device) => Promise<void>): Promise<void>;
@@ -128,7 +132,8 @@ export async function openDevices(options: PoolOptions): Promise<HostDevices> {
       for (const other of pooled) if (other !== device && other.id === device.id) other.forget();
     }
     const what = `The device ${device.name} of ${self}`;
-    if (device.problem !== null) {
+    if (device.isRemoved) log.info(`${what} was removed`);
+    else if (device.problem !== null) {
       // Another probe of a failed device may find another reason, which is not worth an event.
       if (reportedFailed.has(device)) return;
       reportedFailed.add(device);
@@ -171,11 +176,12 @@ export async function openDevices(options: PoolOptions): Promise<HostDevices> {
     isComplete: () => !pooled.some(({ isNew }) => isNew),
     named: (store) => {
       if (store === undefined || store === main.id()) return mainDevice;
-      return pooled.find((device) => device.id === store) ?? null;
+      return pooled.find((device) => device.id === store && !device.isLeaving) ?? null;
     },
+    dataDevices: () => pooled.filter(({ isLeaving, isRemoved }) => !isLeaving && !isRemoved),
     onChange: (listener) => void listeners.push(listener),
     report() {
-      const others = pooled.map((device) => device.report());
+      const others = pooled.flatMap((device) => (device.isRemoved ? [] : device.report()));
       const report: StoreReport = {
         ...reportOfMain(options),
         ...(others.length === 0 ? {} : { devices: others }),

@@ -49,6 +49,9 @@ export class PooledDevice {
   problem: string | null = 'it is being opened';
   /** Until the first attempt to open the device has ended, nobody knows what is on it. */
   isNew = true;
+  /** It takes no new components, because it is being removed. */
+  isLeaving = false;
+  isRemoved = false;
   /** What the device holds, as of the last time that it could be read. */
   readonly components = new Set<ComponentId>();
   readonly #options: PooledDeviceOptions;
@@ -122,6 +125,21 @@ export class PooledDevice {
     this.#timer?.cancel();
     await unused.catch(() => undefined);
     this.#release();
+  }
+
+  /** Deletes the device from the configuration, and closes it for good. If that rejects, the device stays in use. */
+  async remove(): Promise<void> {
+    this.isLeaving = true;
+    await this.#options.port.remove().finally(() => {
+      this.isLeaving = false;
+    });
+    if (this.#stopped) return;
+    this.#timer?.cancel();
+    this.#release();
+    this.isRemoved = true;
+    this.forget();
+    this.#setProblem('it was removed');
+    this.#stopped = true;
   }
 
   #poll(): void {

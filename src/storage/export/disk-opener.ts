@@ -23,6 +23,7 @@ import type { Heartbeats } from '../lock/heartbeat.ts';
 import type { LeaseHolder } from '../lock/holder.ts';
 import type { DeviceBackoff } from '../placement/device-backoff.ts';
 import type { DataPlane, ExportOptions, ParkedExport } from './data-plane.ts';
+import { DormantDisks } from './dormant-disks.ts';
 import type { HostPresence } from './host-presence.ts';
 import type { NbdServer } from './nbd/server.ts';
 
@@ -66,6 +67,7 @@ export interface DiskExport {
 export class DiskOpener {
   private readonly options: DiskOpenerOptions;
   private readonly startedAtMs: number;
+  readonly dormant = new DormantDisks((...opening) => this.openNow(...opening));
 
   constructor(options: DiskOpenerOptions) {
     this.options = options;
@@ -74,6 +76,15 @@ export class DiskOpener {
 
   /** Opens a disk without exporting it. */
   open(record: NamespaceRecord, object: ObjectId, request: OpenRequest): Promise<OpenDisk> {
+    const open = (): Promise<OpenDisk> => this.openNow(record, object, request);
+    return this.dormant.close(object)?.then(open) ?? open();
+  }
+
+  private openNow(
+    record: NamespaceRecord,
+    object: ObjectId,
+    request: OpenRequest,
+  ): Promise<OpenDisk> {
     const { options } = this;
     const { peer, clock, timings, log, probe, holder, records } = options;
     const { epoch, guestRuns, onWritesLost, isCancelled = () => false } = request;

@@ -31,6 +31,8 @@ export class ServedDisks {
   readonly #exported = new Map<VmId, VmExports>();
   /** Disks that are open for repair, without a guest. */
   readonly #inRepair = new Map<VmId, readonly OpenDisk[]>();
+  /** How many sets of exports each VM has, including those that are being opened or closed. */
+  readonly #exportCounts = new Map<VmId, number>();
   /** The close functions of all VMs, including those whose disks are still being opened. */
   readonly #closers = new Set<() => Promise<void>>();
 
@@ -49,10 +51,14 @@ export class ServedDisks {
 
   async open(record: NamespaceRecord, wanted: OpenRequest): Promise<OpenDisks> {
     const vm = new VmExports(this.#options, this.#opener, record, wanted);
+    this.#count(record.vm, 1);
     const close = (unless?: Promise<unknown>) => {
-      this.#closers.delete(close);
+      const isFirst = this.#closers.delete(close);
       if (this.#exported.get(record.vm) === vm) this.#exported.delete(record.vm);
-      return vm.close(unless);
+      const closed = vm.close(unless);
+      const uncount = (): void => this.#count(record.vm, -1);
+      if (isFirst) closed.then(uncount, uncount);
+      return closed;
     };
     this.#closers.add(close);
     try {
@@ -161,6 +167,21 @@ export class ServedDisks {
     return { disks, close };
   }
 
+  /** Opens an object of a running VM that its guest does not use. Does nothing if somebody else here may have it open,
+   * whom that would fence. */
+  openDormant(record: NamespaceRecord, object: ObjectId): void {
+    if (this.#exportCounts.get(record.vm) !== 1) return;
+    this.#exported.get(record.vm)?.openDormant(record, object);
+  }
+
+  closeDormant(object: ObjectId): void {
+    void this.#opener.dormant.close(object);
+  }
+
+  isDormantDirty({ vm, id }: DiskRecord): boolean {
+    return this.#opener.dormant.disksOf(vm).some(({ object, isDirty }) => object === id && isDirty);
+  }
+
   /** Null: the disk is not open on this host. */
   openDisk({ vm, id }: DiskRecord): OpenDisk | null {
     return this.#disksOf(vm).find((disk) => disk.object === id) ?? null;
@@ -184,7 +205,14 @@ export class ServedDisks {
   }
 
   #disksOf(vm: VmId): readonly OpenDisk[] {
-    return this.#exported.get(vm)?.exports.map(({ disk }) => disk) ?? this.#inRepair.get(vm) ?? [];
+    const exported = this.#exported.get(vm)?.exports.map(({ disk }) => disk);
+    return exported?.concat(this.#opener.dormant.disksOf(vm)) ?? this.#inRepair.get(vm) ?? [];
+  }
+
+  #count(vm: VmId, change: 1 | -1): void {
+    const count = (this.#exportCounts.get(vm) ?? 0) + change;
+    if (count === 0) this.#exportCounts.delete(vm);
+    else this.#exportCounts.set(vm, count);
   }
 
   #allDisks(): OpenDisk[] {

@@ -26,6 +26,7 @@ export class VmExports {
   private readonly lastActivity = new Map<DiskExport, { requests: number; sinceMs: number }>();
   /** The calls of `openLate` that are under way, by the name of the disk. */
   private readonly late = new Map<string, ReturnType<OpenDisks['openLate']>>();
+  private readonly closing = new Set<ObjectId>();
   private isClosed = false;
 
   constructor(
@@ -148,8 +149,17 @@ export class VmExports {
     if (one === undefined) return;
     this.exports.splice(this.exports.indexOf(one), 1);
     this.lastActivity.delete(one);
+    this.closing.add(one.disk.object);
     await one.server.close();
     await one.disk.close();
+    this.closing.delete(one.disk.object);
+  }
+
+  /** Opens an object that no export has, for repair. */
+  openDormant(record: NamespaceRecord, object: ObjectId): void {
+    if (this.isClosed || this.opening.has(object) || this.closing.has(object)) return;
+    if (this.exports.some(({ disk }) => disk.object === object)) return;
+    this.opener.dormant.open(record, object, this.request.epoch);
   }
 
   /** See `OpenDisks.activity`. An optional disk stops counting after it has been stuck for `repairDelay`: a disk that
@@ -173,6 +183,7 @@ export class VmExports {
   /** See `OpenDisks.close`. */
   async close(unless?: Promise<unknown>): Promise<void> {
     this.isClosed = true;
+    this.opener.dormant.closeAllOf(this.record.vm);
     for (const { server, disk } of this.exports.splice(0)) {
       await server.close();
       if (unless !== undefined) await Promise.race([flushed(disk), unless]);

@@ -89,7 +89,9 @@ function replicaProblem({ kind, components, policy }: Omit<ObjectView, 'problems
   }
   const isWhole = (parts: readonly ComponentView[]) =>
     parts.every((part) => part.state === 'active');
-  const whole = [...mirrors.values()].filter(isWhole).length;
+  // A replica and its successor on the same host count as one.
+  const hostsOf = (parts: readonly ComponentView[]) => parts.map(({ host }) => host).join();
+  const whole = new Set([...mirrors.values()].filter(isWhole).map(hostsOf)).size;
   if (whole >= wanted) return null;
   const missing = components
     .filter((part) => part.state !== 'active')

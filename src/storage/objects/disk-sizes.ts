@@ -27,7 +27,7 @@ export function createDiskSizes(parts: {
       const record = object === undefined ? null : directory.disk(object);
       if (record === null)
         throw new HoldfastError('inaccessible', `${self} has no record of ${name}`);
-      return checkGrowth(record, sizeBytes, hostViews.placementHosts());
+      return checkGrowth(record, sizeBytes, hostViews.workingHosts());
     },
     settle: (vm, epoch, size) =>
       locks.changeLocked(vm, epoch, (current) =>

@@ -3,7 +3,7 @@
 
 import { mainDeviceName } from '../../model/device.ts';
 import type { HostKind } from '../../model/host.ts';
-import type { HostId } from '../../model/ids.ts';
+import type { HostId, StoreId } from '../../model/ids.ts';
 import type { DeviceView, StorageHostView } from '../api/inventory.ts';
 import { defaultThresholds, type Fullness, fullnessOf } from '../devices/fullness.ts';
 import {
@@ -42,8 +42,15 @@ export class HostViews {
   readonly #heartbeats: Heartbeats;
   readonly #usage: Usage;
   readonly #members: () => readonly StoreMember[];
+  readonly #isDrained: (store: StoreId) => boolean;
 
-  constructor(heartbeats: Heartbeats, usage: Usage, members: () => readonly StoreMember[]) {
+  constructor(
+    heartbeats: Heartbeats,
+    usage: Usage,
+    members: () => readonly StoreMember[],
+    isDrained: (store: StoreId) => boolean,
+  ) {
+    this.#isDrained = isDrained;
     this.#heartbeats = heartbeats;
     this.#usage = usage;
     this.#members = members;
@@ -60,7 +67,14 @@ export class HostViews {
 
   /** Also those that are unreachable, as they last reported. */
   reportedHosts(): PlacementHost[] {
-    return this.#members().flatMap((member) => this.#placementHost(member) ?? []);
+    return this.#members().flatMap((member) => this.#placementHost(member, this.#isDrained) ?? []);
+  }
+
+  /** The reachable hosts with their drained devices too, for the replicas that are still there. */
+  workingHosts(): PlacementHost[] {
+    return this.#members()
+      .filter(({ host }) => this.#heartbeats.isReachable(host))
+      .flatMap((member) => this.#placementHost(member, () => false) ?? []);
   }
 
   #host({ host, site = null }: StoreMember): StorageHostView {
@@ -85,6 +99,8 @@ export class HostViews {
   }
 
   #device(device: DeviceReport, report: StoreReport): DeviceView {
+    const { components } = this.#usage.of(device.id);
+    const isDrained = device.id !== null && this.#isDrained(device.id);
     return {
       store: device.id,
       name: nameOf(device),
@@ -97,19 +113,23 @@ export class HostViews {
       latencyMs: device.latencyMs ?? null,
       probeMs: device.probeMs ?? null,
       slow: device.slow !== undefined,
-      components: this.#usage.of(device.id).components,
+      drain: !isDrained ? null : components > 0 ? 'draining' : 'drained',
+      components,
       provisionedBytes: this.#usage.of(device.id).placedBytes,
       overcommitRatio: overcommitOn(device, report).overcommit?.ratio ?? null,
     };
   }
 
-  #placementHost({ host, kind, site = null, maintenance }: StoreMember): PlacementHost | null {
+  #placementHost(
+    { host, kind, site = null, maintenance }: StoreMember,
+    isLeftOut: (store: StoreId) => boolean,
+  ): PlacementHost | null {
     const store = this.#heartbeats.lastFrom(host)?.store;
     if (store === undefined || store.id === null || store.problem !== null) return null;
     const { fullAtPercent } = store.thresholds ?? defaultThresholds;
     const devices = devicesOf(store).flatMap((device): PlacementDevice[] => {
       const { id, problem } = device;
-      if (id === null || problem !== null) return [];
+      if (id === null || problem !== null || isLeftOut(id)) return [];
       const what = { store: id, name: nameOf(device), class: classOf(device), fullAtPercent };
       const avoided = device.slow === undefined ? {} : { isAvoided: true };
       return [

@@ -22,8 +22,8 @@ type Place = ReturnType<typeof placeAnother>;
 
 /** `why` is absent for a slow device. The other reasons come from moves/relocations.ts. */
 export type Evacuation = {
-  readonly why?: 'maintenance' | 'balance' | 'locality';
-} /** Add a mirror on another host. The slow one is removed when that is complete. */ & (
+  readonly why?: 'maintenance' | 'drain' | 'balance' | 'locality';
+} /** Add a mirror, on another host unless a device is drained. The slow one is removed when that is complete. */ & (
   | { readonly by: 'mirror'; readonly from: HostId; readonly to: Place }
   /** Only the replica's own host has a faster device. Two mirrors must not share a host, so a whole layout is built on
    * these hosts and devices. */

@@ -3,6 +3,7 @@
 
 import { HoldfastError } from '../../model/errors.ts';
 import { componentId } from '../../model/ids.ts';
+import { replicaCount } from '../../model/policy.ts';
 import {
   allComponents,
   type Blueprint,
@@ -96,7 +97,22 @@ class LayoutChanger implements LayoutChange {
     const sites = sitesFor(record, this.options.sites);
     const isSlow = (component: Component) =>
       isEvacuated(this.options, component) || relocations.isLeaving(record, component);
-    const view = { self: peer.self, isAway, isLost, isSlow, sites };
+    // A drain gives up a successor whose device has filled up or fails, and looks for another place.
+    const { mirrors } = record.blueprint;
+    const hasSuccessor =
+      mirrors.length > replicaCount(record.policy) && relocations.hasDrainedReplica(record);
+    const isStuck = (one: Component): boolean =>
+      hasSuccessor &&
+      mirrors.at(-1)?.stripes.includes(one) === true &&
+      !record.inSync.includes(one.id) &&
+      disk.refusedReplicas().includes(one.id);
+    const view = {
+      self: peer.self,
+      isAway: (one: Component) => isAway(one) || isStuck(one),
+      isLost: (one: Component) => isLost(one) || isStuck(one),
+      isSlow,
+      sites,
+    };
     const step = layoutStep(record, view);
     if (step?.kind !== 'spread' && step?.kind !== 'evacuate') return step;
     if (step.kind === 'spread' && this.wouldSpread(record)) return step;

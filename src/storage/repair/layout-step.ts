@@ -41,6 +41,8 @@ export function layoutStep(record: DiskRecord, view: LayoutView): LayoutStep | n
   if (next !== undefined) return isWanted(next, policy) ? null : { kind: 'abortTarget', next };
   if (!hasShape(blueprint, policy)) return { kind: 'restripe' };
   const spare = blueprint.mirrors.length - replicaCount(policy);
+  // Twins count as one replica.
+  if (spare === 0 && twinsOf(blueprint).length > 0) return { kind: 'addMirror' };
   const scattered = blueprint.mirrors.filter((one) => hostsOf(one).size > 1);
   const isMoving = scattered.some(({ stripes }) =>
     stripes.some((one) => !record.inSync.includes(one.id) && view.isLost(one)),
@@ -72,14 +74,25 @@ export function canEvacuate({ blueprint, inSync }: DiskRecord, view: LayoutView)
 
 const hostOf = ({ stripes }: Blueprint['mirrors'][number]) => stripes[0]?.host as HostId;
 
-/** Mirrors, stripes and space are as the policy says, and each mirror is on one host. */
+/** Mirrors, stripes and space are as the policy says, and each mirror is on one host, which has no other. */
 export function hasPolicyLayout({ policy, blueprint, next }: DiskRecord): boolean {
   const { mirrors } = blueprint;
   return (
     next === undefined &&
     hasShape(blueprint, policy) &&
     mirrors.length === replicaCount(policy) &&
-    mirrors.every((one) => hostsOf(one).size === 1)
+    mirrors.every((one) => hostsOf(one).size === 1) &&
+    twinsOf(blueprint).length === 0
+  );
+}
+
+/** The mirrors that are entirely on the same host as another: one that leaves a drained device, and its successor. */
+function twinsOf({ mirrors }: Blueprint): Blueprint['mirrors'] {
+  const isOn = (host: HostId, { stripes }: Blueprint['mirrors'][number]): boolean =>
+    stripes.every((one) => one.host === host);
+  return mirrors.filter(
+    (one) =>
+      isOn(hostOf(one), one) && mirrors.some((other) => other !== one && isOn(hostOf(one), other)),
   );
 }
 
@@ -113,7 +126,7 @@ function isWanted(next: Blueprint, policy: StoragePolicy): boolean {
  * Chooses the mirror to remove. One that spans several hosts goes once enough others are in sync; but a mirror that is
  * entirely lost goes before it, because it could not be rebuilt on these hosts. If none spans several hosts, one goes
  * without which each stripe has enough in-sync replicas. While a mirror is being built at a better site, or in
- * place of a slow one, only an entirely lost one goes.
+ * place of a slow one, only an entirely lost one goes. While two mirrors share a host, only one of these goes.
  */
 function leastWanted(
   { policy, blueprint, inSync }: DiskRecord,
@@ -131,6 +144,7 @@ function leastWanted(
     blueprint.mirrors.some(isOnSlow) &&
     blueprint.mirrors.some((one) => !isWhole(one) && !isOnSlow(one) && !one.stripes.some(isAway));
   const able = () => {
+    if (twins.length > 0) return spareTwins();
     const isBuilding = isEvacuating || blueprint.mirrors.some(isSpread);
     if (whole <= replicaCount(policy) && isBuilding) return lost;
     if (scattered.length === 0) return blueprint.mirrors.filter(isSpare);
@@ -146,6 +160,16 @@ function leastWanted(
       );
       return !inSync.includes(part.id) || others.length >= replicaCount(policy);
     });
+  const twins = twinsOf(blueprint);
+  /** The twin that leaves waits for its successor, as long as that can be completed. */
+  const spareTwins = () => {
+    // Hours of copying are not thrown away because their host restarts.
+    const isHostAway = twins.every(({ stripes }) => stripes.some(isAway));
+    const isGivenUp = isHostAway ? isLost : isAway;
+    const successor = twins.find((one) => !isOnSlow(one) && !one.stripes.some(isGivenUp));
+    if (successor === undefined || !twins.some(isOnSlow)) return twins.filter(isSpare);
+    return isWhole(successor) ? twins.filter((one) => one !== successor && isSpare(one)) : [];
+  };
   const atSameSite = (host: HostId) =>
     blueprint.mirrors.filter((one) => sites.of(hostOf(one)) === sites.of(host)).length;
   /** Whether the mirror is being built at a better site. */

@@ -120,7 +120,10 @@ export function isDegraded(disk: DiskRecord): boolean {
 }
 
 /** Whether opening the disk now could improve it. */
-export function hasWork(options: SessionOptions, disk: DiskRecord): boolean {
+export function hasWork(
+  options: Pick<SessionOptions, 'absence' | 'isStoreReachable' | 'relocations'>,
+  disk: DiskRecord,
+): boolean {
   const { absence, isStoreReachable, relocations } = options;
   if (!hasPolicyLayout(disk) || relocations.plan(disk) !== null) return true;
   // A component that is gone may still be in the in-sync set, because only a writer notices that it is missing.

@@ -1,5 +1,6 @@
 // Runs one step of a repair plan, and reports it. Each step ends in a single change of the object's record.
 
+import { asHoldfastError } from '../../model/errors.ts';
 import type { EventType } from '../../model/events.ts';
 import type { VmId } from '../../model/ids.ts';
 import type { Component, DiskRecord, NamespaceRecord, Voter } from '../../model/record.ts';
@@ -58,6 +59,7 @@ export function objectName(record: RepairableRecord, vm: NamespaceRecord): strin
 
 const purposes = {
   maintenance: 'for maintenance',
+  drain: 'to drain a device',
   balance: 'to balance the devices',
   locality: 'where the VM runs',
 } as const;
@@ -68,10 +70,13 @@ async function changeLayout(
   vm: NamespaceRecord,
   action: LayoutAction,
 ): Promise<void> {
-  await context.layoutChange.apply(record, action);
+  await context.layoutChange.apply(record, action).catch((error: unknown) => {
+    context.relocations.noteFailure(record, asHoldfastError(error));
+    throw error;
+  });
   if (action.kind !== 'evacuate') return;
   const { plan } = action;
-  const to = plan.by === 'mirror' ? plan.to.host : 'another device';
+  const to = plan.by === 'mirror' && plan.to.host !== plan.from ? plan.to.host : 'another device';
   if (plan.why !== undefined) {
     const text = `Moving a replica of ${objectName(record, vm)} from ${plan.from} to ${to}, ${purposes[plan.why]}`;
     return context.emit('storage.moving', text, vm);

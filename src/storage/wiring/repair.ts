@@ -1,10 +1,13 @@
 // Wires background work: repair of running and powered-off VMs, and garbage collection of components and tombstones.
 
+import { allComponents } from '../../model/record.ts';
 import { typedPeer } from '../../peer/typed-peer.ts';
+import { DeviceRemover } from '../devices/removal.ts';
 import { deviceWith } from '../devices/report.ts';
 import { isSupported } from '../directory/needs.ts';
 import { Tombstones } from '../directory/tombstones.ts';
 import { availableBytesOn, devicesAt, withReplicasBuilt } from '../placement/offers.ts';
+import { DormantMoves } from '../repair/dormant-moves.ts';
 import { createLayoutChange } from '../repair/layout-change.ts';
 import { createOfflineRepair } from '../repair/offline-repair.ts';
 import { createPolicyChange } from '../repair/policy-change.ts';
@@ -37,6 +40,7 @@ export function addRepair(parts: WithVmObjects) {
     peer: typedPeer<RelocationMessages>(peer),
     log: log.child('balance'),
     members: parts.memberHosts,
+    workingHosts: () => hostViews.workingHosts(),
     settings: options.settings,
   });
   const offlineRepair = createOfflineRepair({
@@ -78,7 +82,32 @@ export function addRepair(parts: WithVmObjects) {
     isReachable: (host) => heartbeats.isReachable(host),
     objectsHere: () => components.objects(),
   });
-  return { ...parts, policyChange, repair, relocation, offlineRepair, tombstones };
+  const drains = wireDrains(parts, view, repair);
+  return { ...parts, ...drains, policyChange, repair, relocation, offlineRepair, tombstones };
+}
+
+function wireDrains(parts: WithVmObjects, view: ReturnType<typeof clusterView>, repair: Repair) {
+  const { directory, devices, usage, heartbeats, self, emit } = parts;
+  directory.onChange((_record, previous) => {
+    if (previous?.kind !== 'disk' || !view.relocations.hasDrainedReplica(previous)) return;
+    for (const store of new Set(allComponents(previous).map((one) => one.store))) {
+      const name = devices.named(store)?.name;
+      const isDone = view.relocations.isDrained(store) && usage.of(store).components === 0;
+      if (isDone && name) emit('storage.deviceDrained', `The device ${name} of ${self} is drained`);
+    }
+  });
+  return {
+    dormantMoves: new DormantMoves({
+      ...parts,
+      ...view,
+      isStepRunning: (object) => repair.isStepRunning(object),
+    }),
+    deviceRemover: new DeviceRemover({
+      ...parts,
+      caughtUp: () => parts.sync.caughtUp(),
+      announce: () => heartbeats.beatNow(parts.memberHosts()),
+    }),
+  };
 }
 
 /** What repair and relocation believe about the cluster. */

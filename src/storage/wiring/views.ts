@@ -34,11 +34,15 @@ export function addViews(parts: WithDisks) {
     settledMs: timings.repairDelayMs / 10,
   });
   const vmViews = new VmViews(directory, isReachable, accessibleVms);
-  const hostViews = new HostViews(heartbeats, usage, () =>
-    options.members().map((member) => {
-      const maintenance = maintenanceOf(options, member.host);
-      return maintenance === null ? member : { ...member, maintenance };
-    }),
+  const hostViews = new HostViews(
+    heartbeats,
+    usage,
+    () =>
+      options.members().map((member) => {
+        const maintenance = maintenanceOf(options, member.host);
+        return maintenance === null ? member : { ...member, maintenance };
+      }),
+    (store) => options.settings?.get('deviceDrain', store) != null,
   );
   const objectViews = new ObjectViews({
     directory,

@@ -71,6 +71,7 @@ function port(name: string, id: StoreId | null, change: Change): DevicePort {
       const disk = await openDeviceFolder(at(name));
       return { disk: change(disk), close: () => disk.close() };
     },
+    remove: async () => {},
   };
 }
 

@@ -240,6 +240,32 @@ const table = {
       });
     },
   },
+  /** Of a device with a replica of the VM. Each host has one device, so the replicas move to the third host. */
+  drainDevice: {
+    weight: 2,
+    needsAllHosts: true,
+    async run({ client, testbed, random, vm }) {
+      const components = vm.objects.flatMap((object) => object.components);
+      const target = { host: random.pick(components).host, device: 'main' };
+      await client.call('PUT /v1/hosts/:host/devices/:device/drain', {
+        ...target,
+        body: { force: true },
+      });
+      if (random.chance(0.3)) return; // it is cancelled while the replicas move
+      await testbed.until('the device is drained', async () => {
+        const { replicas } = await testbed.client.call(
+          'GET /v1/hosts/:host/devices/:device/drain',
+          target,
+        );
+        const left = replicas.find(({ state }) => state !== 'blocked');
+        return left === undefined ? null : `${left.disk} is ${left.state}`;
+      });
+    },
+    // With two devices drained, no new disk has a place.
+    get partners(): string[] {
+      return Object.keys(operations).filter((name) => name !== 'drainDevice');
+    },
+  },
   /** Of the VM's host, without a reboot. After a failure, its user resumes it. */
   update: {
     weight: 1,

@@ -43,7 +43,7 @@ export async function recover(testbed: Testbed, mayBeOff: boolean): Promise<VmRe
   return client.vm(vmName);
 }
 
-/** Also ends a maintenance, and calls an update or a shutdown off. */
+/** Also ends a maintenance or a drain, and calls an update or a shutdown off. */
 async function hostProblem(testbed: Testbed): Promise<string | null> {
   const update = await testbed.client.call('GET /v1/cluster/update');
   if (!['none', 'done', 'cancelled'].includes(update.state)) {
@@ -52,7 +52,18 @@ async function hostProblem(testbed: Testbed): Promise<string | null> {
   }
   for (const host of testbed.hosts) {
     const client = clientOf([host]);
-    for (const { name, state, storage, maintenance, drain, diskFill } of await client.hosts()) {
+    for (const {
+      name,
+      state,
+      storage,
+      maintenance,
+      drain,
+      diskFill,
+      devices,
+    } of await client.hosts()) {
+      for (const { name: device } of devices.filter((one) => one.drain)) {
+        await client.call('DELETE /v1/hosts/:host/devices/:device/drain', { host: name, device });
+      }
       if (maintenance)
         await client.call('PUT /v1/hosts/:host/maintenance', { host: name, body: { on: false } });
       if (drain === 'shutdown')

@@ -143,10 +143,10 @@ describe('a plan', () => {
   });
 
   it('leaves kinds of faults out, and has all of them over many seeds', () => {
-    // Operations on VMs are added to any mix of faults.
+    // Operations on VMs and devices are added to any mix of faults.
     const faultsOf = (seed: number) =>
       roomyPlanOf(seed).scenario.steps.filter(
-        ({ kind }) => !/Snapshot$|^(backup|clone|suspend|moveDisk|setVm)$/.test(kind),
+        ({ kind }) => !/(Snapshot|Device)$|^(backup|clone|suspend|moveDisk|setVm)$/.test(kind),
       );
     const kindsOf = (seed: number) => new Set(faultsOf(seed).map((step) => step.kind));
     const all = Array.from({ length: 60 }, (_, seed) => kindsOf(seed));

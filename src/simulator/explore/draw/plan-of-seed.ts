@@ -21,6 +21,7 @@ import { withCeph } from './ceph.ts';
 import { type Scope } from './choices.ts';
 import { drawClasses, drawDeviceFaults, drawDevices } from './devices.ts';
 import { withDiskChanges } from './disk-changes.ts';
+import { withDrains } from './drains.ts';
 import { drawExports } from './exports.ts';
 import {
   drawFaultPoints,
@@ -60,6 +61,7 @@ export function roomyPlanOf(seed: number): Plan {
   plan = withSnapshots(random.stream('snapshots'), plan);
   plan = withMixedOperations(random.stream('mixed'), plan);
   plan = withExtraReplicas(random.stream('copies'), plan);
+  plan = withDrains(random.stream('drains'), plan);
   return withLongTimes(random.stream('long times'), plan);
 }
 

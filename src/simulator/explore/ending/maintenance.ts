@@ -8,7 +8,7 @@ import { ask } from '../../run/steps.ts';
 import type { Machine } from '../../world/machine.ts';
 import type { World } from '../../world/world.ts';
 
-/** Ends maintenance, disarming and a cluster shutdown wherever a host still has them, and returns what it has found.
+/** Ends maintenance, drains, disarming and a cluster shutdown wherever a host still has them, and returns what it has found.
  * Call it repeatedly: a host that comes back may bring a setting that the others have never seen. */
 export function endOperations(world: World): string[] {
   return world.machines.flatMap(({ name, host }) => {
@@ -19,6 +19,12 @@ export function endOperations(world: World): string[] {
     for (const of of settings.all('maintenance').keys()) {
       const end = () => manager.maintenance.set(of, { on: false });
       if (members.includes(of)) ends.set(`the maintenance of ${of}`, end);
+    }
+    for (const [store, drain] of settings.all('deviceDrain')) {
+      // By its setting, because the device may have been replaced or removed since.
+      ends.set(`the drain of ${store} on ${drain.host}`, () =>
+        settings.set('deviceDrain', null, store),
+      );
     }
     if (!manager.ha.status().armed) ends.set('the disarming of HA', () => manager.ha.arm());
     if (settings.get('shutdown') !== null) {

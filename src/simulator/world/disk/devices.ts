@@ -22,6 +22,8 @@ export const virtualCluster = 'virtual';
 export class VirtualDevice {
   readonly name: string;
   readonly disk: VirtualDisk;
+  /** False once it was removed: the next daemon does not get it. */
+  isConfigured = true;
   readonly #class: DeviceClass;
   readonly #host: HostId;
   #installed = 0;
@@ -48,6 +50,7 @@ export class VirtualDevice {
   /** Puts in an empty device, in place of whatever was there. */
   install(): void {
     this.#installed += 1;
+    this.isConfigured = true;
     this.disk.replace();
     const identity = {
       format: 1,
@@ -68,6 +71,9 @@ export class VirtualDevice {
       open: async () => {
         if (this.disk.isPulled) throw new DiskError('missing', `nothing is at ${this.name}`);
         return this.disk.open(receiver);
+      },
+      remove: async () => {
+        this.isConfigured = false;
       },
     };
   }

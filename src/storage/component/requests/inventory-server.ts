@@ -66,7 +66,7 @@ export class InventoryServer {
         device.components.has(id) ||
         (await componentsOn(device.disk)).includes(id);
       if (exists) await inventory.remove(id);
-      else if (pool.devices.some(({ problem }) => problem !== null)) {
+      else if (pool.devices.some(({ problem, isRemoved }) => problem !== null && !isRemoved)) {
         const text = `component ${id} may be on an unavailable device of ${this.self}`;
         throw new HoldfastError('store-damaged', text);
       }

@@ -5,7 +5,7 @@
 import { asHoldfastError, HoldfastError } from '../../../model/errors.ts';
 import type { HostId, ObjectId } from '../../../model/ids.ts';
 import { replicaCount } from '../../../model/policy.ts';
-import { components, type DiskRecord, votersOf } from '../../../model/record.ts';
+import { components, type DiskRecord } from '../../../model/record.ts';
 import { isDisarmed } from '../../../model/settings/settings.ts';
 import { pause, type Timer } from '../../../ports/clock.ts';
 import type { BalanceRequest, DiskBalance } from '../../api/relocation.ts';
@@ -15,7 +15,7 @@ import { hasPolicyLayout } from '../layout-step.ts';
 import { type PlannedRelocation, planBalance, type RelocatableDisk } from './balance-plan.ts';
 import type { RelocationContext } from './context.ts';
 import type { RelocationOrder } from './messages.ts';
-import { isSettled } from './rules.ts';
+import { isSettled, responsibleFor } from './rules.ts';
 
 /** As parts of `repairDelay`: the pause between two automatic relocations, and how long the same devices must have been
  * in use before the first. By default a minute, and six minutes. */
@@ -206,14 +206,12 @@ export class Balancer {
     throw new HoldfastError('conflict', why);
   }
 
-  /** As in repair.ts. */
   #responsibleFor(disk: ObjectId): HostId {
     const { directory, isStoreReachable } = this.#context;
     const record = directory.disk(disk);
     const vm = record === null ? null : directory.namespace(record.vm);
     if (vm === null) throw new HoldfastError('unknown-vm', 'its VM was removed');
-    const first = votersOf(vm).find(({ host, store }) => isStoreReachable(host, store));
-    const host = vm.lock.holder ?? first?.host;
+    const host = responsibleFor(vm, isStoreReachable);
     if (host === undefined) throw new HoldfastError('inaccessible', 'its VM is inaccessible');
     return host;
   }

@@ -6,6 +6,7 @@ import type { ClusterSettings } from '../../../model/settings/settings.ts';
 import type { TypedPeer } from '../../../peer/typed-peer.ts';
 import type { Clock } from '../../../ports/clock.ts';
 import type { Log } from '../../../ports/log.ts';
+import type { PlacementHost } from '../../placement/placement.ts';
 import type { ClusterView } from '../targets.ts';
 import type { RelocationMessages } from './messages.ts';
 
@@ -14,6 +15,8 @@ export interface RelocationContext extends ClusterView {
   readonly clock: Clock;
   readonly timings: Timings;
   readonly log: Log;
+  /** See `HostViews.workingHosts`. */
+  readonly workingHosts: () => PlacementHost[];
   readonly members: () => readonly HostId[];
   readonly settings: Pick<ClusterSettings, 'get' | 'all' | 'onChange'> | undefined;
 }

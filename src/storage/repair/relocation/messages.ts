@@ -19,6 +19,11 @@ export interface RelocationMessages {
   'storage.balance': Message<BalanceRequest, DiskBalance>;
   /** To the host that is responsible for the disk's repair. The response says only that it will try. */
   'storage.moveReplica': Message<RelocationOrder>;
+  /** Why the receiver's last attempts to move replicas off drained devices have failed. */
+  'storage.failedMoves': Message<
+    null,
+    readonly { readonly disk: ObjectId; readonly text: string }[]
+  >;
   /** Whether the receiver is still at it. */
   'storage.isMoving': Message<{ readonly disk: ObjectId }, boolean>;
 }

@@ -1,11 +1,12 @@
-// The replicas and votes that are to leave their places: all those on hosts whose data is evacuated, and single
-// replicas by order. Repair carries the relocations out, as it does for replicas on slow devices.
+// The replicas and votes that are to leave their places: all those on hosts whose data is evacuated, the replicas
+// on drained devices, and single replicas by order.
+// Repair carries the relocations out, as it does for replicas on slow devices.
 //
-// An evacuation follows from the cluster settings, so any host resumes it. An order is kept only in the memory of the
+// An evacuation or a drain follows from the cluster settings, so any host resumes it. An order is kept only in the memory of the
 // responsible host. If it is lost, repair finds one replica too many and removes the least useful one.
 
 import { HoldfastError } from '../../../model/errors.ts';
-import type { HostId, ObjectId } from '../../../model/ids.ts';
+import type { HostId, ObjectId, StoreId } from '../../../model/ids.ts';
 import {
   type Component,
   components,
@@ -21,11 +22,14 @@ import { hasSpace, type PlacementHost } from '../../placement/placement.ts';
 import type { Sites } from '../../placement/sites.ts';
 import type { Evacuation } from '../evacuation.ts';
 import { hasPolicyLayout } from '../layout-step.ts';
+import { drainedReplica, placeDrained } from './drain-plan.ts';
 import type { RelocationOrder } from './messages.ts';
 import { isSettled, placeEvacuated, type ReplicaAt, replicaShape, replicasOf } from './rules.ts';
 
 /** An order is dropped if its relocation has not begun within this time. */
 const beginWithinMs = 60_000;
+/** A move that keeps failing is tried again within this time, also for a stopped VM. */
+const failureKeptMs = 660_000;
 
 interface RelocationOptions {
   readonly clock: Clock;
@@ -48,13 +52,15 @@ export class Relocations {
   readonly #options: RelocationOptions;
   readonly #orders = new Map<ObjectId, Ordered>();
   readonly #listeners: ((record: ObjectRecord) => void)[] = [];
+  readonly #failures = new Map<ObjectId, { readonly text: string; readonly atMs: number }>();
   #evacuated: ReadonlySet<string> = new Set();
+  #drained: ReadonlySet<string> = new Set();
 
   constructor(options: RelocationOptions) {
     this.#options = options;
     this.#readSettings();
     options.settings?.onChange(() => this.#readSettings());
-    options.directory.onChange((record) => this.#onRecord(record));
+    options.directory.onChange((record, previous) => this.#onRecord(record, previous));
   }
 
   /** Calls back for records that may have something to relocate, although they have not changed. */
@@ -66,12 +72,37 @@ export class Relocations {
     return this.#evacuated.has(host);
   }
 
-  isLeaving(record: DiskRecord, { id, host }: Component): boolean {
+  isDrained(store: StoreId): boolean {
+    return this.#drained.has(store);
+  }
+
+  hasDrainedReplica({ blueprint }: DiskRecord): boolean {
+    return (
+      this.#drained.size > 0 && components(blueprint).some(({ store }) => this.isDrained(store))
+    );
+  }
+
+  /** Keeps the reason why a step for a disk on a drained device has failed, until its layout changes. A conflict passes
+   * by itself. */
+  noteFailure(record: DiskRecord, { code, message }: HoldfastError): void {
+    if (code === 'conflict' || code === 'stopped' || !this.hasDrainedReplica(record)) return;
+    this.#failures.set(record.id, { text: message, atMs: this.#options.clock.now() });
+  }
+
+  failures(): { readonly disk: ObjectId; readonly text: string }[] {
+    const sinceMs = this.#options.clock.now() - failureKeptMs;
+    return [...this.#failures].flatMap(([disk, { text, atMs }]) =>
+      atMs > sinceMs ? { disk, text } : [],
+    );
+  }
+
+  isLeaving(record: DiskRecord, { id, host, store }: Component): boolean {
+    if (this.isDrained(store)) return true;
     return this.isEvacuated(host) || this.#orderFor(record.id)?.from.includes(id) === true;
   }
 
   hasLeavingReplica(record: DiskRecord): boolean {
-    if (this.#evacuated.size === 0 && this.#orders.size === 0) return false;
+    if (this.#evacuated.size + this.#drained.size + this.#orders.size === 0) return false;
     return components(record.blueprint).some((one) => this.isLeaving(record, one));
   }
 
@@ -116,6 +147,11 @@ export class Relocations {
     }
     if (staying.some(({ id }) => !record.inSync.includes(id))) return null;
     const leaving = replicasOf(record).find(({ host }) => this.isEvacuated(host));
+    const drained = drainedReplica(record, (store) => this.isDrained(store));
+    if (leaving === undefined && drained !== undefined) {
+      const to = placeDrained(hosts ?? placementHosts(), sites, record, drained);
+      return { by: 'mirror', from: drained.host, to, why: 'drain' };
+    }
     if (leaving === undefined) {
       const order = this.#orderFor(record.id);
       return order === null ? null : this.#planOrdered(record, order);
@@ -136,7 +172,7 @@ export class Relocations {
     }
     const placeOf = (one: ReplicaAt) =>
       one === leaving ? to : { host: one.host, stores: one.stripes.map(({ store }) => store) };
-    // Two replicas must never share a host, so a relocation within a host builds a whole layout beside the present one.
+    // An ordered relocation within a host builds a whole layout beside the present one.
     const built = (leaving.host === to.host ? replicas : [leaving]).map((one) => {
       const { host, stores } = placeOf(one);
       this.#assertSpace(record, host, stores, one.sizeBytes);
@@ -173,7 +209,10 @@ export class Relocations {
   }
 
   /** An order is good for one attempt: it ends when the layout is that of the policy again, wherever the replica is. */
-  #onRecord(record: ObjectRecord): void {
+  #onRecord(record: ObjectRecord, previous: ObjectRecord | null): void {
+    if (this.#failures.has(record.id) && mirrorCount(record) !== mirrorCount(previous)) {
+      this.#failures.delete(record.id);
+    }
     const ordered = this.#orders.get(record.id);
     if (ordered === undefined) return;
     if (record.kind === 'disk' && !hasPolicyLayout(record)) ordered.hasBegun = true;
@@ -185,11 +224,19 @@ export class Relocations {
     const before = this.#evacuated;
     const hosts = [...(settings?.all('maintenance') ?? [])].filter(([, one]) => one.evacuateData);
     this.#evacuated = new Set(hosts.map(([host]) => host));
-    if (hosts.every(([host]) => before.has(host))) return;
+    const drainedBefore = this.#drained;
+    this.#drained = new Set(settings?.all('deviceDrain').keys());
+    const hasNewDrain = [...this.#drained].some((store) => !drainedBefore.has(store));
+    if (hasNewDrain || this.#drained.size !== drainedBefore.size) this.#failures.clear();
+    if (!hasNewDrain && hosts.every(([host]) => before.has(host))) return;
     for (const { record } of directory.entries()) {
       const isWanted =
         this.hasLeavingVoter(record) || (record.kind === 'disk' && this.hasLeavingReplica(record));
       if (isWanted) for (const listener of this.#listeners) listener(record);
     }
   }
+}
+
+function mirrorCount(record: ObjectRecord | null): number {
+  return record?.kind === 'disk' ? record.blueprint.mirrors.length : 0;
 }

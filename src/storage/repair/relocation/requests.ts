@@ -1,5 +1,5 @@
 // Implements `StorageRelocation`: orders the relocations that bring a VM's replicas to its host, and reports on
-// evacuations.
+// evacuations and drains.
 
 import { asHoldfastError, HoldfastError } from '../../../model/errors.ts';
 import type { HostId, VmId } from '../../../model/ids.ts';
@@ -14,6 +14,7 @@ import { objectName } from '../steps.ts';
 import type { RepairableRecord } from '../targets.ts';
 import { Balancer } from './balancer.ts';
 import type { RelocationContext } from './context.ts';
+import { replicasOn } from './drain-report.ts';
 import { keepsSites, replicaShape, replicasOf } from './rules.ts';
 
 export function createRelocation(context: RelocationContext): {
@@ -21,7 +22,9 @@ export function createRelocation(context: RelocationContext): {
   balancer: Balancer;
 } {
   const balancer = new Balancer(context);
+  context.peer.serve('storage.failedMoves', () => context.relocations.failures());
   const api: StorageRelocation = {
+    replicasOn: (store) => replicasOn(context, store),
     relocateReplicasTo: async (vm, host) => relocateReplicasTo(context, vm, host),
     gatherScratchDisks: (vm) => gatherScratchDisks(context, vm),
     dataOn: (host) => dataOn(context, host),

@@ -3,7 +3,14 @@
 
 import { HoldfastError } from '../../../model/errors.ts';
 import type { HostId } from '../../../model/ids.ts';
-import { type Component, components, type DiskRecord } from '../../../model/record.ts';
+import {
+  type Component,
+  components,
+  type DiskRecord,
+  type NamespaceRecord,
+  votersOf,
+} from '../../../model/record.ts';
+import type { StoreReachable } from '../../directory/accessibility.ts';
 import { type ReplicaShape, shapeOf } from '../../placement/offers.ts';
 import { hasSpace, type PlacementHost, placeAnother } from '../../placement/placement.ts';
 import type { Sites } from '../../placement/sites.ts';
@@ -23,6 +30,14 @@ export function replicasOf({ blueprint }: DiskRecord): ReplicaAt[] {
     stripes,
     sizeBytes: stripes.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0),
   }));
+}
+
+/** The host that repairs the VM's objects, as in repair.ts; undefined if none of its voters is reachable. */
+export function responsibleFor(
+  vm: NamespaceRecord,
+  isReachable: StoreReachable,
+): HostId | undefined {
+  return vm.lock.holder ?? votersOf(vm).find(({ host, store }) => isReachable(host, store))?.host;
 }
 
 /** A move that is optional stays within the overcommit ratio. */

@@ -36,6 +36,7 @@ export const fixedHints: Hints = {
   vms: ['web'],
   after: ['db'],
   disk: ['disk0'],
+  device: ['main'],
   snapshot: ['snap1'],
   user: ['bob'],
   policy: ['gold'],
@@ -83,6 +84,7 @@ export const fixedHints: Hints = {
 const settingKinds = [
   ...(['singleSignOn', 'secondFactor', 'secondFactorPolicy'] as const),
   ...(['maintenance', 'disarmed', 'admission', 'balancing', 'shutdown', 'webhook'] as const),
+  'deviceDrain' as const,
   ...(['storage', 'defaultStorage', 'remoteAccess', 'user', 'userRole', 'userPassword'] as const),
   ...(['apiToken', 'timingProfile', 'email', 'project', 'projectGrant'] as const),
 ];
@@ -226,6 +228,9 @@ export class RouteWorld {
     await attempt(() => manager.shutdown.cancelCluster());
     for (const { name } of manager.hosts().filter(({ maintenance }) => maintenance)) {
       await attempt(() => manager.maintenance.set(name, { on: false }));
+    }
+    for (const { name } of manager.hosts().filter(({ devices }) => devices[0]?.drain)) {
+      await attempt(() => manager.deviceDrains.cancel(name, 'main'));
     }
     if (manager.webhooks.list().length === 0) await local('POST', '/v1/webhooks', webhook);
     if (manager.email.list().length === 0) await local('POST', '/v1/email-notifications', email);

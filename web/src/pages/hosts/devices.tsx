@@ -13,10 +13,11 @@ import { Badge } from '../../components/badge.tsx';
 import { EmptyState } from '../../components/states.tsx';
 import { type Column, Table } from '../../components/table.tsx';
 import { Usage } from '../../components/usage.tsx';
+import { DeviceButtons } from './device-drain.tsx';
 
 type Row = HostReply['devices'][number] & { readonly host: HostReply };
 
-function Health({ host, problem, fill, slow }: Row) {
+function Health({ host, problem, fill, slow, drain }: Row) {
   if (problem !== null) {
     return (
       <>
@@ -26,6 +27,7 @@ function Health({ host, problem, fill, slow }: Row) {
     );
   }
   if (host.storage === 'unreachable') return <Badge>Unreachable</Badge>;
+  if (drain) return <Badge tone="info">{drain === 'drained' ? 'Drained' : 'Draining'}</Badge>;
   if (fill === 'full') return <Badge tone="danger">Full</Badge>;
   if (slow || fill === 'nearFull')
     return <Badge tone="warning">{slow ? 'Slow' : 'Nearly full'}</Badge>;
@@ -85,11 +87,16 @@ const columns: readonly Column<Row>[] = [
   },
 ];
 
+const actions: Column<Row> = {
+  header: 'Actions',
+  cell: (device) => <DeviceButtons host={device.host.name} device={device} />,
+};
+
 export function Devices({ hosts }: { hosts: readonly HostReply[] }) {
   return (
     <Table
       label="Devices"
-      columns={hosts.length > 1 ? columns : columns.slice(1)}
+      columns={hosts.length > 1 ? columns : [...columns.slice(1), actions]}
       rows={hosts.flatMap((host) => host.devices.map((device) => ({ ...device, host })))}
       rowKey={({ host, name }) => `${host.name} ${name}`}
       empty={<EmptyState icon={HardDrive} title="No devices have been reported" />}

@@ -17,6 +17,7 @@ import { Usage } from '../../components/usage.tsx';
 import { plural } from '../../format.ts';
 import { memoryByHost } from '../../picture/live-scene.ts';
 import { fewNames } from '../../picture/scene-text.ts';
+import { DrainCard } from './device-drain.tsx';
 import { Devices } from './devices.tsx';
 import { Findings } from './findings.tsx';
 import { HostBadges } from './host-state.tsx';
@@ -63,6 +64,11 @@ function Details({ host }: { host: HostReply }) {
     <>
       <Loaded resource={why}>{(found) => <Findings explanation={found} />}</Loaded>
       {host.maintenance && <MaintenanceCard host={name} />}
+      {host.devices
+        .filter(({ drain }) => drain)
+        .map((device) => (
+          <DrainCard key={device.store} host={name} device={device} />
+        ))}
       <div class="grid">
         <Card title="Status">
           <Facts

@@ -1,0 +1,23 @@
+// Handlers for draining and removing a host's devices.
+
+import type { Manager } from '../../../manager/api.ts';
+import { deviceDrainTask } from '../../../manager/tasks/cluster-tasks.ts';
+import type { deviceRoutes } from '../../routes/cluster/devices.ts';
+import { namingTask } from '../conventions/task-replies.ts';
+import type { Handlers } from '../handlers.ts';
+
+export function deviceHandlers(manager: Manager): Handlers<typeof deviceRoutes> {
+  return {
+    'GET /v1/hosts/:host/devices/:device/drain': ({ params }) =>
+      manager.deviceDrains.status(params.host, params.device),
+    'PUT /v1/hosts/:host/devices/:device/drain': async ({ params, body }, reply) => {
+      const status = await manager.deviceDrains.start(params.host, params.device, body);
+      namingTask(reply, (user) => deviceDrainTask(manager, user, status));
+      return status;
+    },
+    'DELETE /v1/hosts/:host/devices/:device/drain': ({ params }) =>
+      manager.deviceDrains.cancel(params.host, params.device),
+    'DELETE /v1/hosts/:host/devices/:device': ({ params, query }) =>
+      manager.deviceDrains.remove(params.host, params.device, { force: query.force === 'true' }),
+  };
+}

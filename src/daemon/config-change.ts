@@ -1,0 +1,50 @@
+// Rewrites a host's configuration file, for the commands that add and remove devices.
+
+import { open, stat } from 'node:fs/promises';
+import { dirname, resolve } from 'node:path';
+import { setTimeout as pause } from 'node:timers/promises';
+import { HoldfastError, isError } from '../model/errors.ts';
+import { writeFileDurably } from '../platform/disk/durable-file.ts';
+import { flock } from '../platform/linux/flock.ts';
+
+const lockRetryMs = 100;
+
+export async function whileConfigLocked<Result>(
+  configFile: string,
+  change: () => Promise<Result>,
+): Promise<Result> {
+  const folder = dirname(resolve(configFile));
+  const handle = await open(folder).catch((error: unknown) => {
+    throw new HoldfastError('bad-request', `${folder} cannot be read: ${String(error)}`);
+  });
+  try {
+    // One at a time: otherwise two calls could read the same configuration, and one would overwrite what the other
+    // changes.
+    while (!flock(handle.fd, folder)) await pause(lockRetryMs);
+    return await change();
+  } finally {
+    await handle.close();
+  }
+}
+
+const blockBytes = 4096;
+
+/** Writes the configuration file. If the main device is full, which may be why a device is being added, the file is
+ * rewritten in place, within its last block. */
+export async function writeConfig(file: string, text: string): Promise<void> {
+  try {
+    await writeFileDurably(file, text);
+  } catch (error) {
+    const bytes = Buffer.from(text);
+    const allocatedBytes = Math.ceil((await stat(file)).size / blockBytes) * blockBytes;
+    if (!isError(error, 'disk-full') || bytes.length > allocatedBytes) throw error;
+    const handle = await open(file, 'r+');
+    try {
+      await handle.write(bytes, 0, bytes.length, 0);
+      await handle.truncate(bytes.length);
+      await handle.sync();
+    } finally {
+      await handle.close();
+    }
+  }
+}

@@ -1,0 +1,66 @@
+// Schemas for draining and removing a host's devices.
+
+import { Type } from 'typebox';
+import {
+  closed,
+  Flag,
+  field,
+  type Infer,
+  nullable,
+  number,
+  optional,
+  QueryFlag,
+  text,
+  textOrNull,
+} from '../common.ts';
+import { HostParamsSchema } from './cluster.ts';
+
+export const DeviceParamsSchema = closed({
+  ...HostParamsSchema.properties,
+  device: Type.String({
+    minLength: 1,
+    maxLength: 256,
+    description: 'the id or path of a device, or `main`',
+  }),
+});
+
+export const DeviceDrainRequestSchema = closed({
+  force: optional(Flag, 'Begin even if some replicas cannot move now.', '`false`'),
+});
+
+export const DeviceRemovalSchema = closed({
+  force: optional(
+    QueryFlag,
+    'Also remove a failed device that has replicas, or one with files that no disk uses.',
+    '`false`',
+  ),
+});
+
+export const DeviceDrainSchema = closed({
+  host: text('Name of the host.'),
+  device: text('`main`, or the path of a data device.'),
+  store: textOrNull('Id of the device.'),
+  state: field(
+    Type.Enum(['none', 'draining', 'drained']),
+    'Unless it is `none`, the device takes no new replicas.',
+  ),
+  since: field(nullable(Type.Number()), 'When the drain began, in milliseconds since 1970.'),
+  bytesLeft: number('What is left to copy, at most: unwritten parts of thin disks are skipped.'),
+  replicas: field(
+    Type.Array(
+      closed({
+        disk: text('`VM/DISK`.'),
+        sizeBytes: number('Its size on the device.'),
+        bytesLeft: number('What is left to copy of it, at most.'),
+        state: field(
+          Type.Enum(['pending', 'moving', 'blocked']),
+          'A `blocked` replica moves when the cause is removed.',
+        ),
+        to: textOrNull('The host on which its successor is being built.'),
+        problem: textOrNull('Why it cannot move now.'),
+      }),
+    ),
+    'The replicas on the device. Before a drain, they show what it would meet.',
+  ),
+});
+export type DeviceDrainReply = Infer<typeof DeviceDrainSchema>;

@@ -1,0 +1,148 @@
+// Reports what is left on a device, and what keeps each replica from leaving. The same report decides whether a drain
+// may begin, so a refusal and a stuck drain give the same reasons.
+
+import type { HostId, ObjectId, StoreId } from '../../../model/ids.ts';
+import { replicaCount } from '../../../model/policy.ts';
+import { allComponents, components, type DiskRecord } from '../../../model/record.ts';
+import type { ReplicaOnDevice } from '../../api/relocation.ts';
+import { objectAccessibility } from '../../directory/accessibility.ts';
+import { isSupported } from '../../directory/needs.ts';
+import { devicesAt } from '../../placement/offers.ts';
+import { hasPolicyLayout } from '../layout-step.ts';
+import { isOvercommitted } from '../replica-space.ts';
+import { objectName } from '../steps.ts';
+import type { RelocationContext } from './context.ts';
+import { drainedReplica, misfits, type PendingMove } from './drain-plan.ts';
+import { responsibleFor } from './rules.ts';
+
+/** As if the device were being drained, whether it is or not. */
+export async function replicasOn(
+  context: RelocationContext,
+  store: StoreId,
+): Promise<ReplicaOnDevice[]> {
+  const { directory, relocations } = context;
+  const isDrained = (one: StoreId): boolean => one === store || relocations.isDrained(one);
+  const failures = await failedMoves(
+    context,
+    disksOn(context, (one) => one === store),
+  );
+  // The replicas of other drains compete for the same space.
+  const disks = disksOn(context, isDrained);
+  const obstacles = new Map(
+    disks.map((record) => [record, obstacleOf(context, record, isDrained)]),
+  );
+  const unblocked = disks.filter((record) => obstacles.get(record) === null);
+  const shortages = shortagesOf(context, unblocked, isDrained);
+  return disks.flatMap((record) => {
+    const here = allComponents(record).filter((one) => one.store === store);
+    if (here.length === 0) return [];
+    const vm = directory.namespace(record.vm);
+    const obstacle = obstacles.get(record) ?? shortages.get(record.id) ?? null;
+    const problem = obstacle ?? failures.get(record.id) ?? null;
+    const isMoving = record.blueprint.mirrors.length > replicaCount(record.policy);
+    return {
+      object: record.id,
+      disk: vm === null ? record.id : objectName(record, vm),
+      sizeBytes: here.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0),
+      to: isMoving ? (record.blueprint.mirrors.at(-1)?.stripes[0]?.host ?? null) : null,
+      problem,
+    };
+  });
+}
+
+function disksOn(
+  { directory }: RelocationContext,
+  test: (store: StoreId) => boolean,
+): DiskRecord[] {
+  return [...directory.entries()].flatMap(({ record }) =>
+    record.kind === 'disk' && allComponents(record).some(({ store }) => test(store)) ? record : [],
+  );
+}
+
+/** What has to be put right before the disk's replica can leave, space aside. */
+function obstacleOf(
+  { directory, isStoreReachable, peer }: RelocationContext,
+  record: DiskRecord,
+  isDrained: (store: StoreId) => boolean,
+): string | null {
+  const vm = directory.namespace(record.vm);
+  if (vm === null) return 'no reachable host has the record of its VM';
+  if (![vm, record].every(isSupported)) return 'it needs a newer release';
+  for (const object of [record, vm]) {
+    const access = objectAccessibility(object, isStoreReachable);
+    if (!access.accessible) return `it is inaccessible: ${access.text}`;
+  }
+  const { holder, use } = vm.lock;
+  if (holder !== null && use !== 'repair' && holder !== peer.self && !peer.isConnected(holder)) {
+    return `${holder}, which holds its lock, is unreachable`;
+  }
+  const away = components(record.blueprint).find(
+    ({ host, store }) => !isDrained(store) && !isStoreReachable(host, store),
+  );
+  if (away !== undefined) return `its replica on ${away.host} is unreachable`;
+  const [has, wanted] = [record.blueprint.mirrors.length, replicaCount(record.policy)];
+  return has < wanted ? `it has only ${has} of the ${wanted} replicas of its policy` : null;
+}
+
+/** The reason for each disk whose replica has yet to begin its move, and would find no space. */
+function shortagesOf(
+  context: RelocationContext,
+  disks: readonly DiskRecord[],
+  isDrained: (store: StoreId) => boolean,
+): Map<ObjectId, string> {
+  const hosts = context.placementHosts().map((host) => ({
+    ...host,
+    devices: devicesAt(host).filter(({ store }) => !isDrained(store)),
+  }));
+  const shares = usedShares(context, isDrained);
+  const moves = disks.filter(hasPolicyLayout).flatMap((record): PendingMove[] => {
+    const leaving = drainedReplica(record, isDrained);
+    if (leaving === undefined) return [];
+    const known = leaving.stripes.map(({ store }) => shares.get(store) ?? 0);
+    return [{ record, leaving, usedShare: isOvercommitted(record) ? Math.max(...known) : 1 }];
+  });
+  const reasons = misfits(hosts, context.sites, moves);
+  return new Map([...reasons].map(([{ record }, reason]) => [record.id, reason]));
+}
+
+/** How full the overcommitted disks on each device are, at least and on average: they hold what the other disks cannot
+ * account for. The host that moves one measures it. */
+function usedShares(
+  context: RelocationContext,
+  isDrained: (store: StoreId) => boolean,
+): Map<StoreId, number> {
+  const sizes = new Map<StoreId, number>();
+  for (const { store, sizeBytes } of disksOn(context, isDrained)
+    .filter(isOvercommitted)
+    .flatMap(allComponents)) {
+    sizes.set(store, (sizes.get(store) ?? 0) + sizeBytes);
+  }
+  const shares = new Map<StoreId, number>();
+  for (const device of context.workingHosts().flatMap(devicesAt)) {
+    const { store, totalBytes = 0, freeBytes, placedBytes = 0 } = device;
+    const sizeBytes = sizes.get(store);
+    if (sizeBytes === undefined) continue;
+    const dataBytes = totalBytes - freeBytes - (placedBytes - sizeBytes);
+    shares.set(store, Math.min(1, Math.max(0, dataBytes / sizeBytes)));
+  }
+  return shares;
+}
+
+/** Asks the hosts that move these disks why their last attempts failed. */
+async function failedMoves(
+  { directory, isStoreReachable, peer, timings }: RelocationContext,
+  disks: readonly DiskRecord[],
+): Promise<Map<ObjectId, string>> {
+  const hosts = new Set<HostId>();
+  for (const { vm } of disks) {
+    const record = directory.namespace(vm);
+    const host = record === null ? undefined : responsibleFor(record, isStoreReachable);
+    if (host !== undefined) hosts.add(host);
+  }
+  const answers = await Promise.all(
+    [...hosts].map((host) =>
+      peer.ask(host, 'storage.failedMoves', null, timings.componentTimeoutMs).catch(() => []),
+    ),
+  );
+  return new Map(answers.flat().map(({ disk, text }) => [disk, text]));
+}

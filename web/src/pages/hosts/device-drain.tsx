@@ -1,0 +1,191 @@
+// Draining and removing a device, and the progress of a drain.
+
+import { useState } from 'preact/hooks';
+import { mainDeviceName } from '../../../../src/model/device.ts';
+import { roundSize } from '../../../../src/model/quantities.ts';
+import type { HostReply } from '../../../../src/schema/cluster/cluster.ts';
+import type { DeviceDrainReply } from '../../../../src/schema/cluster/devices.ts';
+import { call } from '../../api/client.ts';
+import { useResource } from '../../api/resource.ts';
+import { Badge } from '../../components/badge.tsx';
+import { Button } from '../../components/button.tsx';
+import { Card, Facts } from '../../components/card.tsx';
+import { Dialog } from '../../components/dialog.tsx';
+import { DialogButton } from '../../components/dialog-button.tsx';
+import { CheckField } from '../../components/fields.tsx';
+import { Progress } from '../../components/progress.tsx';
+import { Loaded, Notice, Sentence } from '../../components/states.tsx';
+import { formatTime, plural } from '../../format.ts';
+
+const route = '/v1/hosts/:host/devices/:device/drain';
+const progressPollMs = 1000;
+const maxListed = 8;
+
+interface Props {
+  readonly host: string;
+  readonly device: HostReply['devices'][number];
+}
+
+type DialogProps = Props & { readonly onClose: () => void };
+type Replica = DeviceDrainReply['replicas'][number];
+
+/** By its id, so that a page that is out of date cannot act on a new drive at the same path. */
+function targetOf({ host, device }: Props) {
+  return { host, device: device.store ?? device.name };
+}
+
+function DrainDialog(props: DialogProps) {
+  const target = targetOf(props);
+  const status = useResource(`GET ${route}`, target);
+  const [force, setForce] = useState(false);
+  const blocked = status.data?.replicas.filter(({ state }) => state === 'blocked') ?? [];
+  return (
+    <Dialog
+      title={`Drain ${props.device.name} of ${props.host}?`}
+      submitLabel="Drain"
+      disabledReason={blocked.length > 0 && !force ? 'Some replicas cannot move now.' : null}
+      onClose={props.onClose}
+      onSubmit={() => call(`PUT ${route}`, { ...target, body: { force } })}
+    >
+      <Loaded resource={status}>
+        {({ replicas, bytesLeft }) => (
+          <p>
+            The device will take no new replicas.{' '}
+            {replicas.length > 0 &&
+              `It has ${plural(replicas.length, 'replica')} to move, with at most ${roundSize(bytesLeft)}. A replica leaves only when its successor is in sync.`}
+          </p>
+        )}
+      </Loaded>
+      {blocked.length > 0 && (
+        <>
+          <Notice tone="danger" title={`${plural(blocked.length, 'replica')} cannot move now`}>
+            {blocked.slice(0, maxListed).map(({ disk, problem }) => (
+              <p key={disk}>
+                {disk}: {problem}
+              </p>
+            ))}
+            {blocked.length > maxListed && <p>and {blocked.length - maxListed} more</p>}
+          </Notice>
+          <CheckField
+            label="Drain anyway"
+            hint="Moves what can move now, and the rest when it can."
+            value={force}
+            onChange={setForce}
+          />
+        </>
+      )}
+    </Dialog>
+  );
+}
+
+function RemoveDialog(props: DialogProps) {
+  const { host, device, onClose } = props;
+  const [force, setForce] = useState(false);
+  return (
+    <Dialog
+      title={`Remove ${device.name} of ${host}?`}
+      submitLabel="Remove"
+      isDestructive
+      onClose={onClose}
+      onSubmit={() =>
+        call('DELETE /v1/hosts/:host/devices/:device', { ...targetOf(props), query: { force } })
+      }
+    >
+      <p>
+        {host} closes the device and deletes it from its configuration. You can then unmount it.
+      </p>
+      {device.problem !== null && (
+        <CheckField
+          label="Give up its replicas"
+          hint="A disk that has no other replica stays inaccessible."
+          value={force}
+          onChange={setForce}
+        />
+      )}
+    </Dialog>
+  );
+}
+
+export function DeviceButtons(props: Props) {
+  const { name, drain, components, problem } = props.device;
+  const isInUse = components > 0 && problem === null;
+  return (
+    <>
+      {drain ? (
+        <Button
+          variant="quiet"
+          needs="admin"
+          onClick={() => call(`DELETE ${route}`, targetOf(props))}
+        >
+          Cancel drain
+        </Button>
+      ) : (
+        <DialogButton
+          variant="quiet"
+          needs="admin"
+          dialog={(onClose) => <DrainDialog {...props} onClose={onClose} />}
+        >
+          Drain
+        </DialogButton>
+      )}
+      {name !== mainDeviceName && (
+        <DialogButton
+          variant="quiet"
+          needs="admin"
+          disabledReason={isInUse ? 'It holds replicas. Drain it first.' : null}
+          dialog={(onClose) => <RemoveDialog {...props} onClose={onClose} />}
+        >
+          Remove
+        </DialogButton>
+      )}
+    </>
+  );
+}
+
+function Leaving({ disk, state, sizeBytes, bytesLeft, to, problem }: Replica) {
+  if (state === 'moving') {
+    const text = `Copying to ${to}: at most ${roundSize(bytesLeft)} left`;
+    return <Progress label={`Move of ${disk}`} fraction={1 - bytesLeft / sizeBytes} text={text} />;
+  }
+  if (problem === null) return <Badge>Pending</Badge>;
+  return (
+    <>
+      <Badge tone="danger">Blocked</Badge>
+      <p class="muted">
+        <Sentence text={problem} />
+      </p>
+    </>
+  );
+}
+
+const order: readonly Replica['state'][] = ['blocked', 'moving', 'pending'];
+
+function DrainStatus({ device, replicas, bytesLeft, since }: DeviceDrainReply) {
+  if (replicas.length === 0) {
+    return (
+      <Notice tone="good" title="The device is drained">
+        {device === mainDeviceName ? "It still holds the host's votes." : 'You can remove it now.'}
+      </Notice>
+    );
+  }
+  const listed = replicas.toSorted((a, b) => order.indexOf(a.state) - order.indexOf(b.state));
+  return (
+    <Facts
+      items={[
+        ['Left', `${plural(replicas.length, 'replica')}, at most ${roundSize(bytesLeft)}`],
+        ...listed.slice(0, maxListed).map((one) => [one.disk, <Leaving {...one} />] as const),
+        listed.length > maxListed && ['More replicas', listed.length - maxListed],
+        since !== null && ['Draining since', formatTime(since)],
+      ]}
+    />
+  );
+}
+
+export function DrainCard(props: Props) {
+  const status = useResource(`GET ${route}`, { ...targetOf(props), everyMs: progressPollMs });
+  return (
+    <Card title={`Drain of ${props.device.name}`}>
+      <Loaded resource={status}>{(found) => <DrainStatus {...found} />}</Loaded>
+    </Card>
+  );
+}
