@@ -6,7 +6,8 @@ import type { ComponentId, HostId } from '../../model/ids.ts';
 import type { Blueprint, Component } from '../../model/record.ts';
 import type { RegionSet } from '../block/region-set.ts';
 import { Mirror } from '../mirror/mirror.ts';
-import { Replica, type ReplicaState } from '../mirror/replica.ts';
+import { Replica } from '../mirror/replica.ts';
+import type { ReplicaState } from '../mirror/replica-states.ts';
 import type { DiskState } from './disk-state.ts';
 import type { InSyncSet } from './in-sync-set.ts';
 import { type Layout, layoutOf } from './target-layout.ts';
@@ -71,6 +72,7 @@ export class LayoutBuilder {
       onFault: (replica, fault, error) => this.inSync.onFault(replica, fault, error),
       onLoss: (replica) => this.inSync.onLoss(replica),
       onRefused: (replica, error) => this.inSync.onRefused(replica, error),
+      onIllegal: (replica, event) => this.inSync.onIllegal(replica, event),
       onReady: (one, unsettled) => {
         const mirror = layout.mirrors[stripe] as Mirror;
         mirror.retryReads();

@@ -15,6 +15,7 @@ import { nameSuffix } from '../block/orphans.ts';
 import { openReplicas } from '../mirror/open-replicas.ts';
 import { createRangeLocks } from '../mirror/range-locks.ts';
 import type { Replica } from '../mirror/replica.ts';
+import { mayBeInSet } from '../mirror/replica-states.ts';
 import { LayoutBuilder } from './build-layout.ts';
 import { DiskState, stopped } from './disk-state.ts';
 import { DiskGrowth } from './grow.ts';
@@ -214,7 +215,7 @@ class Disk implements OpenDisk {
   }
 
   async probeReplicas(): Promise<boolean> {
-    const isInSyncSet = ({ state }: Replica) => state !== 'absent' && state !== 'syncing';
+    const isInSyncSet = ({ state }: Replica) => mayBeInSet(state);
     // Do not probe a replica that no other could replace: the result would be of no use, and the replica may still be
     // readable.
     const inSyncSet = this.state.replicas.filter(

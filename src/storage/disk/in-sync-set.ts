@@ -12,6 +12,7 @@ import {
   type Replica,
   type ReplicaFault,
 } from '../mirror/replica.ts';
+import type { ReplicaEvent } from '../mirror/replica-states.ts';
 import { type DiskState, idsOf } from './disk-state.ts';
 import type { RecordChanges } from './record-changes.ts';
 import { joined, without } from './record-steps.ts';
@@ -52,7 +53,7 @@ export class InSyncSet {
     const { options, fence } = this.state;
     const isLinkGood = options.ownLink.hasPassedSince(options.clock.now());
     if (!isLinkGood && unusable.some((replica) => !replica.isLocal)) await this.assertOwnLink();
-    for (const replica of unusable) replica.state = 'failing';
+    for (const replica of unusable) replica.transition('fail');
     const record = await options.change(options.object, (current) =>
       without(current, fence, idsOf(unusable)),
     );
@@ -268,7 +269,7 @@ export class InSyncSet {
 
   /** Cancels the eviction of a replica. It may have left the in-sync set already, so it is added again. */
   private keep(replica: Replica): void {
-    replica.state = 'joining';
+    replica.transition('keep');
     replica.keepRetrying();
     this.join(replica, () => replica.state === 'joining');
   }
@@ -287,7 +288,7 @@ export class InSyncSet {
       return;
     }
     // From here on the replica may be in the set, so no write may complete without it.
-    replica.state = 'joining';
+    if (!replica.transition('join')) return;
     probe.reached({ at: 'resync.joining', object, component: id });
     changes.attempt(
       (current) => joined(current, state.fence, id),
@@ -308,7 +309,8 @@ export class InSyncSet {
 
   /** Sets the state of a replica that is in the in-sync set. It may still have to be reconciled with the others. */
   private markInSync(replica: Replica): void {
-    replica.state = this.state.reconciling.has(replica) ? 'joining' : 'inSync';
+    if (replica.state === 'failing') replica.transition('keep');
+    if (!this.state.reconciling.has(replica)) replica.transition('serve');
   }
 
   /** Handles a failed change of the record. Calls `again` when it is time to retry, unless the disk is closed or
@@ -356,6 +358,15 @@ export class InSyncSet {
     onEvent('full', `${name}: ${error.message}`);
   }
 
+  /** The writer no longer knows which replicas it may use, so it gives the disk up, like one that was fenced. HA then
+   * restarts the VM, and the next writer begins with the record. */
+  onIllegal({ component, state }: Replica, event: ReplicaEvent): void {
+    const { log, name, object } = this.state.options;
+    const what = `the replica on ${component.host} is ${state}, and has no transition "${event}"`;
+    log.error(`${name}: assertion failed: ${what}`, { object });
+    if (!this.state.isClosed) this.fenced();
+  }
+
   private fenced(): void {
     this.abandon();
     this.state.options.onFenced();
@@ -373,7 +384,7 @@ export class InSyncSet {
       (one) => reconciling.has(one) && one.state === 'joining' && !one.isMembershipUnknown,
     );
     if (successor === undefined) return false;
-    successor.state = 'inSync';
+    successor.transition('serve');
     // From here on the old source is the replica that may differ.
     reconciling.delete(successor);
     reconciling.add(replica);

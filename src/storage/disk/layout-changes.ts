@@ -5,6 +5,7 @@
 import type { ComponentId, HostId } from '../../model/ids.ts';
 import type { Component } from '../../model/record.ts';
 import type { Replica } from '../mirror/replica.ts';
+import { mayBeInSet } from '../mirror/replica-states.ts';
 import type { LayoutBuilder } from './build-layout.ts';
 import type { DiskState } from './disk-state.ts';
 import type { InSyncSet } from './in-sync-set.ts';
@@ -95,7 +96,7 @@ export class LayoutChanges {
     const { layout } = state;
     const leaving = state.replicas.filter(({ component }) => gone.has(component.id));
     // A joining replica may be in the in-sync set already.
-    const inSyncSet = leaving.filter(({ state }) => state !== 'absent' && state !== 'syncing');
+    const inSyncSet = leaving.filter(({ state }) => mayBeInSet(state));
     const isFree = leaving.every(
       (replica) => !replica.isLeaving && !state.reconciling.has(replica),
     );

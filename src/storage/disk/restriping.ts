@@ -139,7 +139,7 @@ export class Restriping {
       state.resyncs.clear();
       state.reconciling.clear();
       for (const replica of state.replicas) {
-        if (record.inSync.includes(replica.component.id)) replica.state = 'inSync';
+        if (record.inSync.includes(replica.component.id)) replica.transition('serve');
       }
     });
     const stripes = target.layout.mirrors.length;

@@ -39,14 +39,15 @@ export class Resyncer {
     // Until that is done, only the source is read, and nothing at all from these regions. If the source fails
     // meanwhile, a target may take its place, because nobody has seen what the source alone held.
     for (const target of targets) {
-      target.state = 'joining';
+      target.transition('reconcile');
       reconciling.add(target);
     }
     mirror.reconcile(regions, inSyncSet, () => {
       // This includes the source, because another replica may have taken its place.
       for (const replica of inSyncSet) {
         reconciling.delete(replica);
-        if (replica.state === 'joining' && !replica.isMembershipUnknown) replica.state = 'inSync';
+        if (replica.state === 'joining' && !replica.isMembershipUnknown)
+          replica.transition('serve');
       }
       mirror.retryReads();
       // Without targets nothing was copied, so nobody has read these regions yet.
@@ -122,7 +123,7 @@ export class Resyncer {
       options.failingReplicas.noteOpened(id);
       if (replica.hostReportsFailedSync) this.state.noteWriteRejected(replica);
       // From here on the replica gets every write. What it missed is in the union of the bits.
-      replica.state = 'syncing';
+      replica.transition('resync');
       const missed = mirror.dirtyRegions();
       missed.addAll(regions);
       const missedBytes = mirror.bytesOf(missed);

@@ -136,14 +136,15 @@ export class TargetLayout {
   /** Returns the components, which have all data. From now on they may be in the in-sync set. */
   joining(): ComponentId[] {
     this.isJoining = true;
-    for (const replica of this.replicas) replica.state = 'joining';
+    for (const replica of this.replicas) replica.transition('join');
     return this.replicas.map(({ component }) => component.id);
   }
 
   /** The switch has definitely failed: the replicas are not in the in-sync set, and continue as before. */
   notJoined(): void {
     this.isJoining = false;
-    for (const replica of this.replicas) if (replica.state === 'joining') replica.state = 'syncing';
+    for (const replica of this.replicas)
+      if (replica.state === 'joining') replica.transition('joinRefused');
   }
 
   /** The layout is useless without this replica: the current layout may be fully redundant again by the end, and would
@@ -158,7 +159,8 @@ export class TargetLayout {
     this.onAborted();
     this.io.abort();
     for (const replica of this.replicas) {
-      replica.drop();
+      // A disk may be closed during the switch. Nothing is in flight then.
+      if (!this.isJoining) replica.drop();
       replica.end();
     }
   }

@@ -93,7 +93,7 @@ it('makes copies equal though the source fails while it is read block by block',
       return done(new HoldfastError('unsettled-block', 'half written'), bytes);
     }
     if (at > 0) Object.assign(source, { state: 'failing', isReady: false });
-    if (at > 0) second.state = 'inSync';
+    if (at > 0) Object.assign(second, { state: 'inSync' });
     read(at, length, adopt, done);
   };
   const replicas = [source, second, third] as unknown as Replica[];

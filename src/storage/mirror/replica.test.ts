@@ -32,6 +32,7 @@ it('completes a resent write only when its latest attempt has landed', () => {
     onLoss: () => 'out',
     onRefused: () => false,
     onReady() {},
+    onIllegal() {},
   });
   replica.openAndFence(() => {});
   opened('1');

@@ -16,14 +16,8 @@ import type { Clock, Timer } from '../../ports/clock.ts';
 import { type ReadDone, type ZeroOptions } from '../block/block-device.ts';
 import { type ComponentMessages, decodeRegions, encodeRegions } from '../block/messages.ts';
 import { RegionSet } from '../block/region-set.ts';
+import { type ReplicaEvent, type ReplicaState, stateAfter } from './replica-states.ts';
 import { SendWindow } from './send-window.ts';
-
-/**
- * `inSync`: in the record's in-sync set, and serves reads. `joining`: may be in the set already, but does not serve
- * guest reads yet. `syncing`: gets all writes while a resync copies what it missed. `failing`: still in the set, and
- * about to be evicted. `absent`: not in the set, and gets no requests.
- */
-export type ReplicaState = 'inSync' | 'joining' | 'syncing' | 'failing' | 'absent';
 
 /** `silent`: a timeout, or an error of the replica's device. `fenced`: another writer has opened the disk. */
 export type ReplicaFault = 'silent' | 'fenced';
@@ -57,7 +51,6 @@ const reopenDelayMs = 100;
 const lastReplicaRetryMs = 500;
 
 export class Replica {
-  state: ReplicaState;
   component: Component;
   /** The component is open and has no fault, so it can serve reads. */
   isReady = false;
@@ -74,6 +67,7 @@ export class Replica {
   hostReportsFailedSync = false;
   /** When the eviction of the replica was last decided. */
   failingSinceMs = 0;
+  private current: ReplicaState;
   /** Send time of the newest request that the replica has answered with its device, not just from its host's memory. */
   private lastConfirmedMs = Number.NEGATIVE_INFINITY;
   /** A sync of the component has failed. Its host may not have been able to note that. */
@@ -106,13 +100,27 @@ export class Replica {
     readonly onRefused: (replica: Replica, error: HoldfastError) => boolean;
     /** `unsettled`: the regions in which the host does not know for certain what the component holds. */
     readonly onReady: (replica: Replica, unsettled: RegionSet) => void;
+    /** A transition was asked for that the table lacks. The replica keeps its state. */
+    readonly onIllegal: (replica: Replica, event: ReplicaEvent) => void;
   };
 
   constructor(component: Component, state: ReplicaState, options: Replica['options']) {
     this.component = component;
-    this.state = state;
+    this.current = state;
     this.options = options;
     this.peer = typedPeer(options.peer);
+  }
+
+  get state(): ReplicaState {
+    return this.current;
+  }
+
+  /** Makes every change of state. Returns false if the transition is illegal. */
+  transition(event: ReplicaEvent): boolean {
+    const next = stateAfter(this.current, event);
+    if (next === null) this.options.onIllegal(this, event);
+    else this.current = next;
+    return next !== null;
   }
 
   get isLocal(): boolean {
@@ -147,7 +155,7 @@ export class Replica {
   /** Marks the replica for eviction. It stays in the in-sync set until the record is changed. */
   fail(): void {
     this.failingSinceMs = this.options.clock.now();
-    this.state = 'failing';
+    this.transition('fail');
     this.isReady = false;
   }
 
@@ -347,7 +355,7 @@ export class Replica {
    * Detaches a replica that has left the in-sync set: no write waits for it any more. Reads in flight still complete.
    */
   drop(): void {
-    this.state = 'absent';
+    if (!this.transition('drop')) return;
     this.isMembershipUnknown = false;
     this.isReady = false;
     this.lostSinceMs = null;

@@ -52,6 +52,7 @@ it('no turn of the event loop takes long, however large the disk is', async () =
       onLoss: () => 'out',
       onRefused: () => false,
       onReady() {},
+      onIllegal() {},
     });
     replica.openAndFence(() => {});
     return replica;
