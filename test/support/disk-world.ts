@@ -32,6 +32,7 @@ import { type Device, type DevicePool, soleDevice } from '../../src/storage/devi
 import { openDisk } from '../../src/storage/disk/disk.ts';
 import { FailingReplicas } from '../../src/storage/disk/failing-replicas.ts';
 import type { OpenDisk } from '../../src/storage/disk/open-disk.ts';
+import { RepairBudget } from '../../src/storage/mirror/copy/repair-budget.ts';
 import type { Gate } from '../../src/storage/mirror/mirror.ts';
 import { BlockOracle, blockBytes } from './block-oracle.ts';
 import { SeededRandom } from './seeded-random.ts';
@@ -102,7 +103,7 @@ export class DiskWorld {
   readonly running = new Map<HostId, Running>();
   /** Running hosts whose daemons have been told to end. */
   readonly stopping = new Set<HostId>();
-  readonly oracle: BlockOracle;
+  #oracle: BlockOracle | null = null;
   readonly trace: string[] = [];
   record: DiskRecord;
   session: Session | null = null;
@@ -156,7 +157,12 @@ export class DiskWorld {
       inSync: mirrors.flatMap((mirror) => mirror.stripes.map((component) => component.id)),
       fence: { epoch: epoch(0), open: 0 },
     };
-    this.oracle = new BlockOracle(sizeBytes);
+  }
+
+  /** Made on first use, because it is as large as the disk. */
+  get oracle(): BlockOracle {
+    this.#oracle ??= new BlockOracle(this.record.sizeBytes);
+    return this.#oracle;
   }
 
   async start(): Promise<void> {
@@ -294,6 +300,7 @@ export class DiskWorld {
         for (const one of [...this.corrupted]) if (text.includes(one)) this.corrupted.delete(one);
       },
       gate: session.gate,
+      budget: new RepairBudget(running.clock),
       change: (_object, change) => this.#change(running.clock, change),
       isReachable: (other) => running.peer.isConnected(other),
       mayReturn: () => false,
@@ -484,6 +491,7 @@ export class DiskWorld {
       for (const mirror of others) {
         const other = mirror.stripes[stripe] as typeof component;
         const copy = this.dataOf(other);
+        if (Buffer.compare(bytes, copy) === 0) continue;
         const at = bytes.findIndex((byte, index) => byte !== copy[index]);
         if (at >= 0)
           return `${component.id} and ${other.id} differ at ${at}: ${bytes[at]}, ${copy[at]}`;

@@ -1,6 +1,6 @@
 // Fills the cache of checksum pages, so that tests can exercise eviction.
 
-import type { PageCache } from '../../src/storage/component/block-checksums.ts';
+import type { PageCache } from '../../src/storage/component/checksum-cache.ts';
 
 /** Crowds the cache, as on a host with more than 128 GiB of data whose scrub goes round: no page stays that can go. */
 export function crowd(cache: PageCache): void {
@@ -15,8 +15,9 @@ export function crowd(cache: PageCache): void {
       wasUsed: true,
       users: 1,
       waiting: [],
+      previous: null,
+      next: null,
     });
   }
-  cache.trim();
   cache.trim();
 }

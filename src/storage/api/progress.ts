@@ -18,6 +18,7 @@ export class ProgressMeter {
   private readonly totalBytes: number;
   private doneBytes = 0;
   private skippedBytes = 0;
+  private expectedBytes: number | null = null;
   /** Grows with each piece of work, also if the piece was done before and is repeated. */
   steps = 0;
 
@@ -39,10 +40,20 @@ export class ProgressMeter {
     this.skippedBytes += this.doneBytes - before;
   }
 
+  /** Says that only about so much of the total is work, and the rest holes. From then on holes are not shown. */
+  expect(bytes: number): void {
+    this.expectedBytes = bytes;
+  }
+
   get(): Progress {
     const seconds = (this.clock.now() - this.startedAtMs) / 1000;
-    const bytesPerSecond = seconds > 0 ? (this.doneBytes - this.skippedBytes) / seconds : 0;
-    return progressOf(this.doneBytes, this.totalBytes - this.doneBytes, bytesPerSecond);
+    const copiedBytes = this.doneBytes - this.skippedBytes;
+    const bytesPerSecond = seconds > 0 ? copiedBytes / seconds : 0;
+    const leftBytes = this.totalBytes - this.doneBytes;
+    if (this.expectedBytes === null) return progressOf(this.doneBytes, leftBytes, bytesPerSecond);
+    // The estimate may have been too low.
+    const workBytes = Math.max(this.expectedBytes - copiedBytes, Math.ceil(copiedBytes / 50));
+    return progressOf(copiedBytes, Math.min(leftBytes, workBytes), bytesPerSecond);
   }
 }
 

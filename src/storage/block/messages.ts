@@ -15,15 +15,19 @@ export interface ComponentMessages {
   'component.reserve': Message<ReserveComponent>;
   /** The payload of the response is the data. */
   'component.read': Message<ReadComponent>;
-  /** The response is the send window: how many bytes the writer may have unanswered. Null: any number. */
   /** The response is the number of bytes at the start of the range that are known to be empty. Releases up to 0.2.0
    * answer `bad-request`. */
   'component.empty': Message<QueryEmpty, number>;
+  /** The response's payload is the pieces; see `encodePieces`. Releases up to 0.4.0 answer `bad-request`. */
+  'component.pieces': Message<QueryPieces>;
+  /** The response is the send window: how many bytes the writer may have unanswered. Null: any number. */
   'component.write': Message<WriteComponent, number | null>;
   'component.zero': Message<ZeroComponent>;
   'component.flush': Message<FlushComponent>;
   /** One-way. */
   'component.clear': Message<ClearIntent>;
+  /** One-way. Older releases ignore it. */
+  'component.equal': Message<MarkEqual>;
   /** The response says whether the receiver still has the disk open, and so will repair the block. */
   'component.bad': Message<BadBlock, boolean>;
   /** The response is the number of the receiver's worker threads; that of the object runs now. A host without workers
@@ -53,6 +57,8 @@ export interface FenceComponent {
   readonly fence: Fence;
   /** The component's size by the record. It grows first if it is smaller. From feature level 2. */
   readonly growth?: Pick<ReserveComponent, 'sizeBytes' | 'thick'>;
+  /** The writer understands `activeAt`. */
+  readonly withActive?: true;
 }
 
 /** Makes room in the component's files for this size. Its present size releases the room, and so does a newer fence. */
@@ -74,9 +80,17 @@ export interface FenceResponse {
   readonly isUnsettled: boolean;
   /** A sync has failed, and none has succeeded since. The writer that asked for it may have timed out. */
   readonly hasFailedSync?: boolean;
+  /** From this offset on, the payload has a second set: the regions that are active. Absent: all of the first are. */
+  readonly activeAt?: number;
 }
 
-export interface ReadComponent {
+/** Older releases ignore this. */
+export interface MayBeRepair {
+  /** The request is part of a resync, and gives way to those of guests. */
+  readonly isRepair?: true;
+}
+
+export interface ReadComponent extends MayBeRepair {
   readonly component: ComponentId;
   readonly token: string;
   readonly offset: number;
@@ -93,8 +107,18 @@ export interface QueryEmpty {
   readonly length: number;
 }
 
+/** Asks which pieces were written of so many regions, at most `maxQueriedRegions`. */
+export interface QueryPieces {
+  readonly component: ComponentId;
+  readonly token: string;
+  readonly first: number;
+  readonly count: number;
+}
+
+export const maxQueriedRegions = 16_384;
+
 /** The payload is the data. */
-export interface WriteComponent {
+export interface WriteComponent extends MayBeRepair {
   readonly component: ComponentId;
   readonly token: string;
   readonly offset: number;
@@ -115,7 +139,7 @@ export interface BadBlock {
  * first, a range outside of the component is refused, and the zeros are durable before the answer if `fua`. With
  * `unmap` the space goes back to the device, if it can; without it the range may stay allocated.
  */
-export interface ZeroComponent {
+export interface ZeroComponent extends MayBeRepair {
   readonly component: ComponentId;
   readonly token: string;
   readonly offset: number;
@@ -135,7 +159,28 @@ export interface FlushComponent {
 export interface ClearIntent {
   readonly component: ComponentId;
   readonly token: string;
+  /** Older releases otherwise store the change only with the next bits that they set. */
   readonly isSoon: boolean;
+}
+
+/** The regions in the payload are equal and durable on all in-sync replicas. They keep their bits. */
+export interface MarkEqual {
+  readonly component: ComponentId;
+  readonly token: string;
+}
+
+/** Each region's mask of pieces takes 16 bits, big-endian. */
+export function encodePieces(masks: Uint16Array): Uint8Array {
+  const encoded = new DataView(new ArrayBuffer(2 * masks.length));
+  for (let at = 0; at < masks.length; at += 1) encoded.setUint16(2 * at, masks[at] as number);
+  return new Uint8Array(encoded.buffer);
+}
+
+export function decodePieces(encoded: Uint8Array): Uint16Array {
+  const view = new DataView(encoded.buffer, encoded.byteOffset, encoded.byteLength);
+  const masks = new Uint16Array(encoded.length >>> 1);
+  for (let at = 0; at < masks.length; at += 1) masks[at] = view.getUint16(2 * at);
+  return masks;
 }
 
 /**

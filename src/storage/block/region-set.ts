@@ -6,13 +6,12 @@ import { limits } from '../../model/limits.ts';
 
 export class RegionSet {
   private bits: Uint8Array;
-  private count = 0;
+  private count: number;
 
-  /** Takes over `bits` as the set's own bitmap. */
-  constructor(bits = new Uint8Array(0)) {
+  /** Takes over `bits` as the set's own bitmap. `count`: how many of them are set. */
+  constructor(bits = new Uint8Array(0), count = countOf(bits)) {
     this.bits = bits;
-    for (let index = 0; index < bits.length; index += 1)
-      this.count += bitsIn(bits[index] as number);
+    this.count = count;
   }
 
   static of(regions: Iterable<number>): RegionSet {
@@ -79,23 +78,32 @@ export class RegionSet {
   addAll({ bits }: RegionSet): void {
     if (bits.length > this.bits.length) this.grow(bits.length);
     for (let index = 0; index < bits.length; index += 1) {
-      this.put(index, (this.bits[index] as number) | (bits[index] as number));
+      if (bits[index] !== 0)
+        this.put(index, (this.bits[index] as number) | (bits[index] as number));
     }
   }
 
   /** Returns those regions that were in the set. */
   deleteAll({ bits }: RegionSet): RegionSet {
+    const before = this.count;
     const both = new Uint8Array(Math.min(bits.length, this.bits.length));
     for (let index = 0; index < both.length; index += 1) {
-      const before = this.bits[index] as number;
-      both[index] = before & (bits[index] as number);
-      this.put(index, before & ~(bits[index] as number));
+      const common = (this.bits[index] as number) & (bits[index] as number);
+      if (common === 0) continue;
+      both[index] = common;
+      this.put(index, (this.bits[index] as number) ^ common);
     }
-    return new RegionSet(both);
+    return new RegionSet(both, before - this.count);
+  }
+
+  without(others: RegionSet): RegionSet {
+    const rest = this.copy();
+    rest.deleteAll(others);
+    return rest;
   }
 
   copy(): RegionSet {
-    return new RegionSet(this.bits.slice());
+    return new RegionSet(this.bits.slice(), this.count);
   }
 
   /** The first region of the set that is not below `from` and is below `end`, or null. */
@@ -110,8 +118,22 @@ export class RegionSet {
   }
 
   /** In ascending order. */
-  *[Symbol.iterator](): Generator<number> {
-    for (let region = this.next(0); region !== null; region = this.next(region + 1)) yield region;
+  [Symbol.iterator](): Generator<number> {
+    return this.within(0, Number.POSITIVE_INFINITY);
+  }
+
+  /** The regions from `first` up to `end`, in ascending order. */
+  *within(first: number, end: number): Generator<number> {
+    for (let at = this.next(first, end); at !== null; at = this.next(at + 1, end)) yield at;
+  }
+
+  /** The numbers of the pages, of so many regions each, that have a region of the set. */
+  *pages(regionsPerPage: number): Generator<number> {
+    for (let region = this.next(0); region !== null; ) {
+      const page = Math.floor(region / regionsPerPage);
+      yield page;
+      region = this.next((page + 1) * regionsPerPage);
+    }
   }
 
   private put(index: number, byte: number): void {
@@ -144,6 +166,12 @@ function maskOf(index: number, first: number, end: number): number {
   const from = Math.max(0, first - 8 * index);
   const to = Math.min(8, end - 8 * index);
   return to <= from ? 0 : (1 << to) - (1 << from);
+}
+
+function countOf(bits: Uint8Array): number {
+  let count = 0;
+  for (let index = 0; index < bits.length; index += 1) count += bitsIn(bits[index] as number);
+  return count;
 }
 
 const bitCounts = Uint8Array.from({ length: 256 }, (_, byte) => {

@@ -6,8 +6,8 @@
 // the entry 0, so a new component needs no table. One value, which no block's checksum takes, says that the block is
 // known to be bad, whatever it holds.
 //
-// While the daemon lives, the table in memory is exact. After a crash it is exact only where the write-intent bits are
-// clear. Blocks of other regions are *unsettled* until they are found to match, are overwritten, or are accepted as
+// While the daemon lives, the table in memory is exact. After a crash it is exact only in regions that were not being
+// written. Blocks of other regions are *unsettled* until they are found to match, are overwritten, or are accepted as
 // they are (`adopt`) because no replica has a better one. docs/internals/protocols/disk.md says why that is safe.
 
 import { limits } from '../../model/limits.ts';
@@ -20,64 +20,22 @@ import {
 } from '../../ports/disk.ts';
 import { RegionSet } from '../block/region-set.ts';
 import { type BlockReads, UnreadableError } from './block-reads.ts';
-import type { WriteIntent } from './write-intent.ts';
+import type { Page, PageCache } from './checksum-cache.ts';
+import type { WriteIntent } from './intent/write-intent.ts';
 
 const { blockBytes } = limits;
 const entriesPerPage = blockBytes / 4;
 const knownBad = 0xa5000001;
-/** How many pages stay in memory although nobody needs them now, of all components of a host. They take 128 MiB and
- * cover 128 GiB of data. */
-const maxPages = 32_768;
-
-interface Page {
-  /** The pages of its component. */
-  readonly home: Map<number, Page>;
-  readonly index: number;
-  /** In the byte order of the machine: the file never leaves it. */
-  readonly entries: Uint32Array;
-  isRead: boolean;
-  /** Changed since it was last written out. */
-  isDirty: boolean;
-  /** Written out, but not known to be durable. */
-  isUnsynced: boolean;
-  wasUsed: boolean;
-  users: number;
-  waiting: Done[];
-}
-
-/** The pages of all components, the oldest first. */
-export class PageCache {
-  private readonly pages = new Set<Page>();
-
-  add(page: Page): void {
-    this.pages.add(page);
-  }
-
-  delete(page: Page): void {
-    this.pages.delete(page);
-  }
-
-  /** If there are too many pages, drops those that were not used since `trim` last passed them. Pages that the file
-   * does not hold for certain stay. */
-  trim(): void {
-    if (this.pages.size <= maxPages) return;
-    for (const page of this.pages) {
-      if (this.pages.size <= maxPages) return;
-      if (page.users > 0 || page.isDirty || page.isUnsynced || !page.isRead) continue;
-      this.pages.delete(page);
-      if (page.wasUsed) this.pages.add(page);
-      else page.home.delete(page.index);
-      page.wasUsed = false;
-    }
-  }
-}
+/** A component with so many changed pages writes them out, whether or not its writer flushes. While the cache is
+ * overfull, the lower number applies. */
+const maxDirtyPages = { usually: 4096, whenOverfull: 16 };
 
 export type Verdict = 'good' | 'unsettled' | 'bad';
 
 export class BlockChecksums {
   private readonly file: DiskFile;
   private readonly reads: BlockReads;
-  private readonly intent: WriteIntent;
+  private readonly intent: Pick<WriteIntent, 'set'>;
   private readonly dataBytes: number;
   private readonly blockCrcs: BlockCrcs;
   /** The result of `sumsOf`. */
@@ -105,7 +63,7 @@ export class BlockChecksums {
     sizeBytes: number,
     { crc32, blockCrcs }: Pick<LocalDisk, 'crc32' | 'blockCrcs'>,
     reads: BlockReads,
-    intent: WriteIntent,
+    intent: Pick<WriteIntent, 'set'>,
     cache: PageCache,
   ) {
     this.cache = cache;
@@ -152,7 +110,10 @@ export class BlockChecksums {
       missing -= 1;
       if (missing > 0) return;
       then(this.isClosed ? closed() : failure);
-      for (const page of used) page.users -= 1;
+      for (const page of used) {
+        page.users -= 1;
+        this.cache.offer(page);
+      }
       this.cache.trim();
     };
     for (let index = first; index <= last; index += 1) {
@@ -286,6 +247,13 @@ export class BlockChecksums {
     return emptyEnd;
   }
 
+  /** Whether so many pages must stay in memory that they are to be written out and synced. Not while the device
+   * rejects them: the next flush tries again. */
+  get isCrowding(): boolean {
+    const most = this.cache.isOverfull ? maxDirtyPages.whenOverfull : maxDirtyPages.usually;
+    return this.dirty.size >= most && this.refused.size === 0;
+  }
+
   /** Whether any block is unsettled. */
   get isUnsettled(): boolean {
     return this.unsettled.size > 0 || this.partlyUnsettled.size > 0;
@@ -324,7 +292,9 @@ export class BlockChecksums {
         if (!this.unsynced.has(page)) page.isUnsynced = false;
         // After a failed sync the system may have dropped the page, and considers it written.
         if (!isDurable) this.markDirty(page);
+        this.cache.offer(page);
       }
+      this.cache.trim();
     };
   }
 
@@ -340,7 +310,6 @@ export class BlockChecksums {
   close(): void {
     this.isClosed = true;
     for (const page of this.pages.values()) this.cache.delete(page);
-    this.pages.clear();
   }
 
   private get(block: number): number {
@@ -415,16 +384,14 @@ export class BlockChecksums {
       wasUsed: true,
       users: 0,
       waiting: [],
+      previous: null,
+      next: null,
     };
-    this.pages.set(index, page);
     this.cache.add(page);
     const bytes = new Uint8Array(page.entries.buffer);
     const landed = (error: DiskError | null) => {
       if (error === null) page.isRead = true;
-      else {
-        this.pages.delete(index);
-        this.cache.delete(page);
-      }
+      else this.cache.delete(page);
       const { waiting } = page;
       page.waiting = [];
       for (const done of waiting) done(error);
@@ -443,7 +410,8 @@ export class BlockChecksums {
     const lastBlock = Math.min(firstBlock + entriesPerPage, this.dataBytes / blockBytes) - 1;
     const first = regionOf(firstBlock);
     const last = regionOf(lastBlock);
-    this.intent.set(first, last, (error) => {
+    const { regionBytes } = limits;
+    this.intent.set(first * regionBytes, (last - first + 1) * regionBytes, (error) => {
       if (error !== null) return done(error);
       page.entries.fill(0);
       this.unsettle(

@@ -10,18 +10,19 @@ import type { DiskError, DiskFile, LocalDisk } from '../../ports/disk.ts';
 import { type Done, type ReadDone, type ZeroOptions } from '../block/block-device.ts';
 import type { FenceResponse } from '../block/messages.ts';
 import type { RegionSet } from '../block/region-set.ts';
-import { BlockChecksums, PageCache } from './block-checksums.ts';
+import { BlockChecksums } from './block-checksums.ts';
 import { BlockReads, type ReadTimeout } from './block-reads.ts';
 import { CheckedBlocks } from './checked-blocks.ts';
+import { PageCache } from './checksum-cache.ts';
 import { EmptyRanges } from './empty-ranges.ts';
 import { componentError, syncFailed } from './errors.ts';
 import { openComponentFiles } from './files.ts';
 import { Reservation } from './growth/reservation.ts';
 import { ComponentHeader } from './header.ts';
+import type { WriteIntent } from './intent/write-intent.ts';
 import type { ComponentMeta } from './meta.ts';
 import { CacheWindow } from './scrub/cache-window.ts';
 import { ComponentSyncs } from './syncs.ts';
-import type { WriteIntent } from './write-intent.ts';
 import { type WriteDone, WritePath } from './write-path.ts';
 
 const { blockBytes } = limits;
@@ -30,6 +31,8 @@ export interface FenceResult {
   readonly response: FenceResponse;
   /** The regions whose write-intent bits are set. */
   readonly regions: RegionSet;
+  /** Those of them in which the in-sync replicas may differ. */
+  readonly active: RegionSet;
 }
 
 export interface OpenComponent {
@@ -54,8 +57,12 @@ export interface OpenComponent {
   zero(token: string, offset: number, length: number, options: ZeroOptions, done: Done): void;
   /** `isLast`: this is the last replica, so the flush succeeds even if the device rejects the checksums. */
   flush(token: string, done: Done, isLast?: boolean): void;
-  /** `isSoon`: this becomes durable at once, not with the next bits that are set. */
-  clearIntent(token: string, regions: RegionSet, isSoon?: boolean): void;
+  /** Every component of the layout has these regions durably. */
+  clearIntent(token: string, regions: RegionSet): void;
+  /** Every in-sync replica has these regions durably. */
+  markEqual(token: string, regions: RegionSet): void;
+  /** See `WriteIntent.pieces`. Throws `fenced`. */
+  pieces(token: string, first: number, count: number): Uint16Array;
   /** Returns the offsets of the blocks in a range (of whole blocks) that do not match their checksums or cannot be
    * read. Needs no token, and may be called at any time: a write in flight may make a good block seem bad. */
   verify(offset: number, length: number): Promise<number[]>;
@@ -65,7 +72,8 @@ export interface OpenComponent {
   readonly isSpent: boolean;
   /** Whether only reads are in flight. How long a device takes for these says nothing about its progress. */
   readonly isOnlyReading: boolean;
-  close(): Promise<void>;
+  /** `isKept`: the device works and the component will be opened again, so it is worth a sync. */
+  close(isKept?: boolean): Promise<void>;
 }
 
 /** Rejects with DiskError `missing`, or with `store-damaged`. `newToken` must never repeat a token. `hasLost`: writes
@@ -78,7 +86,7 @@ export async function openComponent(
   cache = new PageCache(),
   timeout: ReadTimeout | null = null,
 ): Promise<OpenComponent> {
-  const files = await openComponentFiles(disk, component);
+  const files = await openComponentFiles(disk, component, timeout?.clock.defer.bind(timeout.clock));
   const { data, intent } = files;
   const header = new ComponentHeader(disk, files.header, files.meta, files.sequence);
   try {
@@ -136,7 +144,7 @@ class Component implements OpenComponent {
     const { disk, header, data, intent, cache, timeout } = parts;
     const reads = new BlockReads(disk, data, blockBytes, timeout);
     const sums = new BlockChecksums(data, header.meta.sizeBytes, disk, reads, intent, cache);
-    sums.unsettle(intent.regions());
+    sums.unsettle(intent.unsynced());
     const syncs = new ComponentSyncs({
       disk,
       header,
@@ -254,18 +262,29 @@ class Component implements OpenComponent {
     syncs.syncAll((error) => (mayLackSums(error) ? syncs.syncData(synced) : finish(error)), synced);
   }
 
-  clearIntent(token: string, regions: RegionSet, isSoon = false): void {
-    const { intent } = this.parts;
-    if (this.validate(token, 0, 0) !== null) return;
+  clearIntent(token: string, regions: RegionSet): void {
+    if (this.validate(token, 0, 0) === null) this.parts.intent.clear(this.flushed(regions));
+  }
+
+  markEqual(token: string, regions: RegionSet): void {
+    if (this.validate(token, 0, 0) === null) this.parts.intent.markEqual(this.flushed(regions));
+  }
+
+  pieces(token: string, first: number, count: number): Uint16Array {
+    const invalid = this.validate(token, 0, 0);
+    if (invalid !== null) throw invalid;
+    return this.parts.intent.pieces(first, count);
+  }
+
+  /** Takes note that the writer has flushed these regions, and returns those that need not stay active. */
+  private flushed(regions: RegionSet): RegionSet {
     // Every replica has the data of these regions, so writes that failed there have been repeated since.
     for (const offset of this.unreportedErrors.keys()) {
       if (regions.has(Math.floor(offset / limits.regionBytes)))
         this.unreportedErrors.delete(offset);
     }
-    // Where a bit is clear, a checksum mismatch means corruption, not a torn write. So unsettled regions keep their
-    // bits.
-    intent.clear(this.sums.settledOf(regions));
-    if (isSoon) intent.writeOut();
+    // Elsewhere a checksum mismatch means corruption, not a torn write. So unsettled regions stay active.
+    return this.sums.settledOf(regions);
   }
 
   async verify(offset: number, length: number): Promise<number[]> {
@@ -276,12 +295,14 @@ class Component implements OpenComponent {
     return this.blocks.badOffsets(first, last);
   }
 
-  async close(): Promise<void> {
+  async close(isKept = false): Promise<void> {
     const { inFlight, syncs } = this;
     const { header, data } = this.parts;
     this.token = null;
     this.reservation.close();
     if (!inFlight.isIdle) await new Promise<void>((resolve) => inFlight.idle(resolve));
+    this.blocks.isClosed = true;
+    if (isKept && !this.isSpent) await syncs.saveIntent();
     await this.blocks.close();
     await header.settled;
     // The device may work again by now, and the next open learns of the loss only from the header.
@@ -317,7 +338,8 @@ class Component implements OpenComponent {
         mayHaveLost: header.mayHaveLost,
         isUnsettled: this.sums.isUnsettled,
       },
-      regions: intent.regions(),
+      regions: intent.marked(),
+      active: intent.active(),
     };
   }
 

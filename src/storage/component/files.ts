@@ -1,15 +1,15 @@
 // The two files of a component. The `.head` file has the header (identity and fence) in two alternating slots, followed
-// by the write-intent bitmap. The `.data` file has the data, followed by the checksum table.
+// by the write-intent bitmap and the piece log. The `.data` file has the data, followed by the checksum table.
 
-import { limits } from '../../model/limits.ts';
 import type { Fence } from '../../model/record.ts';
 import type { DiskFile, LocalDisk } from '../../ports/disk.ts';
 import { readFrom, syncFile, writeTo } from '../../ports/disk-calls.ts';
 import { allRegions, bitmapBytes } from '../block/region-set.ts';
 import { BlockChecksums } from './block-checksums.ts';
 import { inUsualLayout } from './growth/extents.ts';
-import { type ComponentMeta, decodeSlots, encodeSlot, slotBytes } from './meta.ts';
-import { createWriteIntent, type WriteIntent } from './write-intent.ts';
+import { pieceLogOffset } from './intent/piece-log.ts';
+import { WriteIntent } from './intent/write-intent.ts';
+import { type ComponentMeta, decodeSlots, encodeSlot, nextSlot, slotBytes } from './meta.ts';
 
 export const headerPath = (component: string): string => `components/${component}.head`;
 export const dataPath = (component: string): string => `components/${component}.data`;
@@ -62,8 +62,8 @@ export async function commitGrowth(
     // The room is gone if another writer has released it meanwhile.
     if (sizeBytes <= meta.sizeBytes || data.sizeBytes < BlockChecksums.fileBytes(sizeBytes)) return;
     const formerSizes = [...(meta.formerSizes ?? []), meta.sizeBytes];
-    const slot = encodeSlot({ ...meta, sizeBytes, formerSizes }, sequence + 1);
-    await writeTo(header, ((sequence + 1) % 2) * slotBytes, slot);
+    const slot = nextSlot({ ...meta, sizeBytes, formerSizes }, sequence);
+    await writeTo(header, slot.offset, slot.bytes);
     await syncFile(header);
   } finally {
     await Promise.all([header.close(), data.close()]);
@@ -85,15 +85,18 @@ interface ComponentFiles {
   readonly intent: WriteIntent;
 }
 
-/** Rejects with DiskError `missing`, or with `store-damaged`. */
+type Defer = (then: () => void) => void;
+
+/** Rejects with DiskError `missing`, or with `store-damaged`. `defer`: see `PageWriter`. */
 export async function openComponentFiles(
   disk: LocalDisk,
   component: string,
+  defer?: Defer,
 ): Promise<ComponentFiles> {
   await disk.settled;
   const header = await disk.open(headerPath(component), { create: false });
   try {
-    return await readHeader(disk, component, header);
+    return await readHeader(disk, component, header, defer);
   } catch (error) {
     await header.close();
     throw error;
@@ -104,17 +107,29 @@ async function readHeader(
   disk: LocalDisk,
   component: string,
   header: DiskFile,
+  defer: Defer | undefined,
 ): Promise<ComponentFiles> {
   const slots = new Uint8Array(2 * slotBytes);
   await readFrom(header, 0, slots);
-  const { meta, sequence } = decodeSlots(slots, component);
+  const { meta, sequence, isLogCurrent } = decodeSlots(slots, component);
   // A daemon that died may have left the newest slot written but not synced. The other slot must not be written before
   // this one is durable.
   await writeTo(header, (sequence % 2) * slotBytes, encodeSlot(meta, sequence));
   await syncFile(header);
   const bits = new Uint8Array(bitmapBytes(meta.sizeBytes));
   await readFrom(header, bitmapOffset, bits);
-  const intent = createWriteIntent(header, bitmapOffset, bits);
+  let intent = new WriteIntent(header, bitmapOffset, bits, defer);
+  const isLoaded = () =>
+    intent.load().then(
+      () => true,
+      () => false,
+    );
+  if (header.sizeBytes > pieceLogOffset && !(isLogCurrent && (await isLoaded()))) {
+    // The bitmap alone is always right. The log must be gone before the next change of the header vouches for it.
+    await header.resize(pieceLogOffset);
+    await syncFile(header);
+    intent = new WriteIntent(header, bitmapOffset, bits, defer);
+  }
   const data = await disk.open(dataPath(component), { create: false });
   try {
     await addChecksumTable(data, meta.sizeBytes, intent);
@@ -134,8 +149,7 @@ async function addChecksumTable(
 ): Promise<void> {
   if (data.sizeBytes >= BlockChecksums.fileBytes(sizeBytes)) return;
   await new Promise<void>((resolve, reject) => {
-    const last = Math.ceil(sizeBytes / limits.regionBytes) - 1;
-    intent.set(0, last, (error) => (error === null ? resolve() : reject(error)));
+    intent.set(0, sizeBytes, (error) => (error === null ? resolve() : reject(error)));
   });
   await data.resize(BlockChecksums.fileBytes(sizeBytes));
   await syncFile(data);

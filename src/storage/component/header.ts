@@ -5,7 +5,7 @@ import type { DiskFile, LocalDisk } from '../../ports/disk.ts';
 import { syncFile, writeTo } from '../../ports/disk-calls.ts';
 import { bitmapBytes } from '../block/region-set.ts';
 import { bitmapOffset, headerPath } from './files.ts';
-import { type ComponentMeta, encodeSlot, slotBytes } from './meta.ts';
+import { type ComponentMeta, nextSlot } from './meta.ts';
 
 export class ComponentHeader {
   /** What the last successful change made durable, except for a loss that is only noted in memory (`noteLoss`). */
@@ -41,11 +41,8 @@ export class ComponentHeader {
         ? await this.disk.open(headerPath(next.component), { create: false })
         : this.file;
       try {
-        await writeTo(
-          file,
-          ((this.sequence + 1) % 2) * slotBytes,
-          encodeSlot(next, this.sequence + 1),
-        );
+        const { offset, bytes } = nextSlot(next, this.sequence);
+        await writeTo(file, offset, bytes);
         await syncFile(file);
       } finally {
         if (file !== this.file) await file.close();

@@ -22,12 +22,12 @@ function head(...slots: [at: number, meta: ComponentMeta][]): Uint8Array {
 
 describe('the head of a component', () => {
   it('is the newer of the two slots', () => {
-    expect(decodeSlots(head([1, meta(1)]), 'x')).toEqual({ meta: meta(1), sequence: 1 });
-    expect(decodeSlots(head([1, meta(1)], [2, meta(2)]), 'x')).toEqual({
+    expect(decodeSlots(head([1, meta(1)]), 'x')).toMatchObject({ meta: meta(1), sequence: 1 });
+    expect(decodeSlots(head([1, meta(1)], [2, meta(2)]), 'x')).toMatchObject({
       meta: meta(2),
       sequence: 2,
     });
-    expect(decodeSlots(head([3, meta(3)], [2, meta(2)]), 'x')).toEqual({
+    expect(decodeSlots(head([3, meta(3)], [2, meta(2)]), 'x')).toMatchObject({
       meta: meta(3),
       sequence: 3,
     });

@@ -17,6 +17,8 @@ export interface ComponentMeta {
   /** `LocalDisk.incarnation` when all acknowledged writes were last there for certain. If the disk has another one now,
    * writes that were not flushed may be lost. Empty: a sync has failed. */
   readonly incarnation: string;
+  /** The sequence number of the last slot that a release with a piece log wrote. Older releases keep it as it is. */
+  readonly logSequence?: number;
 }
 
 export const slotBytes = 4096;
@@ -38,11 +40,28 @@ export function encodeSlot(meta: ComponentMeta, sequence: number): Uint8Array {
   return slot;
 }
 
+/** Encodes the slot that follows the one with this sequence number, and says where it goes. */
+export function nextSlot(
+  meta: ComponentMeta,
+  sequence: number,
+): { readonly offset: number; readonly bytes: Uint8Array } {
+  const next = sequence + 1;
+  return {
+    offset: (next % 2) * slotBytes,
+    bytes: encodeSlot({ ...meta, logSequence: next }, next),
+  };
+}
+
+export interface Slots {
+  readonly meta: ComponentMeta;
+  readonly sequence: number;
+  /** No release without a piece log has written to the component since the log was stored. Such a release changes the
+   * header when it is fenced, before its first write. A damaged slot may have been that change. */
+  readonly isLogCurrent: boolean;
+}
+
 /** Returns the newer one of the slots that are intact; throws `store-damaged` if none is. */
-export function decodeSlots(
-  bytes: Uint8Array,
-  name: string,
-): { meta: ComponentMeta; sequence: number } {
+export function decodeSlots(bytes: Uint8Array, name: string): Slots {
   const whole = [0, 1]
     .map((index) => decodeSlot(bytes.subarray(index * slotBytes, (index + 1) * slotBytes)))
     .filter((slot) => slot !== null)
@@ -50,7 +69,8 @@ export function decodeSlots(
   if (whole[0] === undefined) {
     throw new HoldfastError('store-damaged', `Both header slots of component ${name} are damaged`);
   }
-  return whole[0];
+  const { meta, sequence } = whole[0];
+  return { meta, sequence, isLogCurrent: whole.length === 2 && meta.logSequence === sequence };
 }
 
 function decodeSlot(slot: Uint8Array): { meta: ComponentMeta; sequence: number } | null {

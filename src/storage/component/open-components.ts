@@ -8,7 +8,7 @@ import { compareFences, type Fence } from '../../model/record.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { Log } from '../../ports/log.ts';
 import type { Device, DevicePool } from '../devices/pool.ts';
-import { PageCache } from './block-checksums.ts';
+import { PageCache } from './checksum-cache.ts';
 import { type FenceResult, type OpenComponent, openComponent } from './component.ts';
 import { commitGrowth } from './files.ts';
 import type { Growth } from './growth/reservation.ts';
@@ -139,7 +139,7 @@ export class OpenComponents {
     for (const [id] of entries) this.forget(id);
     // Close in parallel: the writers are blocked from now until the next daemon is up.
     const components = results.flatMap((one) => (one.status === 'fulfilled' ? one.value : []));
-    await Promise.all(components.map((component) => component.close()));
+    await Promise.all(components.map((component) => component.close(true)));
     // The next daemon learns of a failed sync only from the header, and opening the component records it there.
     const unrecorded = [...this.unrecordedLosses].filter(isOnDevice);
     await Promise.allSettled(unrecorded.map(async (id) => (await this.openFiles(id)).close()));
@@ -154,7 +154,7 @@ export class OpenComponents {
     if (this.ready.get(id) === component) {
       this.closeIfSpent(id);
       this.forget(id);
-      if (!component.isSpent) void this.close(id, component);
+      if (!component.isSpent) void this.close(id, component, true);
       const grown = await this.open(id, sizeBytes);
       if (grown.meta.sizeBytes >= sizeBytes) return grown;
     }
@@ -201,11 +201,11 @@ export class OpenComponents {
   }
 
   /** The next open waits for this close, so the device completes the requests in flight before any later one. */
-  private close(id: ComponentId, component: OpenComponent): Promise<void> {
+  private close(id: ComponentId, component: OpenComponent, isKept = false): Promise<void> {
     const { log } = this.options;
     const before = this.closing.get(id) ?? Promise.resolve();
     const closed = before
-      .then(() => component.close())
+      .then(() => component.close(isKept))
       .catch((error: unknown) => log.debug(`cannot close component ${id}: ${String(error)}`))
       .then(() => {
         if (this.closing.get(id) === closed) this.closing.delete(id);

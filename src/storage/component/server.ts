@@ -13,11 +13,15 @@ import { type Done } from '../block/block-device.ts';
 import {
   type ComponentMessages,
   decodeRegions,
+  encodePieces,
   encodeRegions,
   type FenceComponent,
   type FenceResponse,
   type FlushComponent,
+  type MayBeRepair,
+  maxQueriedRegions,
   type QueryEmpty,
+  type QueryPieces,
   type ReadComponent,
   type ReserveComponent,
   type WriteComponent,
@@ -29,6 +33,9 @@ import { Responder, type ResponderOptions } from './requests/responder.ts';
 import type { DeviceScheduler, Ended, RequestKind } from './scheduling/device-scheduler.ts';
 
 type Reply = TypedReply<null>;
+
+/** All resyncs on a device share the turns of one component, however many hosts send them. */
+const repairFlow = {};
 
 interface ServerOptions {
   readonly self: HostId;
@@ -61,13 +68,28 @@ export class ComponentServer {
     peer.on('component.write', (_from, request, bytes, reply) => this.write(request, bytes, reply));
     peer.on('component.zero', (_from, request, _payload, reply) => this.zero(request, reply));
     peer.on('component.flush', (_from, request, _payload, reply) => this.flush(request, reply));
-    peer.on('component.clear', (_from, { component, token, isSoon }, payload) => {
-      open.get(component)?.clearIntent(token, decodeRegions(payload), isSoon);
+    peer.on('component.clear', (_from, { component, token }, payload) => {
+      open.get(component)?.clearIntent(token, decodeRegions(payload));
     });
+    peer.on('component.equal', (_from, { component, token }, payload) => {
+      open.get(component)?.markEqual(token, decodeRegions(payload));
+    });
+    peer.on('component.pieces', (_from, request, _payload, reply) => this.pieces(request, reply));
   }
 
-  private read({ component: id, token, offset, length, adopt }: ReadComponent, reply: Reply): void {
-    this.inTurn(id, 'read', length, reply, (component, ended) =>
+  private pieces({ component, token, first, count }: QueryPieces, reply: Reply): void {
+    try {
+      const usable = this.usable(component, reply);
+      const masks = usable?.pieces(token, first, Math.min(count, maxQueriedRegions));
+      if (masks !== undefined) reply.ok(null, encodePieces(masks));
+    } catch (error) {
+      reply.fail(asHoldfastError(error));
+    }
+  }
+
+  private read(request: ReadComponent, reply: Reply): void {
+    const { token, offset, length, adopt } = request;
+    this.inTurn(request, 'read', length, reply, (component, ended) =>
       component.read(token, offset, length, adopt === true, (error, bytes) => {
         ended(error === null);
         if (error !== null) return reply.fail(this.withHost(error));
@@ -95,8 +117,8 @@ export class ComponentServer {
     bytes: Uint8Array,
     reply: TypedReply<number | null>,
   ): void {
-    const { component: id, token, offset, fua, badBytes } = request;
-    this.inTurn(id, 'write', bytes.length, reply, (component, ended, disk) => {
+    const { token, offset, fua, badBytes } = request;
+    this.inTurn(request, 'write', bytes.length, reply, (component, ended, disk) => {
       const done: Done = (error) => {
         ended(error === null);
         if (error !== null) return reply.fail(error);
@@ -109,9 +131,14 @@ export class ComponentServer {
   }
 
   private zero(request: ZeroComponent, reply: Reply): void {
-    const { component: id, token, offset, length, unmap } = request;
-    this.inTurn(id, unmap ? 'discard' : 'write', unmap ? 0 : length, reply, (component, ended) =>
-      component.zero(token, offset, length, request, completion(ended, reply)),
+    const { token, offset, length, unmap } = request;
+    this.inTurn(
+      request,
+      unmap ? 'discard' : 'write',
+      unmap ? 0 : length,
+      reply,
+      (component, ended) =>
+        component.zero(token, offset, length, request, completion(ended, reply)),
     );
   }
 
@@ -131,7 +158,7 @@ export class ComponentServer {
   /** Starts a request when it is its turn on the device. Its token is checked only then, so a request that was queued
    * before another writer fenced the component does not land afterwards. */
   private inTurn(
-    id: ComponentId,
+    { component: id, isRepair }: MayBeRepair & { readonly component: ComponentId },
     kind: RequestKind,
     bytes: number,
     reply: Pick<Reply, 'fail' | 'working'>,
@@ -140,7 +167,8 @@ export class ComponentServer {
     const queuedFor = this.usable(id, reply);
     if (queuedFor === null) return;
     const { disk } = this.options.pool.holding(id);
-    this.options.scheduler.enqueue(disk, queuedFor, kind, bytes, reply.working, (ended) => {
+    const flow = isRepair === true ? repairFlow : queuedFor;
+    this.options.scheduler.enqueue(disk, flow, kind, bytes, reply.working, (ended) => {
       const component = this.usable(id, reply);
       if (component === null) return ended(false);
       try {
@@ -180,13 +208,19 @@ export class ComponentServer {
       // Fencing waits for the requests that an older writer has in flight.
       const mayAwaitSync = () => open.get(id)?.isOnlyReading !== true;
       const ended = scheduler.began(device.disk, reply.working, mayAwaitSync);
-      const { response, regions } = await open
+      const { response, regions, active } = await open
         .openAndFence(id, fence, growth, () => reply.working())
         .finally(() => ended(false));
       open.writers.set(id, from);
       log.debug(`${from} opened and fenced component ${id}`, { mayHaveLost: response.mayHaveLost });
-      const hasFailedSync = open.failedSyncs.has(id);
-      return [hasFailedSync ? { ...response, hasFailedSync } : response, encodeRegions(regions)];
+      const answer = open.failedSyncs.has(id) ? { ...response, hasFailedSync: true } : response;
+      const marked = encodeRegions(regions);
+      if (request.withActive !== true) return [answer, marked];
+      const second = encodeRegions(active);
+      const both = new Uint8Array(marked.length + second.length);
+      both.set(marked);
+      both.set(second, marked.length);
+      return [{ ...answer, activeAt: marked.length }, both];
     });
   }
 

@@ -7,7 +7,7 @@ import type { InFlight } from '../../model/primitives/in-flight.ts';
 import { DiskError, type DiskFile, type Done, type LocalDisk } from '../../ports/disk.ts';
 import type { BlockChecksums } from './block-checksums.ts';
 import type { ComponentHeader } from './header.ts';
-import type { WriteIntent } from './write-intent.ts';
+import type { WriteIntent } from './intent/write-intent.ts';
 
 /** After this many bytes the component begins a sync that nobody has asked for. The next sync that a request waits for,
  * of any component on the device, then has less to write. */
@@ -35,21 +35,44 @@ export class ComponentSyncs {
   private writes: number;
   private syncedWrites = 0;
   private unsyncedBytes = 0;
+  /** Checksums are being written out to make room in their cache. */
+  private isWritingOut = false;
 
   constructor(parts: Parts) {
     this.parts = parts;
-    this.writes = parts.intent.regions().size > 0 ? 1 : 0;
+    this.writes = parts.intent.unsynced().size > 0 ? 1 : 0;
   }
 
   /** Call this for each write that has landed. */
   wrote(bytes: number): void {
-    const { inFlight } = this.parts;
+    const { inFlight, sums } = this.parts;
     this.writes += 1;
     this.unsyncedBytes += bytes;
-    if (this.unsyncedBytes < maxUnsyncedBytes) return;
+    const mustWriteOut = sums.isCrowding && !this.isWritingOut;
+    if (this.unsyncedBytes < maxUnsyncedBytes && !mustWriteOut) return;
     inFlight.began();
     // If this sync fails, the next request gets the error.
-    this.syncData(() => inFlight.ended());
+    if (!mustWriteOut) return this.syncData(() => inFlight.ended());
+    this.isWritingOut = true;
+    const ended = () => {
+      this.isWritingOut = false;
+      inFlight.ended();
+    };
+    this.syncAll(ended, ended);
+  }
+
+  /** Stores which pieces were written, so that a resync or reconciliation after a restart costs no more than before. */
+  async saveIntent(): Promise<void> {
+    const { intent, sums } = this.parts;
+    const flushed = sums.flushing();
+    if (intent.unsynced().size > 0) {
+      const error = await new Promise<DiskError | null>((resolve) =>
+        this.syncAll(resolve, resolve),
+      );
+      if (error !== null) return;
+    }
+    flushed();
+    await intent.save(sums.settledOf(intent.unsynced()));
   }
 
   /** Syncs the data, and those checksums that are written out. */
@@ -67,7 +90,7 @@ export class ComponentSyncs {
       }
       landed(isDurable);
       if (isDurable) return done(null);
-      sums.unsettle(intent.regions());
+      sums.unsettle(intent.unsynced());
       if (error !== null) {
         this.failedSyncs += 1;
         failed();

@@ -10,8 +10,8 @@ import type { BlockChecksums } from './block-checksums.ts';
 import type { BlockReads } from './block-reads.ts';
 import type { CheckedBlocks, Content } from './checked-blocks.ts';
 import { syncFailed } from './errors.ts';
+import type { WriteIntent } from './intent/write-intent.ts';
 import type { ComponentSyncs } from './syncs.ts';
-import type { WriteIntent } from './write-intent.ts';
 
 const { blockBytes } = limits;
 const none: readonly never[] = [];
@@ -70,7 +70,7 @@ export class WritePath {
         readEdges(readError);
       });
     };
-    this.setIntent(request.offset, request.length, readEdges);
+    this.parts.intent.set(request.offset, request.length, readEdges);
   }
 
   /** The usual case: there is no block to read first. */
@@ -82,26 +82,16 @@ export class WritePath {
       isLoaded = true;
       this.parts.sums.load(firstBlock(request), lastBlock(request), next);
     };
-    this.setIntent(request.offset, request.length, next);
+    this.parts.intent.set(request.offset, request.length, next);
   }
 
   /** Marks whole blocks as bad. */
   writeBad(offset: number, length: number, done: WriteDone): void {
     const last = Math.floor((offset + length - 1) / blockBytes);
-    this.setIntent(offset, length, (error) => {
+    this.parts.intent.set(offset, length, (error) => {
       if (error !== null) done(error);
       else this.parts.blocks.markBad(offset / blockBytes, last, done);
     });
-  }
-
-  /** Durably sets the write-intent bits of a range: from now on the replicas may differ there. */
-  private setIntent(offset: number, length: number, done: (error: DiskError | null) => void): void {
-    const { regionBytes } = limits;
-    this.parts.intent.set(
-      Math.floor(offset / regionBytes),
-      Math.floor((offset + length - 1) / regionBytes),
-      done,
-    );
   }
 
   /**

@@ -597,7 +597,7 @@ describe('a disk', () => {
       const disk = world.disk(one);
       const isRead = ({ kind, file }: { kind: string; file: string }) =>
         kind === 'read' && file.endsWith('.data');
-      disk.latencyMs = (asked) => (isRead(asked) ? 500 : 0.1);
+      disk.latencyMs = (asked) => (isRead(asked) ? 1500 : 0.1);
       world.open(three);
       await world.clock.until(() => world.session?.disk != null, 20_000);
       await world.clock.run(700);

@@ -9,6 +9,7 @@ import { HoldfastError } from '../../model/errors.ts';
 import type { ComponentId, ObjectId } from '../../model/ids.ts';
 import { InFlight } from '../../model/primitives/in-flight.ts';
 import type { Blueprint, Component, Fence } from '../../model/record.ts';
+import { settlesWithin } from '../../ports/clock.ts';
 import { sumProgress } from '../api/progress.ts';
 import { type Done, type ReadDone, type ZeroOptions } from '../block/block-device.ts';
 import { nameSuffix } from '../block/orphans.ts';
@@ -16,6 +17,7 @@ import { openReplicas } from '../mirror/open-replicas.ts';
 import { createRangeLocks } from '../mirror/range-locks.ts';
 import type { Replica } from '../mirror/replica.ts';
 import { mayBeInSet } from '../mirror/replica-states.ts';
+import { toAll } from '../mirror/to-all.ts';
 import { LayoutBuilder } from './build-layout.ts';
 import { DiskState, stopped } from './disk-state.ts';
 import { DiskGrowth } from './grow.ts';
@@ -102,12 +104,13 @@ class Disk implements OpenDisk {
     const isAnyLost = results.some(({ mayHaveLost }) => mayHaveLost);
     // Must come before the first flush: after a flush the components would not report the loss to the next writer.
     if (isAnyLost && guestRuns) return this.inSync.writesLost();
-    for (const [stripe, mirror] of state.mirrors.entries())
-      this.resyncer.reconcile(mirror, results[stripe]?.intact ?? []);
+    for (const [stripe, result] of results.entries())
+      this.resyncer.reconcile(state.mirror(stripe), result);
     // The loss is settled, because no guest runs that saw the lost writes. After a flush the components stop reporting
     // it.
     if (isAnyLost) for (const mirror of state.mirrors) mirror.flush(() => {});
     this.resyncer.begin();
+    state.options.budget.guests.disks.add(state.load);
     probe.reached({ at: 'disk.opened', object, epoch });
   }
 
@@ -280,13 +283,13 @@ class Disk implements OpenDisk {
     this.resyncer.end();
     const { gate, clock, timings } = state.options;
     if (gate.isOpen() && !state.isSuspended) {
-      await new Promise<void>((resolve) => {
-        const limit = clock.after(timings.componentTimeoutMs, resolve);
-        state.io.idle(() => {
-          limit.cancel();
-          resolve();
-        });
-      });
+      const timeoutMs = timings.componentTimeoutMs;
+      const idle = new Promise<void>((resolve) => state.io.idle(() => resolve()));
+      // After a checkpoint the next writer has nothing to reconcile. That is not worth a long wait.
+      const checkpoint = (done: () => void) =>
+        toAll(state.mirrors, (mirror, next) => mirror.close(next), done);
+      if (await settlesWithin(clock, timeoutMs, idle))
+        await settlesWithin(clock, timeoutMs / 4, new Promise<void>(checkpoint));
     }
     this.abandon();
   }
@@ -298,6 +301,7 @@ class Disk implements OpenDisk {
     this.resyncer.end();
     for (const replica of state.replicas) replica.end();
     state.target?.abort();
+    state.options.budget.guests.disks.delete(state.load);
     this.quiesce.resume();
   }
 

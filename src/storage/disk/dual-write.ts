@@ -8,10 +8,10 @@
 import { limits } from '../../model/limits.ts';
 import { InFlight } from '../../model/primitives/in-flight.ts';
 import { type ReadDone, type ZeroOptions } from '../block/block-device.ts';
+import type { Range } from '../block/piece-map.ts';
 import { zeroRuns } from '../block/zero-runs.ts';
 import { zeroPieceBytes } from '../mirror/mirror.ts';
 import { createRangeLocks } from '../mirror/range-locks.ts';
-import type { Range } from '../mirror/resync-passes.ts';
 import type { DiskIo, StripedIo } from './striped-io.ts';
 
 /** `isRefused`: see `Written`. */

@@ -8,6 +8,7 @@ import type { Probe } from '../../ports/probe.ts';
 import type { Progress } from '../api/progress.ts';
 import type { BlockDevice } from '../block/block-device.ts';
 import type { OwnLink } from '../link/path-probes.ts';
+import type { RepairBudget } from '../mirror/copy/repair-budget.ts';
 import type { Gate } from '../mirror/mirror.ts';
 import { type OpenContext } from '../mirror/open-replicas.ts';
 import type { FailingReplicas } from './failing-replicas.ts';
@@ -44,11 +45,15 @@ export interface DiskOptions extends OpenContext {
   readonly onFenced: () => void;
   readonly onEvent: (type: DiskEvent, text: string) => void;
   readonly gate: Gate;
+  readonly budget: RepairBudget;
   readonly change: ChangeDisk;
   readonly peer: Peer;
   readonly log: Log;
   readonly probe: Probe;
 }
+
+/** The options that do not come from the thread on which the disk is open. */
+export type DiskRequest = Omit<DiskOptions, 'gate' | 'budget'>;
 
 export interface OpenDisk extends BlockDevice {
   readonly object: ObjectId;
@@ -91,7 +96,7 @@ export interface OpenDisk extends BlockDevice {
   checkpoint(done: () => void): void;
   /** The layout that is being filled. Null: none is. */
   fillProgress(): FillProgress | null;
-  /** Waits for requests in flight, if the lease is valid, and closes the disk. */
+  /** Closes the disk. If the lease is valid, it first waits for requests in flight, and makes a checkpoint. */
   close(): Promise<void>;
 }
 

@@ -5,7 +5,6 @@ import { asHoldfastError, isError } from '../../model/errors.ts';
 import { type Blueprint, components } from '../../model/record.ts';
 import { pause } from '../../ports/clock.ts';
 import { ProgressMeter } from '../api/progress.ts';
-import { ResyncThrottle } from '../mirror/resync-throttle.ts';
 import type { LayoutBuilder } from './build-layout.ts';
 import { type DiskState, stopped } from './disk-state.ts';
 import { hostsOf } from './layout-changes.ts';
@@ -38,12 +37,11 @@ export class Restriping {
 
   async begin(blueprint: Blueprint, makeComponents: () => Promise<void>): Promise<void> {
     const { state } = this;
-    const { object, probe, clock, name, onEvent } = state.options;
+    const { object, probe, clock, budget, name, onEvent } = state.options;
     const { sizeBytes } = state;
     this.assertServed();
     const to = this.builder.layout(blueprint, () => 'syncing', true);
-    const throttle = new ResyncThrottle(clock, state.load);
-    const target = new TargetLayout(state.layout, to, sizeBytes, clock, throttle, (reason) =>
+    const target = new TargetLayout(state.layout, to, sizeBytes, clock, budget, (reason) =>
       this.abort(target, reason),
     );
     state.target = target;

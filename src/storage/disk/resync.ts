@@ -5,8 +5,8 @@ import { roundSize } from '../../model/quantities.ts';
 import type { Timer } from '../../ports/clock.ts';
 import { ProgressMeter } from '../api/progress.ts';
 import type { Mirror } from '../mirror/mirror.ts';
+import type { OpenedReplicas } from '../mirror/open-replicas.ts';
 import { isDeviceError, isTransient, type Replica } from '../mirror/replica.ts';
-import { ResyncThrottle } from '../mirror/resync-throttle.ts';
 import type { DiskState, ResyncAttempt } from './disk-state.ts';
 import type { InSyncSet } from './in-sync-set.ts';
 
@@ -25,16 +25,15 @@ export class Resyncer {
     this.inSync = inSync;
   }
 
-  /** Makes the in-sync replicas equal and durable where the last writer may have left them otherwise. `intact`:
-   * replicas that have lost nothing. */
-  reconcile(mirror: Mirror, intact: readonly Replica[]): void {
+  /** Makes the in-sync replicas equal and durable where the last writer may have left them otherwise. */
+  reconcile(mirror: Mirror, { intact, isUnsettled }: OpenedReplicas): void {
     const { reconciling } = this.state;
     const inSyncSet = mirror.replicas.filter((replica) => replica.state === 'inSync');
     const kept = inSyncSet.filter((replica) => intact.includes(replica));
     const best = kept.length > 0 ? kept : inSyncSet;
     const source = best.find((replica) => replica.isLocal) ?? best[0];
     const targets = inSyncSet.filter((replica) => replica !== source);
-    const regions = mirror.dirtyRegions();
+    const regions = mirror.activeRegions();
     if (regions.size === 0) return;
     // Until that is done, only the source is read, and nothing at all from these regions. If the source fails
     // meanwhile, a target may take its place, because nobody has seen what the source alone held.
@@ -51,7 +50,7 @@ export class Resyncer {
       }
       mirror.retryReads();
       // Without targets nothing was copied, so nobody has read these regions yet.
-      if (targets.length === 0) mirror.settle(regions, null);
+      if (targets.length === 0 && isUnsettled) mirror.settle(regions, null);
     });
   }
 
@@ -95,7 +94,7 @@ export class Resyncer {
   }
 
   private startResync(mirror: Mirror, replica: Replica): void {
-    const { resyncs, options, load } = this.state;
+    const { resyncs, options } = this.state;
     const { clock } = options;
     const { id, host } = replica.component;
     if (resyncs.has(id) || replica.isLeaving || !options.peer.isConnected(host)) return;
@@ -105,8 +104,9 @@ export class Resyncer {
     const attempt: ResyncAttempt = { meter: null };
     resyncs.set(id, attempt);
     // False once the replica has been dropped, which makes this attempt void.
-    const isCurrent = () => !this.state.isClosed && resyncs.get(id) === attempt;
-    replica.openAndFence((error, _mayHaveLost, regions) => {
+    const isCurrent = () =>
+      !this.state.isClosed && !this.state.isSuspended && resyncs.get(id) === attempt;
+    replica.openAndFence((error, _mayHaveLost, { regions }) => {
       if (!isCurrent()) return;
       if (error !== null) {
         const isLate = error.code === 'timeout' && options.isReachable(host);
@@ -126,29 +126,27 @@ export class Resyncer {
       replica.transition('resync');
       const missed = mirror.dirtyRegions();
       missed.addAll(regions);
-      const missedBytes = mirror.bytesOf(missed);
-      options.onEvent(
-        'resync',
-        `Resyncing the replica of ${options.name} on ${host} (${missed.size} regions, ${roundSize(missedBytes)})`,
-      );
-      const meter = new ProgressMeter(clock, missedBytes);
-      attempt.meter = meter;
-      const throttle = new ResyncThrottle(clock, load);
-      const keepEveryMs = options.timings.bitmapClearMs;
-      mirror.resync(missed, replica, { isWanted: isCurrent, throttle, meter, keepEveryMs }, () => {
-        this.join(replica, isCurrent);
-      });
+      const onPlanned = (bytes: number) => {
+        const what = `${missed.size} regions, ${roundSize(bytes)}`;
+        options.onEvent('resync', `Resyncing the replica of ${options.name} on ${host} (${what})`);
+        attempt.meter = new ProgressMeter(clock, bytes);
+        return attempt.meter;
+      };
+      const { budget, timings } = options;
+      const how = { isWanted: isCurrent, budget, onPlanned, keepEveryMs: timings.bitmapClearMs };
+      mirror.resync(missed, replica, how, () => this.join(mirror, replica, isCurrent));
     });
   }
 
   /** Adds the replica to the in-sync set, now that it has all data. */
-  private join(replica: Replica, isCurrent: () => boolean): void {
+  private join(mirror: Mirror, replica: Replica, isCurrent: () => boolean): void {
     const { options } = this.state;
     const { host } = replica.component;
     const isWanted = () =>
       isCurrent() && (replica.state === 'syncing' || replica.state === 'joining');
     this.inSync.join(replica, isWanted, () => {
       replica.refusedAtMs = null;
+      mirror.onJoined();
       options.onEvent('copyRestored', `The replica of ${options.name} on ${host} is in sync again`);
     });
   }

@@ -5,16 +5,17 @@
 
 import { HoldfastError } from '../../model/errors.ts';
 import type { ComponentId } from '../../model/ids.ts';
-import { limits } from '../../model/limits.ts';
 import type { Blueprint } from '../../model/record.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { ProgressMeter } from '../api/progress.ts';
-import { HoleSkipper } from '../block/hole-skipper.ts';
+import { PieceMap, type Range } from '../block/piece-map.ts';
 import { allRegions, RegionSet } from '../block/region-set.ts';
+import type { RepairBudget } from '../mirror/copy/repair-budget.ts';
+import { ResyncPasses } from '../mirror/copy/resync-passes.ts';
 import type { Mirror } from '../mirror/mirror.ts';
 import type { Replica } from '../mirror/replica.ts';
-import { ResyncPasses } from '../mirror/resync-passes.ts';
-import type { ResyncThrottle } from '../mirror/resync-throttle.ts';
+import { mayBeInSet } from '../mirror/replica-states.ts';
+import { flushAll, toAll } from '../mirror/to-all.ts';
 import { DualWriteIo } from './dual-write.ts';
 import { StripedIo } from './striped-io.ts';
 
@@ -37,11 +38,12 @@ export class TargetLayout {
   /** The switch to this layout may be committed already, so it cannot be aborted. */
   isJoining = false;
   private onAborted: () => void = () => {};
+  private readonly from: Layout;
   private readonly sizeBytes: number;
   private readonly clock: Clock;
   /** Null until filling begins. */
   meter: ProgressMeter | null = null;
-  private readonly throttle: ResyncThrottle;
+  private readonly budget: RepairBudget;
   private readonly onUseless: (reason: string) => void;
 
   /** The replicas of `to` are `syncing`. `onUseless`: one of them is lost. */
@@ -50,7 +52,7 @@ export class TargetLayout {
     to: Layout,
     sizeBytes: number,
     clock: Clock,
-    throttle: ResyncThrottle,
+    budget: RepairBudget,
     onUseless: (reason: string) => void,
   ) {
     this.layout = to;
@@ -58,7 +60,8 @@ export class TargetLayout {
     this.sizeBytes = sizeBytes;
     this.clock = clock;
     this.begunAtMs = clock.now();
-    this.throttle = throttle;
+    this.budget = budget;
+    this.from = from;
     this.onUseless = onUseless;
   }
 
@@ -77,7 +80,7 @@ export class TargetLayout {
       mirror.replicas.map(
         (replica) =>
           new Promise<void>((resolve, reject) => {
-            replica.openAndFence((error, _mayHaveLost, regions) => {
+            replica.openAndFence((error, _mayHaveLost, { regions }) => {
               if (error !== null) return reject(error);
               mirror.markDirty(regions);
               resolve();
@@ -95,36 +98,37 @@ export class TargetLayout {
   /** Copies everything but holes while requests continue. `done` is not called if the layout is aborted. */
   fill(meter: ProgressMeter, done: () => void): void {
     this.meter = meter;
-    const regions = new RegionSet(allRegions(this.sizeBytes));
-    const passes = new ResyncPasses(this.clock, regions, meter);
-    const holes = new HoleSkipper((offset, length, found) =>
-      this.io.emptyInBoth(offset, length, found),
-    );
-    const step = (from: number) => {
-      if (this.isAborted) return;
-      const region = passes.next(from);
-      if (region === null) return passes.nextPass(() => step(0), done);
-      passes.skip(holes, region, this.sizeBytes, (count) => {
-        if (count > 0) step(region + count);
-        else if (!this.isAborted) copy(region);
+    const { clock, budget, sizeBytes } = this;
+    const flush = (flushed: () => void) => flushAll(this.replicas, flushed);
+    const inSyncOf = ({ replicas }: Mirror) => replicas.filter(({ state }) => mayBeInSet(state));
+    const passes = new ResyncPasses({
+      clock,
+      budget,
+      meter,
+      sizeBytes,
+      isWanted: () => !this.isAborted,
+      inSyncReplicas: () => Math.min(...this.from.mirrors.map((one) => inSyncOf(one).length)),
+      regions: new RegionSet(allRegions(sizeBytes)),
+      pieces: new PieceMap(),
+      emptyBytes: (offset, length, found) => this.io.emptyInBoth(offset, length, found),
+      copy: (ranges, copied) => this.copy(ranges, copied),
+      flush,
+    });
+    passes.run(() => {
+      for (const replica of this.replicas) replica.isCatchingUp = false;
+      // Or the switch would keep requests waiting for it.
+      flush(() => void (this.isAborted || done()));
+    });
+  }
+
+  private copy(ranges: readonly Range[], done: (unread: readonly Range[]) => void): void {
+    const unread: Range[] = [];
+    const copyOne = (range: Range, landed: () => void) =>
+      this.io.copy(range, (blocks) => {
+        unread.push(...blocks);
+        landed();
       });
-    };
-    const copy = (region: number) => {
-      const offset = region * limits.regionBytes;
-      const length = Math.min(limits.regionBytes, this.sizeBytes - offset);
-      this.throttle.next((copied) =>
-        passes.copy(
-          region,
-          { offset, length },
-          (part, landed) => this.io.copy(part, landed),
-          () => {
-            copied();
-            step(region + 1);
-          },
-        ),
-      );
-    };
-    step(0);
+    toAll(ranges, copyOne, () => done(unread));
   }
 
   /** Makes everything in the layout durable. Call this while nothing is in flight. Rejects if the layout is aborted. */

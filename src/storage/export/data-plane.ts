@@ -6,8 +6,9 @@ import type { Clock } from '../../ports/clock.ts';
 import type { Log } from '../../ports/log.ts';
 import type { Streams } from '../../ports/streams.ts';
 import { openDisk } from '../disk/disk.ts';
-import type { DiskOptions, OpenDisk } from '../disk/open-disk.ts';
+import type { DiskRequest, OpenDisk } from '../disk/open-disk.ts';
 import type { LeaseHolder } from '../lock/holder.ts';
+import { RepairBudget } from '../mirror/copy/repair-budget.ts';
 import { createLeaseGates } from './lease-gates.ts';
 import { type NbdServer, serveNbd } from './nbd/server.ts';
 import { ParkedDevice } from './parked-device.ts';
@@ -39,7 +40,7 @@ export interface ParkedShape {
 
 export interface DataPlane {
   /** Opens a disk behind the gate of this VM's lease. Rejects as `openDisk` does. */
-  open(vm: VmId, options: Omit<DiskOptions, 'gate'>): Promise<OpenDisk>;
+  open(vm: VmId, options: DiskRequest): Promise<OpenDisk>;
   /** Exports a disk that `open` has returned. */
   serve(disk: OpenDisk, options: ExportOptions): Promise<NbdServer>;
   /** Exports a disk that is not open yet; see `ParkedDevice`. */
@@ -75,8 +76,9 @@ export function exportsHere({ clock, log, streams }: ExportPorts): Omit<DataPlan
 
 export function inThisThread(holder: LeaseHolder, ports: ExportPorts): DataPlane {
   const gateOf = createLeaseGates(holder);
+  const budget = new RepairBudget(ports.clock);
   return {
     ...exportsHere(ports),
-    open: (vm, options) => openDisk({ ...options, gate: gateOf(vm) }),
+    open: (vm, options) => openDisk({ ...options, gate: gateOf(vm), budget }),
   };
 }

@@ -6,6 +6,8 @@ import { append } from '../../model/primitives/multimap.ts';
 import { RegionSet } from '../block/region-set.ts';
 
 export class ClosedRegions {
+  /** Called when a request begins to wait. */
+  onWait: () => void = () => {};
   private readonly closed = new RegionSet();
   /** The requests that wait, by the region that they wait for. */
   private readonly waiting = new Map<number, (() => void)[]>();
@@ -14,10 +16,10 @@ export class ClosedRegions {
     return this.closed.size === 0;
   }
 
-  /** The region that has been waited for longest. Null: no request waits. */
-  wanted(): number | null {
-    const [first = null] = this.waiting.keys();
-    return first;
+  /** The one of these regions that has been waited for longest. Null: no request waits for any. */
+  wanted(among: RegionSet): number | null {
+    for (const region of this.waiting.keys()) if (among.has(region)) return region;
+    return null;
   }
 
   close(regions: RegionSet): void {
@@ -64,7 +66,7 @@ export class ClosedRegions {
       if (!this.closed.has(region)) continue;
       const again = () => this.pass(offset, length, proceed);
       append(this.waiting, region, again);
-      return;
+      return this.onWait();
     }
     proceed();
   }

@@ -1,6 +1,6 @@
 // The dirty regions of a stripe, as its writer knows them: the replicas may differ there, or the data may not be
 // durable on all of them. Regions that are being written are kept with their writes, quiet ones only as members of a
-// set.
+// set. Both are *active*. The rest is equal on the in-sync replicas, and dirty only because another replica has missed it.
 
 import type { Clock } from '../../ports/clock.ts';
 import { RegionSet } from '../block/region-set.ts';
@@ -13,6 +13,8 @@ interface Written {
 export class DirtyRegions {
   private readonly written = new Map<number, Written>();
   private readonly quiet = new RegionSet();
+  /** May overlap the other two. */
+  private readonly missed = new RegionSet();
   /** When regions were last added that this writer had not written to itself. */
   private addedAtMs = 0;
   /** Each is called with the regions of every write that begins. */
@@ -27,21 +29,49 @@ export class DirtyRegions {
   }
 
   get isEmpty(): boolean {
-    return this.written.size === 0 && this.quiet.size === 0;
+    return !this.hasActive && this.missed.size === 0;
+  }
+
+  get hasActive(): boolean {
+    return this.written.size > 0 || this.quiet.size > 0;
   }
 
   all(): RegionSet {
-    const all = this.quiet.copy();
-    for (const region of this.written.keys()) all.add(region);
+    const all = this.active();
+    all.addAll(this.missed);
     return all;
   }
 
-  add(regions: RegionSet): void {
+  active(): RegionSet {
+    const active = this.quiet.copy();
+    for (const region of this.written.keys()) active.add(region);
+    return active;
+  }
+
+  /** The regions that have a write in flight. */
+  inFlight(): RegionSet {
+    const regions = new RegionSet();
+    for (const [region, { inFlight }] of this.written) if (inFlight > 0) regions.add(region);
+    return regions;
+  }
+
+  /** `active`: those of the regions in which the in-sync replicas may differ. */
+  add(regions: RegionSet, active = regions): void {
     const wasEmpty = this.isEmpty;
-    this.quiet.addAll(regions);
-    for (const region of this.written.keys()) this.quiet.delete(region);
+    if (active !== regions) this.missed.addAll(regions.without(active));
+    this.addQuiet(active);
     this.addedAtMs = this.clock.now();
     if (wasEmpty && !this.isEmpty) this.onFirst();
+  }
+
+  /** Makes all regions active again, because the in-sync set has grown or is all that is left of the layout. */
+  reactivate(): void {
+    if (this.missed.size > 0) this.addQuiet(this.missed.deleteAll(this.missed));
+  }
+
+  private addQuiet(regions: RegionSet): void {
+    this.quiet.addAll(regions);
+    for (const region of this.written.keys()) this.quiet.delete(region);
   }
 
   /** Notes that a write to these regions begins. The returned function is to be called when it has ended. */
@@ -99,9 +129,12 @@ export class DirtyRegions {
     return this.quiet.copy();
   }
 
-  /** Removes those of the given regions that are still quiet, and returns them. Regions that were written to since
-   * stay. */
-  removeQuiet(regions: RegionSet): RegionSet {
-    return this.quiet.deleteAll(regions);
+  /** Returns those of the given regions that are still quiet, which stop being active. Regions that were written to since
+   * stay as they are. `isEverywhere`: no replica has missed the regions, so they are no longer dirty either. */
+  removeQuiet(regions: RegionSet, isEverywhere = true): RegionSet {
+    const removed = this.quiet.deleteAll(regions);
+    if (isEverywhere) this.missed.deleteAll(removed);
+    else this.missed.addAll(removed);
+    return removed;
   }
 }

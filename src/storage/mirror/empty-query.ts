@@ -3,9 +3,9 @@
 // at any time during the query. docs/internals/protocols/disk.md, "Skipping holes".
 
 import { limits } from '../../model/limits.ts';
+import type { Range } from '../block/piece-map.ts';
 import type { DirtyRegions } from './dirty-regions.ts';
 import type { Replica } from './replica.ts';
-import type { Range } from './resync-passes.ts';
 
 interface QueryContext {
   readonly gate: { isOpen(): boolean };

@@ -24,7 +24,7 @@ function alone(): { mirror: Mirror; flushed: () => void } {
     read: (
       _at: number,
       _length: number,
-      _adopt: boolean,
+      _kind: string,
       done: (error: null, it: Uint8Array) => void,
     ) => done(null, bytes),
   };
@@ -74,11 +74,12 @@ it('makes copies equal though the source fails while it is read block by block',
       component: { host, sizeBytes },
       content,
       flush: (landed: () => void) => landed(),
-      write(at: number, written: Uint8Array, _fua: boolean, landed: () => void) {
+      pieces: (_first: number, _count: number, done: (masks: null) => void) => done(null),
+      copy(at: number, written: Uint8Array, _isRepair: boolean, landed: () => void) {
         content.set(written, at);
         landed();
       },
-      read(at: number, length: number, _adopt: boolean, done: Done) {
+      read(at: number, length: number, _kind: string, done: Done) {
         done(null, content.slice(at, at + length));
       },
     };

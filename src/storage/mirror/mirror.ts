@@ -5,14 +5,17 @@
 import type { HoldfastError } from '../../model/errors.ts';
 import { limits } from '../../model/limits.ts';
 import type { Clock } from '../../ports/clock.ts';
-import type { ProgressMeter } from '../api/progress.ts';
 import { type ReadDone, type ZeroOptions } from '../block/block-device.ts';
 import { HoleSkipper } from '../block/hole-skipper.ts';
-import { RegionSet } from '../block/region-set.ts';
-import { zeroRuns } from '../block/zero-runs.ts';
+import { regionRange } from '../block/piece-map.ts';
+import type { RegionSet } from '../block/region-set.ts';
 import { ClosedRegions } from './closed-regions.ts';
+import { Reconciliation } from './copy/reconciliation.ts';
+import { type ResyncOptions, resync } from './copy/replica-resync.ts';
+import type { Stripe } from './copy/stripe.ts';
 import { DirtyRegions } from './dirty-regions.ts';
 import { emptyOnAll } from './empty-query.ts';
+import { IntentClearing } from './intent-clearing.ts';
 import { createRangeLocks } from './range-locks.ts';
 import {
   type BadBlock,
@@ -21,8 +24,7 @@ import {
   readAndRepair,
 } from './read-repair.ts';
 import { isBlockError, type Replica } from './replica.ts';
-import { type Range, ResyncPasses } from './resync-passes.ts';
-import type { ResyncThrottle } from './resync-throttle.ts';
+import { flushAll, toAll } from './to-all.ts';
 
 /** Lets requests through while the lease is valid. */
 export interface Gate {
@@ -48,13 +50,13 @@ export class Mirror {
   private readonly locks = createRangeLocks();
   private readonly closed = new ClosedRegions();
   private readonly dirty: DirtyRegions;
-  private readonly clock: Clock;
   private waitingReads: (() => void)[] = [];
   private readonly gate: Gate;
   private readonly canUnmap: boolean;
   private readonly mayBeEmpty: boolean;
   private readonly repairContext: ReadRepairContext;
-  private clearing = false;
+  private readonly stripe: Stripe;
+  private readonly clearing: IntentClearing;
 
   constructor(
     replicas: Replica[],
@@ -72,7 +74,6 @@ export class Mirror {
     },
   ) {
     this.replicas = replicas;
-    this.clock = options.clock;
     this.dirty = new DirtyRegions(options.clock, options.onDirty);
     this.gate = options.gate;
     this.canUnmap = options.canUnmap;
@@ -84,6 +85,20 @@ export class Mirror {
       mark: (offset, length) => this.mark(offset, length),
       report: options.onBadBlock,
     };
+    this.stripe = {
+      replicas,
+      clock: options.clock,
+      gate: this.gate,
+      dirty: this.dirty,
+      closed: this.closed,
+      canUnmap: this.canUnmap,
+      sizeBytes: () => this.sizeBytes,
+      read: ({ offset, length }, sources, done) => this.readLocked(offset, length, sources, done),
+      lock: ({ offset, length }, locked) => this.lockBlocks(offset, length, true, locked),
+      emptyOnBoth: (replica, { offset, length }, done) =>
+        this.emptyOn(this.withSource(null, [replica]), offset, length, done),
+    };
+    this.clearing = new IntentClearing(this.stripe);
   }
 
   replace(old: Replica, added: Replica): void {
@@ -150,7 +165,7 @@ export class Mirror {
       );
     };
     const read = (region: number) => {
-      const { offset, length } = this.rangeOf(region);
+      const { offset, length } = regionRange(region, this.sizeBytes);
       if (length === 0) return;
       this.lockBlocks(offset, length, false, (release) => {
         this.readLocked(offset, length, { also: [], first: replica }, () => {
@@ -210,14 +225,12 @@ export class Mirror {
   }
 
   flush(done: () => void): void {
-    this.gate.pass(() => {
-      this.toAll(this.targets(), (replica, landed) => replica.flush(landed), done);
-    });
+    this.gate.pass(() => flushAll(this.replicas.filter(takesPartInFlushes), done));
   }
 
-  /** Adds regions in which the replicas may differ according to their write-intent bitmaps. */
-  markDirty(regions: RegionSet): void {
-    this.dirty.add(regions);
+  /** Adds regions that a replica has marked. `active`: those in which the in-sync replicas may differ. */
+  markDirty(regions: RegionSet, active = regions): void {
+    this.dirty.add(regions, active);
   }
 
   get isDirty(): boolean {
@@ -228,118 +241,24 @@ export class Mirror {
     return this.dirty.all();
   }
 
-  /**
-   * Makes the replicas equal and durable in regions where the last writer may have left them otherwise. The regions are
-   * closed to requests at once, before the first request comes. Each one is opened when all replicas durably hold what
-   * the in-sync replica holds.
-   */
-  reconcile(regions: RegionSet, targets: readonly Replica[], done: () => void): void {
-    this.closed.close(regions);
-    const left = regions.copy();
-    // The regions are closed, and all replicas are flushed first. So what is empty on all of them is equal and durable.
-    const holes = new HoleSkipper((offset, length, found) =>
-      emptyOnAll({ gate: this.gate, dirty: this.dirty }, this.targets(), { offset, length }, found),
-    );
-    const step = (from: number) => {
-      // There may be a hundred thousand regions, so those that a request waits for come first.
-      const wanted = this.closed.wanted();
-      const region = wanted ?? left.next(from);
-      if (region === null || !targets.some(isBehind)) {
-        // No region is left, or no target is behind any more: there is nothing more to copy.
-        this.closed.openAll(regions);
-        return done();
-      }
-      const next = (count: number) => step(wanted === null ? region + count : from);
-      const copy = () =>
-        this.copyRange(this.rangeOf(region), targets, true, () => {
-          left.delete(region);
-          this.closed.open(region);
-          next(1);
-        });
-      if (wanted !== null) return copy();
-      holes.skipRegions(left, region, this.sizeBytes, (count) => {
-        if (count === 0) return copy();
-        left.deleteRange(region, region + count);
-        this.closed.openRange(region, region + count);
-        next(count);
-      });
-    };
-    // Flush every replica, not only the in-sync one: if that one fails, a target takes its place with what it holds by
-    // then.
-    this.toAll(
-      this.targets(),
-      (replica, landed) => replica.flush(landed),
-      () => step(0),
-    );
+  activeRegions(): RegionSet {
+    return this.dirty.active();
   }
 
-  bytesOf(regions: RegionSet): number {
-    const last = Math.ceil(this.sizeBytes / limits.regionBytes) - 1;
-    const missing = regions.has(last) ? limits.regionBytes - this.rangeOf(last).length : 0;
-    return regions.size * limits.regionBytes - missing;
+  /** See `Reconciliation`. */
+  reconcile(regions: RegionSet, inSyncSet: readonly Replica[], done: () => void): void {
+    new Reconciliation(this.stripe, regions, inSyncSet, done).begin();
   }
 
-  /**
-   * Brings a replica up to date, region by region, while requests continue. The replica holds everything durably when
-   * `done` is called. An interrupted resync need not start over: on the way, the replica's write-intent bits are
-   * cleared for copied regions whose bits are set on no other replica. Regions that are empty on both the source and
-   * the replica count as copied.
-   */
-  resync(
-    regions: RegionSet,
-    target: Replica,
-    how: {
-      readonly isWanted: () => boolean;
-      readonly throttle: ResyncThrottle;
-      readonly meter: ProgressMeter;
-      readonly keepEveryMs: number;
-    },
-    done: () => void,
-  ): void {
-    const { isWanted, throttle, meter, keepEveryMs } = how;
-    const passes = new ResyncPasses(this.clock, regions, meter);
-    const holes = this.holesOn(() => this.withSource(null, [target]));
-    let copied = new RegionSet();
-    let keptAtMs = this.clock.now();
-    const keep = (then: () => void) =>
-      target.flush(() => {
-        if (!isWanted()) return;
-        // Regions that were written to since have their bits set on all replicas, and keep them.
-        copied.deleteAll(this.dirty.all());
-        if (copied.size > 0) target.clearIntent(copied, true);
-        copied = new RegionSet();
-        keptAtMs = this.clock.now();
-        then();
-      });
-    const step = (from: number) => {
-      if (!isWanted()) return;
-      const region = passes.next(from);
-      if (region === null) return keep(() => passes.nextPass(() => step(0), done));
-      if (this.clock.now() - keptAtMs >= keepEveryMs) return keep(() => step(from));
-      passes.skip(holes, region, this.sizeBytes, (count) => {
-        if (count === 0) return copy(region);
-        copied.addRange(region, region + count);
-        step(region + count);
-      });
-    };
-    const copy = (region: number) => {
-      throttle.next((ended) =>
-        this.lockRegion(region, (release) =>
-          passes.copy(
-            region,
-            this.rangeOf(region),
-            (part, landed) => this.copyRange(part, [target], false, landed),
-            (isOver) => {
-              release();
-              ended();
-              if (isOver) copied.add(region);
-              step(region + 1);
-            },
-          ),
-        ),
-      );
-    };
-    step(0);
+  /** See `resync`. */
+  resync(regions: RegionSet, target: Replica, options: ResyncOptions, done: () => void): void {
+    resync(this.stripe, target, regions, options, done);
+  }
+
+  /** A replica has joined the in-sync set. What was copied to it is active there until it is told otherwise. */
+  onJoined(): void {
+    this.dirty.reactivate();
+    this.clearing.begin(0);
   }
 
   /** Retries reads that found no replica to read from. Call this when a replica is ready again or has left the in-sync
@@ -350,42 +269,23 @@ export class Mirror {
     for (const retry of waiting) retry();
   }
 
-  /** Clears the write-intent bits of regions that had no write for `quietMs` and are durable on every replica. */
+  /** See `IntentClearing`. */
   clearQuiet(quietMs: number): void {
-    if (this.clearing || !this.dirty.settleQuiet(quietMs)) return;
-    if (!this.gate.isOpen() || !this.isHealthy()) return;
-    const quiet = this.dirty.quietOnes();
-    this.clearing = true;
-    this.toAll(
-      [...this.replicas],
-      (replica, landed) => replica.flush(landed),
-      () => this.clearFlushed(quiet),
-    );
+    this.clearing.begin(quietMs);
   }
 
-  /** Flushes, and clears the bits of all regions that have no write in flight, where that is possible now. */
+  /** Flushes, and leaves no region active that has no write in flight, where that is possible now. */
   checkpoint(done: () => void): void {
-    // A clearing that is under way would take a region that becomes quiet now for flushed.
-    if (this.clearing || !this.isHealthy() || !this.closed.isEmpty) return this.flush(done);
-    this.dirty.settleQuiet(0);
-    const quiet = this.dirty.quietOnes();
-    this.clearing = true;
-    this.flush(() => {
-      this.clearFlushed(quiet);
-      done();
-    });
+    const { clearing } = this;
+    if (clearing.begin(0, done)) return;
+    const wasUnderWay = clearing.isUnderWay;
+    this.flush(() => void ((wasUnderWay && clearing.begin(0, done)) || done()));
   }
 
-  private clearFlushed(quiet: RegionSet): void {
-    this.clearing = false;
-    if (!this.isHealthy()) return;
-    const regions = this.dirty.removeQuiet(quiet);
-    if (regions.size > 0) for (const replica of this.replicas) replica.clearIntent(regions);
-  }
-
-  /** Whether every replica of the blueprint is in sync and answers. */
-  isHealthy(): boolean {
-    return this.replicas.every((replica) => replica.state === 'inSync' && replica.isReady);
+  /** A checkpoint that only saves the next writer time, and so is left out if a replica does not answer. */
+  close(done: () => void): void {
+    if (this.dirty.hasActive && this.clearing.isPossible) this.checkpoint(done);
+    else done();
   }
 
   /** Submits the same write to every replica that is not absent. */
@@ -408,7 +308,7 @@ export class Mirror {
             isRefused = true;
             landed();
           });
-        this.toAll(targets, submitTo, () => {
+        toAll(targets, submitTo, () => {
           // After a refusal the replicas may differ, because others may have taken the change. So `finished` is not
           // called, and the region stays dirty as if the write were still in flight.
           if (!isRefused) finished();
@@ -461,16 +361,6 @@ export class Mirror {
     return this.replicas[0]?.component.sizeBytes ?? 0;
   }
 
-  private rangeOf(region: number): Range {
-    const offset = region * limits.regionBytes;
-    return { offset, length: Math.max(0, Math.min(limits.regionBytes, this.sizeBytes - offset)) };
-  }
-
-  private lockRegion(region: number, locked: (release: () => void) => void): void {
-    const { offset, length } = this.rangeOf(region);
-    this.lock(offset, length, true, locked);
-  }
-
   /** Locks whole blocks, because a part of a block cannot be read or written without the rest of it. */
   private lockBlocks(
     offset: number,
@@ -502,105 +392,6 @@ export class Mirror {
     return (release) => this.closed.pass(offset, length, () => locked(release));
   }
 
-  /** Copies whole blocks from an in-sync replica to the targets that are behind. The caller keeps requests out of them.
-   * Calls back with those that could not be read. */
-  private copyRange(
-    range: Range,
-    targets: readonly Replica[],
-    durable: boolean,
-    done: (unread: readonly Range[]) => void,
-  ): void {
-    const { offset, length } = range;
-    const behind = () => targets.filter(isBehind);
-    const before = behind();
-    if (length === 0 || before.length === 0) return done([]);
-    // Nobody has read anything of a region that is being reconciled, so blocks that a target holds are as good.
-    this.readLocked(offset, length, { also: durable ? targets : [], first: null }, (bytes, bad) => {
-      // A target that took the source's place meanwhile may hold something other than what was read from the source.
-      if (before.some((replica) => replica.state === 'inSync')) {
-        return this.copyRange(range, targets, durable, done);
-      }
-      // If the source fails, one of these replicas may become the in-sync one before it has the bytes.
-      const written = behind();
-      // Its device may then have refused some of the bytes, so the others have to get what it holds.
-      const again = () => this.copyRange(range, targets, durable, done);
-      const over = () =>
-        written.some((replica) => replica.state === 'inSync') ? again() : done(bad);
-      const flush = () => {
-        const inSyncSet = written.filter((replica) => replica.state !== 'absent');
-        if (durable) this.toAll(inSyncSet, (replica, landed) => replica.flush(landed), over);
-        else over();
-      };
-      this.toAll(
-        written,
-        (replica, landed) => this.copyAround(replica, offset, bytes, bad, landed),
-        flush,
-      );
-    });
-  }
-
-  /** Copies the bytes around bad blocks. A block that is bad in the source becomes bad in the target too, because what
-   * the target holds there may be old. */
-  private copyAround(
-    replica: Replica,
-    offset: number,
-    bytes: Uint8Array,
-    bad: readonly BadBlock[],
-    done: () => void,
-  ): void {
-    if (bad.length === 0) return this.copyBytes(replica, offset, bytes, done);
-    let missing = 1;
-    const landed = () => {
-      missing -= 1;
-      if (missing === 0) done();
-    };
-    const copyUpTo = (from: number, to: number) => {
-      if (from === to) return;
-      missing += 1;
-      this.copyBytes(replica, from, bytes.subarray(from - offset, to - offset), landed);
-    };
-    let from = offset;
-    for (const block of bad) {
-      copyUpTo(from, block.offset);
-      missing += 1;
-      replica.writeBad(block.offset, block.length, landed);
-      from = block.offset + block.length;
-    }
-    copyUpTo(from, offset + bytes.length);
-    landed();
-  }
-
-  /** Zeroes runs of zeros instead of writing them: where the source holds nothing, the target needs no space either. */
-  private copyBytes(replica: Replica, offset: number, bytes: Uint8Array, done: () => void): void {
-    const runs = zeroRuns(bytes, offset);
-    let missing = runs.length;
-    const landed = () => {
-      missing -= 1;
-      if (missing === 0) done();
-    };
-    for (const { at, length, isZero } of runs) {
-      const options = { unmap: this.canUnmap, fua: false };
-      // The replica may be the last one by now. Nothing waits for what the last replica's device refuses, so a refusal
-      // ends it too.
-      if (isZero) replica.zero(offset + at, length, options, landed, landed);
-      else replica.write(offset + at, bytes.subarray(at, at + length), false, landed, landed);
-    }
-  }
-
-  private toAll(
-    replicas: readonly Replica[],
-    submit: (replica: Replica, landed: () => void) => void,
-    done: () => void,
-  ): void {
-    let missing = replicas.length;
-    if (missing === 0) return done();
-    const landed = () => {
-      missing -= 1;
-      if (missing === 0) done();
-    };
-    for (const replica of replicas) submit(replica, landed);
-  }
-
   private readLocked(
     offset: number,
     length: number,
@@ -620,7 +411,8 @@ export class Mirror {
         this.waitingReads.push(again);
         return;
       }
-      source.read(offset, length, false, (error: HoldfastError | null, bytes) => {
+      const kind = sources.isRepair === true ? 'repair' : 'plain';
+      source.read(offset, length, kind, (error: HoldfastError | null, bytes) => {
         if (error !== null && isBlockError(error)) {
           const range = { offset, length, sizeBytes: source.component.sizeBytes };
           readAndRepair(this.repairContext, range, sources, found);
@@ -637,7 +429,6 @@ export class Mirror {
   }
 }
 
-/** Whether the replica is to have everything, but may not have it yet. */
-function isBehind(replica: Replica): boolean {
-  return replica.state !== 'absent' && replica.state !== 'inSync';
+function takesPartInFlushes({ isCatchingUp }: Replica): boolean {
+  return !isCatchingUp;
 }

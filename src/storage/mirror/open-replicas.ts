@@ -5,7 +5,7 @@ import { HoldfastError } from '../../model/errors.ts';
 import type { HostId } from '../../model/ids.ts';
 import type { Timings } from '../../model/limits.ts';
 import type { Clock } from '../../ports/clock.ts';
-import { RegionSet } from '../block/region-set.ts';
+import { type Marks, noMarks } from './marks.ts';
 import type { Mirror } from './mirror.ts';
 import type { Replica } from './replica.ts';
 
@@ -28,7 +28,7 @@ interface OpenResult {
   readonly replica: Replica;
   readonly error: HoldfastError | null;
   readonly mayHaveLost: boolean;
-  readonly regions: RegionSet;
+  readonly marks: Marks;
 }
 
 export interface OpenedReplicas {
@@ -37,6 +37,8 @@ export interface OpenedReplicas {
   readonly intact: readonly Replica[];
   /** A usable replica may have lost writes that were not flushed. */
   readonly mayHaveLost: boolean;
+  /** A crash may have left blocks that do not match their checksums. */
+  readonly isUnsettled: boolean;
 }
 
 /** Opens all in-sync components of a stripe. Those that do not answer in time are unusable. Rejects with `fenced`, and
@@ -54,12 +56,13 @@ export async function openReplicas(mirror: Mirror, context: OpenContext): Promis
       `${context.name}: no in-sync replica responds; they are on ${hosts} (${results[0]?.error?.message ?? 'none'})`,
     );
   }
-  for (const { regions } of opened) mirror.markDirty(regions);
+  for (const { marks } of opened) mirror.markDirty(marks.regions, marks.active);
   const usable = replicasOf(usableOf(opened, context));
   return {
     unusable: inSyncSet.filter((replica) => !usable.includes(replica)),
     intact: replicasOf(opened.filter((result) => !result.mayHaveLost)),
     mayHaveLost: opened.some(({ replica, mayHaveLost }) => mayHaveLost && usable.includes(replica)),
+    isUnsettled: opened.some(({ marks }) => marks.isUnsettled),
   };
 }
 
@@ -93,15 +96,15 @@ function openOne(replica: Replica, context: OpenContext): Promise<OpenResult> {
   const { host } = replica.component;
   if (!context.guestRuns && context.isPresumedDown?.(host) === true) {
     const error = new HoldfastError('unreachable', `${host} sends no heartbeats`);
-    return Promise.resolve({ replica, error, mayHaveLost: false, regions: new RegionSet() });
+    return Promise.resolve({ replica, error, mayHaveLost: false, marks: noMarks() });
   }
   const until = clock.now() + timings.componentTimeoutMs;
   return new Promise((resolve) => {
     const attempt = () => {
-      replica.openAndFence((error, mayHaveLost, regions) => {
+      replica.openAndFence((error, mayHaveLost, marks) => {
         const mayAnswer = error?.code === 'unreachable' && (isReachable(host) || mayReturn(host));
         if (mayAnswer && clock.now() < until) clock.after(100, attempt);
-        else resolve({ replica, error, mayHaveLost, regions });
+        else resolve({ replica, error, mayHaveLost, marks });
       });
     };
     attempt();

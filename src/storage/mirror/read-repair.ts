@@ -39,6 +39,8 @@ export interface ReadSources {
   readonly first: Replica | null;
   /** Replicas that are not in sync, but whose blocks are as good for this read. */
   readonly also: readonly Replica[];
+  /** The read is part of a resync. */
+  readonly isRepair?: boolean;
 }
 
 /** The caller has locked the blocks. */
@@ -104,7 +106,7 @@ function readBlock(
     const source = replicas[index];
     if (source === undefined) return noneMatches();
     const { state } = source;
-    source.read(offset, length, false, (error, bytes) => {
+    source.read(offset, length, 'plain', (error, bytes) => {
       if (source.state !== state) again();
       else if (error === null) found(bytes);
       else if (!isBlockError(error)) again();
@@ -132,7 +134,7 @@ function readBlock(
     if (unsettled !== undefined) {
       const { replica } = unsettled;
       const { state } = replica;
-      replica.read(offset, length, true, (error, bytes) => {
+      replica.read(offset, length, 'adopt', (error, bytes) => {
         if (error === null && replica.state === state) found(bytes);
         else again();
       });

@@ -14,9 +14,10 @@ import type { Peer } from '../../peer/peer.ts';
 import { type TypedPeer, typedPeer } from '../../peer/typed-peer.ts';
 import type { Clock, Timer } from '../../ports/clock.ts';
 import { type ReadDone, type ZeroOptions } from '../block/block-device.ts';
-import { type ComponentMessages, decodeRegions, encodeRegions } from '../block/messages.ts';
+import { type ComponentMessages, decodePieces, encodeRegions } from '../block/messages.ts';
 import { RegionSet } from '../block/region-set.ts';
-import { type ReplicaEvent, type ReplicaState, stateAfter } from './replica-states.ts';
+import { type Marks, marksOf, noMarks } from './marks.ts';
+import { mayBeInSet, type ReplicaEvent, type ReplicaState, stateAfter } from './replica-states.ts';
 import { SendWindow } from './send-window.ts';
 
 /** `silent`: a timeout, or an error of the replica's device. `fenced`: another writer has opened the disk. */
@@ -25,6 +26,9 @@ export type ReplicaFault = 'silent' | 'fenced';
 /** What happens to a replica that may have lost acknowledged writes. `out`: it is evicted. `wait`: another replica may
  * still have the writes. `over`: no replica has them, and the disk is suspended. */
 export type LossDecision = 'out' | 'wait' | 'over';
+
+/** `adopt`, `repair`: see `ReadComponent`. */
+export type ReadKind = 'plain' | 'adopt' | 'repair';
 
 type OperationType = 'component.write' | 'component.zero' | 'component.flush';
 
@@ -54,6 +58,9 @@ export class Replica {
   component: Component;
   /** The component is open and has no fault, so it can serve reads. */
   isReady = false;
+  /** It is not in the in-sync set, and will be flushed before it joins. So no guest's flush or FUA waits for what a
+   * resync has written to it. */
+  isCatchingUp: boolean;
   /** The replica is about to be replaced by another component, or removed without a replacement. */
   isLeaving = false;
   /** When the replica came back without writes that it had acknowledged. Null: it has lost none, as far as is known. */
@@ -63,6 +70,8 @@ export class Replica {
   /** When the device last refused data of this replica, for lack of space or with an error, or was too slow for too
    * long. Null: never since the replica last joined. */
   refusedAtMs: number | null = null;
+  /** It is the last replica, and its device has refused a write and accepted none since. */
+  isRefusing = false;
   /** When the component was last opened, its host reported a failed sync. */
   hostReportsFailedSync = false;
   /** When the eviction of the replica was last decided. */
@@ -107,6 +116,7 @@ export class Replica {
   constructor(component: Component, state: ReplicaState, options: Replica['options']) {
     this.component = component;
     this.current = state;
+    this.isCatchingUp = !mayBeInSet(state);
     this.options = options;
     this.peer = typedPeer(options.peer);
   }
@@ -167,14 +177,9 @@ export class Replica {
     if (this.isReady) this.fault(reason, this.options.clock.now());
   }
 
-  /** Opens the component and fences off older writers. `regions` are those whose write-intent bits are set. */
+  /** Opens the component and fences off older writers. */
   openAndFence(
-    done: (
-      error: HoldfastError | null,
-      mayHaveLost: boolean,
-      regions: RegionSet,
-      isUnsettled: boolean,
-    ) => void,
+    done: (error: HoldfastError | null, mayHaveLost: boolean, marks: Marks) => void,
   ): void {
     if (this.ended) return;
     const { timings, fence, clock } = this.options;
@@ -182,7 +187,8 @@ export class Replica {
     const { id, sizeBytes, grown } = this.component;
     const thick = this.options.isThick === true ? ({ thick: true } as const) : {};
     const growth = grown === true ? { growth: { sizeBytes, ...thick } } : {};
-    const body = { component: id, fence: { epoch: fence.epoch, open: fence.open }, ...growth };
+    const { epoch, open } = fence;
+    const body = { component: id, fence: { epoch, open }, withActive: true, ...growth } as const;
     this.peer.request(
       this.component.host,
       'component.take',
@@ -191,7 +197,7 @@ export class Replica {
       timings.componentTimeoutMs,
       (error, response, payload) => {
         if (this.ended) return;
-        if (error !== null) return done(error, false, new RegionSet(), false);
+        if (error !== null) return done(error, false, noMarks());
         if (sizeBytes !== this.component.sizeBytes) return this.openAndFence(done);
         this.confirm(sentAtMs);
         this.token = response.token;
@@ -202,11 +208,11 @@ export class Replica {
         this.isRetryingForever = false;
         this.isReady = true;
         const mayHaveLost = response.mayHaveLost || restarted || this.hasFailedSync;
-        const regions = decodeRegions(payload);
-        // A bit is cleared only when everything that was written to its region is durable. So without any bits, all
+        const marks = marksOf(response, payload);
+        // A region stays active until everything that was written to it is durable. So without active regions, all
         // writes from before the disk was opened are durable.
-        if (this.acknowledgedWrites === 1 && regions.size === 0) this.flushedWrites = 1;
-        done(null, mayHaveLost, regions, response.isUnsettled);
+        if (this.acknowledgedWrites === 1 && marks.active.size === 0) this.flushedWrites = 1;
+        done(null, mayHaveLost, marks);
       },
     );
   }
@@ -218,7 +224,28 @@ export class Replica {
     done: () => void,
     refused: Operation['refused'] = null,
   ): void {
+    if (fua && this.isCatchingUp)
+      return this.write(offset, bytes, false, this.lateFua(done), refused);
     this.submit('component.write', { offset, fua }, bytes, fua, 0, done, refused);
+  }
+
+  /** Writes bytes or zeros for a resync or reconciliation. The replica may be the last one by now, and nothing waits for
+   * what the last replica's device refuses. So a refusal ends the write too. */
+  copy(
+    offset: number,
+    content: Uint8Array | { readonly length: number; readonly unmap: boolean },
+    isRepair: boolean,
+    done: () => void,
+  ): void {
+    const fields = { offset, fua: false, ...(isRepair && { isRepair }) };
+    if ('unmap' in content) {
+      this.submit('component.zero', { ...fields, ...content }, noPayload, false, 0, done, done);
+    } else this.submit('component.write', fields, content, false, 0, done, done);
+  }
+
+  /** Completes a FUA write that was sent without FUA. The replica may have had its last flush of the resync meanwhile. */
+  private lateFua(done: () => void): () => void {
+    return () => (this.isCatchingUp ? done() : this.flush(done));
   }
 
   /** Marks whole blocks as bad, because nobody knows what they should hold. Whoever reads them gets an error. */
@@ -236,6 +263,8 @@ export class Replica {
     refused: Operation['refused'] = null,
   ): void {
     const { fua, unmap } = options;
+    if (fua && this.isCatchingUp)
+      return this.zero(offset, length, { unmap, fua: false }, this.lateFua(done), refused);
     const fields = { offset, length, fua, unmap };
     this.submit('component.zero', fields, noPayload, fua, 0, done, refused);
   }
@@ -254,7 +283,7 @@ export class Replica {
       if (!isAlive && isRefusal(error) && this.options.onRefused(this, error)) {
         // A dead device refuses writes, too. So a read decides: a replica that can still be read is alive.
         const length = Math.min(limits.blockBytes, this.component.sizeBytes);
-        return this.readOnce(0, length, false, (failure) => {
+        return this.readOnce(0, length, 'plain', (failure) => {
           const isReadable = !this.ended && (failure === null || isBlockError(failure));
           if (isReadable) this.confirm(sentAtMs);
           done(isReadable);
@@ -291,8 +320,8 @@ export class Replica {
   }
 
   /** The errors `bad-block` and `unsettled-block` say nothing against the replica as a whole. */
-  read(offset: number, length: number, adopt: boolean, done: ReadDone): void {
-    this.readOnce(offset, length, adopt, (error, bytes) => {
+  read(offset: number, length: number, kind: ReadKind, done: ReadDone): void {
+    this.readOnce(offset, length, kind, (error, bytes) => {
       if (!this.ended) done(error, bytes);
     });
   }
@@ -318,12 +347,13 @@ export class Replica {
   }
 
   /** Like `read`, but also calls back after the disk was closed. */
-  private readOnce(offset: number, length: number, adopt: boolean, done: ReadDone): void {
+  private readOnce(offset: number, length: number, kind: ReadKind, done: ReadDone): void {
     const { timings, clock } = this.options;
     const sentAtMs = clock.now();
     const plain = { component: this.component.id, token: this.token, offset, length };
-    // Only a body without `adopt` has a compact form on the wire.
-    const body = adopt ? { ...plain, adopt } : plain;
+    // Only the plain body has a compact form on the wire.
+    const flag = kind === 'adopt' ? { adopt: true } : ({ isRepair: true } as const);
+    const body = kind === 'plain' ? plain : { ...plain, ...flag };
     this.peer.request(
       this.component.host,
       'component.read',
@@ -337,11 +367,31 @@ export class Replica {
     );
   }
 
-  /** Clears write-intent bits, best effort: a bit that stays set does no harm. `isSoon`: this becomes durable at once,
-   * not with the next bits that are set. */
-  clearIntent(regions: RegionSet, isSoon = false): void {
-    const body = { component: this.component.id, token: this.token, isSoon };
+  /** Asks which pieces of so many regions were written. Always calls back, with null after any error: the host may run
+   * an older release. A real fault shows in the ordinary request that follows. */
+  pieces(first: number, count: number, done: (masks: Uint16Array | null) => void): void {
+    if (!this.isReady) return done(null);
+    this.peer.request(
+      this.component.host,
+      'component.pieces',
+      { component: this.component.id, token: this.token, first, count },
+      noPayload,
+      this.options.timings.componentTimeoutMs,
+      (error, _body, payload) =>
+        done(error === null && payload.length === 2 * count ? decodePieces(payload) : null),
+    );
+  }
+
+  /** Clears write-intent marks, best effort: a mark that stays does no harm. */
+  clearIntent(regions: RegionSet): void {
+    const body = { component: this.component.id, token: this.token, isSoon: true };
     this.peer.send(this.component.host, 'component.clear', body, encodeRegions(regions));
+  }
+
+  /** Says that all in-sync replicas have these regions durably. Best effort too. */
+  markEqual(regions: RegionSet): void {
+    const body = { component: this.component.id, token: this.token };
+    this.peer.send(this.component.host, 'component.equal', body, encodeRegions(regions));
   }
 
   /** Keeps the replica despite its fault, and retries until it is back. Each failure is reported to the disk, which may
@@ -356,6 +406,7 @@ export class Replica {
    */
   drop(): void {
     if (!this.transition('drop')) return;
+    this.isCatchingUp = true;
     this.isMembershipUnknown = false;
     this.isReady = false;
     this.lostSinceMs = null;
@@ -434,8 +485,9 @@ export class Replica {
         this.outstanding.remove(operation);
         if (operation.type === 'component.flush') {
           this.flushed(operation.covers);
-        } else if (!operation.fua) {
-          this.acknowledgedWrites += 1;
+        } else {
+          this.isRefusing = false;
+          if (!operation.fua) this.acknowledgedWrites += 1;
         }
         operation.done();
       },
@@ -450,6 +502,7 @@ export class Replica {
     if (error.code === 'disk-full') this.confirm(sentAtMs);
     const mayStay = isRefused && (refused !== null || type === 'component.flush');
     if (!mayStay || !this.options.onRefused(this, error)) return this.fault(error, sentAtMs);
+    this.isRefusing = true;
     if (refused !== null) {
       this.outstanding.remove(operation);
       return refused();
@@ -505,7 +558,7 @@ export class Replica {
     }
     this.isReopening = true;
     const sentAtMs = clock.now();
-    this.openAndFence((error, mayHaveLost, regions, isUnsettled) => {
+    this.openAndFence((error, mayHaveLost, { active, isUnsettled }) => {
       this.isReopening = false;
       if (this.isOut()) {
         this.isReady = false;
@@ -519,7 +572,7 @@ export class Replica {
         for (const operation of this.outstanding.all()) this.window.send(operation);
         // Without this flush, each later open would report a loss, although nothing was lost.
         if (mayHaveLost) this.flushOnce(() => {});
-        this.options.onReady(this, isUnsettled ? regions : new RegionSet());
+        this.options.onReady(this, isUnsettled ? active : new RegionSet());
       } else if (error.code === 'fenced') {
         this.options.onFault(this, 'fenced', error);
       } else if (isTransient(error) && !this.isRetryingForever) {

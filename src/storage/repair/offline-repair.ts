@@ -153,17 +153,35 @@ class OfflineScheduler {
     const isAnythingGone = absence.isAnythingGone();
     if (!isAnythingGone && pending.size === 0) return;
     this.devicesWithCapacity = this.options.devicesWithCapacity().join();
-    if (isAnythingGone) {
-      for (const record of directory.namespaces()) {
-        if (!cooldowns.has(record.vm)) this.consider(record);
-      }
-    } else {
-      for (const vm of pending) if (!cooldowns.has(vm)) this.consider(directory.namespace(vm));
-    }
+    const untried = isAnythingGone
+      ? [...directory.namespaces()]
+      : [...pending].flatMap((vm) => directory.namespace(vm) ?? []);
+    for (const vm of this.byDanger(untried.filter(({ vm }) => !cooldowns.has(vm))))
+      this.consider(vm);
     // VMs that were tried before come last, so that those that cannot be repaired do not starve the others.
     for (const vm of cooldowns.keys()) {
       if (isAnythingGone || pending.has(vm)) this.consider(directory.namespace(vm));
     }
+  }
+
+  /** The VMs that are due, beginning with those whose disks have the fewest usable replicas. */
+  private byDanger(vms: readonly NamespaceRecord[]): NamespaceRecord[] {
+    if (this.isFull()) return [];
+    const { directory, isStoreReachable } = this.options;
+    const replicasOf = ({ blueprint, inSync }: DiskRecord) =>
+      blueprint.mirrors.filter(({ stripes }) =>
+        stripes.every(
+          ({ id, host, store }) => inSync.includes(id) && isStoreReachable(host, store),
+        ),
+      ).length;
+    return vms
+      .filter((vm) => this.isDue(vm))
+      .map((vm) => {
+        const disks = disksOf(directory, vm).filter((disk) => hasWork(this.options, disk));
+        return { vm, replicas: Math.min(Number.MAX_SAFE_INTEGER, ...disks.map(replicasOf)) };
+      })
+      .sort((a, b) => a.replicas - b.replicas)
+      .map(({ vm }) => vm);
   }
 
   private consider(vm: NamespaceRecord | null): void {

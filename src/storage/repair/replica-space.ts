@@ -5,10 +5,10 @@ import type { ComponentId } from '../../model/ids.ts';
 import { allComponents, type Component, type DiskRecord } from '../../model/record.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { StorageSpace } from '../api/space.ts';
+import { estimateDataBytes } from '../block/data-estimate.ts';
 import type { Directory } from '../directory/directory.ts';
 import type { OpenDisk } from '../disk/open-disk.ts';
 import { devicesAt, type PlacementHost } from '../placement/offers.ts';
-import { estimateDataBytes } from './data-estimate.ts';
 import type { Target } from './targets.ts';
 
 const estimateLifeMs = 300_000;

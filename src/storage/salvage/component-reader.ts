@@ -7,13 +7,14 @@ import { takeBuffer } from '../../ports/buffers.ts';
 import { DiskError, type DiskFile, type LocalDisk } from '../../ports/disk.ts';
 import { readFrom } from '../../ports/disk-calls.ts';
 import { bitmapBytes, RegionSet } from '../block/region-set.ts';
-import { BlockChecksums, PageCache } from '../component/block-checksums.ts';
+import { BlockChecksums } from '../component/block-checksums.ts';
 import { BlockReads, UnreadableError } from '../component/block-reads.ts';
+import { PageCache } from '../component/checksum-cache.ts';
 import { EmptyRanges } from '../component/empty-ranges.ts';
 import { dataPath, headerPath } from '../component/files.ts';
 import { inUsualLayout } from '../component/growth/extents.ts';
+import type { WriteIntent } from '../component/intent/write-intent.ts';
 import { type ComponentMeta, decodeSlots, slotBytes } from '../component/meta.ts';
-import type { WriteIntent } from '../component/write-intent.ts';
 import type { ComponentFacts, SalvagedPiece } from './messages.ts';
 
 const { blockBytes } = limits;
@@ -159,9 +160,6 @@ class ComponentReader {
 }
 
 /** The checksum table sets bits before it replaces a page that it cannot read. Here that has to fail. */
-const readOnlyIntent: WriteIntent = {
-  clear() {},
-  writeOut() {},
-  regions: () => new RegionSet(),
-  set: (_first, _last, done) => done(new DiskError('failed', 'the component is read-only')),
+const readOnlyIntent: Pick<WriteIntent, 'set'> = {
+  set: (_offset, _length, done) => done(new DiskError('failed', 'the component is read-only')),
 };

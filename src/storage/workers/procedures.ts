@@ -15,6 +15,7 @@ import type { DeviceFigures } from '../devices/measured-disk.ts';
 import type { FailureKind } from '../disk/failing-replicas.ts';
 import type { DiskEvent, DiskResync, FillProgress, OpenDisk } from '../disk/open-disk.ts';
 import type { ExportOptions, ParkedShape } from '../export/data-plane.ts';
+import type { RepairDemand } from '../mirror/copy/repair-budget.ts';
 
 export type Handle = number;
 
@@ -32,6 +33,8 @@ export const servedBy = {
   'component.zero': 'worker',
   'component.flush': 'worker',
   'component.clear': 'worker',
+  'component.equal': 'worker',
+  'component.pieces': 'worker',
 } as const satisfies Record<keyof ComponentMessages, 'control' | 'worker'>;
 
 export interface WorkerSetup {
@@ -81,6 +84,7 @@ export interface WorkerReport {
   readonly disks: readonly (readonly [Handle, DiskStatus])[];
   readonly exports: readonly (readonly [Handle, ExportStatus])[];
   readonly devices: readonly DeviceUse[];
+  readonly repair: RepairDemand;
 }
 
 /** The right to use a device, from when it is opened until it fails. */
@@ -193,6 +197,7 @@ export interface WorkerProcedures extends DiskProcedures, ComponentProcedures {
   poll(
     changedHosts: HostsView | null,
     delayedCosts: readonly (readonly [Handle, number])[],
+    othersRepair: RepairDemand,
   ): WorkerReport;
   /** The control thread's session with this host has begun or ended. */
   sessionChanged(host: HostId, connected: HostsView['connected']): void;

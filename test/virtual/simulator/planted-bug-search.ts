@@ -1,5 +1,6 @@
 // Searches for a planted bug: patches a copy of the compiled program and runs its `sim explore`, or the bug's
-// scenario, from seed 1 on. A bug outside the core names an end-to-end test instead.
+// scenario, from seed 1 on. A bug outside the core names an end-to-end test instead, and one that the simulator rarely
+// reaches a test on virtual time.
 
 import { execFile } from 'node:child_process';
 import { cpSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
@@ -63,6 +64,8 @@ export async function searchFor(bug: PlantedBug, options: SearchOptions): Promis
   const copy = mkdtempSync(join(tmpdir(), 'hf-planted-'));
   try {
     linkPackages(copy);
+    if (bug.failingTest !== undefined)
+      return { found: await runFailingTest(copy, bug, bug.failingTest), ignored: [] };
     const program = join(copy, 'dist');
     const filter = (file: string) => !file.endsWith('.map') && file !== 'dist/program';
     cpSync('dist', program, { recursive: true, filter });
@@ -107,33 +110,39 @@ async function searchScenario(
   return null;
 }
 
-/** Makes a checkout of the copy, because tests run the program that lies beside them. */
+/** Makes a checkout of the copy, because tests run the program that lies beside them. Returns a way to run Node there. */
+function checkOut(copy: string) {
+  const names = ['bin', 'guest', 'scripts', 'src', 'test', 'tsconfig.json', 'vitest.config.ts'];
+  for (const name of names) cpSync(name, join(copy, name), { recursive: true });
+  symlinkSync(resolve('build'), join(copy, 'build'));
+  return (...args: string[]) => promisify(execFile)(process.execPath, args, { cwd: copy });
+}
+
+const vitest = ['node_modules/vitest/vitest.mjs', 'run', '--project'];
+
+/** Only a failed expectation counts. A patch that merely throws proves nothing. */
+async function runFailingTest(
+  copy: string,
+  bug: PlantedBug,
+  { file, title }: NonNullable<PlantedBug['failingTest']>,
+): Promise<Finding | null> {
+  const node = checkOut(copy);
+  const source = join(copy, 'src', bug.file);
+  writeFileSync(source, plant(bug, readFileSync(source, 'utf8')));
+  const failure = await node(...vitest, 'virtual', file, '-t', title).then(() => '', String);
+  if (failure === '') return null;
+  if (!failure.includes('AssertionError')) throw new Error(failure);
+  return { seed: 0, invariant: `the test "${title}"`, text: `in ${file}` };
+}
+
 async function runTest(
   copy: string,
   { foundBy }: PlantedBug,
   test: string,
 ): Promise<Finding | null> {
-  for (const name of [
-    'bin',
-    'guest',
-    'scripts',
-    'src',
-    'test',
-    'tsconfig.json',
-    'vitest.config.ts',
-  ]) {
-    cpSync(name, join(copy, name), { recursive: true });
-  }
-  symlinkSync(resolve('build'), join(copy, 'build'));
-  const node = (...args: string[]) => promisify(execFile)(process.execPath, args, { cwd: copy });
+  const node = checkOut(copy);
   await node('scripts/bundle.mjs');
-  const failure = await node(
-    'node_modules/vitest/vitest.mjs',
-    'run',
-    '--project',
-    'e2e',
-    test,
-  ).then(() => '', String);
+  const failure = await node(...vitest, 'e2e', test).then(() => '', String);
   const invariant = foundBy.find((name) => failure.includes(`${name}: `));
   if (invariant === undefined && failure !== '') throw new Error(failure);
   return invariant === undefined ? null : { seed: 0, invariant, text: `in ${test}` };

@@ -21,12 +21,21 @@ export interface PlantedBug {
   readonly scenario?: string;
   /** An end-to-end test that is run in place of the simulator, which lacks this code. It needs root. */
   readonly test?: string;
+  /** A test on virtual time that must fail, for a rule that the simulator's guests write too little to reach. */
+  readonly failingTest?: { readonly file: string; readonly title: string };
 }
 
 const fencing = ['single-instance', 'started-with-lock', 'stopped-before-next-lock'] as const;
 const consensus = ['linearizable-registers', 'commit-has-majority'] as const;
 const durability = ['no-lost-write', 'flushed-is-durable'] as const;
 const lateWrites = ['no-stale-write', 'no-lost-write'] as const;
+
+function ofDegradedDisk(title: string): Pick<PlantedBug, 'foundBy' | 'failingTest'> {
+  return {
+    foundBy: [],
+    failingTest: { file: 'test/virtual/storage/disk/degraded.test.ts', title },
+  };
+}
 
 export const plantedBugs: readonly PlantedBug[] = [
   {
@@ -166,9 +175,9 @@ const protectionOf = (record) => recorded(record) && { ...recorded(record), prot
     name: 'resync joins before it is complete',
     why: 'the record counts a copy that does not hold everything yet',
     file: 'storage/disk/resync.ts',
-    find: 'mirror.resync(missed, replica, { isWanted: isCurrent, throttle, meter, keepEveryMs }, () => {',
-    replace: `mirror.resync(missed, replica, { isWanted: isCurrent, throttle, meter, keepEveryMs }, () => {});
-      Promise.resolve().then(() => {`,
+    find: 'mirror.resync(missed, replica, how, () => this.join(mirror, replica, isCurrent));',
+    replace: `mirror.resync(missed, replica, how, () => {});
+      Promise.resolve().then(() => this.join(mirror, replica, isCurrent));`,
     foundBy: durability,
   },
   {
@@ -183,9 +192,8 @@ const protectionOf = (record) => recorded(record) && { ...recorded(record), prot
     name: 'FLUSH of one copy only',
     why: 'the others may lose what was flushed',
     file: 'storage/mirror/mirror.ts',
-    find: 'this.toAll(this.targets(), (replica, landed) => replica.flush(landed), done);',
-    replace:
-      'this.toAll(this.targets().slice(0, 1), (replica, landed) => replica.flush(landed), done);',
+    find: 'this.replicas.filter(takesPartInFlushes)',
+    replace: 'this.replicas.filter(takesPartInFlushes).slice(0, 1)',
     foundBy: durability,
   },
   {
@@ -224,6 +232,78 @@ const protectionOf = (record) => recorded(record) && { ...recorded(record), prot
             for (const replica of this.replicas) replica.clearIntent(regions);
             release();`,
     foundBy: durability,
+  },
+  {
+    name: 'marks cleared while a replica is away',
+    why: 'the replica never gets what it has missed',
+    file: 'storage/mirror/intent-clearing.ts',
+    find: 'const isComplete = inSync.length === replicas.length;',
+    replace: 'const isComplete = inSync.length > 0;',
+    foundBy: durability,
+  },
+  {
+    name: 'marks called equal without a flush',
+    why: 'after a loss of power the replicas differ, and nobody reconciles them',
+    file: 'storage/mirror/intent-clearing.ts',
+    find: 'flushAll(flushed, () => {',
+    replace: 'flushAll([], () => {',
+    ...ofDegradedDisk('nothing to reconcile after a power cut'),
+  },
+  {
+    name: 'marks called equal stay so during a write',
+    why: 'the piece log hides the write after a crash',
+    file: 'storage/component/intent/write-intent.ts',
+    find: ' || this.#log.mayHave(region)) return false;',
+    replace: ') return false;',
+    ...ofDegradedDisk('copies whole regions that were being written'),
+  },
+  {
+    name: 'marks are saved without a sync',
+    why: 'the piece log vouches for data that a loss of power takes',
+    file: 'storage/component/syncs.ts',
+    find: 'if (intent.unsynced().size > 0) {',
+    replace: 'if (intent.unsynced().size < 0) {',
+    ...ofDegradedDisk('has everything after a clean stop'),
+  },
+  {
+    name: 'marks of an older release are narrowed down',
+    why: 'that release has written without revoking the entries of the piece log',
+    file: 'storage/component/meta.ts',
+    find: 'meta.logSequence === sequence',
+    replace: 'meta.logSequence !== undefined',
+    ...ofDegradedDisk('distrusts the piece log'),
+  },
+  {
+    name: 'marks of the returning replica are left out',
+    why: 'it keeps a write that nobody else has',
+    file: 'storage/mirror/copy/replica-resync.ts',
+    find: '[target, ...stripe.replicas',
+    replace: '[...stripe.replicas',
+    ...ofDegradedDisk('undoes a write that only the returning replica has'),
+  },
+  {
+    name: 'marks are trusted for writes in flight',
+    why: 'a write that is queued on the source never reaches the returning replica',
+    file: 'storage/mirror/copy/replica-resync.ts',
+    find: 'pieces.forget(inFlight);',
+    replace: '',
+    ...ofDegradedDisk('resyncs the writes that were queued'),
+  },
+  {
+    name: 'resync target stays out of flushes',
+    why: 'it joins, and then loses flushed writes',
+    file: 'storage/mirror/copy/replica-resync.ts',
+    find: 'target.isCatchingUp = false;',
+    replace: '',
+    ...ofDegradedDisk('flushes for the guest without waiting'),
+  },
+  {
+    name: 'resync target acknowledges FUA without a sync',
+    why: 'the write was sent before its last flush, and has landed after it',
+    file: 'storage/mirror/replica.ts',
+    find: '(this.isCatchingUp ? done() : this.flush(done))',
+    replace: 'done()',
+    ...ofDegradedDisk('makes a FUA write durable'),
   },
   {
     name: 'nobody remembers how old devices are',

@@ -4,7 +4,6 @@
 
 import type { Clock } from '../../../ports/clock.ts';
 import type { LocalDisk } from '../../../ports/disk.ts';
-import type { OpenComponent } from '../component.ts';
 import { costOf, FairQueue } from './fair-queue.ts';
 import { Keepalives } from './keepalives.ts';
 
@@ -38,10 +37,11 @@ export class DeviceScheduler {
     this.keepalives = new Keepalives(clock, timeoutMs);
   }
 
-  /** Calls `start` when it is the request's turn, at once if the device is not busy. */
+  /** Calls `start` when it is the request's turn, at once if the device is not busy. Flows take turns; each
+   * component is one. */
   enqueue(
     disk: LocalDisk,
-    component: OpenComponent,
+    flow: object,
     kind: RequestKind,
     bytes: number,
     sendKeepalive: () => void,
@@ -52,7 +52,7 @@ export class DeviceScheduler {
     // Even a write without FUA may wait for a sync: that of its write-intent bit.
     const request = this.keepalives.began(disk, sendKeepalive, kind === 'read' ? never : always);
     request.queue = queue;
-    queue.add(component, cost, (release) => {
+    queue.add(flow, cost, (release) => {
       request.queue = null;
       request.startedAtMs = this.clock.now();
       let hasEnded = false;

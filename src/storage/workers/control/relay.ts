@@ -64,7 +64,8 @@ export function startRelay(options: RelayOptions): Procedures {
       const { component } = body as unknown as { readonly component: ComponentId };
       const worker = isStopping() ? null : pool.of(objectOf(component));
       if (worker === null) return reply.fail(stopping());
-      if (type === 'component.clear') worker.calls.notify('oneWay', from, type, body, payload);
+      const isOneWay = type === 'component.clear' || type === 'component.equal';
+      if (isOneWay) worker.calls.notify('oneWay', from, type, body, payload);
       else forward(worker, [from, type, body, payload], reply);
       releaseBuffer(payload);
     });

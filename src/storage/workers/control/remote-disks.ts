@@ -6,7 +6,7 @@ import type { ObjectId, VmId } from '../../../model/ids.ts';
 import type { WorkerThreads } from '../../../ports/workers.ts';
 import type { Directory } from '../../directory/directory.ts';
 import { stopped } from '../../disk/disk-state.ts';
-import type { DiskOptions, OpenDisk } from '../../disk/open-disk.ts';
+import type { DiskRequest, OpenDisk } from '../../disk/open-disk.ts';
 import type {
   DataPlane,
   ExportOptions,
@@ -41,7 +41,7 @@ interface Entry {
   readonly handle: Handle;
   readonly vm: VmId;
   readonly worker: Worker;
-  readonly options: Omit<DiskOptions, 'gate'>;
+  readonly options: DiskRequest;
   readonly cell: LeaseCell;
   status: DiskStatus | null;
 }

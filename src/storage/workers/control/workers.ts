@@ -12,12 +12,13 @@ import type { DataPlane } from '../../export/data-plane.ts';
 import type { HostPresence } from '../../export/host-presence.ts';
 import type { OwnLink } from '../../link/path-probes.ts';
 import type { LeaseHolder } from '../../lock/holder.ts';
+import { type RepairDemand, sumOfDemands } from '../../mirror/copy/repair-budget.ts';
 import { ComponentsInWorkers } from './components-in-workers.ts';
 import { DeviceGrants } from './device-grants.ts';
 import { HostsViews } from './hosts-views.ts';
 import { startRelay } from './relay.ts';
 import { RemoteDisks } from './remote-disks.ts';
-import { WorkerPool, type WorkerPoolOptions } from './worker-pool.ts';
+import { type Worker, WorkerPool, type WorkerPoolOptions } from './worker-pool.ts';
 
 export interface WorkersOptions extends WorkerPoolOptions {
   readonly peer: Peer;
@@ -47,6 +48,10 @@ export function createWorkers(options: WorkersOptions): Workers {
     !isDisconnected && (host === self || (peer.isConnected(host) && !options.isRemoved(host)));
   const connected = () => peer.connected().filter(admits);
 
+  /** The workers share the host's budget for repair by what each has last asked of it. */
+  const demands = new Map<Worker, RepairDemand>();
+  const demandBeside = (worker: Worker) =>
+    sumOfDemands([...demands].flatMap(([one, demand]) => (one === worker ? [] : demand)));
   const views = new HostsViews(options, connected);
   const pool: WorkerPool = new WorkerPool(options, {
     procedures: (worker) => ({
@@ -57,9 +62,14 @@ export function createWorkers(options: WorkersOptions): Workers {
       deviceError: (grant, kind, message) => grants.failed(grant, kind, message),
     }),
     started: (worker) => grants.started(worker),
-    pollArguments: (worker) => [views.forPoll(worker), grants.takeCredits(worker)],
+    pollArguments: (worker) => [
+      views.forPoll(worker),
+      grants.takeCredits(worker),
+      demandBeside(worker),
+    ],
     reported(worker, report) {
       disks.reported(report);
+      demands.set(worker, report.repair);
       grants.reported(worker, report.devices);
     },
     stuck(worker) {

@@ -10,6 +10,7 @@ import type { OpenDisk } from '../../disk/open-disk.ts';
 import { exportsHere, type ParkedExport } from '../../export/data-plane.ts';
 import type { NbdServer } from '../../export/nbd/server.ts';
 import type { OwnLink } from '../../link/path-probes.ts';
+import { RepairBudget } from '../../mirror/copy/repair-budget.ts';
 import type { Calls } from '../calls.ts';
 import type {
   ControlProcedures,
@@ -32,6 +33,7 @@ export class WorkerDisks {
     presumedDown: [],
     blackHoles: [],
   };
+  readonly budget: RepairBudget;
   readonly #ports: WorkerPorts;
   readonly #control: Calls<ControlProcedures>;
   readonly #peerFor: (request: OpenDiskRequest) => Peer;
@@ -49,6 +51,7 @@ export class WorkerDisks {
     control: Calls<ControlProcedures>,
     peerFor: (request: OpenDiskRequest) => Peer,
   ) {
+    this.budget = new RepairBudget(ports.clock);
     this.#ports = ports;
     this.#control = control;
     this.#peerFor = peerFor;
@@ -56,7 +59,7 @@ export class WorkerDisks {
     this.#failing.onChange = (component, kind) => control.notify('replicaFailure', component, kind);
   }
 
-  report(): Pick<WorkerReport, 'disks' | 'exports'> {
+  report(): Pick<WorkerReport, 'disks' | 'exports' | 'repair'> {
     // A renewal can race with a request that finds the old deadline passed, and is not announced.
     for (const gate of this.#gates.values()) gate.resume();
     const disks = [...this.#disks].map(([handle, disk]) => [handle, diskStatus(disk)] as const);
@@ -64,6 +67,7 @@ export class WorkerDisks {
     return {
       disks: disks.filter(([handle, status]) => this.#isNews(handle, status)),
       exports: exports.filter(([handle, status]) => this.#isNews(handle, status)),
+      repair: this.budget.demand(),
     };
   }
 
@@ -135,6 +139,7 @@ export class WorkerDisks {
         guestRuns,
         timings,
         gate,
+        budget: this.budget,
         clock,
         log,
         probe,

@@ -42,7 +42,8 @@ function assemble(
   return {
     ...components.procedures(),
     ...disks.procedures(),
-    poll(hosts, delayedCosts) {
+    poll(hosts, delayedCosts, othersRepair) {
+      disks.budget.others = othersRepair;
       disks.hosts = hosts ?? disks.hosts;
       lanes.keepOnly(disks.hosts.connected);
       const devices = components.exchange(delayedCosts);

@@ -77,9 +77,13 @@ it.each([
 it('waits for a restarted daemon to reopen the disks of its guest', async () => {
   const cluster = await MigrationCluster.with({ a: { on: 2 } });
   cluster.at(2).killDaemon();
-  for (const other of [1, 3]) cluster.at(other).disk.slowerByMs = 150;
+  for (const other of [1, 3]) cluster.at(other).disk.slowerByMs = 200;
+  const opens = () => cluster.points.filter(({ at }) => at === 'disk.opened').length;
+  const before = opens();
   await cluster.at(2).boot();
-  await cluster.run(100);
+  // By then a heartbeat has told the master whom the new daemon reaches.
+  await cluster.run(600);
+  expect(opens()).toBe(before);
   const [migration] = await cluster.migrate('a', 3);
   expect(await cluster.outcome(migration)).toMatchObject({ phase: 'completed' });
   expect(cluster.boots('a')).toBe(1);

@@ -145,7 +145,7 @@ describe('another policy for a disk whose guest writes', () => {
     cluster = new Cluster({ hosts: 5, timings: { repairDelayMs: 10_000 } });
     cluster.hideHoles();
     await cluster.start();
-    await cluster.runWeb({ disks: [{ sizeBytes: 64 * MiB }] });
+    await cluster.runWeb({ disks: [{ sizeBytes: 512 * MiB }] });
     const away = [...dataHosts(disk())].find((host) => host !== 'host-1') as string;
     const wide = { failuresToTolerate: 1, stripes: 2 };
     await setPolicy(wide);
@@ -153,7 +153,7 @@ describe('another policy for a disk whose guest writes', () => {
     await cluster.until(() => begins() === 1, 60_000);
     cluster.machine(away).crash();
     await cluster.until(() => begins() === 2, 60_000);
-    for (const { virtual } of cluster.machines) virtual.disk.slowerByMs = 150;
+    for (const { virtual } of cluster.machines) virtual.disk.slowerByMs = 400;
     const made = () =>
       cluster.machines
         .flatMap(({ virtual }) => [...virtual.disk.files.keys()])

@@ -105,7 +105,7 @@ it('divides a fixed amount of queued data among many writers', async () => {
   const ignore = () => {};
   const addWriters = (count: number) => {
     for (let index = 0; index < count; index += 1) {
-      scheduler.enqueue(device, {} as never, 'write', block, ignore, ignore);
+      scheduler.enqueue(device, {}, 'write', block, ignore, ignore);
     }
   };
   addWriters(8);

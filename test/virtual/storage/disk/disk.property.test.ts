@@ -16,14 +16,14 @@ interface Faults {
   readonly rot?: 'one' | 'all';
   /** The only thing that happens to hosts is that their daemons are told to end. */
   readonly onlyStops?: boolean;
+  /** That is one of the things that happen. */
+  readonly alsoStops?: boolean;
   /** The disk's tree changes meanwhile. */
   readonly changesTree?: boolean;
   readonly steps: number;
   /** See `takeOver`. */
   readonly takeOvers?: number;
 }
-
-haveRegionsOf(4096);
 
 class Life {
   readonly world: DiskWorld;
@@ -132,6 +132,8 @@ class Life {
     } else if (this.#mayFail(host)) {
       if (this.#faults.rot === 'one' && random.chance(0.5)) world.corrupt(host);
       else if (this.#faults.onlyStops === true) world.stopHost(host);
+      else if (world.stopping.has(host)) return;
+      else if (this.#faults.alsoStops === true && random.chance(0.3)) world.stopHost(host);
       else if (dice < 0.7) world.crash(host, true);
       else if (dice < 0.85) world.crash(host, false);
       else this.#cut(host);
@@ -240,7 +242,30 @@ async function survey(seeds: number, make: (seed: number) => DiskWorldOptions, f
 
 const seeds = seedCount(8);
 
+describe('a disk with several pieces in each region, under random faults', () => {
+  haveRegionsOf(16_384);
+  const sizeBytes = 64 * 1024;
+
+  it('serves nothing stale and ends with equal copies, whatever fails', async () => {
+    const make = (seed: number) => ({ seed: `pieces ${seed}`, copies: 2 + (seed % 2), sizeBytes });
+    const faults = { oneAtATime: false, alsoStops: true, steps: 120 };
+    expect(await survey(seeds, make, faults)).toEqual([]);
+  });
+
+  it('has equal copies after each take-over', async () => {
+    const make = (seed: number) => ({
+      seed: `taken pieces ${seed}`,
+      hosts: 4,
+      copies: 3,
+      sizeBytes,
+    });
+    expect(await survey(seeds, make, { oneAtATime: false, steps: 0, takeOvers: 4 })).toEqual([]);
+  });
+});
+
 describe('a disk under random faults', () => {
+  haveRegionsOf(4096);
+
   it('loses nothing while one host at a time fails', async () => {
     expect(
       await survey(seeds, (seed) => ({ seed: `one ${seed}` }), { oneAtATime: true, steps: 80 }),

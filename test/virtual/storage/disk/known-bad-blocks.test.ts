@@ -4,7 +4,7 @@
 import { beforeEach, expect, it } from 'vitest';
 import { componentId, epoch, objectId } from '../../../../src/model/ids.ts';
 import { DiskError } from '../../../../src/ports/disk.ts';
-import { PageCache } from '../../../../src/storage/component/block-checksums.ts';
+import { PageCache } from '../../../../src/storage/component/checksum-cache.ts';
 import { type OpenComponent, openComponent } from '../../../../src/storage/component/component.ts';
 import { createComponentFiles } from '../../../../src/storage/component/files.ts';
 import { crowd } from '../../../support/full-page-cache.ts';

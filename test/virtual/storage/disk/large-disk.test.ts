@@ -8,7 +8,8 @@ import { encodeFrame } from '../../../../src/peer/frame.ts';
 import type { Peer } from '../../../../src/peer/peer.ts';
 import type { DiskFile } from '../../../../src/ports/disk.ts';
 import { decodeRegions, encodeRegions } from '../../../../src/storage/block/messages.ts';
-import { createWriteIntent } from '../../../../src/storage/component/write-intent.ts';
+import { PieceMap } from '../../../../src/storage/block/piece-map.ts';
+import { WriteIntent } from '../../../../src/storage/component/intent/write-intent.ts';
 import { Mirror } from '../../../../src/storage/mirror/mirror.ts';
 import { Replica } from '../../../../src/storage/mirror/replica.ts';
 import { VirtualClock } from '../../../support/virtual-ports.ts';
@@ -26,9 +27,9 @@ function turnMs(work: () => void): number {
 
 it('no turn of the event loop takes long, however large the disk is', async () => {
   const bits = new Uint8Array(sizeBytes / limits.regionBytes / 8).fill(0xff);
-  const intent = createWriteIntent({} as DiskFile, 0, bits);
+  const intent = new WriteIntent({} as DiskFile, 0, bits);
   let payload: Uint8Array = new Uint8Array(0);
-  expect(turnMs(() => (payload = encodeRegions(intent.regions())))).toBeLessThan(longestTurnMs);
+  expect(turnMs(() => (payload = encodeRegions(intent.marked())))).toBeLessThan(longestTurnMs);
 
   const clock = new VirtualClock();
   let sentBytes = 0;
@@ -66,7 +67,7 @@ it('no turn of the event loop takes long, however large the disk is', async () =
   });
   const isTakenMs = turnMs(() => {
     mirror.markDirty(decodeRegions(payload));
-    expect(mirror.bytesOf(mirror.dirtyRegions())).toBe(sizeBytes);
+    expect(new PieceMap().bytesOf(mirror.dirtyRegions(), sizeBytes)).toBe(sizeBytes);
   });
   expect(isTakenMs).toBeLessThan(longestTurnMs);
 

@@ -4,7 +4,7 @@ import { expect, it } from 'vitest';
 import type { HoldfastError } from '../../../../src/model/errors.ts';
 import { componentId, epoch, objectId } from '../../../../src/model/ids.ts';
 import { DiskError } from '../../../../src/ports/disk.ts';
-import { PageCache } from '../../../../src/storage/component/block-checksums.ts';
+import { PageCache } from '../../../../src/storage/component/checksum-cache.ts';
 import { openComponent } from '../../../../src/storage/component/component.ts';
 import { createComponentFiles } from '../../../../src/storage/component/files.ts';
 import { crowd } from '../../../support/full-page-cache.ts';

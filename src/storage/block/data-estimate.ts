@@ -2,20 +2,22 @@
 // is, and the sample thins out as data is found, so a terabyte takes a few thousand queries.
 
 import { type Clock, settlesWithin } from '../../ports/clock.ts';
-import type { BlockDevice } from '../block/block-device.ts';
+import type { BlockDevice } from './block-device.ts';
 
-const blockBytes = 4096;
-const minStepBlocks = 16;
+const minStepBytes = 64 * 1024;
 /** One sample stands for this part of the data that was found before it. */
 const stepShare = 1 / 128;
 const timeoutMs = 30_000;
 
-/** If the disk answers too slowly, the result is what was found until then. */
+/** If the disk answers too slowly, the result is what was found until then. A block of `blockBytes` counts as
+ * a whole unless all of it is empty. */
 export async function estimateDataBytes(
   clock: Clock,
   disk: Pick<BlockDevice, 'sizeBytes' | 'emptyBytes'>,
+  blockBytes = 4096,
 ): Promise<number> {
   const deadlineMs = clock.now() + timeoutMs;
+  const minStepBlocks = Math.ceil(minStepBytes / blockBytes);
   let dataBytes = 0;
   async function walk(): Promise<void> {
     for (let at = 0, query = 0; at < disk.sizeBytes && clock.now() < deadlineMs; query += 1) {
@@ -27,7 +29,7 @@ export async function estimateDataBytes(
       const emptyBytes = await new Promise<number>((done) =>
         disk.emptyBytes(offset, disk.sizeBytes - offset, done),
       );
-      if (emptyBytes === 0) dataBytes += stepBytes;
+      if (emptyBytes < Math.min(blockBytes, disk.sizeBytes - offset)) dataBytes += stepBytes;
       at += Math.max(1, Math.floor((offset + emptyBytes - at) / stepBytes)) * stepBytes;
     }
   }

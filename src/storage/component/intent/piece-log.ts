@@ -1,0 +1,135 @@
+// The piece log as it is stored. An entry narrows down one set bit of the write-intent bitmap: it says that the region's
+// data and checksums are durable, which of its pieces were written since the bit was set, and whether it is equal on
+// all in-sync replicas. An entry must be durably gone before the region is written again. One that is missing only
+// costs time.
+//
+// A page has 4 KiB: magic, page number and CRC-32 of the rest (32 bits each, big-endian), a mask of 16 bits for each of
+// 1,024 regions (0: no entry), and a bit for each that says "equal".
+
+import { crc32 } from '../../../model/primitives/crc32.ts';
+import type { DiskFile } from '../../../ports/disk.ts';
+import { readFrom } from '../../../ports/disk-calls.ts';
+import { regionsPerPage } from '../../block/piece-map.ts';
+import { RegionSet } from '../../block/region-set.ts';
+import { isAllZero } from '../../block/zero-runs.ts';
+import type { PageWrite } from './page-writer.ts';
+
+/** In the `.head` file, beyond the bitmap of the largest disk. The file is sparse up to there. */
+export const pieceLogOffset = 8 * 1024 * 1024;
+
+const pageBytes = 4096;
+const pagesPerRead = 256;
+/** Pages that only gain entries join a batch in this number, because guests' writes wait for it. */
+const maxBacklogPerBatch = 64;
+const magic = 0x48465031; // "HFP1"
+const masksAt = 12;
+const equalAt = masksAt + 2 * regionsPerPage;
+const usedBytes = equalAt + regionsPerPage / 8;
+
+export interface Entry {
+  readonly region: number;
+  readonly pieces: number;
+  readonly isEqual: boolean;
+}
+
+export class PieceLog {
+  /** Regions for which the device may have an entry. */
+  readonly #stored = new RegionSet();
+  /** Pages that the file has space for. */
+  readonly #allocated = new Set<number>();
+  /** Pages that writes wait for, and others that have changed. */
+  readonly #revoked = new Set<number>();
+  readonly #backlog = new Set<number>();
+
+  async load(file: DiskFile, found: (entry: Entry) => void): Promise<void> {
+    const pages = Math.ceil((file.sizeBytes - pieceLogOffset) / pageBytes);
+    for (let first = 0; first < pages; first += pagesPerRead) {
+      const bytes = new Uint8Array(Math.min(pagesPerRead, pages - first) * pageBytes);
+      await readFrom(file, pieceLogOffset + first * pageBytes, bytes);
+      for (let at = 0; at < bytes.length; at += pageBytes) {
+        if (isAllZero(bytes, at, pageBytes)) continue;
+        const page = first + at / pageBytes;
+        // After a failed sync the device may have more entries than were read, so the page is rewritten before any of
+        // its regions is.
+        this.#stored.addRange(page * regionsPerPage, (page + 1) * regionsPerPage);
+        this.#allocated.add(page);
+        for (const entry of decodePage(page, bytes.subarray(at, at + pageBytes))) found(entry);
+      }
+    }
+  }
+
+  mayHave(region: number): boolean {
+    return this.#stored.has(region);
+  }
+
+  get hasBacklog(): boolean {
+    return this.#backlog.size > 0;
+  }
+
+  /** The next batch removes the region's entry. */
+  revoke(region: number): void {
+    this.#revoked.add(Math.floor(region / regionsPerPage));
+  }
+
+  /** These regions get entries, sooner or later. */
+  add(regions: RegionSet): void {
+    for (const page of regions.pages(regionsPerPage)) this.#backlog.add(page);
+  }
+
+  /** Returns the pages for a batch, with the entries that they are to have. */
+  takeWrites(entriesOf: (first: number, end: number) => Entry[]): PageWrite[] {
+    const most = this.#revoked.size + maxBacklogPerBatch;
+    for (const page of this.#backlog) if (this.#revoked.add(page).size >= most) break;
+    const pages = [...this.#revoked];
+    this.#revoked.clear();
+    for (const page of pages) this.#backlog.delete(page);
+    return pages.flatMap((page): PageWrite[] => {
+      const [first, end] = [page * regionsPerPage, (page + 1) * regionsPerPage];
+      const entries = entriesOf(first, end);
+      if (entries.length === 0 && this.#stored.next(first, end) === null) return [];
+      const note = () => {
+        for (const { region } of entries) this.#stored.add(region);
+      };
+      note();
+      const landed: PageWrite['landed'] = (error) => {
+        // A page for which a full device had no space does not exist, and must not keep writes waiting.
+        const isMissing = error?.kind === 'full' && !this.#allocated.has(page);
+        if (error === null || isMissing) this.#stored.deleteRange(first, end);
+        if (isMissing) return;
+        this.#allocated.add(page);
+        note();
+      };
+      const offset = pieceLogOffset + page * pageBytes;
+      return [{ offset, bytes: encodePage(page, entries), landed }];
+    });
+  }
+}
+
+function encodePage(page: number, entries: readonly Entry[]): Uint8Array {
+  const bytes = new Uint8Array(pageBytes);
+  const view = new DataView(bytes.buffer);
+  for (const { region, pieces, isEqual } of entries) {
+    const index = region % regionsPerPage;
+    const at = equalAt + (index >>> 3);
+    view.setUint16(masksAt + 2 * index, pieces);
+    if (isEqual) bytes[at] = (bytes[at] as number) | (1 << (index & 7));
+  }
+  view.setUint32(0, magic);
+  view.setUint32(4, page);
+  view.setUint32(8, crc32(bytes.subarray(masksAt, usedBytes)));
+  return bytes;
+}
+
+/** A page that is torn or corrupt has no entries. */
+function decodePage(page: number, bytes: Uint8Array): Entry[] {
+  const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
+  if (view.getUint32(0) !== magic || view.getUint32(4) !== page) return [];
+  if (view.getUint32(8) !== crc32(bytes.subarray(masksAt, usedBytes))) return [];
+  const entries: Entry[] = [];
+  for (let index = 0; index < regionsPerPage; index += 1) {
+    const pieces = view.getUint16(masksAt + 2 * index);
+    const isEqual = (view.getUint8(equalAt + (index >>> 3)) & (1 << (index & 7))) !== 0;
+    if (pieces !== 0) entries.push({ region: page * regionsPerPage + index, pieces, isEqual });
+  }
+  return entries;
+}

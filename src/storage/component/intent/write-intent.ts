@@ -1,0 +1,168 @@
+// The write-intent records of one component. As in Linux md, a region is *marked* durably before the data of a write to
+// it, and stays so until every component of the layout holds that data durably. So the marks always cover where
+// replicas may differ. Two things narrow a mark down:
+//
+// - its *pieces*: the parts of the region that were written since it was marked;
+// - whether it is *active*. A region stops being so when the writer has flushed it on all in-sync replicas. Its mark
+//   then only says that a replica outside the in-sync set lacks it.
+//
+// Both are exact in memory. The device has them only for regions that are not being written (`piece-log.ts`), so they
+// cost a write no further sync. docs/internals/protocols/disk.md, "The write-intent bitmap".
+
+import { limits } from '../../../model/limits.ts';
+import type { DiskFile, Done } from '../../../ports/disk.ts';
+import { PieceMap, piecesOf } from '../../block/piece-map.ts';
+import { RegionSet } from '../../block/region-set.ts';
+import { ActivityLog } from './activity-log.ts';
+import { BitmapPages } from './bitmap-pages.ts';
+import { PageWriter } from './page-writer.ts';
+import { type Entry, PieceLog } from './piece-log.ts';
+
+export class WriteIntent {
+  readonly #file: DiskFile;
+  readonly #marked: RegionSet;
+  /** The marked regions in which the in-sync replicas may differ. */
+  readonly #active: RegionSet;
+  /** The marked regions whose data and checksums are durable here. Only they have entries in the piece log. */
+  readonly #synced = new RegionSet();
+  readonly #pieces = new PieceMap();
+  readonly #activity = new ActivityLog();
+  readonly #bitmap: BitmapPages;
+  readonly #log = new PieceLog();
+  readonly #writer: PageWriter;
+
+  /** `bits`: the bitmap that the file has at `fileOffset`. `defer`: see `PageWriter`. */
+  constructor(
+    file: DiskFile,
+    fileOffset: number,
+    bits: Uint8Array<ArrayBuffer>,
+    defer: (then: () => void) => void = (then) => then(),
+  ) {
+    this.#file = file;
+    this.#marked = new RegionSet(bits);
+    this.#active = this.#marked.copy();
+    this.#bitmap = new BitmapPages(fileOffset, bits.length);
+    const takeWrites = () => [
+      ...this.#bitmap.takeWrites(this.#marked, this.#activity.held),
+      ...this.#log.takeWrites((first, end) => this.#entries(first, end)),
+    ];
+    this.#writer = new PageWriter(file, takeWrites, defer);
+  }
+
+  /** Reads the piece log. Call this before anything else, if the file has one. */
+  load(): Promise<void> {
+    return this.#log.load(this.#file, ({ region, pieces, isEqual }) => {
+      if (!this.#marked.has(region)) return;
+      this.#synced.add(region);
+      this.#pieces.set(region, pieces);
+      if (isEqual) this.#active.delete(region);
+    });
+  }
+
+  /** Calls back when a crash would leave this range marked and active; at once if it would. */
+  set(offset: number, length: number, done: Done): void {
+    const first = Math.floor(offset / limits.regionBytes);
+    const last = Math.floor((offset + length - 1) / limits.regionBytes);
+    for (let region = first; region <= last; region += 1) {
+      const before = this.#marked.has(region) ? this.#pieces.get(region) : 0;
+      const pieces = before | piecesOf(region, offset, length);
+      if (pieces !== before) this.#pieces.set(region, pieces);
+      this.#activity.wrote(region, this.#active.has(region));
+      this.#marked.add(region);
+      this.#active.add(region);
+      this.#synced.delete(region);
+    }
+    if (this.#isCovered(first, last)) return done(null);
+    for (let region = first; region <= last; region += 1) {
+      if (!this.#bitmap.isDurable(region)) this.#bitmap.change(region);
+      if (this.#log.mayHave(region)) this.#log.revoke(region);
+    }
+    // The error may be that of a page which this write does not need.
+    this.#writer.commit((error) => done(error && this.#isCovered(first, last) ? null : error));
+  }
+
+  /** Every component of the layout has these regions durably. A mark that stays does no harm, so nobody waits. */
+  clear(regions: RegionSet): void {
+    const cleared = this.#marked.deleteAll(regions);
+    this.#active.deleteAll(cleared);
+    this.#synced.deleteAll(cleared);
+    this.#pieces.forget(cleared);
+    this.#bitmap.changeAll(cleared.without(this.#activity.held));
+    this.#age();
+  }
+
+  /** Every in-sync replica has these regions durably. */
+  markEqual(regions: RegionSet): void {
+    const equal = this.#active.deleteAll(regions);
+    this.#synced.addAll(equal);
+    this.#log.add(equal.without(this.#activity.held));
+    this.#age();
+  }
+
+  /** Stores all that is known, before the component is closed. `synced`: see `unsynced`. */
+  save(synced: RegionSet): Promise<void> {
+    this.#synced.addAll(synced);
+    this.#log.add(synced);
+    this.#release(this.#activity.releaseAll());
+    return new Promise((resolve) => this.#writeBack(resolve));
+  }
+
+  marked(): RegionSet {
+    return this.#marked.copy();
+  }
+
+  active(): RegionSet {
+    return this.#active.copy();
+  }
+
+  /** The regions whose data or checksums may not be durable. */
+  unsynced(): RegionSet {
+    return this.#marked.without(this.#synced);
+  }
+
+  /** The pieces of so many regions from `first` on. 0: the region is not marked. */
+  pieces(first: number, count: number): Uint16Array {
+    const masks = new Uint16Array(count);
+    for (const region of this.#marked.within(first, first + count))
+      masks[region - first] = this.#pieces.get(region);
+    return masks;
+  }
+
+  #isCovered(first: number, last: number): boolean {
+    for (let region = first; region <= last; region += 1) {
+      if (!this.#bitmap.isDurable(region) || this.#log.mayHave(region)) return false;
+    }
+    return true;
+  }
+
+  #age(): void {
+    this.#release(this.#activity.age(this.#active.size === 0));
+    this.#writeBack(() => {});
+  }
+
+  #writeBack(done: () => void): void {
+    this.#writer.commit((error) =>
+      error === null && this.#log.hasBacklog ? this.#writeBack(done) : done(),
+    );
+  }
+
+  /** Brings the device up to date for regions that the activity log no longer holds. */
+  #release(regions: RegionSet): void {
+    if (regions.size === 0) return;
+    this.#bitmap.changeAll(regions.without(this.#marked));
+    this.#log.add(regions.deleteAll(this.#synced));
+  }
+
+  #entries(first: number, end: number): Entry[] {
+    const entries: Entry[] = [];
+    for (const region of this.#synced.within(first, end)) {
+      if (this.#activity.held.has(region)) continue;
+      entries.push({
+        region,
+        pieces: this.#pieces.get(region),
+        isEqual: !this.#active.has(region),
+      });
+    }
+    return entries;
+  }
+}

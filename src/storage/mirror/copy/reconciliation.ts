@@ -1,0 +1,134 @@
+// Makes the in-sync replicas equal and durable in the regions where the last writer may have left them otherwise. The
+// regions are closed to requests at once, before the first request comes. Each is opened when all replicas durably hold
+// what the source holds. Many are copied at a time, so that their flushes share one sync of the device.
+
+import { HoleSkipper } from '../../block/hole-skipper.ts';
+import { PieceMap } from '../../block/piece-map.ts';
+import type { RegionSet } from '../../block/region-set.ts';
+import { emptyOnAll } from '../empty-query.ts';
+import type { Replica } from '../replica.ts';
+import { isBehind } from '../replica-states.ts';
+import { flushAll } from '../to-all.ts';
+import { copyRanges } from './range-copy.ts';
+import type { Stripe } from './stripe.ts';
+import { askForPieces } from './written-pieces.ts';
+
+/** Regions in flight. Those that a request waits for have room of their own. */
+const maxCopies = { inOrder: 16, withWanted: 48 };
+
+export class Reconciliation {
+  readonly #stripe: Stripe;
+  readonly #regions: RegionSet;
+  /** The in-sync set, with the source: another replica may take its place. */
+  readonly #replicas: readonly Replica[];
+  readonly #done: () => void;
+  /** The closed regions whose copy has not begun. */
+  readonly #left: RegionSet;
+  readonly #pieces = new PieceMap();
+  readonly #holes: HoleSkipper;
+  #position = 0;
+  #copies = 0;
+  /** The pieces or the holes are being asked for. */
+  #isAsking = true;
+  #isFlushed = false;
+  #isAdvancing = false;
+  #isOver = false;
+
+  constructor(stripe: Stripe, regions: RegionSet, replicas: readonly Replica[], done: () => void) {
+    this.#stripe = stripe;
+    this.#regions = regions;
+    this.#replicas = replicas;
+    this.#done = done;
+    this.#left = regions.copy();
+    // The regions are closed, and all replicas are flushed first. So what is empty on all of them is equal and durable.
+    this.#holes = new HoleSkipper((offset, length, found) =>
+      emptyOnAll(stripe, this.#present(), { offset, length }, found),
+    );
+  }
+
+  begin(): void {
+    const { closed } = this.#stripe;
+    closed.close(this.#regions);
+    // Requests do not wait for the pieces: until they are known, a wanted region is copied as a whole.
+    const asked = () => (this.#hasTarget() ? this.#present() : []);
+    askForPieces(asked, this.#regions, this.#pieces, () => {
+      this.#isAsking = false;
+      this.#advance();
+    });
+    // Flush every replica, not only the source: if that fails, a target takes its place with what it holds by then.
+    flushAll(this.#present(), () => {
+      this.#isFlushed = true;
+      closed.onWait = () => this.#advance();
+      this.#advance();
+    });
+  }
+
+  #present(): Replica[] {
+    return this.#stripe.replicas.filter(({ state }) => state !== 'absent' && state !== 'syncing');
+  }
+
+  #hasTarget(): boolean {
+    return this.#replicas.some(({ state }) => isBehind(state) && state !== 'syncing');
+  }
+
+  /** A loop, because copies may end at once: thousands of them in a row would need too much stack. */
+  #advance(): void {
+    if (!this.#isFlushed || this.#isAdvancing || this.#isOver) return;
+    this.#isAdvancing = true;
+    try {
+      while (this.#hasTarget() && this.#beginNext());
+    } finally {
+      this.#isAdvancing = false;
+    }
+    if (this.#copies > 0 || (this.#left.size > 0 && this.#hasTarget())) return;
+    this.#isOver = true;
+    this.#stripe.closed.onWait = () => {};
+    this.#stripe.closed.openAll(this.#regions);
+    this.#done();
+  }
+
+  /** Returns false if nothing can begin now. */
+  #beginNext(): boolean {
+    if (this.#copies >= maxCopies.withWanted) return false;
+    const wanted = this.#stripe.closed.wanted(this.#left);
+    if (wanted !== null) {
+      this.#copy(wanted);
+      return true;
+    }
+    if (this.#isAsking || this.#copies >= maxCopies.inOrder) return false;
+    const region = this.#left.next(this.#position);
+    if (region === null) return false;
+    this.#isAsking = true;
+    this.#holes.skipRegions(this.#left, region, this.#stripe.sizeBytes(), (count) => {
+      this.#isAsking = false;
+      if (this.#isOver) return;
+      this.#position = region + Math.max(1, count);
+      if (count > 0) this.#openEmpty(region, region + count);
+      else if (this.#left.has(region)) this.#copy(region);
+      this.#advance();
+    });
+    return true;
+  }
+
+  /** A region whose copy has begun meanwhile stays closed until that has landed. */
+  #openEmpty(from: number, end: number): void {
+    const left = this.#left;
+    for (let first = left.next(from, end); first !== null; first = left.next(first, end)) {
+      const runEnd = first + left.runLength(first, end - first);
+      left.deleteRange(first, runEnd);
+      this.#stripe.closed.openRange(first, runEnd);
+    }
+  }
+
+  #copy(region: number): void {
+    const stripe = this.#stripe;
+    const ranges = this.#pieces.ranges(region, stripe.sizeBytes());
+    this.#left.delete(region);
+    this.#copies += 1;
+    copyRanges(stripe, ranges, this.#replicas, 'reconciliation', () => {
+      this.#copies -= 1;
+      stripe.closed.open(region);
+      this.#advance();
+    });
+  }
+}

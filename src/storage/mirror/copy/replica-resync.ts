@@ -1,0 +1,99 @@
+// Brings one replica up to date while requests continue: it gets every new write, and what it has missed is copied under
+// range locks. docs/internals/protocols/disk.md, "Resync of a returning replica".
+
+import type { ProgressMeter } from '../../api/progress.ts';
+import { PieceMap, type Range } from '../../block/piece-map.ts';
+import type { RegionSet } from '../../block/region-set.ts';
+import type { Replica } from '../replica.ts';
+import { mayBeInSet } from '../replica-states.ts';
+import { copyRanges } from './range-copy.ts';
+import type { RepairBudget } from './repair-budget.ts';
+import { ResyncPasses } from './resync-passes.ts';
+import type { Stripe } from './stripe.ts';
+import { askForPieces } from './written-pieces.ts';
+
+export interface ResyncOptions {
+  readonly isWanted: () => boolean;
+  readonly budget: RepairBudget;
+  /** Called once it is known how much is to be copied. */
+  readonly onPlanned: (bytes: number) => ProgressMeter;
+  /** How often the target notes how far it has come. */
+  readonly keepEveryMs: number;
+}
+
+/** Call this in the step in which the target begins to get writes. `regions`: those that any replica has marked. The
+ * target holds everything durably when `done` is called, and takes part in every flush. */
+export function resync(
+  stripe: Stripe,
+  target: Replica,
+  regions: RegionSet,
+  options: ResyncOptions,
+  done: () => void,
+): void {
+  // These writes never reach the target, and may reach the others only after they have answered.
+  const inFlight = stripe.dirty.inFlight();
+  const pieces = new PieceMap();
+  const asked = () =>
+    options.isWanted() ? [target, ...stripe.replicas.filter(({ state }) => mayBeInSet(state))] : [];
+  askForPieces(asked, regions, pieces, () => {
+    if (!options.isWanted()) return;
+    pieces.forget(inFlight);
+    copyMissed(stripe, target, { regions, pieces }, options, done);
+  });
+}
+
+function copyMissed(
+  stripe: Stripe,
+  target: Replica,
+  { regions, pieces }: { readonly regions: RegionSet; readonly pieces: PieceMap },
+  { isWanted, budget, onPlanned, keepEveryMs }: ResyncOptions,
+  done: () => void,
+): void {
+  const { clock, dirty, replicas } = stripe;
+  const sizeBytes = stripe.sizeBytes();
+  let keptAtMs = clock.now();
+  /** So that an interrupted resync need not start over, the target's marks are cleared for what it has durably. */
+  const keep = (then: () => void) => {
+    const copied = passes.takeFinished();
+    keptAtMs = clock.now();
+    target.flush(() => {
+      if (!isWanted()) return;
+      // Where another replica may have a mark, the target keeps its own.
+      copied.deleteAll(dirty.all());
+      if (copied.size > 0) target.clearIntent(copied);
+      then();
+    });
+  };
+  const keepIfDue = (then: () => void) =>
+    isWanted() && clock.now() - keptAtMs >= keepEveryMs ? keep(then) : then();
+  const passes: ResyncPasses = new ResyncPasses({
+    clock,
+    budget,
+    isWanted,
+    inSyncReplicas: () => replicas.filter(({ state }) => mayBeInSet(state)).length,
+    meter: onPlanned(pieces.bytesOf(regions, sizeBytes)),
+    sizeBytes,
+    regions,
+    pieces,
+    emptyBytes: (offset, length, found) =>
+      keepIfDue(() => stripe.emptyOnBoth(target, { offset, length }, found)),
+    copy: (ranges, copied) =>
+      stripe.lock(spanOf(ranges), (release) =>
+        copyRanges(stripe, ranges, isWanted() ? [target] : [], 'resync', (unread) => {
+          release();
+          keepIfDue(() => copied(unread));
+        }),
+      ),
+    flush: (flushed) => target.flush(flushed),
+  });
+  passes.run(() => {
+    target.isCatchingUp = false;
+    keep(done);
+  });
+}
+
+function spanOf(ranges: readonly Range[]): Range {
+  if (ranges.length === 0) return { offset: 0, length: 0 };
+  const offset = Math.min(...ranges.map((range) => range.offset));
+  return { offset, length: Math.max(...ranges.map((one) => one.offset + one.length)) - offset };
+}

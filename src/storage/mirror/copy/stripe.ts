@@ -1,0 +1,29 @@
+// The parts of a mirror that its background copies work with.
+
+import type { Clock } from '../../../ports/clock.ts';
+import type { Range } from '../../block/piece-map.ts';
+import type { ClosedRegions } from '../closed-regions.ts';
+import type { DirtyRegions } from '../dirty-regions.ts';
+import type { BadBlock, ReadSources } from '../read-repair.ts';
+import type { Replica } from '../replica.ts';
+
+export interface Stripe {
+  readonly replicas: readonly Replica[];
+  readonly clock: Clock;
+  readonly gate: { isOpen(): boolean };
+  readonly dirty: DirtyRegions;
+  readonly closed: ClosedRegions;
+  /** Zeroed space may be deallocated. */
+  readonly canUnmap: boolean;
+  readonly sizeBytes: () => number;
+  /** Reads from an in-sync replica. The caller keeps requests out of the range. */
+  readonly read: (
+    range: Range,
+    sources: ReadSources,
+    done: (bytes: Uint8Array, bad: readonly BadBlock[]) => void,
+  ) => void;
+  /** Keeps requests out of the range until it is released. */
+  readonly lock: (range: Range, locked: (release: () => void) => void) => void;
+  /** Calls back with the number of bytes at the start of the range that are empty on the source and on this replica. */
+  readonly emptyOnBoth: (replica: Replica, range: Range, done: (bytes: number) => void) => void;
+}
