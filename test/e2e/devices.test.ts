@@ -223,7 +223,7 @@ it('are drained and removed while a client writes, and a new one may take their 
     mkdirSync(path);
     const flags = ['--class', 'fast', '--config', config, '--skip-mount-check'];
     expect((await host('add-device', path, ...flags)).out).toContain('Restart the daemon');
-    cluster.killDaemon('host-1');
+    await cluster.killDaemon('host-1');
     await cluster.boot('host-1');
     await until('it is used', async () => (await host('show', 'host-1')).out.includes(`${path} `));
     await written(20);

@@ -15,10 +15,10 @@ const old = { name: 'old', class: 'fast', diskBytes: 2 * GiB } as const;
 const spare = { name: 'spare', class: 'fast', diskBytes: GiB } as const;
 const triple = { ...fastPolicy, replicas: 3 };
 
-async function site(options: Partial<ClusterOptions> = {}, prepare = (_: Cluster): void => {}) {
+async function site(options: Partial<ClusterOptions> = {}, prepare?: (cluster: Cluster) => void) {
   const timings = { repairIntervalMs: 500 };
   const cluster = new Cluster({ hosts: 3, devices: [old, spare], timings, ...options });
-  prepare(cluster);
+  prepare?.(cluster);
   await cluster.start();
   await cluster.run(1000);
   return helpers(cluster);
