@@ -7,6 +7,8 @@ export interface ExportAddress {
 
 export interface DiskReader {
   readonly sizeBytes: number;
+  /** The length of read that suits it, if that is not 1 MiB. */
+  readonly pieceBytes?: number;
   read(offset: number, length: number): Promise<Uint8Array>;
   /** Gives back what `read` has returned, for reuse. */
   readonly release?: (bytes: Uint8Array) => void;

@@ -15,11 +15,10 @@ import { dataPath, headerPath } from '../component/files.ts';
 import { inUsualLayout } from '../component/growth/extents.ts';
 import type { WriteIntent } from '../component/intent/write-intent.ts';
 import { type ComponentMeta, decodeSlots, slotBytes } from '../component/meta.ts';
-import type { ComponentFacts, SalvagedPiece } from './messages.ts';
+import { type ComponentFacts, maxPieceBytes, type SalvagedPiece } from './messages.ts';
 
 const { blockBytes } = limits;
 const bitmapOffset = 2 * slotBytes;
-const maxPieceBytes = 4 * 1024 * 1024;
 
 /** Opens the component's files for the duration of `use`. Rejects with a DiskError, or with `store-damaged`. */
 export async function withReader<T>(

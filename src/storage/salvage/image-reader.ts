@@ -7,7 +7,7 @@ import type { TypedPeer } from '../../peer/typed-peer.ts';
 import { releaseBuffer } from '../../ports/buffers.ts';
 import type { DiskReader } from '../api/export-copy.ts';
 import type { StoreReachable } from '../directory/accessibility.ts';
-import type { SalvageMessages } from './messages.ts';
+import { maxPieceBytes, type SalvageMessages } from './messages.ts';
 import { describe, type Survivor, survey } from './survey.ts';
 import { SurvivorReader } from './survivor-reader.ts';
 
@@ -43,6 +43,8 @@ export async function openImageReader(options: Options): Promise<DiskReader> {
   }
   return {
     sizeBytes: (await current).sizeBytes,
+    // Each request opens the replica's files and loads a page of checksums, which covers this much.
+    pieceBytes: maxPieceBytes,
     read: (offset, length) => retrying((reader) => reader.read(offset, length)),
     release: releaseBuffer,
     zeroBytes: (offset, length) => retrying((reader) => reader.zeroBytes(offset, length)),

@@ -4,6 +4,9 @@ import type { ComponentId } from '../../model/ids.ts';
 import type { Fence } from '../../model/record.ts';
 import type { Message } from '../../peer/typed-peer.ts';
 
+/** The longest payload of a response. */
+export const maxPieceBytes = 4 * 1024 * 1024;
+
 export interface SalvageMessages {
   'salvage.inspect': Message<{ readonly component: ComponentId }, ComponentFacts>;
   /** The payload of the response is the data. */

@@ -8,7 +8,7 @@ import type { Streams } from '../../../ports/streams.ts';
 import type { CopyExport, DiskReader, ExportAddress } from '../../api/export-copy.ts';
 import { zeroRuns } from '../../block/zero-runs.ts';
 
-const pieceBytes = 2 ** 20;
+const defaultPieceBytes = 2 ** 20;
 /** Pieces in flight. This bounds the memory. */
 const depth = 4;
 const maxStatusBytes = 2 ** 30;
@@ -46,7 +46,7 @@ async function copy(
   target: NbdClient,
   onProgress: (doneBytes: number) => void,
 ): Promise<void> {
-  const { sizeBytes } = source;
+  const { sizeBytes, pieceBytes = defaultPieceBytes } = source;
   if (sizeBytes > target.sizeBytes) {
     const text = `A disk of ${sizeBytes} bytes does not fit into one of ${target.sizeBytes}`;
     throw new HoldfastError('conflict', text, { todo: 'Run the command again.' });
