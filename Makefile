@@ -94,6 +94,7 @@ test-package: $(if $(filter npm% checkout%,$(ARGS)),,package-root)
 test-package: TESTS = --project 'package*' --maxWorkers=1
 test-s3: node24 minio debian-image
 test-s3: TEST_NODE := scripts/own-network.sh $(TS_NODE)
+test-postgres: build/debian-postgres/debian.qcow2
 test-terraform: tofu
 test-terraform: TEST_NODE := scripts/own-network.sh $(NODE)
 test-ansible: packages-ansible debian-image $(if $(filter inventory%,$(ARGS)),,ansible-root)
@@ -188,3 +189,5 @@ build/guest/VERSION: $(wildcard guest/*.[ch]) guest/build.sh guest/cpio.mjs | pa
 debian-image: build/debian/debian.qcow2 ## build a Debian server image from Debian's packages; needs root or sudo
 build/debian/debian.qcow2: $(shell find guest/debian) | packages-debian
 	@guest/debian/build.sh
+build/debian-postgres/debian.qcow2: $(shell find guest/debian) | packages-debian
+	@guest/debian/build.sh postgres

@@ -21,6 +21,7 @@
 // lab      The lab and the built-in guest themselves, for `make test-lab`.
 // drill    Drills against their rehearsals, for `make test-drill`.
 // ceph     Faults of a real Ceph, for `make test-ceph`.
+// postgres  A database through a rolling update and a failover, for `make test-postgres`.
 // monitoring  Prometheus and real daemons, for `make test-monitoring`.
 
 import { readdirSync, readFileSync } from 'node:fs';
@@ -166,6 +167,14 @@ export default defineConfig({
           name: 'checks',
           include: ['test/suites/checks/*.run.ts'],
           testTimeout: 10 * MINUTE_MS,
+          hookTimeout: 2 * MINUTE_MS,
+        },
+      },
+      {
+        test: {
+          name: 'postgres',
+          include: ['test/suites/postgres/*.run.ts'],
+          testTimeout: 60 * MINUTE_MS,
           hookTimeout: 2 * MINUTE_MS,
         },
       },

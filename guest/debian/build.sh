@@ -3,12 +3,15 @@
 # guest/debian/root. It boots with BIOS (syslinux) and with UEFI and secure boot (shim and GRUB). It has sshd,
 # cloud-init, the QEMU guest agent and a service that commits rows to SQLite and serves their count over HTTP.
 #
+# With the argument `postgres` it builds build/debian-postgres/debian.qcow2, which also has PostgreSQL, without a database.
+#
 # The release and the package sources are this machine's. Installing packages into a folder needs root; loop devices
 # are not used. Remove build/debian to rebuild the image from the archive's newest packages.
 set -euo pipefail
 
 cd "$(dirname "$0")/../.."
-out=$PWD/build/debian
+variant=${1:-}
+out=$PWD/build/debian${variant:+-$variant}
 image=$out/debian.qcow2
 work=$out/work
 root=$work/root
@@ -33,6 +36,10 @@ kernel_line+=' mitigations=off cryptomgr.notests no_timer_check init_on_alloc=0 
 kernel_line+=' scsi_mod.scan=sync net.ifnames=0'
 disk_mib=1024
 root_start_mib=64
+if [ "$variant" = postgres ]; then
+    packages+=,postgresql
+    disk_mib=1536
+fi
 
 fail() {
     echo "guest/debian/build.sh: $*" >&2
@@ -55,6 +62,7 @@ configure() {
     tar -C guest/debian/root --owner=0 --group=0 --mode=u=rwX,go=rX -c . | tar -C "$root" -x
     chroot "$root" systemctl enable counter.service systemd-networkd.service
     chroot "$root" systemctl mask $masked
+    [ "$variant" != postgres ] || chroot "$root" sh -c 'pg_dropcluster "$(ls /usr/lib/postgresql)" main'
     mkdir -p "$root/etc/systemd/system-generators"
     for name in $masked_generators; do
         ln -s /dev/null "$root/etc/systemd/system-generators/systemd-$name-generator"
@@ -116,7 +124,7 @@ build() {
 mkdir -p "$out"
 if [ "$(id -u)" != 0 ]; then
     if command -v sudo >/dev/null && { [ -t 0 ] || sudo -n true 2>/dev/null; }; then
-        exec sudo guest/debian/build.sh
+        exec sudo guest/debian/build.sh "$@"
     fi
     fail 'only root can build the Debian image. As root, run: make debian-image'
 fi
@@ -143,4 +151,4 @@ build >"$work/log" 2>&1
 chown --reference="$out" "$work/debian.qcow2"
 chmod 644 "$work/debian.qcow2"
 mv "$work/debian.qcow2" "$image"
-echo "debian: built build/debian/debian.qcow2 ($(du -h "$image" | cut -f 1))" >&2
+echo "debian: built ${image#"$PWD"/} ($(du -h "$image" | cut -f 1))" >&2

@@ -11,9 +11,18 @@ import { registerLab, remove } from '../../../src/lab/labs.ts';
 import { holdfast, run } from '../../../src/lab/program.ts';
 import { readScenario } from '../../../src/scenario/read.ts';
 
-export async function bridgedLab(signal: AbortSignal, { ui = false, hosts: count = 3 } = {}) {
+/** `losesUnsynced`: each host has a device of its own, which loses what was not synced when the host loses power. */
+export async function bridgedLab(
+  signal: AbortSignal,
+  { ui = false, hosts: count = 3, losesUnsynced = false, settings = {} } = {},
+) {
+  // The steps are never run. The lab gives a device to each host that a step crashes.
+  const steps = Array.from(
+    { length: losesUnsynced ? count : 0 },
+    (_, index) => `{at: 0s, crash: h${index + 1}}`,
+  );
   const scenario = readScenario(
-    `{name: Bridged guests, duration: 1s, cluster: {hosts: ${count}}, vms: []}`,
+    `{name: Bridged guests, duration: 1s, cluster: {hosts: ${count}}, vms: [], steps: [${steps}]}`,
   );
   const hosts = scenario.cluster.hosts.map(({ name }) => name);
   const lab = registerLab({ kind: 'run', scenario: scenario.name, hosts });
@@ -30,6 +39,7 @@ export async function bridgedLab(signal: AbortSignal, { ui = false, hosts: count
     guestIntervalMs: null,
     guestNetwork: true,
     ui,
+    settings,
     // Emulation works everywhere, and spares the first host its probe.
     accelerator: 'tcg',
     say: () => undefined,
