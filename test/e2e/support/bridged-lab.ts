@@ -22,7 +22,7 @@ export async function bridgedLab(
     (_, index) => `{at: 0s, crash: h${index + 1}}`,
   );
   const scenario = readScenario(
-    `{name: Bridged guests, duration: 1s, cluster: {hosts: ${count}}, vms: [], steps: [${steps}]}`,
+    `{name: Bridged guests, duration: 1s, cluster: {hosts: ${count}}, vms: [], steps: [${steps.join()}]}`,
   );
   const hosts = scenario.cluster.hosts.map(({ name }) => name);
   const lab = registerLab({ kind: 'run', scenario: scenario.name, hosts });

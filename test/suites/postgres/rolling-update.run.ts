@@ -181,7 +181,7 @@ test('PostgreSQL keeps every commit through a rolling update, and the loss of it
   const longestMs: number[] = [];
   function report(phase: string): void {
     const waitsMs = probe.numbers.splice(0);
-    expect(waitsMs.length, probe.problem() ?? phase).toBeGreaterThan(0);
+    expect(waitsMs.length, `the probe says: ${probe.problem()}`).toBeGreaterThan(0);
     longestMs.push(Math.max(...waitsMs));
     console.log(
       `${phase}: ${pgbench.numbers.length} commits so far, longest wait for I/O ${longestMs.at(-1)} ms`,
