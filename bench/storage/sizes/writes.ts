@@ -11,6 +11,7 @@ import type { Store } from './store.ts';
 import { limit, replicatedStores, storesOf } from './stores.ts';
 
 const writes = '4 KiB writes, depth 16, a flush after each 16';
+const warmUpMs = 6000;
 export const fullDisk = `${fullBytes / MiB / 1024} GiB`;
 
 export async function benchFull(): Promise<void> {
@@ -34,6 +35,8 @@ export async function benchDegraded(): Promise<void> {
 }
 
 async function compare(what: string, stores: Store[]) {
+  // V8 needs some 20,000 writes to compile the data path. They come quickly in a small range.
+  for (const store of stores) await runFio(store, flushedWrites, ['--size=64m'], lasting(warmUpMs));
   for (let repetition = 0; repetition < repetitions; repetition += 1) {
     const offsets = freshOffsets();
     for (const store of stores) {

@@ -12,6 +12,11 @@ export class ClosedRegions {
   /** The requests that wait, by the region that they wait for. */
   private readonly waiting = new Map<number, (() => void)[]>();
 
+  /** Callers must not change it. */
+  get regions(): RegionSet {
+    return this.closed;
+  }
+
   get isEmpty(): boolean {
     return this.closed.size === 0;
   }

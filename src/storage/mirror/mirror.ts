@@ -15,6 +15,7 @@ import { type ResyncOptions, resync } from './copy/replica-resync.ts';
 import type { Stripe } from './copy/stripe.ts';
 import { DirtyRegions } from './dirty-regions.ts';
 import { emptyOnAll } from './empty-query.ts';
+import { GroupFlush } from './group-flush.ts';
 import { IntentClearing } from './intent-clearing.ts';
 import { createRangeLocks } from './range-locks.ts';
 import {
@@ -55,6 +56,9 @@ export class Mirror {
   private readonly canUnmap: boolean;
   private readonly mayBeEmpty: boolean;
   private readonly repairContext: ReadRepairContext;
+  private readonly flushes = new GroupFlush((done) =>
+    this.gate.pass(() => flushAll(this.replicas.filter(takesPartInFlushes), done)),
+  );
   private readonly stripe: Stripe;
   private readonly clearing: IntentClearing;
 
@@ -225,7 +229,7 @@ export class Mirror {
   }
 
   flush(done: () => void): void {
-    this.gate.pass(() => flushAll(this.replicas.filter(takesPartInFlushes), done));
+    this.flushes.request(done);
   }
 
   /** Adds regions that a replica has marked. `active`: those in which the in-sync replicas may differ. */
@@ -313,6 +317,7 @@ export class Mirror {
           // called, and the region stays dirty as if the write were still in flight.
           if (!isRefused) finished();
           release();
+          this.flushes.wrote();
           done(isRefused);
         });
       });

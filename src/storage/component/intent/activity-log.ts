@@ -27,7 +27,8 @@ export class ActivityLog {
     this.#current.add(region);
   }
 
-  /** Call this for each of the writer's messages. Returns the regions that are no longer held. */
+  /** Call this for each of the writer's messages. Returns the regions that are no longer held. `isIdle`: no held
+   * region is active. */
   age(isIdle: boolean): RegionSet {
     if (isIdle && this.held.size > maxHeldWhenIdle) return this.releaseAll();
     this.#messages += 1;

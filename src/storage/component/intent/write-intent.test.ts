@@ -143,17 +143,18 @@ describe('the write-intent records', () => {
     all.addRange(1, 30_000);
     const stored = () => new RegionSet(device.bytesOf('head').slice(0, bitmapBytes)).size;
     const intent = await open(clock, device);
+    // This region stays active, as if its message was lost.
     intent.set(0, 4096, () => {});
     for (let time = 0; time < 2; time += 1) {
       intent.set(MiB, all.size * MiB, () => {});
       await clock.run(10);
-      intent.clear(all);
+      intent.clear(all.without(RegionSet.of(time === 1 ? [1] : [])));
       await clock.run(10);
     }
     expect(stored()).toBe(16_384 + 1);
-    intent.clear(RegionSet.of([0]));
+    intent.clear(RegionSet.of([1]));
     await clock.run(10);
-    expect(stored()).toBe(0);
+    expect(stored()).toBe(1);
   });
 
   it('let writes through on a device that has no space for the piece log', async () => {

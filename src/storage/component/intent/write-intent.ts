@@ -136,7 +136,8 @@ export class WriteIntent {
   }
 
   #age(): void {
-    this.#release(this.#activity.age(this.#active.size === 0));
+    const { held } = this.#activity;
+    this.#release(this.#activity.age(held.without(this.#active).size === held.size));
     this.#writeBack(() => {});
   }
 

@@ -30,8 +30,10 @@ export function resync(
   options: ResyncOptions,
   done: () => void,
 ): void {
-  // These writes never reach the target, and may reach the others only after they have answered.
+  // These writes never reach the target, and may reach the others only after they have answered. The same goes for the
+  // copies of a reconciliation, whose source may have been evicted since.
   const inFlight = stripe.dirty.inFlight();
+  inFlight.addAll(stripe.closed.regions);
   const pieces = new PieceMap();
   const asked = () =>
     options.isWanted() ? [target, ...stripe.replicas.filter(({ state }) => mayBeInSet(state))] : [];
