@@ -22,6 +22,8 @@ export interface DiskFile {
   nextData(offset: number, done: (next: number) => void): void;
   /** Writes the chunks one after the other from `offset` on; they must not change until `done`. */
   write(offset: number, chunks: readonly Uint8Array[], done: Done): void;
+  /** A hint that a small range was just written far from all other data. It changes nothing that can be read. */
+  wroteAlone?(range: FileRange): void;
   /** Makes a range, which must lie within the file, read as zeros. Gives its space back if the device can do that, and
    * writes zeros otherwise. The change is visible and durable under the same conditions as a write. */
   discard(offset: number, length: number, done: Done): void;

@@ -13,7 +13,7 @@ import { InFlight } from '../../model/primitives/in-flight.ts';
 import { DiskError, type DiskFile, type Done, type FileRange } from '../../ports/disk.ts';
 import { DeviceLimiters } from '../linux/call-limiter.ts';
 import { dropCached } from '../linux/fadvise.ts';
-import { punchHole } from '../linux/fallocate.ts';
+import { allocateExactly, punchHole } from '../linux/fallocate.ts';
 import { isHole, nextData } from '../linux/seek-data.ts';
 import { PolledWait } from '../polling.ts';
 import { atEndOfTurn } from '../turn.ts';
@@ -25,6 +25,9 @@ const maxSmallBytes = 16 * 1024;
 /** From this size on, reads look for a hole first. It is the size of a region, which is what copying a disk reads at
  * once. */
 const maybeHoleBytes = 1024 * 1024;
+
+/** Further hints of lone writes are dropped. */
+const maxAllocating = 64;
 
 /** Closes files that nobody refers to any more, such as those of a device that could only be opened in part. If this
  * was left to Node, it would end the process: before Node 25 if closing fails, from then on always. */
@@ -43,15 +46,20 @@ export function toDiskError(error: unknown, what: string): DiskError {
   return new DiskError(kind, `${what}: ${message}`, { cause: error });
 }
 
-/** `isSeekCheap`: false on ZFS, where looking for data in a file that was just written waits until the whole pool has
- * synced. */
+export interface FileSystemTraits {
+  /** False on ZFS, where looking for data in a file that was just written waits until the whole pool has synced. */
+  readonly isSeekCheap: boolean;
+  /** See `reservesAroundWrites`. */
+  readonly reservesAround: boolean;
+}
+
 export async function openDiskFile(
   handle: FileHandle,
   name: string,
   limiters = new DeviceLimiters(),
-  isSeekCheap = true,
+  traits: FileSystemTraits = { isSeekCheap: true, reservesAround: false },
 ): Promise<DiskFile> {
-  return new NodeDiskFile(handle, name, (await handle.stat()).size, limiters, isSeekCheap);
+  return new NodeDiskFile(handle, name, (await handle.stat()).size, limiters, traits);
 }
 
 class NodeDiskFile implements DiskFile {
@@ -60,6 +68,9 @@ class NodeDiskFile implements DiskFile {
   readonly #name: string;
   readonly #limiters: DeviceLimiters;
   readonly #isSeekCheap: boolean;
+  readonly #reservesAround: boolean;
+  /** Lone ranges that are being allocated. */
+  #allocating = 0;
   readonly #reads: CallBatcher;
   readonly #writes: CallBatcher;
   readonly #waits = { call: new PolledWait(), nextRequest: new PolledWait() };
@@ -76,9 +87,10 @@ class NodeDiskFile implements DiskFile {
     name: string,
     sizeBytes: number,
     limiters: DeviceLimiters,
-    isSeekCheap: boolean,
+    traits: FileSystemTraits,
   ) {
-    this.#isSeekCheap = isSeekCheap;
+    this.#isSeekCheap = traits.isSeekCheap;
+    this.#reservesAround = traits.reservesAround;
     this.#handle = handle;
     this.#name = name;
     this.#limiters = limiters;
@@ -210,6 +222,20 @@ class NodeDiskFile implements DiskFile {
         if (bytesWritten === length) return done(null);
         if (bytesWritten > 0) return this.#write(end, skip(chunks, bytesWritten), done);
         done(new DiskError('failed', `writing ${this.#name}: the device accepted no bytes`));
+      }),
+    );
+  }
+
+  wroteAlone({ offset, length }: FileRange): void {
+    if (!this.#reservesAround || this.#closed !== null || this.#allocating >= maxAllocating) return;
+    const { changes } = this.#underWay;
+    changes.began();
+    this.#allocating += 1;
+    this.#limiters.calls.run((ended) =>
+      allocateExactly(this.#handle.fd, offset, length, () => {
+        ended();
+        this.#allocating -= 1;
+        changes.ended();
       }),
     );
   }

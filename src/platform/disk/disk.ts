@@ -11,6 +11,7 @@ import { type LocalDisk, type SharedDevice } from '../../ports/disk.ts';
 import { type BlockDeviceInfo, blockDeviceOf } from '../linux/block-device-info.ts';
 import { bootId } from '../linux/boot-id.ts';
 import { duplicate } from '../linux/descriptors.ts';
+import { reservesAroundWrites } from '../linux/fallocate.ts';
 import { disableCopyOnWrite } from '../linux/nocow.ts';
 import { isOnZfs } from '../linux/zfs.ts';
 import { loadBlockCrcs } from './block-crc.ts';
@@ -83,9 +84,12 @@ async function locked(folder: string, hold?: () => Promise<number>): Promise<Nod
     const boot = await incarnationOf(folder, device);
     const place = await stat(folder); // a device may have several stores
     const marks = new SyncFailureMarks(`${boot}/${place.ino}`, folder);
-    const isSeekCheap = !(await isOnZfs(folder));
+    const traits = {
+      isSeekCheap: !(await isOnZfs(folder)),
+      reservesAround: await reservesAroundWrites(folder),
+    };
     const held = (await hold?.()) ?? null;
-    const where = { folder, held, place: { dev: place.dev, ino: place.ino }, boot, isSeekCheap };
+    const where = { folder, held, place: { dev: place.dev, ino: place.ino }, boot, traits };
     return makeDisk(where, marks, marks.losses(), device, () => lock.release());
   } catch (error) {
     lock.release();

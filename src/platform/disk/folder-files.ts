@@ -8,7 +8,7 @@ import { dirname, join } from 'node:path';
 import { identityFile } from '../../ports/device.ts';
 import { DiskError, type LocalDisk } from '../../ports/disk.ts';
 import { DeviceLimiters } from '../linux/call-limiter.ts';
-import { openDiskFile, toDiskError } from './disk-file.ts';
+import { type FileSystemTraits, openDiskFile, toDiskError } from './disk-file.ts';
 import { syncFolder } from './durable-file.ts';
 import { makeFolder } from './mkdir.ts';
 import type { SyncFailureMarks } from './sync-failure-marks.ts';
@@ -19,7 +19,7 @@ export interface Location {
   readonly held: number | null;
   readonly place: { readonly dev: number; readonly ino: number };
   readonly boot: string;
-  readonly isSeekCheap: boolean;
+  readonly traits: FileSystemTraits;
 }
 
 export class FolderFiles {
@@ -50,7 +50,7 @@ export class FolderFiles {
       try {
         // Also if the file exists: whoever made it may have been killed before this point.
         if (options.create) await this.#syncPath(name);
-        return await openDiskFile(handle, name, this.#limitersOf(name), this.#where.isSeekCheap);
+        return await openDiskFile(handle, name, this.#limitersOf(name), this.#where.traits);
       } catch (error) {
         await handle.close();
         throw error;

@@ -1,12 +1,15 @@
-// fallocate(2) with FALLOC_FL_PUNCH_HOLE, which Node lacks: the only way to free space inside a file. It runs on
-// libuv's threads, like Node's own file calls.
+// fallocate(2), which Node lacks. FALLOC_FL_PUNCH_HOLE is the only way to free space inside a file. It runs on libuv's
+// threads, like Node's own file calls.
 
+import { statfs } from 'node:fs/promises';
 import { getSystemErrorName } from 'node:util';
 import koffi from 'koffi';
 import { CallLimiter } from './call-limiter.ts';
 
-/** FALLOC_FL_KEEP_SIZE | FALLOC_FL_PUNCH_HOLE */
-const mode = 1 | 2;
+const keepSize = 1;
+/** With FALLOC_FL_PUNCH_HOLE. */
+const mode = keepSize | 2;
+const ext4Magic = 0xef53;
 const limiter = new CallLimiter(64);
 
 const fallocate = koffi
@@ -26,6 +29,22 @@ export function punchHole(
       const outcome = error ?? (result === 0 ? 'punched' : failure());
       ended();
       done(outcome);
+    }),
+  );
+}
+
+/** When ext4 writes a lone block of a large file back, it reserves the 8 MiB around it in memory. Scattered writes thus
+ * land far apart, and soon reserve all free space, which makes each allocation slow. */
+export async function reservesAroundWrites(folder: string): Promise<boolean> {
+  return (await statfs(folder)).type === ext4Magic;
+}
+
+/** Allocates just this range, if it can. */
+export function allocateExactly(fd: number, offset: number, length: number, done: () => void): void {
+  limiter.run((ended) =>
+    fallocate.async(fd, keepSize, offset, length, () => {
+      ended();
+      done();
     }),
   );
 }

@@ -174,6 +174,14 @@ export class BlockChecksums {
     for (let block = firstBlock; block <= lastBlock; block += 1) this.change(block, knownBad);
   }
 
+  /** Whether all blocks of this block's region have the entry of zeros, as they do before the first write. */
+  isRegionBlank(block: number): boolean {
+    const { entries } = this.loadedPage(block);
+    const first = (block - (block % blocksPerRegion())) % entriesPerPage;
+    for (let at = first; at < first + blocksPerRegion(); at += 1) if (entries[at] !== 0) return false;
+    return true;
+  }
+
   /** Returns those of the blocks that were marked by `putBad` and not overwritten since. */
   knownBad(firstBlock: number, lastBlock: number): number[] {
     const found: number[] = [];

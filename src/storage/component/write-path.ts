@@ -15,6 +15,7 @@ import type { ComponentSyncs } from './syncs.ts';
 
 const { blockBytes } = limits;
 const none: readonly never[] = [];
+const maxAloneBytes = 16 * 1024;
 
 export interface WriteRequest extends Content {
   /** Whether the space may be deallocated; only for zeros. */
@@ -108,6 +109,8 @@ export class WritePath {
     const firstWhole = firstWholeBlock(request);
     const lastWhole = lastWholeBlock(request);
     const bad = sums.knownBad(firstWhole, lastWhole);
+    const isSmall = request.bytes !== null && length <= maxAloneBytes;
+    const isAlone = isSmall && sums.isRegionBlank(firstBlock(request));
     for (let index = 0; index < edges.length; index += 1) {
       const held = edgeBytes[index] as Uint8Array;
       blocks.putPart(edges[index] as number, held, request);
@@ -123,6 +126,7 @@ export class WritePath {
         return done(error);
       }
       reads.written(first * blockBytes, (last - first + 1) * blockBytes);
+      if (isAlone) data.wroteAlone?.({ offset, length });
       syncs.wrote(request.unmap ? 0 : length);
       // The checksums are written out with the next flush. Until then the intent bit is set, so nothing relies on them.
       if (bad.length > 0) this.heal(request, bad, done);

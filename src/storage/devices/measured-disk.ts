@@ -188,6 +188,10 @@ class MeasuredFile implements DiskFile {
     });
   }
 
+  wroteAlone(range: FileRange): void {
+    this.#file.wroteAlone?.(range);
+  }
+
   discard(offset: number, length: number, done: Done): void {
     this.#file.discard(offset, length, this.#watch.reporting(done));
   }

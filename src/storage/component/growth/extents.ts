@@ -75,6 +75,11 @@ class ExtentFile implements DiskFile {
     );
   }
 
+  wroteAlone({ offset, length }: FileRange): void {
+    const { start, end, stored } = this.#extentAt(offset);
+    if (offset + length <= end) this.#file.wroteAlone?.({ offset: stored + offset - start, length });
+  }
+
   discard(offset: number, total: number, done: Done): void {
     this.#inPieces(offset, total, done, (stored, _at, length, landed) =>
       this.#file.discard(stored, length, landed),
