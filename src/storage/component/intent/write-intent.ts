@@ -26,7 +26,7 @@ export class WriteIntent {
   /** The marked regions whose data and checksums are durable here. Only they have entries in the piece log. */
   readonly #synced = new RegionSet();
   readonly #pieces = new PieceMap();
-  readonly #activity = new ActivityLog();
+  readonly #activity: ActivityLog;
   readonly #bitmap: BitmapPages;
   readonly #log = new PieceLog();
   readonly #writer: PageWriter;
@@ -41,6 +41,7 @@ export class WriteIntent {
     this.#file = file;
     this.#marked = new RegionSet(bits);
     this.#active = this.#marked.copy();
+    this.#activity = new ActivityLog(8 * (bits.length - 1));
     this.#bitmap = new BitmapPages(fileOffset, bits.length);
     const takeWrites = () => [
       ...this.#bitmap.takeWrites(this.#marked, this.#activity.held),
