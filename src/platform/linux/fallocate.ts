@@ -40,7 +40,12 @@ export async function reservesAroundWrites(folder: string): Promise<boolean> {
 }
 
 /** Allocates just this range, if it can. */
-export function allocateExactly(fd: number, offset: number, length: number, done: () => void): void {
+export function allocateExactly(
+  fd: number,
+  offset: number,
+  length: number,
+  done: () => void,
+): void {
   limiter.run((ended) =>
     fallocate.async(fd, keepSize, offset, length, () => {
       ended();

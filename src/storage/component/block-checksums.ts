@@ -178,7 +178,8 @@ export class BlockChecksums {
   isRegionBlank(block: number): boolean {
     const { entries } = this.loadedPage(block);
     const first = (block - (block % blocksPerRegion())) % entriesPerPage;
-    for (let at = first; at < first + blocksPerRegion(); at += 1) if (entries[at] !== 0) return false;
+    for (let at = first; at < first + blocksPerRegion(); at += 1)
+      if (entries[at] !== 0) return false;
     return true;
   }
 

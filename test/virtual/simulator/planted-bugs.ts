@@ -224,13 +224,11 @@ const protectionOf = (record) => recorded(record) && { ...recorded(record), prot
     name: 'write-intent cleared too early',
     why: 'bits are cleared when a write is acknowledged, whoever else still lacks it',
     file: 'storage/mirror/mirror.ts',
-    find: `          if (!isRefused) finished();
-          release();`,
-    replace: `          finished();
-            this.dirty.settleQuiet(0);
-            const regions = this.dirty.removeQuiet(this.dirty.quietOnes());
-            for (const replica of this.replicas) replica.clearIntent(regions);
-            release();`,
+    find: 'if (!isRefused) finished();',
+    replace: `finished();
+          this.dirty.settleQuiet(0);
+          const regions = this.dirty.removeQuiet(this.dirty.quietOnes());
+          for (const replica of this.replicas) replica.clearIntent(regions);`,
     foundBy: durability,
   },
   {
@@ -288,6 +286,26 @@ const protectionOf = (record) => recorded(record) && { ...recorded(record), prot
     find: 'pieces.forget(inFlight);',
     replace: '',
     ...ofDegradedDisk('resyncs the writes that were queued'),
+  },
+  {
+    name: 'marks are trusted for a closed region',
+    why: 'a reconciliation changes the source of the resync after that has named its pieces',
+    file: 'storage/mirror/copy/replica-resync.ts',
+    find: 'inFlight.addAll(stripe.closed.regions);',
+    replace: '',
+    foundBy: [],
+    failingTest: {
+      file: 'src/storage/mirror/copy/replica-resync.test.ts',
+      title: 'evicted source',
+    },
+  },
+  {
+    name: 'FLUSH joins one that began before its write',
+    why: 'the write is taken for durable',
+    file: 'storage/mirror/mirror.ts',
+    find: 'this.flushes.wrote();',
+    replace: '',
+    ...ofDegradedDisk('does not take a write for flushed'),
   },
   {
     name: 'resync target stays out of flushes',

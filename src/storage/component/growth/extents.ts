@@ -77,7 +77,8 @@ class ExtentFile implements DiskFile {
 
   wroteAlone({ offset, length }: FileRange): void {
     const { start, end, stored } = this.#extentAt(offset);
-    if (offset + length <= end) this.#file.wroteAlone?.({ offset: stored + offset - start, length });
+    if (offset + length <= end)
+      this.#file.wroteAlone?.({ offset: stored + offset - start, length });
   }
 
   discard(offset: number, total: number, done: Done): void {

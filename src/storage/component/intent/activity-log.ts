@@ -38,8 +38,8 @@ export class ActivityLog {
     this.#current.add(region);
   }
 
-  /** Call this for each of the writer's messages. Returns the regions that are no longer held. `isIdle`: no held
-   * region is active. */
+  /** Call this for each of the writer's messages. Returns the regions that are no longer held. `isIdle`: hardly any
+   * held region is active. */
   age(isIdle: boolean): RegionSet {
     if (isIdle && this.held.size > maxHeldWhenIdle) {
       const unused = this.held.without(this.#current).without(this.#previous);

@@ -87,21 +87,29 @@ export class PieceLog {
       const [first, end] = [page * regionsPerPage, (page + 1) * regionsPerPage];
       const entries = entriesOf(first, end);
       if (entries.length === 0 && this.#stored.next(first, end) === null) return [];
+      const offset = pieceLogOffset + page * pageBytes;
+      if (!this.#allocated.has(page)) return [this.#allocation(page, offset)];
       const note = () => {
         for (const { region } of entries) this.#stored.add(region);
       };
       note();
       const landed: PageWrite['landed'] = (error) => {
-        // A page for which a full device had no space does not exist, and must not keep writes waiting.
-        const isMissing = error?.kind === 'full' && !this.#allocated.has(page);
-        if (error === null || isMissing) this.#stored.deleteRange(first, end);
-        if (isMissing) return;
-        this.#allocated.add(page);
+        if (error !== null) return;
+        this.#stored.deleteRange(first, end);
         note();
       };
-      const offset = pieceLogOffset + page * pageBytes;
       return [{ offset, bytes: encodePage(page, entries), landed }];
     });
+  }
+
+  /** A new page is first written without entries, so that removing one never needs space on a full device. */
+  #allocation(page: number, offset: number): PageWrite {
+    const landed: PageWrite['landed'] = (error) => {
+      if (error !== null) return;
+      this.#allocated.add(page);
+      this.#backlog.add(page);
+    };
+    return { offset, bytes: encodePage(page, []), landed };
   }
 }
 

@@ -2,6 +2,7 @@
 // covered by what is found afterwards, unless the writer has cleared it since.
 
 import { describe, expect, it, vi } from 'vitest';
+import { seedCount } from '../../../../test/support/effort.ts';
 import { SeededRandom } from '../../../../test/support/seeded-random.ts';
 import { TestDisk, VirtualClock } from '../../../../test/support/virtual-ports.ts';
 import { DiskError, type DiskFile } from '../../../ports/disk.ts';
@@ -108,7 +109,7 @@ function counted(bytes: number) {
 describe('the write-intent records', () => {
   it('cover all data that was let through, after any crash', async () => {
     let narrowed = 0;
-    for (let seed = 0; seed < 100; seed += 1) narrowed += await live(seed);
+    for (let seed = 0; seed < seedCount(100); seed += 1) narrowed += await live(seed);
     expect(narrowed).toBeGreaterThan(100);
   });
 
@@ -133,7 +134,8 @@ describe('the write-intent records', () => {
     round();
     const before = counts.syncs;
     for (let time = 0; time < 100; time += 1) round();
-    expect(counts.syncs).toBe(before);
+    // One sync releases the rest of its extent, which is not in use.
+    expect(counts.syncs).toBe(before + 1);
   });
 
   it('leave a bounded number of regions marked under load, and none once it has ended', async () => {
@@ -141,6 +143,8 @@ describe('the write-intent records', () => {
     const device = new TestDisk(clock);
     const all = new RegionSet();
     all.addRange(1, 30_000);
+    const busy = new RegionSet();
+    busy.addRange(1, 1000);
     const stored = () => new RegionSet(device.bytesOf('head').slice(0, bitmapBytes)).size;
     const intent = await open(clock, device);
     // This region stays active, as if its message was lost.
@@ -148,11 +152,11 @@ describe('the write-intent records', () => {
     for (let time = 0; time < 2; time += 1) {
       intent.set(MiB, all.size * MiB, () => {});
       await clock.run(10);
-      intent.clear(all.without(RegionSet.of(time === 1 ? [1] : [])));
+      intent.clear(time === 1 ? all.without(busy) : all);
       await clock.run(10);
     }
-    expect(stored()).toBe(16_384 + 1);
-    intent.clear(RegionSet.of([1]));
+    expect(stored()).toBe(16_384);
+    intent.clear(busy);
     await clock.run(10);
     expect(stored()).toBe(1);
   });

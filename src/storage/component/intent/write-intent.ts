@@ -138,7 +138,9 @@ export class WriteIntent {
 
   #age(): void {
     const { held } = this.#activity;
-    this.#release(this.#activity.age(held.without(this.#active).size === held.size));
+    // A few regions may stay active for good, because they are unsettled or a message was lost.
+    const isIdle = held.without(this.#active).size >= held.size * 0.99;
+    this.#release(this.#activity.age(isIdle));
     this.#writeBack(() => {});
   }
 

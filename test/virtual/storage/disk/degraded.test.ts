@@ -186,6 +186,18 @@ describe('a disk with a replica away', () => {
     expect(await disk.wait(disk.read(placeIn(3)))).toBe(2);
   });
 
+  it('does not take a write for flushed by a flush that began before it', async () => {
+    const disk = await degraded();
+    const device = disk.world.disk(disk.host(1));
+    await disk.run(1000);
+    device.latencyMs = ({ kind, file }) => (kind === 'sync' && file.endsWith('.data') ? 30 : 0.1);
+    void disk.flush();
+    await disk.run(5);
+    await disk.writeAndFlush(3, 0, page);
+    device.cutPower('lose');
+    expect(device.bytesOf('components/disk.m0.s0.data')[0]).toBe(3);
+  });
+
   it('undoes a write that only the returning replica has', async () => {
     const disk = await full();
     const { world } = disk;
