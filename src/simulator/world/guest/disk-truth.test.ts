@@ -55,3 +55,10 @@ it('judges every read but one that a later boot has overtaken', () => {
   expect(isEarlyJudged()).toBe(false);
   expect(truth.beginRead(boot)()).toBe(true);
 });
+
+it('lets the newest guest go on when one of an older epoch wakes up and boots', () => {
+  const boot = truth.booted(7);
+  const late = truth.booted(6);
+  expect(truth.staleness(boot, 0)).toBe(null);
+  expect(truth.staleness(late, 0)).toContain('stale memory');
+});

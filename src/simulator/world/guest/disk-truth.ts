@@ -83,6 +83,7 @@ export class DiskTruth {
   readonly vm: number;
   #serial = 0;
   #boots = 0;
+  #bootedAtEpoch = 0;
   /** The boot that may continue. Only a revert to a snapshot with memory makes that an earlier one. */
   #boot = 0;
   /** The last round that the guest of this boot has begun. */
@@ -101,8 +102,11 @@ export class DiskTruth {
     this.vm = vm;
   }
 
-  /** The guest boots again: what it had not flushed may be gone. Returns the number of the boot. */
-  booted(): number {
+  /** The guest boots again: what it had not flushed may be gone. Returns the number of the boot. A guest that was
+   * frozen before its first instruction may get that far when a later epoch has booted, and is a former boot at once. */
+  booted(epoch = this.#bootedAtEpoch): number {
+    if (epoch < this.#bootedAtEpoch) return -1;
+    this.#bootedAtEpoch = epoch;
     this.#boots += 1;
     this.#boot = this.#boots;
     this.#round = 0;

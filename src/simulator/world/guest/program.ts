@@ -138,7 +138,7 @@ export class Program {
   }
 
   boot(): void {
-    this.#boot = this.#with.truth.booted();
+    this.#boot = this.#with.truth.booted(this.#writer.epoch);
     this.#isBusy = true;
     this.#readAll(0, 0);
   }
