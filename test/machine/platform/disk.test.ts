@@ -44,7 +44,7 @@ vi.mock('../../../src/platform/linux/fallocate.ts', async (original) => {
     if (holes.areSupported) real.punchHole(fd, offset, length, done);
     else setImmediate(done, 'unsupported');
   };
-  return { punchHole };
+  return { ...real, punchHole };
 });
 
 type Done = (error: DiskError | null) => void;
@@ -127,6 +127,20 @@ describe('a file of the store', () => {
     await file.close();
     const again = await disk.open('log', { create: false });
     expect(again.sizeBytes).toBe(8);
+    await again.close();
+  });
+
+  it('keeps content, size and holes after the hint of a lone write', async () => {
+    const disk = await makeDisk();
+    const file = await disk.open('data', { create: true });
+    const at = 64 * 2 ** 20;
+    await write(file, at, Buffer.from('abc'));
+    file.wroteAlone?.({ offset: at, length: 4096 });
+    await file.close();
+    const again = await disk.open('data', { create: false });
+    expect(again.sizeBytes).toBe(at + 3);
+    expect((await readBack(again, at - 1, 4)).toString('latin1')).toBe('\0abc');
+    expect(await new Promise((resolve) => again.nextData(0, resolve))).toBe(at);
     await again.close();
   });
 

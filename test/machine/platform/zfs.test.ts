@@ -35,7 +35,8 @@ it.each([
 ])('looks for a hole before a large read only if that is cheap: %s', async (isCheap, seeks) => {
   vi.mocked(isHole).mockClear();
   const handle = await open(join(await temporaryFolder(), 'data'), 'w+');
-  const file = await openDiskFile(handle, 'data', undefined, isCheap);
+  const traits = { isSeekCheap: isCheap, reservesAround: false };
+  const file = await openDiskFile(handle, 'data', undefined, traits);
   await readFrom(file, 0, new Uint8Array(2 ** 20));
   await file.close();
   expect(isHole).toHaveBeenCalledTimes(seeks);

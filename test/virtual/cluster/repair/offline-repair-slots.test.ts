@@ -59,3 +59,24 @@ it.each([false, true])(
   },
   200_000,
 );
+
+it('the VM with the fewest replicas is among the first to be repaired', async () => {
+  const cluster = await Cluster.started({ hosts: 5, timings: { repairIntervalMs: 20_000 } });
+  const { manager } = cluster.machine('host-1');
+  const tolerated = { a: 1, b: 1, c: 1, last: 0 };
+  const policyOf = (failuresToTolerate: number) => ({ failuresToTolerate, stripes: 1 });
+  for (const [name, failures] of Object.entries(tolerated)) {
+    const disks = [{ sizeBytes: 4 * MiB, policy: policyOf(failures) }];
+    const hosts = failures === 0 ? ids(1) : ids(1, 2, 3);
+    await cluster.wait(manager.createVm({ name, memoryBytes: 64 * MiB, disks, hosts }));
+  }
+  const before = cluster.points.length;
+  for (const [name, failures] of Object.entries(tolerated))
+    await cluster.wait(manager.setDiskPolicy(name, 'disk0', policyOf(failures + 1)));
+  const opened = () =>
+    cluster.points
+      .slice(before)
+      .flatMap((point) => (point.at === 'disk.opened' ? point.object : []));
+  await cluster.until(() => opened().length >= 2, 120_000);
+  expect(opened().slice(0, 2)).toContain(manager.object('last/disk0').object);
+});
