@@ -93,11 +93,12 @@ describe.each(scenarios.map(({ name }) => name))('%s', (name) => {
 describe('known weaknesses', () => {
   const fiveHosts = 'protection/2-protection-central-file-on-the-wrong-side';
 
-  test('central file: on the wrong side its master does not know, and restarts nothing', () => {
+  test('central file: on the wrong side its master does not know, and restarts nothing until the heal', () => {
     const central = row(fiveHosts, 'central file');
     // After the heal it may read the file before it makes way for the other one.
     expect(central.masterKnowsMs ?? Number.POSITIVE_INFINITY).toBeGreaterThan(30_000);
-    expect(central.vmsRestarted).toBeLessThan(product(fiveHosts).vmsRestarted);
+    expect(central.medianMs ?? Number.POSITIVE_INFINITY).toBeGreaterThan(30_000);
+    expect(product(fiveHosts).worstMs).toBeLessThan(30_000);
     const both = row('compare/many-vms-and-a-new-master', 'central file');
     expect(both).toMatchObject({ masterKnowsMs: null, vmsRestarted: 0 });
   });

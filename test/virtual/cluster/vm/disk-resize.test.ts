@@ -95,6 +95,8 @@ it('does not grow a disk that is being restriped, and restripes one that has gro
   await cluster.wait(other().setDiskPolicy('web', 'disk0', { failuresToTolerate: 1, stripes: 2 }));
   const has = (point: string) => cluster.points.some(({ at }) => at === point);
   await cluster.until(() => has('next.begun'), 20_000, 1);
+  for (const { disk } of cluster.machines)
+    disk.latencyMs = ({ kind, file }) => (kind === 'read' && file.endsWith('.data') ? 300 : 0.1);
   expect(await resize({ addBytes: MiB })).toContain('being copied to a new layout');
   await cluster.until(() => has('next.swapped'), 60_000);
   expect(await resize({ addBytes: MiB })).toMatchObject({ sizeBytes: 33 * MiB });

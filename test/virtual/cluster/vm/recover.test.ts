@@ -145,13 +145,10 @@ it.each([
 
 it('reports corrupt blocks: zeros in general, and as they are in the region written last', async () => {
   const { cluster, one, two, three } = await written(1);
-  await withDisk(
-    cluster,
-    one,
-    'web',
-    (client) =>
-      new Promise((done) => client.write(4 * MiB, new Uint8Array(blockBytes).fill(1), true, done)),
-  );
+  const write = (client: NbdClient) =>
+    new Promise((done) => client.write(4 * MiB, new Uint8Array(blockBytes).fill(1), true, done));
+  // The second write leaves the region's bit set, although the disk is closed cleanly.
+  for (let time = 0; time < 2; time += 1) await withDisk(cluster, one, 'web', write);
   await lose(cluster, one, three);
   const replica = two.manager.object('web/disk0').components.find(({ host }) => host === two.name);
   two.disk.damage(`components/${replica?.component}.data`, MiB + 5);
@@ -195,11 +192,11 @@ it('prefers a complete, stale replica to one whose rebuild was interrupted after
   ];
   await cluster.makeWeb({
     hosts: cluster.machines.slice(0, 5).map(({ name }) => name),
-    disks: [{ sizeBytes: 32 * MiB, policy: { failuresToTolerate: 2, stripes: 1 } }],
+    disks: [{ sizeBytes: 256 * MiB, policy: { failuresToTolerate: 2, stripes: 1 } }],
   });
   const block = new Uint8Array(blockBytes).fill(7);
   const fill = async (client: NbdClient) => {
-    for (let at = 30 * MiB; at >= 0; at -= MiB) {
+    for (let at = 254 * MiB; at >= 0; at -= MiB) {
       await new Promise((done) => client.write(at, block, true, done));
     }
   };
