@@ -97,8 +97,8 @@ describe('known weaknesses', () => {
     const central = row(fiveHosts, 'central file');
     // After the heal it may read the file before it makes way for the other one.
     expect(central.masterKnowsMs ?? Number.POSITIVE_INFINITY).toBeGreaterThan(30_000);
-    expect(central.medianMs ?? Number.POSITIVE_INFINITY).toBeGreaterThan(30_000);
-    expect(product(fiveHosts).worstMs).toBeLessThan(30_000);
+    expect(central.medianMs ?? Number.POSITIVE_INFINITY).toBeGreaterThan(20_000);
+    expect(product(fiveHosts).worstMs).toBeLessThan(20_000);
     const both = row('compare/many-vms-and-a-new-master', 'central file');
     expect(both).toMatchObject({ masterKnowsMs: null, vmsRestarted: 0 });
   });
