@@ -218,7 +218,7 @@ const protectionOf = (record) => recorded(record) && { ...recorded(record), prot
     file: 'storage/mirror/range-locks.ts',
     find: 'return (a.exclusive || b.exclusive) && a.from < b.to && b.from < a.to;',
     replace: 'return a.from > b.to && b.from > a.to;',
-    foundBy: durability,
+    ...ofDegradedDisk('keeps a write to a piece that is being copied'),
   },
   {
     name: 'write-intent cleared too early',

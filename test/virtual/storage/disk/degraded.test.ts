@@ -29,7 +29,8 @@ async function degraded(): Promise<DiskInHand> {
   const disk = await full();
   disk.world.stopHost(disk.host(3));
   await disk.run(100);
-  await writePages(disk, 2);
+  // The first write evicts the replica, which flushes the others.
+  for (let at = 0; at < regions; at += 1) await disk.wait(disk.write(2, placeIn(at), page));
   return disk;
 }
 
@@ -196,6 +197,20 @@ describe('a disk with a replica away', () => {
     await disk.writeAndFlush(3, 0, page);
     device.cutPower('lose');
     expect(device.bytesOf('components/disk.m0.s0.data')[0]).toBe(3);
+  });
+
+  it('keeps a write to a piece that is being copied', async () => {
+    const disk = await degraded();
+    const { world } = disk;
+    // The guest's write reaches the target at once, and the copy reads the source before it has landed there.
+    for (const host of [1, 2])
+      world.disk(disk.host(host)).latencyMs = ({ kind }) => (kind === 'read' ? 100 : 300);
+    world.startHost(disk.host(3));
+    await world.clock.until(() => world.trace.some((line) => line.includes('Resyncing')));
+    await disk.run(50);
+    await disk.writeAndFlush(8, placeIn(0), page);
+    await world.clock.until(() => world.isWhole(), 20_000);
+    expect(world.difference()).toBeNull();
   });
 
   it('undoes a write that only the returning replica has', async () => {
