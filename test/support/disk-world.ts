@@ -199,7 +199,7 @@ export class DiskWorld {
       scrubs: new Scrubs(),
       scrubIntervalMs: this.scrubIntervalMs,
       timeoutMs: timings.componentTimeoutMs,
-      onBadBlock: (_object, text) => this.note(`found: ${text}`),
+      onBadBlock: ({ component, offset }) => this.note(`found: offset ${offset} of ${component}`),
       pool,
       log: this.log,
       incarnation: this.#runs,

@@ -19,6 +19,8 @@ export class ProgressMeter {
   private doneBytes = 0;
   private skippedBytes = 0;
   private expectedBytes: number | null = null;
+  /** An estimate for `expect` is being made. Until then the time left is not known. */
+  isEstimating = false;
   /** Grows with each piece of work, also if the piece was done before and is repeated. */
   steps = 0;
 
@@ -43,6 +45,7 @@ export class ProgressMeter {
   /** Says that only about so much of the total is work, and the rest holes. From then on holes are not shown. */
   expect(bytes: number): void {
     this.expectedBytes = bytes;
+    this.isEstimating = false;
   }
 
   get(): Progress {
@@ -50,7 +53,10 @@ export class ProgressMeter {
     const copiedBytes = this.doneBytes - this.skippedBytes;
     const bytesPerSecond = seconds > 0 ? copiedBytes / seconds : 0;
     const leftBytes = this.totalBytes - this.doneBytes;
-    if (this.expectedBytes === null) return progressOf(this.doneBytes, leftBytes, bytesPerSecond);
+    if (this.expectedBytes === null) {
+      const progress = progressOf(this.doneBytes, leftBytes, bytesPerSecond);
+      return this.isEstimating ? { ...progress, secondsLeft: null } : progress;
+    }
     // The estimate may have been too low.
     const workBytes = Math.max(this.expectedBytes - copiedBytes, Math.ceil(copiedBytes / 50));
     return progressOf(copiedBytes, Math.min(leftBytes, workBytes), bytesPerSecond);
@@ -61,11 +67,13 @@ export class ProgressMeter {
 export function sumProgress(all: readonly Progress[]): Progress | null {
   if (all.length === 0) return null;
   const sum = (of: (one: Progress) => number) => all.reduce((total, one) => total + of(one), 0);
-  return progressOf(
+  const total = progressOf(
     sum((one) => one.bytesDone),
     sum((one) => one.bytesLeft),
     sum((one) => one.bytesPerSecond),
   );
+  const isEstimating = all.some((one) => one.secondsLeft === null && one.bytesPerSecond > 0);
+  return isEstimating ? { ...total, secondsLeft: null } : total;
 }
 
 function progressOf(bytesDone: number, bytesLeft: number, bytesPerSecond: number): Progress {

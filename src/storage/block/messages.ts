@@ -28,7 +28,8 @@ export interface ComponentMessages {
   'component.clear': Message<ClearIntent>;
   /** One-way. Older releases ignore it. */
   'component.equal': Message<MarkEqual>;
-  /** The response says whether the receiver still has the disk open, and so will repair the block. */
+  /** The response says whether the receiver still has the disk open, and so will repair the block. If not, the block
+   * goes to the host that repairs the idle VM, without a response. */
   'component.bad': Message<BadBlock, boolean>;
   /** The response is the number of the receiver's worker threads; that of the object runs now. A host without workers
    * answers `bad-request`. */

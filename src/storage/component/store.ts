@@ -8,7 +8,7 @@ import type { Peer } from '../../peer/peer.ts';
 import { typedPeer } from '../../peer/typed-peer.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { Log } from '../../ports/log.ts';
-import type { ComponentMessages } from '../block/messages.ts';
+import type { BadBlock, ComponentMessages } from '../block/messages.ts';
 import { objectOf } from '../block/orphans.ts';
 import type { Device, DevicePool } from '../devices/pool.ts';
 import { componentsOn } from '../devices/pooled-device.ts';
@@ -40,8 +40,9 @@ interface ComponentStoreOptions {
   readonly scrubIntervalMs: number;
   /** A writer considers a component lost after this long without a response or a keepalive. */
   readonly timeoutMs: number;
-  /** Called when the scrub finds a bad block in a component that has no writer. */
-  readonly onBadBlock: (object: ObjectId, text: string) => void;
+  /** Called for each bad block that the scrub finds in a component without a writer. `text`: what to tell users; null for
+   * all but the first in a while. */
+  readonly onBadBlock: (block: BadBlock, text: string | null) => void;
   readonly pool: DevicePool;
   readonly log: Log;
   /** Distinguishes this start of the daemon from all others. */
@@ -114,23 +115,20 @@ function serveInThisThread(options: ComponentStoreOptions): ComponentOwner {
   return open;
 }
 
-/** Returns the handler for the scrub's findings. It passes a bad block to the component's writer, or else reports it as
- * an event, once per block. */
+/** Returns the handler for the scrub's findings. It passes a bad block to the component's writer, or else reports it. */
 function badBlockReporter(
   options: ComponentStoreOptions,
   open: ComponentOwner,
 ): (component: BorrowedComponent['component'], offset: number) => void {
   const peer = typedPeer<ComponentMessages>(options.peer);
-  const reported = new Set<string>();
+  const toldAtMs = new Map<ComponentId, number>();
 
-  function report(id: ComponentId, object: ObjectId, offset: number): void {
-    const key = `${id}/${offset}`;
-    if (reported.has(key)) return;
-    reported.add(key);
-    options.onBadBlock(
-      object,
-      `The block at offset ${offset} of component ${id} on ${peer.self} is corrupt or unreadable; it will be repaired from another replica when the disk is in use`,
-    );
+  function report(component: ComponentId, object: ObjectId, offset: number): void {
+    const nowMs = options.clock.now();
+    const isNews = nowMs - (toldAtMs.get(component) ?? -Infinity) > options.scrubIntervalMs;
+    if (isNews) toldAtMs.set(component, nowMs);
+    const text = `The block at offset ${offset} of component ${component} on ${peer.self} is corrupt or unreadable, and more may be. They are repaired from another replica, if there is one`;
+    options.onBadBlock({ component, object, offset }, isNews ? text : null);
   }
 
   return (component, offset) => {

@@ -7,7 +7,7 @@ import type { DiskRecord, NamespaceRecord } from '../../model/record.ts';
 import { typedPeer } from '../../peer/typed-peer.ts';
 import type { OpenDisks } from '../api/disks.ts';
 import type { ParkedDisks } from '../api/handover.ts';
-import type { ComponentMessages } from '../block/messages.ts';
+import type { BadBlock, ComponentMessages } from '../block/messages.ts';
 import type { OpenDisk } from '../disk/open-disk.ts';
 import type { ObjectResync } from '../objects/resync-progress.ts';
 import type { ParkedExport } from './data-plane.ts';
@@ -26,6 +26,8 @@ export interface DisksInRepair {
 }
 
 export class ServedDisks {
+  /** Called with a bad block of a disk that is not open here. */
+  onBadBlock: (block: BadBlock) => void = () => {};
   readonly #options: DiskOpenerOptions;
   readonly #opener: DiskOpener;
   readonly #exported = new Map<VmId, VmExports>();
@@ -44,6 +46,7 @@ export class ServedDisks {
       (_from, { component, object, offset }, _payload, reply) => {
         const disks = this.#allDisks().filter((disk) => disk.object === object);
         for (const disk of disks) disk.verify(component, offset);
+        if (disks.length === 0) this.onBadBlock({ component, object, offset });
         reply.ok(disks.length > 0);
       },
     );

@@ -3,9 +3,9 @@
 // as powered off, so that it does not lose more replicas and votes.
 
 import { protectionOf } from '../../model/ha/protection.ts';
-import type { HostId, VmId } from '../../model/ids.ts';
+import type { HostId, StoreId, VmId } from '../../model/ids.ts';
 import type { Timings } from '../../model/limits.ts';
-import type { NamespaceRecord } from '../../model/record.ts';
+import { type NamespaceRecord, votersOf } from '../../model/record.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { Absence } from './absence.ts';
 
@@ -82,6 +82,14 @@ export class IdleVms {
     if (host !== null) return absence.isHostGone(host);
     return clock.now() - (this.idleSince.get(vm.vm) ?? clock.now()) >= timings.repairDelayMs;
   }
+}
+
+/** The host that repairs the VM while it is idle. */
+export function firstReachableVoter(
+  vm: NamespaceRecord,
+  isStoreReachable: (host: HostId, store: StoreId) => boolean,
+): HostId | null {
+  return votersOf(vm).find(({ host, store }) => isStoreReachable(host, store))?.host ?? null;
 }
 
 /** The host that runs the VM, as last known. */

@@ -1,5 +1,5 @@
-// Schedules the repair of powered-off VMs: stale replicas, replicas on hosts that are gone, and disks that need another
-// layout. The responsible host (the first reachable voter) takes the VM's lock *for repair* and opens the disks without
+// Schedules the repair of powered-off VMs: stale replicas, bad blocks, replicas on hosts that are gone, and disks that
+// need another layout. The responsible host (the first reachable voter) takes the VM's lock *for repair* and opens the disks without
 // a guest. They are then repaired like those of a running VM, so no new safety argument is needed: there is one writer,
 // under the lock, with a lease.
 //
@@ -15,13 +15,14 @@ import {
   type DiskRecord,
   type NamespaceRecord,
   type ObjectRecord,
-  votersOf,
 } from '../../model/record.ts';
 import { atTick, type Timer } from '../../ports/clock.ts';
+import type { BadBlock } from '../block/messages.ts';
 import { objectAccessibility } from '../directory/accessibility.ts';
 import { isSupported, withDisks } from '../directory/needs.ts';
 import type { LeaseHolder } from '../lock/holder.ts';
-import { IdleVms, type IdleVmsOptions } from './idle-vms.ts';
+import { BadBlocks } from './bad-blocks.ts';
+import { firstReachableVoter, IdleVms, type IdleVmsOptions } from './idle-vms.ts';
 import {
   disksOf,
   hasWork,
@@ -73,6 +74,7 @@ export function createOfflineRepair(options: OfflineRepairOptions): OfflineRepai
 class OfflineScheduler {
   private readonly options: OfflineRepairOptions;
   private readonly idleVms: IdleVms;
+  private readonly badBlocks = new BadBlocks();
   private readonly running = new Map<VmId, Running>();
   /** VMs that have a disk that is degraded or is to move, or whose lock is held for repair. */
   private readonly pending = new Set<VmId>();
@@ -90,6 +92,7 @@ class OfflineScheduler {
     for (const record of directory.namespaces()) this.onRecord(record);
     directory.onChange((record) => this.onRecord(record));
     options.relocations.onWanted((record) => this.onRecord(record));
+    options.disks.onBadBlock = (block) => this.onBadBlock(block);
     locks.onYield((vm) => this.yieldLock(vm));
     locks.pauseRepair = (vm) => this.pause(vm);
     holder.onLease({
@@ -112,10 +115,26 @@ class OfflineScheduler {
     await Promise.all([...this.running.values()].map(({ ended }) => ended));
   }
 
-  private onRecord({ vm }: ObjectRecord): void {
+  private onBadBlock(block: BadBlock): void {
+    const { self, directory, isStoreReachable } = this.options;
+    const disk = directory.disk(block.object);
+    const vm = disk && directory.namespace(disk.vm);
+    if (vm === null || firstReachableVoter(vm, isStoreReachable) !== self) return;
+    this.badBlocks.add(block);
+    this.pending.add(vm.vm);
+    this.backoffs.delete(vm.vm);
+  }
+
+  private hasBadBlocks({ id }: DiskRecord): boolean {
+    return this.badBlocks.countOf(id) > 0;
+  }
+
+  private onRecord({ vm, id, kind }: ObjectRecord): void {
+    if (kind === 'tombstone') this.badBlocks.forget(id);
     const { directory, relocations } = this.options;
     const record = directory.namespace(vm);
-    const needsWork = (disk: DiskRecord) => isDegraded(disk) || relocations.hasLeavingReplica(disk);
+    const needsWork = (disk: DiskRecord) =>
+      this.hasBadBlocks(disk) || isDegraded(disk) || relocations.hasLeavingReplica(disk);
     this.idleVms.update(vm, record);
     if (record === null) {
       this.pending.delete(vm);
@@ -206,8 +225,8 @@ class OfflineScheduler {
     if (isBackedOff && backoff.fingerprint === this.fingerprintOf(vm)) return false;
     const isAbandoned = this.idleVms.isLockAbandoned(vm);
     if (vm.lock.holder !== null && !isAbandoned) return false;
-    const first = votersOf(vm).find(({ host, store }) => isStoreReachable(host, store));
-    return first?.host === self && (isAbandoned || this.canRepair(vm));
+    const isResponsible = firstReachableVoter(vm, isStoreReachable) === self;
+    return isResponsible && (isAbandoned || this.canRepair(vm));
   }
 
   private canRepair(vm: NamespaceRecord): boolean {
@@ -216,14 +235,16 @@ class OfflineScheduler {
     return (
       objectAccessibility(vm, isStoreReachable).accessible &&
       disksOf(directory, vm).some(
-        (disk) => hasWork(options, disk) && objectAccessibility(disk, isStoreReachable).accessible,
+        (disk) =>
+          (hasWork(options, disk) || this.hasBadBlocks(disk)) &&
+          objectAccessibility(disk, isStoreReachable).accessible,
       )
     );
   }
 
   private begin(vm: NamespaceRecord): void {
     const { clock, log } = this.options;
-    const session = new OfflineSession(this.options, () => this.isStopped);
+    const session = new OfflineSession(this.options, this.badBlocks, () => this.isStopped);
     let end = () => {};
     const ended = new Promise<void>((resolve) => {
       end = resolve;

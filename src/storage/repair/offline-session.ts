@@ -13,6 +13,7 @@ import type { OpenDisk } from '../disk/open-disk.ts';
 import type { DisksInRepair, ServedDisks } from '../export/served-disks.ts';
 import type { Locks } from '../lock/locks.ts';
 import type { Absence } from './absence.ts';
+import type { BadBlocks } from './bad-blocks.ts';
 import { hasPolicyLayout } from './layout-step.ts';
 import type { Relocations } from './relocation/relocations.ts';
 
@@ -41,9 +42,11 @@ export class OfflineSession {
   /** Somebody else wants the lock, or it is lost. */
   isInterrupted = false;
   private readonly options: SessionOptions;
+  private readonly badBlocks: BadBlocks;
   private readonly isStopped: () => boolean;
 
-  constructor(options: SessionOptions, isStopped: () => boolean) {
+  constructor(options: SessionOptions, badBlocks: BadBlocks, isStopped: () => boolean) {
+    this.badBlocks = badBlocks;
     this.options = options;
     this.isStopped = isStopped;
     this.startedAtMs = options.clock.now();
@@ -57,9 +60,12 @@ export class OfflineSession {
     this.epoch = epoch;
     let open: DisksInRepair | null = null;
     try {
-      if (!this.isInterrupted && disksOf(directory, vm).some((disk) => hasWork(options, disk))) {
+      const needsRepair = (disk: DiskRecord) =>
+        hasWork(options, disk) || this.badBlocks.countOf(disk.id) > 0;
+      if (!this.isInterrupted && disksOf(directory, vm).some(needsRepair)) {
         log.info(`repairing powered-off VM ${vm.name}`, { epoch });
         open = await disks.openForRepair(vm, epoch);
+        await this.repairBadBlocks(open.disks);
         await this.waitForRepair(vm.vm, open.disks);
       }
     } finally {
@@ -67,6 +73,20 @@ export class OfflineSession {
       await locks.unlock(vm.vm, epoch).catch((error: unknown) => {
         log.debug(`cannot release the lock of ${vm.name} yet: ${asHoldfastError(error).message}`);
       });
+    }
+  }
+
+  /** The disks show no end of these reads, so they get some time before and after: for a reconciliation, and to mark what
+   * they repair as dirty. */
+  private async repairBadBlocks(open: readonly OpenDisk[]): Promise<void> {
+    const { clock, timings } = this.options;
+    if (open.every(({ object }) => this.badBlocks.countOf(object) === 0)) return;
+    const stepMs = timings.heartbeatIntervalMs / 5;
+    const restMs = timings.resyncRetryMs;
+    for (let idleMs = -restMs; idleMs < restMs; idleMs += stepMs) {
+      if (this.isInterrupted || this.isStopped()) return;
+      if (idleMs >= 0 && open.some((disk) => this.badBlocks.repairSome(disk))) idleMs = 0;
+      await pause(clock, stepMs);
     }
   }
 

@@ -1,5 +1,7 @@
 // Wires the components on this host's devices, and the creation, removal, metadata and watches of VMs.
 
+import { typedPeer } from '../../peer/typed-peer.ts';
+import type { ComponentMessages } from '../block/messages.ts';
 import { createComponentStore } from '../component/store.ts';
 import { defaultThresholds } from '../devices/fullness.ts';
 import { deviceWith } from '../devices/report.ts';
@@ -12,6 +14,7 @@ import { createMetadata } from '../objects/metadata.ts';
 import { VmRemover } from '../objects/remove.ts';
 import { Watches } from '../objects/watches.ts';
 import { availableBytesOn, lessAwaited } from '../placement/offers.ts';
+import { firstReachableVoter } from '../repair/idle-vms.ts';
 import type { WithViews } from './views.ts';
 
 export type WithVmObjects = ReturnType<typeof addVmObjects>;
@@ -98,10 +101,12 @@ function wireComponents({ options, peer, clock, log, timings, emit, ...parts }: 
     scrubs: parts.scrubs,
     scrubIntervalMs: timings.scrubIntervalMs,
     timeoutMs: timings.componentTimeoutMs,
-    onBadBlock(object, text) {
-      const vm = directory.disk(object)?.vm;
+    onBadBlock(block, text) {
+      const vm = directory.disk(block.object)?.vm;
       const namespace = vm === undefined ? null : directory.namespace(vm);
-      emit('storage.badBlock', text, namespace ?? undefined);
+      if (text !== null) emit('storage.badBlock', text, namespace ?? undefined);
+      const repairer = namespace && firstReachableVoter(namespace, parts.isReachable);
+      if (repairer) typedPeer<ComponentMessages>(peer).send(repairer, 'component.bad', block);
     },
     isDeleted: (object) => directory.isDeleted(object),
     diskOf(object) {

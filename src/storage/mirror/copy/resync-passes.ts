@@ -15,7 +15,7 @@ import type { JobOptions, RepairBudget, Turn } from './repair-budget.ts';
 const maxPasses = 3;
 const pauseMs = 5000;
 /** A shorter copy is over before an estimate of it would be of use. */
-const minEstimatedRegions = 1024;
+const minEstimatedBytes = 1024 * 1024 * 1024;
 /** The target is flushed after so many bytes. A sync delays the guests on its device by as much as it has to write. */
 const flushAfterBytes = { idle: 32 * 1024 * 1024, yielding: 1024 * 1024 };
 
@@ -60,13 +60,16 @@ export class ResyncPasses {
   /** A rebuild has all regions of its disk before it, but those of a thin disk are mostly holes. */
   async #estimate(): Promise<void> {
     const { clock, regions, sizeBytes, meter, emptyBytes, isWanted } = this.#options;
-    const from = (regions.next(0) ?? 0) * limits.regionBytes;
-    const isAllOfTheRest = regions.size * limits.regionBytes >= 0.9 * (sizeBytes - from);
-    if (regions.size < minEstimatedRegions || !isAllOfTheRest) return;
-    const query: EmptyQuery = (offset, length, done) =>
-      isWanted() && !this.#isOver ? emptyBytes(from + offset, length, done) : done(length);
-    const rest = { sizeBytes: sizeBytes - from, emptyBytes: query };
-    meter.expect(await estimateDataBytes(clock, rest, limits.regionBytes));
+    const { regionBytes } = limits;
+    if (meter.get().bytesLeft < minEstimatedBytes) return;
+    const query: EmptyQuery = (offset, length, done) => {
+      const next = regions.next(Math.floor(offset / regionBytes));
+      if (next === null || this.#isOver || !isWanted()) done(length);
+      else if (next * regionBytes > offset) done(next * regionBytes - offset);
+      else emptyBytes(offset, length, done);
+    };
+    meter.isEstimating = true;
+    meter.expect(await estimateDataBytes(clock, { sizeBytes, emptyBytes: query }, regionBytes));
   }
 
   /** `done` is not called once the work is no longer wanted. The last copies are not flushed. */

@@ -57,6 +57,10 @@ export function placeDrained(
     const present = staying.filter(({ host }) => holding.has(host) && host !== leaving.host);
     return placeAnother([...able, ...present], holding, leaving.sizeBytes, shape);
   }
+  if (hosts.every(({ host }) => host !== leaving.host)) {
+    const text = `its replica is on ${leaving.host}, which is unreachable, and no other host can take it`;
+    throw new HoldfastError('no-capacity', text);
+  }
   const [best] = [...home, ...others]
     .map((one) => ({ host: one.host, bytes: largestFit(one, shape) }))
     .sort((a, b) => b.bytes - a.bytes);
