@@ -204,7 +204,8 @@ describe('a disk with a replica away', () => {
     const { world } = disk;
     // The guest's write reaches the target at once, and the copy reads the source before it has landed there.
     for (const host of [1, 2])
-      world.disk(disk.host(host)).latencyMs = ({ kind }) => (kind === 'read' ? 100 : 300);
+      world.disk(disk.host(host)).latencyMs = ({ kind, file }) =>
+        file.endsWith('.head') ? 300 : kind === 'read' ? 100 : 0.1;
     world.startHost(disk.host(3));
     await world.clock.until(() => world.trace.some((line) => line.includes('Resyncing')));
     await disk.run(50);
