@@ -202,6 +202,7 @@ describe('a disk with a replica away', () => {
   it('keeps a write to a piece that is being copied', async () => {
     const disk = await degraded();
     const { world } = disk;
+    await disk.run(1000);
     // The guest's write reaches the target at once, and the copy reads the source before it has landed there.
     for (const host of [1, 2])
       world.disk(disk.host(host)).latencyMs = ({ kind, file }) =>
