@@ -41,7 +41,9 @@ export class Resyncer {
       target.transition('reconcile');
       reconciling.add(target);
     }
-    mirror.reconcile(regions, inSyncSet, () => {
+    const { state } = this;
+    const isWanted = () => !state.isClosed && !state.isSuspended && state.mirrors.includes(mirror);
+    mirror.reconcile(regions, inSyncSet, { budget: state.options.budget, isWanted }, () => {
       // This includes the source, because another replica may have taken its place.
       for (const replica of inSyncSet) {
         reconciling.delete(replica);

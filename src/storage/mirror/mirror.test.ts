@@ -6,6 +6,7 @@ import { HoldfastError } from '../../model/errors.ts';
 import { limits } from '../../model/limits.ts';
 import { LinkedList } from '../../model/primitives/linked-list.ts';
 import { RegionSet } from '../block/region-set.ts';
+import { RepairBudget } from './copy/repair-budget.ts';
 import { Mirror } from './mirror.ts';
 import type { Replica } from './replica.ts';
 
@@ -32,6 +33,8 @@ function alone(): { mirror: Mirror; flushed: () => void } {
   return { mirror, flushed: () => flushes.splice(0).forEach((landed) => landed()) };
 }
 
+const options = () => ({ budget: new RepairBudget(new VirtualClock()), isWanted: () => true });
+
 function mirrorOf(replicas: Replica[]): Mirror {
   return new Mirror(replicas, {
     clock: new VirtualClock(),
@@ -46,7 +49,7 @@ it('opens any number of regions where no copy is behind', () => {
   const { mirror, flushed } = alone();
   const regions = Array.from({ length: 50_000 }, (_, index) => index);
   const did: string[] = [];
-  mirror.reconcile(RegionSet.of(regions), [], () => did.push('reconciled'));
+  mirror.reconcile(RegionSet.of(regions), [], options(), () => did.push('reconciled'));
   mirror.read(49_999 * limits.regionBytes, 4096, () => did.push('read'));
   mirror.read(50_000 * limits.regionBytes, 4096, () => did.push('read elsewhere'));
   expect(did).toEqual(['read elsewhere']);
@@ -58,7 +61,7 @@ it('closes many regions without comparing each with all others', () => {
   const { mirror, flushed } = alone();
   const compared = vi.spyOn(LinkedList.prototype, 'after');
   const scattered = Array.from({ length: 1000 }, (_, index) => 3 * index);
-  mirror.reconcile(RegionSet.of(scattered), [], () => {});
+  mirror.reconcile(RegionSet.of(scattered), [], options(), () => {});
   flushed();
   expect(compared.mock.calls.length).toBeLessThan(scattered.length);
   compared.mockRestore();
@@ -99,7 +102,7 @@ it('makes copies equal though the source fails while it is read block by block',
   };
   const replicas = [source, second, third] as unknown as Replica[];
   const done = vi.fn<() => void>();
-  mirrorOf(replicas).reconcile(RegionSet.of([0]), replicas, done);
+  mirrorOf(replicas).reconcile(RegionSet.of([0]), replicas, options(), done);
   expect(done).toHaveBeenCalledOnce();
   expect(third.content).toEqual(second.content);
 });
@@ -107,7 +110,7 @@ it('makes copies equal though the source fails while it is read block by block',
 it('lets a request through when all of its regions are open', () => {
   const { mirror, flushed } = alone();
   const read = vi.fn<() => void>();
-  mirror.reconcile(RegionSet.of([1, 2, 4]), [], () => {});
+  mirror.reconcile(RegionSet.of([1, 2, 4]), [], options(), () => {});
   mirror.read(0, 5 * limits.regionBytes, read);
   expect(read).not.toHaveBeenCalled();
   flushed();

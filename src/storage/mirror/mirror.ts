@@ -10,7 +10,7 @@ import { HoleSkipper } from '../block/hole-skipper.ts';
 import { regionRange } from '../block/piece-map.ts';
 import type { RegionSet } from '../block/region-set.ts';
 import { ClosedRegions } from './closed-regions.ts';
-import { Reconciliation } from './copy/reconciliation.ts';
+import { Reconciliation, type ReconciliationOptions } from './copy/reconciliation.ts';
 import { type ResyncOptions, resync } from './copy/replica-resync.ts';
 import type { Stripe } from './copy/stripe.ts';
 import { DirtyRegions } from './dirty-regions.ts';
@@ -250,8 +250,13 @@ export class Mirror {
   }
 
   /** See `Reconciliation`. */
-  reconcile(regions: RegionSet, inSyncSet: readonly Replica[], done: () => void): void {
-    new Reconciliation(this.stripe, regions, inSyncSet, done).begin();
+  reconcile(
+    regions: RegionSet,
+    inSyncSet: readonly Replica[],
+    options: ReconciliationOptions,
+    done: () => void,
+  ): void {
+    new Reconciliation(this.stripe, regions, inSyncSet, options, done).begin();
   }
 
   /** See `resync`. */

@@ -1,20 +1,28 @@
 // Makes the in-sync replicas equal and durable in the regions where the last writer may have left them otherwise. The
 // regions are closed to requests at once, before the first request comes. Each is opened when all replicas durably hold
-// what the source holds. Many are copied at a time, so that their flushes share one sync of the device.
+// what the source holds. Many are copied at a time, so that their flushes share one sync of the device. Those that no
+// request waits for are copied within the host's budget for repair.
 
 import { HoleSkipper } from '../../block/hole-skipper.ts';
-import { PieceMap } from '../../block/piece-map.ts';
+import { lengthOf, PieceMap } from '../../block/piece-map.ts';
 import type { RegionSet } from '../../block/region-set.ts';
 import { emptyOnAll } from '../empty-query.ts';
 import type { Replica } from '../replica.ts';
 import { isBehind } from '../replica-states.ts';
 import { flushAll } from '../to-all.ts';
 import { copyRanges } from './range-copy.ts';
+import type { RepairBudget, Turn } from './repair-budget.ts';
 import type { Stripe } from './stripe.ts';
 import { askForPieces } from './written-pieces.ts';
 
-/** Regions in flight. Those that a request waits for have room of their own. */
-const maxCopies = { inOrder: 16, withWanted: 48 };
+/** Regions in flight. */
+const maxCopies = 64;
+
+export interface ReconciliationOptions {
+  readonly budget: RepairBudget;
+  /** False once the disk is closed. */
+  readonly isWanted: () => boolean;
+}
 
 export class Reconciliation {
   readonly #stripe: Stripe;
@@ -26,15 +34,27 @@ export class Reconciliation {
   readonly #left: RegionSet;
   readonly #pieces = new PieceMap();
   readonly #holes: HoleSkipper;
+  readonly #turn: Turn;
   #position = 0;
   #copies = 0;
-  /** The pieces or the holes are being asked for. */
+  /** The pieces, the holes or a turn are being asked for. */
   #isAsking = true;
   #isFlushed = false;
   #isAdvancing = false;
   #isOver = false;
 
-  constructor(stripe: Stripe, regions: RegionSet, replicas: readonly Replica[], done: () => void) {
+  constructor(
+    stripe: Stripe,
+    regions: RegionSet,
+    replicas: readonly Replica[],
+    { budget, isWanted }: ReconciliationOptions,
+    done: () => void,
+  ) {
+    // Only the source serves reads meanwhile.
+    this.#turn = budget.addJob({
+      isWanted: () => !this.#isOver && isWanted(),
+      inSyncReplicas: () => 1,
+    });
     this.#stripe = stripe;
     this.#regions = regions;
     this.#replicas = replicas;
@@ -89,23 +109,32 @@ export class Reconciliation {
 
   /** Returns false if nothing can begin now. */
   #beginNext(): boolean {
-    if (this.#copies >= maxCopies.withWanted) return false;
+    if (this.#copies >= maxCopies) return false;
     const wanted = this.#stripe.closed.wanted(this.#left);
     if (wanted !== null) {
       this.#copy(wanted);
       return true;
     }
-    if (this.#isAsking || this.#copies >= maxCopies.inOrder) return false;
+    if (this.#isAsking) return false;
     const region = this.#left.next(this.#position);
     if (region === null) return false;
     this.#isAsking = true;
     this.#holes.skipRegions(this.#left, region, this.#stripe.sizeBytes(), (count) => {
-      this.#isAsking = false;
       if (this.#isOver) return;
-      this.#position = region + Math.max(1, count);
-      if (count > 0) this.#openEmpty(region, region + count);
-      else if (this.#left.has(region)) this.#copy(region);
-      this.#advance();
+      const next = () => {
+        this.#isAsking = false;
+        this.#position = region + Math.max(1, count);
+        this.#advance();
+      };
+      if (count > 0) {
+        this.#openEmpty(region, region + count);
+        return next();
+      }
+      this.#turn(lengthOf(this.#pieces.ranges(region, this.#stripe.sizeBytes())), (ended) => {
+        if (this.#left.has(region)) this.#copy(region, ended);
+        else ended();
+        next();
+      });
     });
     return true;
   }
@@ -120,7 +149,7 @@ export class Reconciliation {
     }
   }
 
-  #copy(region: number): void {
+  #copy(region: number, ended: () => void = () => {}): void {
     const stripe = this.#stripe;
     const ranges = this.#pieces.ranges(region, stripe.sizeBytes());
     this.#left.delete(region);
@@ -128,6 +157,7 @@ export class Reconciliation {
     copyRanges(stripe, ranges, this.#replicas, 'reconciliation', () => {
       this.#copies -= 1;
       stripe.closed.open(region);
+      ended();
       this.#advance();
     });
   }

@@ -58,14 +58,14 @@ it('copies a piece that only the evicted source of the reconciliation had marked
   const queue: (() => void)[] = [];
   second.queue = queue;
   mirror.markDirty(RegionSet.of([0]));
-  mirror.reconcile(RegionSet.of([0]), replicas.slice(0, 2), () => {});
-  [source.state, second.state, returning.state] = ['absent', 'inSync', 'syncing'];
   const options = {
     isWanted: () => true,
     budget: new RepairBudget(clock),
     onPlanned: (bytes: number) => new ProgressMeter(clock, bytes),
     keepEveryMs: 2000,
   };
+  mirror.reconcile(RegionSet.of([0]), replicas.slice(0, 2), options, () => {});
+  [source.state, second.state, returning.state] = ['absent', 'inSync', 'syncing'];
   const done = vi.fn<() => void>();
   mirror.resync(mirror.dirtyRegions(), replicas[2] as Replica, options, done);
   for (const land of queue) land();
