@@ -152,6 +152,17 @@ groups:
             `holdfast object list --problems` shows what is missing and the progress of repairs. Stop no further host
             until they are finished.
 
+      - alert: HoldfastDataUnreadable
+        expr: max by (job) (holdfast_unreadable_bytes) > 0
+        for: 2m
+        labels:
+          severity: critical
+        annotations:
+          summary: No replica can read {{ $value | humanize1024 }}B of the disks' data
+          runbook: >-
+            `holdfast cluster status` names the disks. Restore their VMs from backups, or overwrite the blocks from
+            their guests.
+
       - alert: HoldfastDeviceFailed
         expr: max by (job, host, device) (holdfast_device_failed) == 1
         for: 2m

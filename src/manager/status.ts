@@ -94,6 +94,7 @@ export function createStatus(context: VmContext) {
           isShutDown: context.settings.get('shutdown') !== null,
           status,
           vms,
+          damaged: context.storage.damagedDisks(),
           violations: ha.migrations.violations(),
           schedules: scheduleInfos(context),
           caKeyHolders: context.caKeyHolders(),

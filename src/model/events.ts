@@ -146,7 +146,8 @@ export const eventTypes = {
   'storage.available': 'A host can use a Ceph storage again.',
   'storage.badBlock': 'A block on a device does not match its checksum.',
   'storage.repaired': 'Bad blocks of a replica were rewritten from another replica.',
-  'storage.unreadable': 'No replica has a good copy of a block.',
+  'storage.unreadable':
+    'No replica has a good copy of a block. Further blocks of the same pass get no event.',
   'storage.voterReplaced': 'A voter of an object was replaced by another host.',
   'backup.created': 'A backup of a VM is complete.',
   'backup.failed': 'A backup of a VM has failed or was cancelled. Earlier backups are intact.',

@@ -137,6 +137,15 @@ export interface NamespaceRecord extends RecordBase {
   readonly optional?: readonly ObjectId[];
 }
 
+/** The blocks of a disk that its writer could not read from any in-sync replica. */
+export interface Unreadable {
+  readonly bytes: number;
+  /** Offsets on the disk, and lengths. If there are many, a range may include good blocks. */
+  readonly ranges: readonly (readonly [number, number])[];
+  /** The devices that have, or recently had, a replica of the disk. */
+  readonly stores: readonly StoreId[];
+}
+
 export interface DiskRecord extends RecordBase {
   readonly kind: 'disk';
   /** `disk0`, `disk1`, ... */
@@ -151,6 +160,8 @@ export interface DiskRecord extends RecordBase {
   readonly overcommitted?: true;
   /** Its creator chose its hosts, so it is never rebalanced. From feature level 2. */
   readonly pinned?: true;
+  /** Only a report. Releases before 0.5.0 keep it as it is. */
+  readonly unreadable?: Unreadable;
   readonly fence: Fence;
 }
 

@@ -23,6 +23,7 @@ export const warningCodes = [
   'scrub-overdue',
   'scrub-failing',
   'device-draining',
+  'disk-unreadable',
   'storage-unavailable',
   'storage-unreachable',
   'vm-inaccessible',

@@ -187,6 +187,7 @@ function inventoryApi({ self, directory, hostViews, objectViews }: StoreParts): 
     hosts: () => hostViews.hosts(),
     objects: (vm) => objectViews.ofVm(requireVm(directory, vm, self)),
     object: (object) => objectViews.object(object),
+    damagedDisks: () => objectViews.damagedDisks(),
   };
 }
 

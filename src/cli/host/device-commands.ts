@@ -4,6 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { type Command, Option } from '@commander-js/extra-typings';
 import { mainDeviceName } from '../../model/device.ts';
 import { roundSize } from '../../model/quantities.ts';
+import { afterDrainFix, unreadableText } from '../../model/text/unreadable-text.ts';
 import type { DeviceDrainReply } from '../../schema/cluster/devices.ts';
 import { progressLine } from '../maintenance/drain-progress.ts';
 import { AlreadyReported } from '../shell/failure.ts';
@@ -63,7 +64,7 @@ function addDrain(host: Command, session: Session): void {
       ]),
     )
     .note(
-      'A replica leaves only when its successor is in sync. The command waits until the device is empty. If all that is left is blocked, it says why and exits with status 1. The drain continues even then, and after Ctrl-C and reboots.',
+      'A replica leaves only when its successor is in sync. The command waits until the device is empty. If all that is left is blocked, or a disk has blocks that no replica can read, it says why and exits with status 1. The drain continues even then, and after Ctrl-C and reboots.',
     )
     .examples(
       'holdfast host drain-device h1 /mnt/nvme1',
@@ -78,7 +79,8 @@ function addDrain(host: Command, session: Session): void {
       const begun = await session.call(`PUT ${route}`, { ...target, body: { force } });
       const status = wait ? await untilSettled(session, begun) : begun;
       show(status);
-      if (wait && status.state !== 'drained') throw new AlreadyReported();
+      const isWell = status.state === 'drained' && status.unreadable.length === 0;
+      if (wait && !isWell) throw new AlreadyReported();
     });
 }
 
@@ -107,8 +109,13 @@ async function untilSettled(session: Session, begun: DeviceDrainReply): Promise<
 }
 
 function statusText(io: Io, status: DeviceDrainReply): string {
-  const { host, device, state, replicas, bytesLeft } = status;
+  const { host, device, state, replicas, bytesLeft, unreadable } = status;
   const what = `The device ${device} of ${host}`;
+  const loss =
+    unreadable.length === 0
+      ? ''
+      : `${io.style('red', 'Data is lost')}: ${unreadableText(unreadable)}.\n`;
+  if (state === 'drained' && loss !== '') return `${what} is drained.\n${loss}${afterDrainFix}\n`;
   if (state === 'drained') {
     const next =
       device === mainDeviceName
@@ -119,8 +126,8 @@ function statusText(io: Io, status: DeviceDrainReply): string {
   const count = counted(replicas.length, 'replica');
   const summary =
     state === 'none'
-      ? `${what} is not being drained, and holds ${count}.\n`
-      : `${what} is being drained: ${count} left, at most ${roundSize(bytesLeft)} to copy.\n`;
+      ? `${what} is not being drained, and holds ${count}.\n${loss}`
+      : `${what} is being drained: ${count} left, at most ${roundSize(bytesLeft)} to copy.\n${loss}`;
   const listed = replicas.filter((one) => state !== 'none' || one.state === 'blocked');
   if (listed.length === 0) return summary;
   const rows = listed.map((one) => [

@@ -31,7 +31,7 @@ export interface DiskEntry {
   /** The hosts with a replica. */
   readonly hosts: readonly string[];
   /** `unknown`: the answering host has no record of the disk. */
-  readonly state: 'ok' | 'degraded' | 'inaccessible' | 'unknown' | null;
+  readonly state: 'ok' | 'degraded' | 'damaged' | 'inaccessible' | 'unknown' | null;
   readonly problems: readonly string[];
   readonly path: string | null;
   readonly format: string | null;
@@ -93,6 +93,7 @@ function imageFields(
 function stateOf(object: ObjectReply | undefined): DiskEntry['state'] {
   if (object === undefined) return 'unknown';
   if (!object.accessible.accessible) return 'inaccessible';
+  if (object.unreadableBytes > 0) return 'damaged';
   return object.problems.length === 0 ? 'ok' : 'degraded';
 }
 
@@ -125,5 +126,5 @@ function noteText(disk: DiskEntry): string {
 
 function stateText(io: Io, { state }: DiskEntry): string {
   if (state === null || state === 'ok') return state ?? '-';
-  return io.style(state === 'inaccessible' ? 'red' : 'yellow', state);
+  return io.style(state === 'inaccessible' || state === 'damaged' ? 'red' : 'yellow', state);
 }

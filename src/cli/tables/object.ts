@@ -8,6 +8,8 @@ import { columns, pairs } from '../shell/tables.ts';
 import { counted } from '../shell/texts.ts';
 import { failures } from './policy.ts';
 
+const maxRanges = 8;
+
 export function objectTable(io: Io, objects: readonly ObjectReply[], problems: boolean): string {
   if (objects.length === 0) {
     return problems ? 'All objects comply with their policies.\n' : 'There are no objects.\n';
@@ -41,6 +43,7 @@ export function objectText(io: Io, object: ObjectReply): string {
     ['Accessible', accessible.accessible ? 'yes' : io.style('red', `no: ${accessible.text}`)],
     ['In sync', object.inSync.join(' ') || '-'],
     ...(object.resync === null ? [] : [['Resync', resyncText(object.resync)] as const]),
+    ...(object.unreadableBytes > 0 ? [['Unreadable', unreadableText(object)] as const] : []),
     ['Compliant', problems.length === 0 ? 'yes' : io.style('yellow', `no: ${problems.join('; ')}`)],
   ]);
   const mirrors = mirrorBranches(io, object.components);
@@ -78,6 +81,12 @@ function mirrorBranches(io: Io, components: readonly Part[]): Branch[] {
       })),
     }),
   );
+}
+
+function unreadableText({ unreadableRanges: ranges }: ObjectReply): string {
+  const listed = ranges.slice(0, maxRanges).map((one) => `${one.length} bytes at ${one.offset}`);
+  if (ranges.length > maxRanges) listed.push(`${ranges.length - maxRanges} more with --json`);
+  return listed.join(', ');
 }
 
 function resyncText(resync: NonNullable<ObjectReply['resync']>): string {
@@ -120,8 +129,9 @@ function replicas(object: ObjectReply): string {
   return `${whole.length} of ${replicaCount(object.policy)}`;
 }
 
-function stateText(io: Io, { accessible, problems }: ObjectReply): string {
+function stateText(io: Io, { accessible, problems, unreadableBytes }: ObjectReply): string {
   if (!accessible.accessible) return io.style('red', 'inaccessible');
+  if (unreadableBytes > 0) return io.style('red', 'damaged');
   return problems.length === 0 ? 'ok' : io.style('yellow', 'degraded');
 }
 

@@ -2,6 +2,7 @@
 
 import { roundSize } from '../../model/quantities.ts';
 import { protectionWithReason } from '../../model/text/state-words.ts';
+import { unreadableFix, unreadableText } from '../../model/text/unreadable-text.ts';
 import { type HostAffinity, separateLabels } from '../../model/vm/vm.ts';
 import type { VmDetailReply, VmReply } from '../../schema/vm/vm.ts';
 import type { Io } from '../shell/io.ts';
@@ -90,6 +91,14 @@ export function vmText(io: Io, vm: VmDetailReply, memoryUse: string | null = nul
     ['Protection', protectionText(io, vm)],
     ['Accessible', vm.accessible ? 'yes' : io.style('red', 'no')],
     ...redundancyRows(vm),
+    ...(vm.unreadable === undefined
+      ? []
+      : [
+          [
+            'Lost data',
+            `${io.style('red', unreadableText(vm.unreadable))}. ${unreadableFix}`,
+          ] as const,
+        ]),
     ['Lock epoch', vm.epoch],
     ['CPUs', spec.cpus],
     ['Memory', roundSize(spec.memoryBytes)],
@@ -191,6 +200,7 @@ function noteText(vm: VmReply): string {
       : `migrating to ${vm.migration.to}: ${phaseText(vm.migration)}`;
   const notes = [
     migrating,
+    vm.unreadable === undefined ? null : `damaged: ${unreadableText(vm.unreadable)}`,
     errorOf(vm) ?? vm.note ?? pending,
     word === null ? null : `${word}: ${vm.redundancy.text}`,
   ];

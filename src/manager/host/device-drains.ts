@@ -135,6 +135,10 @@ export class DeviceDrains {
       since: drain?.since ?? null,
       bytesLeft: replicas.reduce((sum, { bytesLeft }) => sum + bytesLeft, 0),
       replicas,
+      unreadable: storage
+        .damagedDisks()
+        .filter(({ stores }) => store !== null && stores.includes(store))
+        .map(({ disk, bytes }) => ({ disk, bytes })),
     };
   }
 }

@@ -27,6 +27,7 @@ export interface ObjectTotals {
   readonly resyncing: number;
   readonly resyncBytesLeft: number;
   readonly resyncBytesPerSecond: number;
+  readonly unreadableBytes: number;
 }
 
 /** Something that has ended on this host, and whose duration belongs in a histogram. */

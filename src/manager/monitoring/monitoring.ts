@@ -104,7 +104,8 @@ export class HostMonitoring {
         totals.resyncBytesPerSecond += resync.bytesPerSecond;
       }
     });
-    return totals;
+    const damaged = this.#context.storage.damagedDisks();
+    return { ...totals, unreadableBytes: damaged.reduce((sum, { bytes }) => sum + bytes, 0) };
   }
 
   #measureGuests(): Promise<GuestMeasurement[]> {

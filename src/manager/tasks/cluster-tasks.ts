@@ -2,6 +2,7 @@
 
 import { HoldfastError, isError } from '../../model/errors.ts';
 import { isUpdating, stepTexts } from '../../model/ha/update.ts';
+import { afterDrainFix, unreadableText } from '../../model/text/unreadable-text.ts';
 import type { DeviceDrainReply } from '../../schema/cluster/devices.ts';
 import type {
   ClusterShutdownReply,
@@ -76,6 +77,10 @@ export function deviceDrainTask(
       if (isError(error, 'unknown-object')) return null; // it has been removed already
       throw error;
     });
+    if (status?.state === 'drained' && status.unreadable.length > 0) {
+      const text = `The device is drained, but data is lost: ${unreadableText(status.unreadable)}`;
+      throw new HoldfastError('bad-block', text, { todo: afterDrainFix });
+    }
     if (status === null || status.state === 'drained') return { host, device };
     if (status.state === 'none') throw new HoldfastError('stopped', 'The drain was cancelled');
     const { replicas, bytesLeft } = status;

@@ -144,8 +144,13 @@ export function diskPolicyTask(
     disk.object,
     { kind: 'disk.policy', title, vm, user, finalStep: 'the disk has its new policy' },
     async (task) => {
-      const { policy, problems, resync, next } = manager.object(disk.object);
-      if (problems.length === 0 && resync === null && next.length === 0) {
+      const { policy, problems, resync, next, unreadableBytes } = manager.object(disk.object);
+      // Unreadable blocks are one of the problems, and no policy ends that one.
+      if (
+        problems.length === (unreadableBytes > 0 ? 1 : 0) &&
+        resync === null &&
+        next.length === 0
+      ) {
         return { policy: policyText(policy) };
       }
       if (resync === null) task.progress(problems.join('; '));

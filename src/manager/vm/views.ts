@@ -109,6 +109,7 @@ export function createVmViews(context: HostContext, diskServices: DiskServices):
       protection: protectionOf(context, view, at, served !== null),
       accessible: view.accessible.accessible,
       redundancy: storage.redundancy(view.vm),
+      ...(view.unreadable.length === 0 ? {} : { unreadable: view.unreadable }),
       spec: view.spec,
       epoch: view.lock.epoch,
       note: noteOf(view, at, now, served),

@@ -6,14 +6,15 @@ import { blackHoleText } from '../../model/link-health.ts';
 import { roundSize } from '../../model/quantities.ts';
 import { scrubProblems, scrubProgressText } from '../../model/text/scrub-text.ts';
 import { hostStateText } from '../../model/text/state-words.ts';
+import { afterDrainFix, unreadableText } from '../../model/text/unreadable-text.ts';
 import type { Warning } from '../../model/warnings.ts';
+import type { DamagedDisk } from '../../storage/api/storage.ts';
 import type { ClusterStatus, HostInfo } from '../replies.ts';
 
-export function hostWarnings({
-  master,
-  answeredBy,
-  hosts,
-}: Pick<ClusterStatus, 'master' | 'answeredBy' | 'hosts'>): Warning[] {
+export function hostWarnings(
+  { master, answeredBy, hosts }: Pick<ClusterStatus, 'master' | 'answeredBy' | 'hosts'>,
+  damaged: readonly DamagedDisk[],
+): Warning[] {
   const warnings = hosts.flatMap((host) =>
     // What a host reported before it went down is out of date.
     isDown(host)
@@ -24,7 +25,7 @@ export function hostWarnings({
           ...devices(host),
           ...slowDevices(host),
           ...scrubs(host),
-          ...drainedDevices(host),
+          ...drainedDevices(host, damaged),
           ...emulating(host),
         ],
   );
@@ -114,9 +115,17 @@ function scrubs({ name, devices }: HostInfo): Warning[] {
   });
 }
 
-function drainedDevices({ name: host, devices }: HostInfo): Warning[] {
-  return devices.flatMap(({ name, drain }): Warning[] => {
+function drainedDevices(
+  { name: host, devices }: HostInfo,
+  damaged: readonly DamagedDisk[],
+): Warning[] {
+  return devices.flatMap(({ name, store, drain }): Warning[] => {
     if (drain === null) return [];
+    const lost = damaged.filter(({ stores }) => stores.some((one) => one === store));
+    if (drain === 'drained' && lost.length > 0) {
+      const text = `Device ${name} of ${host} is drained, but ${unreadableText(lost)}`;
+      return [{ code: 'device-draining', text, fix: afterDrainFix }];
+    }
     const command = `holdfast host drain-device ${host} ${name}`;
     const fix =
       drain === 'draining'

@@ -4,6 +4,7 @@
 import type { RuleViolation } from '../../ha/migration/api.ts';
 import type { HostId } from '../../model/ids.ts';
 import type { Warning } from '../../model/warnings.ts';
+import type { DamagedDisk } from '../../storage/api/storage.ts';
 import type { ScheduleInfo } from '../backup/schedules/api.ts';
 import { duplicateWarnings } from '../identity/duplicates.ts';
 import type { ClusterStatus } from '../replies.ts';
@@ -15,11 +16,13 @@ import { downtimeWarnings } from './maintenance.ts';
 import { processorWarnings } from './processors.ts';
 import { ruleWarnings } from './rules.ts';
 import { storageWarnings } from './storages.ts';
+import { unreadableWarnings } from './unreadable.ts';
 import { vmWarnings } from './vms.ts';
 
 export interface ClusterFacts {
   readonly status: Omit<ClusterStatus, 'warnings'>;
   readonly vms: readonly VmInfo[];
+  readonly damaged: readonly DamagedDisk[];
   readonly violations: readonly RuleViolation[];
   readonly schedules: readonly ScheduleInfo[];
   /** A `cluster shutdown` is in force. */
@@ -31,7 +34,8 @@ export interface ClusterFacts {
 /** Causes come before their effects. */
 const sources: readonly ((facts: ClusterFacts) => Warning[])[] = [
   ({ status, isShutDown }) => downtimeWarnings(status.hosts, isShutDown),
-  ({ status }) => hostWarnings(status),
+  ({ status, damaged }) => hostWarnings(status, damaged),
+  ({ damaged }) => unreadableWarnings(damaged),
   ({ status, vms }) => processorWarnings(status.hosts, vms),
   ({ status }) => storageWarnings(status.hosts),
   ({ status, vms }) => vmWarnings(vms, status.waiting),

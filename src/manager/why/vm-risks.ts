@@ -5,6 +5,7 @@ import { disarmedText } from '../../model/ha/disarm.ts';
 import { drainText } from '../../model/ha/drain.ts';
 import type { VmReason } from '../../model/monitoring/explanation.ts';
 import { roughDuration } from '../../model/text/rough-duration.ts';
+import { unreadableFix, unreadableText } from '../../model/text/unreadable-text.ts';
 import { checkDefaults } from '../../model/vm/service-checks.ts';
 import type { Finding } from '../../schema/monitoring/why.ts';
 import { byHand, finding, inspectHosts, run, sentence } from './finding.ts';
@@ -20,8 +21,9 @@ interface Risk {
 /** The gravest comes first. */
 export function risksOf(facts: VmFacts): Risk[] {
   const isRunning = facts.place?.guest.state === 'running';
-  if (!isRunning) return [...redundancy(facts), ...basicCpu(facts)];
+  if (!isRunning) return [...lostData(facts), ...redundancy(facts), ...basicCpu(facts)];
   return [
+    ...lostData(facts),
     ...service(facts),
     ...protection(facts),
     ...redundancy(facts),
@@ -33,6 +35,20 @@ export function risksOf(facts: VmFacts): Risk[] {
 
 function risk(clause: string | null, ...args: Parameters<typeof finding<VmReason>>): Risk[] {
   return [{ clause, finding: finding(...args) }];
+}
+
+function lostData({ view, ref }: VmFacts): Risk[] {
+  const [first] = view.unreadable;
+  if (first === undefined) return [];
+  const text = `It has lost data: ${unreadableText(view.unreadable)}`;
+  return risk('it has lost data', 'unreadable', text, {
+    next: 'Reads of these blocks fail until they are overwritten.',
+    object: `${view.name}/${first.disk}`,
+    actions: [
+      run('List the blocks', `object show ${ref}/${first.disk}`),
+      byHand(unreadableFix.slice(0, -1)),
+    ],
+  });
 }
 
 function service({ view, info, ref, disarmed }: VmFacts): Risk[] {

@@ -49,6 +49,7 @@ export const vmReasons = [
   'protection-pending',
   'degraded',
   'not-redundant',
+  'unreadable',
   'disk-detached',
   'basic-cpu',
   'superseded',

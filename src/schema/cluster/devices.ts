@@ -13,6 +13,7 @@ import {
   text,
   textOrNull,
 } from '../common.ts';
+import { UnreadableDiskSchema } from '../storage/object.ts';
 import { HostParamsSchema } from './cluster.ts';
 
 export const DeviceParamsSchema = closed({
@@ -61,6 +62,10 @@ export const DeviceDrainSchema = closed({
       }),
     ),
     'The replicas on the device. Before a drain, they show what it would meet.',
+  ),
+  unreadable: field(
+    Type.Array(UnreadableDiskSchema),
+    'The disks, as `VM/DISK`, that have or had a replica on the device and have lost data.',
   ),
 });
 export type DeviceDrainReply = Infer<typeof DeviceDrainSchema>;

@@ -26,6 +26,11 @@ export const ComponentSchema = closed({
   device: textOrNull('Device that stores it; null if the host has only one.'),
 });
 
+export const UnreadableDiskSchema = closed({
+  disk: text('Name of the disk.'),
+  bytes: integer('Bytes of it that no replica can read.'),
+});
+
 export const ObjectViewSchema = closed({
   object: text('Id of the object.'),
   vm: text('Id of its VM.'),
@@ -63,7 +68,14 @@ export const ObjectViewSchema = closed({
     ),
     'Progress of a running resync.',
   ),
-  problems: texts('Why it does not comply with its policy; empty if it does.'),
+  unreadableBytes: integer('Bytes that no replica can read.'),
+  unreadableRanges: field(
+    Type.Array(
+      closed({ offset: integer('Offset on the disk, in bytes.'), length: integer('Bytes.') }),
+    ),
+    'Where they are. If they are in more than 128 places, a range may include good blocks.',
+  ),
+  problems: texts('Why it does not comply with its policy, or has lost data; otherwise empty.'),
 });
 
 export const ObjectInfoSchema = closed({

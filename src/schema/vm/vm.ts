@@ -18,7 +18,7 @@ import {
   texts,
 } from '../common.ts';
 import { StandbyMarkSchema } from '../standby/mark.ts';
-import { ObjectViewSchema } from '../storage/object.ts';
+import { ObjectViewSchema, UnreadableDiskSchema } from '../storage/object.ts';
 import { BootOrder, CloudInit, HardwareReply, NicReply } from './devices.ts';
 import { firmwareReply } from './firmware.ts';
 import { diskSettings, machineSettings, vmLabels } from './machine.ts';
@@ -160,6 +160,7 @@ export const VmInfoSchema = closed({
   protection: field(ProtectionStatus, 'Whether HA would restart it now.'),
   accessible: boolean('Whether the objects that it requires are accessible.'),
   redundancy: field(Redundancy, 'How safe its objects are, as the answering host sees them.'),
+  unreadable: optional(Type.Array(UnreadableDiskSchema), 'Its disks that have lost data, if any.'),
   spec: field(VmSpecSchema, 'Its definition, with pending changes applied.'),
   epoch: integer("Epoch of the VM's lock; it grows with each new holder."),
   note: textOrNull('What else there is to know, such as why it does not run.'),

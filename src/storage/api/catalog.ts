@@ -4,6 +4,7 @@
 import type { Epoch, HostId, VmId } from '../../model/ids.ts';
 import type { JsonValue } from '../../model/json.ts';
 import type { Lifecycle, Lock, NamespaceRecord } from '../../model/record.ts';
+import type { UnreadableDisk } from '../../model/text/unreadable-text.ts';
 import type { Boot, VmSpec } from '../../model/vm/vm.ts';
 import type { Accessibility } from './access.ts';
 
@@ -29,6 +30,8 @@ export interface VmView {
   readonly revision: number;
   /** Disks that its present guest was started without. */
   readonly detached: readonly string[];
+  /** Disks with blocks that no replica can read. */
+  readonly unreadable: readonly UnreadableDisk[];
 }
 
 /**

@@ -4,6 +4,7 @@
 import type { DeviceClass } from '../../model/device.ts';
 import type { ComponentId, HostId, ObjectId, StoreId, VmId } from '../../model/ids.ts';
 import type { StoragePolicy } from '../../model/policy.ts';
+import type { UnreadableDisk } from '../../model/text/unreadable-text.ts';
 import type { ScrubReport } from '../devices/report.ts';
 import type { Accessibility } from './access.ts';
 import type { Progress } from './progress.ts';
@@ -50,6 +51,10 @@ export interface ObjectView {
   readonly inSync: readonly ComponentId[];
   /** Progress of replicas that are being built or resynced; null: there are none, or no host reported any. */
   readonly resync: Progress | null;
+  /** What no replica can read, as far as anybody has tried. */
+  readonly unreadableBytes: number;
+  /** Where that is. If there are many ranges, each may include good blocks. */
+  readonly unreadableRanges: readonly { readonly offset: number; readonly length: number }[];
   /** What keeps the object from complying with its policy, one sentence each; empty: it complies. */
   readonly problems: readonly string[];
 }
@@ -100,7 +105,15 @@ export interface StorageHostView {
   readonly devices: readonly DeviceView[];
 }
 
+/** A disk, named `VM/DISK`, with blocks that no replica can read. */
+export interface DamagedDisk extends UnreadableDisk {
+  /** The devices that have, or recently had, a replica of it. */
+  readonly stores: readonly StoreId[];
+}
+
 export interface StorageInventory {
+  /** Of all VMs and images, by name. */
+  damagedDisks(): DamagedDisk[];
   hosts(): StorageHostView[];
   objects(vm: VmId): ObjectView[];
   object(object: ObjectId): ObjectView | null;

@@ -3,6 +3,7 @@
 
 import type { HoldfastError } from '../../model/errors.ts';
 import type { ComponentId, HostId } from '../../model/ids.ts';
+import { limits } from '../../model/limits.ts';
 import type { Blueprint, Component } from '../../model/record.ts';
 import type { RegionSet } from '../block/region-set.ts';
 import { Mirror } from '../mirror/mirror.ts';
@@ -10,6 +11,7 @@ import { Replica } from '../mirror/replica.ts';
 import type { ReplicaState } from '../mirror/replica-states.ts';
 import type { DiskState } from './disk-state.ts';
 import type { InSyncSet } from './in-sync-set.ts';
+import { diskOffset } from './stripe-map.ts';
 import { type Layout, layoutOf } from './target-layout.ts';
 
 export class LayoutBuilder {
@@ -17,8 +19,6 @@ export class LayoutBuilder {
   private readonly inSync: InSyncSet;
   /** Called when there are regions to be cleared later. */
   private readonly onDirty: () => void;
-  /** Bad blocks that were reported as unreadable. */
-  private readonly unreadable = new Set<string>();
 
   constructor(state: DiskState, inSync: InSyncSet, onDirty: () => void) {
     this.state = state;
@@ -48,7 +48,9 @@ export class LayoutBuilder {
           canUnmap: blueprint.thick !== true,
           mayBeEmpty,
           onDirty: this.onDirty,
-          onBadBlock: (offset, hosts, error) => this.onBadBlock(stripe, offset, hosts, error),
+          onBadBlock: (offset, hosts, error) =>
+            this.onBadBlock(layout, stripe, offset, hosts, error),
+          onReadable: (offset, length) => this.onReadable(layout, stripe, offset, length),
         }),
       );
     }
@@ -63,6 +65,7 @@ export class LayoutBuilder {
   ): Replica {
     const { fence, options } = this.state;
     const { peer, clock, timings } = options;
+    this.state.unreadable.stores.add(component.store);
     return new Replica(component, replicaState, {
       peer,
       clock,
@@ -83,28 +86,46 @@ export class LayoutBuilder {
 
   /** `error`: no replica has the block right. Null: it was repaired. */
   private onBadBlock(
+    layout: Layout,
     stripe: number,
     offset: number,
     hosts: readonly HostId[],
     error: HoldfastError | null,
   ): void {
-    const { mirrors, options } = this.state;
+    const { mirrors, options, unreadable } = this.state;
     const where = `${options.name}: the block at offset ${offset}${mirrors.length > 1 ? ` of stripe ${stripe}` : ''} on ${hosts.join(', ')}`;
     if (error === null) {
+      this.onReadable(layout, stripe, offset, limits.blockBytes);
       options.onEvent(
         'repaired',
         `${where} was corrupt or unreadable, and was repaired from another replica`,
       );
       return;
     }
-    const key = `${stripe}/${offset}`;
-    if (this.unreadable.has(key)) return; // whoever read it tries again
-    this.unreadable.add(key);
+    if (!unreadable.add(offsetOnDisk(layout, stripe, offset))) return;
     options.onEvent(
       'unreadable',
-      `${where} is corrupt or unreadable, and no other replica has it; reads fail until it is overwritten`,
+      `${where} is corrupt or unreadable, and no other replica has it; more may follow. Reads of such a block fail until it is overwritten`,
     );
   }
+
+  private onReadable(layout: Layout, stripe: number, offset: number, length: number): void {
+    const { unreadable } = this.state;
+    if (unreadable.isEmpty) return;
+    const { blockBytes } = limits;
+    const { stripeBytes } = layout.blueprint;
+    // A partial write leaves a bad block bad.
+    const end = Math.floor((offset + length) / blockBytes) * blockBytes;
+    for (let at = Math.ceil(offset / blockBytes) * blockBytes; at < end; ) {
+      const bytes = Math.min(end - at, stripeBytes - (at % stripeBytes));
+      unreadable.delete(offsetOnDisk(layout, stripe, at), bytes);
+      at += bytes;
+    }
+  }
+}
+
+function offsetOnDisk({ mirrors, blueprint }: Layout, stripe: number, offset: number): number {
+  return diskOffset(mirrors.length, blueprint.stripeBytes, stripe, offset);
 }
 
 /** Settles regions of a replica whose daemon was restarted, and which does not know for certain what it holds there. */

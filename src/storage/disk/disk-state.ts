@@ -11,6 +11,7 @@ import type { Replica } from '../mirror/replica.ts';
 import type { DiskOptions } from './open-disk.ts';
 import type { DiskIo } from './striped-io.ts';
 import { type Layout, layoutOf, type TargetLayout } from './target-layout.ts';
+import { UnreadableBlocks } from './unreadable-blocks.ts';
 
 /** `meter` is null until it is known what the replica has missed. */
 export interface ResyncAttempt {
@@ -34,6 +35,7 @@ export class DiskState {
   /** The resyncs in progress. */
   readonly resyncs = new Map<ComponentId, ResyncAttempt>();
   readonly load: GuestLoad;
+  readonly unreadable: UnreadableBlocks = new UnreadableBlocks(this);
 
   constructor(options: DiskOptions) {
     this.options = options;

@@ -93,6 +93,7 @@ class Disk implements OpenDisk {
     state.fence = record.fence;
     probe.reached({ at: 'disk.fenced', object, epoch, open: record.fence.open });
     state.sizeBytes = record.sizeBytes;
+    state.unreadable.load(record);
     state.layout = this.builder.layout(record.blueprint, (id) =>
       record.inSync.includes(id) ? 'inSync' : 'absent',
     );
@@ -110,6 +111,7 @@ class Disk implements OpenDisk {
     // it.
     if (isAnyLost) for (const mirror of state.mirrors) mirror.flush(() => {});
     this.resyncer.begin();
+    state.unreadable.recheck();
     state.options.budget.guests.disks.add(state.load);
     probe.reached({ at: 'disk.opened', object, epoch });
   }
@@ -290,6 +292,8 @@ class Disk implements OpenDisk {
         toAll(state.mirrors, (mirror, next) => mirror.close(next), done);
       if (await settlesWithin(clock, timeoutMs, idle))
         await settlesWithin(clock, timeoutMs / 4, new Promise<void>(checkpoint));
+      if (!state.unreadable.isSaved)
+        await settlesWithin(clock, timeoutMs / 4, state.unreadable.save());
     }
     this.abandon();
   }

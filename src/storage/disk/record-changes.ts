@@ -1,5 +1,5 @@
 // Serializes the writer's changes of an open disk's record. A change with an unknown outcome is retried until the
-// outcome is known.
+// outcome is known. Each change also saves the unreadable blocks, so no replica joins without the report of what it lacks.
 
 import { HoldfastError, isError } from '../../model/errors.ts';
 import type { DiskRecord } from '../../model/record.ts';
@@ -31,7 +31,7 @@ export class RecordChanges {
   ): void {
     const { object, change } = this.state.options;
     this.changing = true;
-    change(object, step).then(
+    change(object, (current) => this.state.unreadable.applyTo(step(current))).then(
       (record) => {
         this.changing = false;
         done(record);
@@ -59,7 +59,7 @@ export class RecordChanges {
         return await change(object, (current) => {
           const next = step(current);
           if (next === null) throw refused;
-          return next;
+          return this.state.unreadable.applyTo(next);
         });
       } catch (error) {
         // After a try of unknown outcome, only the record itself can tell that the change was not made.

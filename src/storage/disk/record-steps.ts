@@ -207,7 +207,7 @@ function isEveryStripeInSync(
   return width > 0 && Array.from({ length: width }, (_, stripe) => stripe).every(isInSyncSet);
 }
 
-function assertFence(current: DiskRecord, fence: Fence): void {
+export function assertFence(current: DiskRecord, fence: Fence): void {
   if (compareFences(current.fence, fence) !== 0) throw fenced(current);
 }
 

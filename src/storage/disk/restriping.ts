@@ -62,6 +62,7 @@ export class Restriping {
       'restriping',
       `Copying ${name} to a new layout (replicas: ${blueprint.mirrors.length}, stripes: ${to.mirrors.length}) on ${hostsOf(components(blueprint))}`,
     );
+    state.unreadable.beginPass();
     target.fill(new ProgressMeter(clock, sizeBytes), () => void this.finish(target));
   }
 
@@ -146,6 +147,8 @@ export class Restriping {
       `${name} has ${stripes} ${stripes === 1 ? 'stripe' : 'stripes'} now, on ${hostsOf(components(target.layout.blueprint))}`,
     );
     this.resyncer.schedulePoll();
+    // A read of the old layout never ends.
+    state.unreadable.recheck();
   }
 
   /** Throws if a stripe has no replica that serves it. Its requests wait, perhaps for ever, and waiting for them would

@@ -131,6 +131,7 @@ export class Resyncer {
       const onPlanned = (bytes: number) => {
         const what = `${missed.size} regions, ${roundSize(bytes)}`;
         options.onEvent('resync', `Resyncing the replica of ${options.name} on ${host} (${what})`);
+        this.state.unreadable.beginPass();
         attempt.meter = new ProgressMeter(clock, bytes);
         return attempt.meter;
       };
@@ -149,6 +150,8 @@ export class Resyncer {
     this.inSync.join(replica, isWanted, () => {
       replica.refusedAtMs = null;
       mirror.onJoined();
+      // It may have blocks that the others have lost.
+      this.state.unreadable.recheck();
       options.onEvent('copyRestored', `The replica of ${options.name} on ${host} is in sync again`);
     });
   }

@@ -55,6 +55,7 @@ export class Mirror {
   private readonly gate: Gate;
   private readonly canUnmap: boolean;
   private readonly mayBeEmpty: boolean;
+  private readonly onReadable: (offset: number, length: number) => void;
   private readonly repairContext: ReadRepairContext;
   private readonly flushes = new GroupFlush((done) =>
     this.gate.pass(() => flushAll(this.replicas.filter(takesPartInFlushes), done)),
@@ -75,6 +76,8 @@ export class Mirror {
       /** Called when the first region becomes dirty, so that there is something to clear later. */
       readonly onDirty: () => void;
       readonly onBadBlock: ReadRepairContext['report'];
+      /** Called, under the range lock, for each range that has been read or written without an error. */
+      readonly onReadable?: Mirror['onReadable'];
     },
   ) {
     this.replicas = replicas;
@@ -82,6 +85,7 @@ export class Mirror {
     this.gate = options.gate;
     this.canUnmap = options.canUnmap;
     this.mayBeEmpty = options.mayBeEmpty ?? false;
+    this.onReadable = options.onReadable ?? (() => {});
     this.repairContext = {
       replicas,
       gate: this.gate,
@@ -225,6 +229,7 @@ export class Mirror {
       length,
       (replica, landed) => replica.writeBad(offset, length, landed),
       done,
+      true,
     );
   }
 
@@ -303,6 +308,7 @@ export class Mirror {
     length: number,
     submit: (replica: Replica, landed: () => void, refused: () => void) => void,
     done: Written,
+    isBad = false,
   ): void {
     this.lockBlocks(offset, length, true, (release) => {
       this.gate.pass(() => {
@@ -321,6 +327,7 @@ export class Mirror {
           // After a refusal the replicas may differ, because others may have taken the change. So `finished` is not
           // called, and the region stays dirty as if the write were still in flight.
           if (!isRefused) finished();
+          if (!isRefused && !isBad) this.onReadable(offset, length);
           release();
           this.flushes.wrote();
           done(isRefused);
@@ -414,8 +421,14 @@ export class Mirror {
       // The data is valid only if the lease still holds: otherwise another writer may have written since, without
       // this replica.
       const found = (bytes: Uint8Array, bad: readonly BadBlock[]) => {
-        if (this.gate.isOpen()) done(bytes, bad);
-        else again();
+        if (!this.gate.isOpen()) return again();
+        let from = offset;
+        for (const block of bad) {
+          this.onReadable(from, block.offset - from);
+          from = block.offset + block.length;
+        }
+        this.onReadable(from, offset + length - from);
+        done(bytes, bad);
       };
       if (source === undefined) {
         this.waitingReads.push(again);

@@ -2,6 +2,7 @@
 // is accessible but not compliant still works, but the next failure may be one too many.
 
 import { hostsNeeded, replicaCount } from '../../model/policy.ts';
+import { roundSize } from '../../model/quantities.ts';
 import { type Blueprint, isOnClass } from '../../model/record.ts';
 import type { ComponentView, ObjectView } from '../api/storage.ts';
 import type { Sites } from '../placement/sites.ts';
@@ -18,6 +19,10 @@ export function complianceProblems(
   const problems: string[] = [];
   if (!object.accessible.accessible)
     problems.push(`It is not accessible: ${object.accessible.text}`);
+  if (object.unreadableBytes > 0) {
+    const size = roundSize(object.unreadableBytes);
+    problems.push(`No replica can read ${size} of it: restore a backup, or overwrite the blocks`);
+  }
   const replicas = replicaProblem(object);
   if (replicas !== null) problems.push(replicas);
   const mismatch = layoutProblem(object, layout);

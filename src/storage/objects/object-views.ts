@@ -10,7 +10,13 @@ import {
   type NamespaceRecord,
   votersOf,
 } from '../../model/record.ts';
-import type { ComponentState, ComponentView, ObjectView, VoteView } from '../api/inventory.ts';
+import type {
+  ComponentState,
+  ComponentView,
+  DamagedDisk,
+  ObjectView,
+  VoteView,
+} from '../api/inventory.ts';
 import { deviceWith, nameOf } from '../devices/report.ts';
 import { objectAccessibility, type StoreReachable } from '../directory/accessibility.ts';
 import type { Directory } from '../directory/directory.ts';
@@ -54,7 +60,20 @@ export class ObjectViews {
     return [this.#view(namespace), ...disks];
   }
 
+  damagedDisks(): DamagedDisk[] {
+    const { directory } = this.#options;
+    const disks: DamagedDisk[] = [];
+    for (const { record } of directory.entries()) {
+      if (record.kind !== 'disk' || record.unreadable === undefined) continue;
+      const { bytes, stores } = record.unreadable;
+      const vm = directory.namespace(record.vm);
+      disks.push({ disk: vm === null ? record.id : `${vm.name}/${record.name}`, bytes, stores });
+    }
+    return disks.sort((a, b) => (a.disk < b.disk ? -1 : 1));
+  }
+
   #view(record: NamespaceRecord | DiskRecord): ObjectView {
+    const unreadable = record.kind === 'disk' ? record.unreadable : undefined;
     const view = {
       object: record.id,
       vm: record.vm,
@@ -69,6 +88,8 @@ export class ObjectViews {
       votes: this.#votes(record),
       inSync: record.kind === 'disk' ? record.inSync : [],
       resync: record.kind === 'disk' ? this.#resync(record.id) : null,
+      unreadableBytes: unreadable?.bytes ?? 0,
+      unreadableRanges: unreadable?.ranges.map(([offset, length]) => ({ offset, length })) ?? [],
     };
     const layout = record.kind === 'disk' ? record.blueprint : {};
     const sites = sitesFor(record, this.#options.sites);
@@ -92,6 +113,8 @@ export class ObjectViews {
       next: [],
       inSync: [],
       resync: null,
+      unreadableBytes: 0,
+      unreadableRanges: [],
       voters: hosts,
       nextVoters: [],
       votes: voters.map(({ host, store }) => ({

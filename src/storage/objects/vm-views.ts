@@ -101,6 +101,7 @@ export class VmViews {
 
   #view(record: NamespaceRecord, accessibility: Accessibility): VmView {
     const spec = this.#specOf(record);
+    const disks = record.disks.flatMap((object) => this.#directory.disk(object) ?? []);
     return {
       vm: record.vm,
       name: record.name,
@@ -110,7 +111,10 @@ export class VmViews {
       lifecycle: record.lifecycle,
       ...lockView(record.lock),
       accessible: accessibility,
-      dataHosts: dataHosts(record.disks.flatMap((object) => this.#directory.disk(object) ?? [])),
+      dataHosts: dataHosts(disks),
+      unreadable: disks
+        .filter(({ unreadable }) => unreadable !== undefined)
+        .map(({ name, unreadable }) => ({ disk: name, bytes: unreadable?.bytes ?? 0 })),
       revision: record.revision,
       detached: detachedDisks(record),
     };

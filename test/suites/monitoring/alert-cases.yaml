@@ -261,6 +261,20 @@ tests:
         exp_samples:
           - { labels: '{alertname="HoldfastDeviceFailed",host="h1",device="/a"}', value: 1 }
 
+  - name: blocks that are unreadable until they are overwritten
+    interval: 1m
+    input_series:
+      - series: 'holdfast_unreadable_bytes{job="holdfast",instance="h1"}'
+        values: "0x4 8192x10 0x10"
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 10m
+        exp_samples:
+          - { labels: '{alertname="HoldfastDataUnreadable"}', value: 1 }
+      - expr: *firing
+        eval_time: 20m
+        exp_samples: []
+
   - name: a scrub that is overdue for long, one that soon catches up, and one with a longer interval
     interval: 1m
     input_series:

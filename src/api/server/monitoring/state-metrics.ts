@@ -232,6 +232,11 @@ const vmMetrics: readonly StateMetric[] = [
     (it) => it.objects.byState,
   ),
   single(
+    'unreadable_bytes',
+    'Data of all disks that no replica can read.',
+    (it) => it.objects.unreadableBytes,
+  ),
+  single(
     'resync_objects',
     'Objects with a replica that is being built or resynchronised.',
     (it) => it.objects.resyncing,

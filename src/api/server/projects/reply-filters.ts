@@ -1,6 +1,7 @@
 // Narrows replies to the caller's projects, before they are paged.
 
 import { backupWarnings } from '../../../manager/warnings/backups.ts';
+import { unreadableWarnings } from '../../../manager/warnings/unreadable.ts';
 import { vmWarnings } from '../../../manager/warnings/vms.ts';
 import type { ClusterReply, HostReply } from '../../../schema/cluster/cluster.ts';
 import type { VmExplanationReply } from '../../../schema/monitoring/why.ts';
@@ -131,7 +132,15 @@ async function ownStatus(whole: ClusterReply, scope: Scope): Promise<ClusterRepl
     vms: status.vms,
     waiting,
     migrations: ofOwnVms(whole.migrations, scope),
-    warnings: [...vmWarnings(vms, waiting), ...backupWarnings(schedules)],
+    warnings: [
+      ...unreadableWarnings(
+        vms.flatMap(({ name, unreadable = [] }) =>
+          unreadable.map(({ disk, bytes }) => ({ disk: `${name}/${disk}`, bytes })),
+        ),
+      ),
+      ...vmWarnings(vms, waiting),
+      ...backupWarnings(schedules),
+    ],
   };
 }
 

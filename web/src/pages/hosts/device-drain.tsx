@@ -3,6 +3,8 @@
 import { useState } from 'preact/hooks';
 import { mainDeviceName } from '../../../../src/model/device.ts';
 import { roundSize } from '../../../../src/model/quantities.ts';
+import { capitalised } from '../../../../src/model/text/state-words.ts';
+import { afterDrainFix, unreadableText } from '../../../../src/model/text/unreadable-text.ts';
 import type { HostReply } from '../../../../src/schema/cluster/cluster.ts';
 import type { DeviceDrainReply } from '../../../../src/schema/cluster/devices.ts';
 import { call } from '../../api/client.ts';
@@ -160,7 +162,15 @@ function Leaving({ disk, state, sizeBytes, bytesLeft, to, problem }: Replica) {
 
 const order: readonly Replica['state'][] = ['blocked', 'moving', 'pending'];
 
-function DrainStatus({ device, replicas, bytesLeft, since }: DeviceDrainReply) {
+function DrainStatus({ device, replicas, bytesLeft, since, unreadable }: DeviceDrainReply) {
+  const loss = unreadable.length > 0 && `${capitalised(unreadableText(unreadable))}.`;
+  if (replicas.length === 0 && loss) {
+    return (
+      <Notice tone="danger" title="The device is drained, but data is lost">
+        {loss} {afterDrainFix}
+      </Notice>
+    );
+  }
   if (replicas.length === 0) {
     return (
       <Notice tone="good" title="The device is drained">
@@ -175,6 +185,7 @@ function DrainStatus({ device, replicas, bytesLeft, since }: DeviceDrainReply) {
         ['Left', `${plural(replicas.length, 'replica')}, at most ${roundSize(bytesLeft)}`],
         ...listed.slice(0, maxListed).map((one) => [one.disk, <Leaving {...one} />] as const),
         listed.length > maxListed && ['More replicas', listed.length - maxListed],
+        loss !== false && ['Lost data', loss],
         since !== null && ['Draining since', formatTime(since)],
       ]}
     />

@@ -23,14 +23,16 @@ const pollMs = 2000;
 const nameOf = ({ vmName, label }: ObjectReply) => `${vmName}/${label}`;
 
 /** Lower is worse. */
-function rankOf({ accessible, resync, problems }: ObjectReply): 0 | 1 | 2 | 3 {
+function rankOf({ accessible, resync, problems, unreadableBytes }: ObjectReply): 0 | 1 | 2 | 3 | 4 {
   if (!accessible.accessible) return 0;
-  if (resync !== null) return 1;
-  return problems.length > 0 ? 2 : 3;
+  if (unreadableBytes > 0) return 1;
+  if (resync !== null) return 2;
+  return problems.length > 0 ? 3 : 4;
 }
 
 const ranks = [
   ['Inaccessible', 'danger'],
+  ['Damaged', 'danger'],
   ['Resyncing', 'info'],
   ['Degraded', 'warning'],
   ['Healthy', 'good'],
@@ -62,6 +64,10 @@ function ObjectFacts({ object }: { object: ObjectReply }) {
               <Sentence text={text} />
             </p>
           )),
+        ],
+        object.unreadableBytes > 0 && [
+          'Unreadable',
+          object.unreadableRanges.map((one) => `${one.length} bytes at ${one.offset}`).join(', '),
         ],
         ['Id', <span class="mono">{object.object}</span>],
       ]}

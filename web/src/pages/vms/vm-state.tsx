@@ -39,8 +39,9 @@ export function protectionOf({ protection }: VmReply): Word {
   return status === 'pending' ? ['HA pending', 'info'] : ['HA unknown', 'warning'];
 }
 
-export function storageOf({ accessible, redundancy: { state } }: VmReply): Word {
+export function storageOf({ accessible, unreadable, redundancy: { state } }: VmReply): Word {
   if (!accessible) return ['Inaccessible', 'danger'];
+  if (unreadable !== undefined) return ['Damaged', 'danger'];
   if (state === 'degraded') return ['Degraded', 'warning'];
   return state === 'none' ? ['Not redundant', 'neutral'] : ['Healthy', 'good'];
 }

@@ -3,6 +3,7 @@
 import { lazy } from 'preact-iso';
 import { roundSize } from '../../../../src/model/quantities.ts';
 import { capitalised, protectionWithReason } from '../../../../src/model/text/state-words.ts';
+import { unreadableFix, unreadableText } from '../../../../src/model/text/unreadable-text.ts';
 import { serviceWord } from '../../../../src/model/vm/service-checks.ts';
 import type { VmExplanationReply } from '../../../../src/schema/monitoring/why.ts';
 import type { MigrationReply } from '../../../../src/schema/vm/migration.ts';
@@ -165,6 +166,10 @@ export function VmSummary({ vm }: { vm: VmReply }) {
                 <>
                   {badge(storageOf(vm))} {vm.redundancy.text}
                 </>,
+              ],
+              vm.unreadable !== undefined && [
+                'Lost data',
+                `${capitalised(unreadableText(vm.unreadable))}. ${unreadableFix}`,
               ],
               ['Backup', <LastBackup vm={vm} />],
               ['Tested backup', <LastTested vm={vm} />],

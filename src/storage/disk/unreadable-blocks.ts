@@ -1,0 +1,165 @@
+// The blocks of an open disk that no in-sync replica can read. The writer sees every read and write, so it keeps the list,
+// and saves it in the disk's record. The list is only a report: no request depends on it.
+// docs/internals/protocols/disk.md, "Unreadable blocks".
+
+import { isError } from '../../model/errors.ts';
+import type { StoreId } from '../../model/ids.ts';
+import { sameJson } from '../../model/json.ts';
+import { limits } from '../../model/limits.ts';
+import type { DiskRecord, Unreadable } from '../../model/record.ts';
+import { releaseBuffer } from '../../ports/buffers.ts';
+import { RangeSet } from '../block/range-set.ts';
+import type { DiskState } from './disk-state.ts';
+import { assertFence } from './record-steps.ts';
+import { type Segment, segments } from './stripe-map.ts';
+
+const maxRanges = { inMemory: 16_384, inRecord: 128 };
+/** Blocks are found and overwritten in bursts, which share one change of the record. */
+const saveDelayMs = 1000;
+/** A failing drive may take seconds for each block, and a write to the piece waits for that. */
+const recheckBytes = 64 * 1024;
+
+export class UnreadableBlocks {
+  /** The devices of all replicas that this writer has had, and those that the record names. */
+  readonly stores = new Set<StoreId>();
+  readonly #state: DiskState;
+  /** By their offsets on the disk, so that they outlast a change of its layout. */
+  readonly #blocks = new RangeSet(maxRanges.inMemory);
+  /** The record's ranges may include good blocks. Until they have been read again, its count is the better one. */
+  #maxBytes = Number.POSITIVE_INFINITY;
+  #changes = 0;
+  #savedChanges = 0;
+  #isSaveDue = false;
+  #recheck: object | null = null;
+  #toldAtMs = Number.NEGATIVE_INFINITY;
+
+  constructor(state: DiskState) {
+    this.#state = state;
+  }
+
+  get isEmpty(): boolean {
+    return this.#blocks.bytes === 0;
+  }
+
+  get isSaved(): boolean {
+    return this.#savedChanges === this.#changes;
+  }
+
+  load({ unreadable }: DiskRecord): void {
+    if (unreadable === undefined) return;
+    for (const [offset, length] of unreadable.ranges) this.#blocks.add(offset, offset + length);
+    for (const store of unreadable.stores) this.stores.add(store);
+    this.#maxBytes = unreadable.bytes;
+  }
+
+  /** Adds the block at this offset. Returns whether it is the first new one of a pass, which is worth an event. */
+  add(offset: number): boolean {
+    const { sizeBytes, options } = this.#state;
+    const end = Math.min(sizeBytes, offset + limits.blockBytes);
+    if (offset >= end || this.#blocks.from(offset)?.offset === offset) return false;
+    const nowMs = options.clock.now();
+    const isNews = this.isEmpty || nowMs - this.#toldAtMs > options.timings.scrubIntervalMs;
+    if (isNews) this.#toldAtMs = nowMs;
+    this.#blocks.add(offset, end);
+    this.#maxBytes += end - offset;
+    this.#changed();
+    return isNews;
+  }
+
+  /** These whole blocks have been read or overwritten. */
+  delete(offset: number, length: number): void {
+    const before = this.#blocks.bytes;
+    this.#blocks.delete(offset, offset + length);
+    if (this.#blocks.bytes !== before) this.#changed();
+  }
+
+  /** A copy of the disk begins, so the next new block gets an event. */
+  beginPass(): void {
+    this.#toldAtMs = Number.NEGATIVE_INFINITY;
+  }
+
+  /** Returns the record with the present list; `record` itself if it has that. */
+  applyTo(record: DiskRecord): DiskRecord {
+    const { unreadable: saved, ...rest } = record;
+    if (this.isEmpty) return saved === undefined ? record : rest;
+    const unreadable = {
+      bytes: Math.min(this.#blocks.bytes, this.#maxBytes),
+      ranges: this.#blocks
+        .cover(maxRanges.inRecord)
+        .map((one) => [one.offset, one.length] as const),
+      stores: [...this.stores],
+    } satisfies Unreadable;
+    const isSame = saved !== undefined && sameJson({ ...saved }, unreadable);
+    return isSame ? record : { ...rest, unreadable };
+  }
+
+  /** Tries once to save the list, and never rejects. Resolves to false if another try may succeed. */
+  async save(): Promise<boolean> {
+    const { options, fence } = this.#state;
+    const changes = this.#changes;
+    try {
+      await options.change(options.object, (current) => {
+        assertFence(current, fence);
+        return this.applyTo(current);
+      });
+      this.#savedChanges = Math.max(changes, this.#savedChanges);
+      return true;
+    } catch (error) {
+      options.log.debug(`cannot record the unreadable blocks of ${options.name}: ${String(error)}`);
+      return isError(error, 'fenced') || isError(error, 'unknown-vm');
+    }
+  }
+
+  /** Reads the listed blocks again, within the budget for repair. What can be read leaves the list as with any read. */
+  recheck(): void {
+    if (this.isEmpty) return;
+    const state = this.#state;
+    const attempt = {};
+    this.#recheck = attempt;
+    const isWanted = () => this.#recheck === attempt && !state.isClosed && !state.isSuspended;
+    const turn = state.options.budget.addJob({ isWanted, inSyncReplicas: () => Infinity });
+    const step = (from: number): void => {
+      if (!isWanted()) return;
+      const range = this.#blocks.from(from);
+      if (range === null) return this.#endRecheck();
+      const { blockBytes } = limits;
+      const bytes = Math.min(Math.ceil(range.length / blockBytes) * blockBytes, recheckBytes);
+      turn(bytes, (ended) => {
+        const { mirrors, blueprint } = state.layout;
+        const pieces = segments(mirrors.length, blueprint.stripeBytes, range.offset, bytes);
+        const { stripe, offset, length } = pieces[0] as Segment;
+        state.mirror(stripe).read(offset, length, (_error, content) => {
+          releaseBuffer(content);
+          ended();
+          step(range.offset + length);
+        });
+      });
+    };
+    step(0);
+  }
+
+  #endRecheck(): void {
+    this.#recheck = null;
+    if (this.#maxBytes < this.#blocks.bytes) this.#changed();
+    this.#maxBytes = Number.POSITIVE_INFINITY;
+  }
+
+  #changed(): void {
+    this.#changes += 1;
+    this.#saveSoon();
+  }
+
+  #saveSoon(): void {
+    const state = this.#state;
+    if (this.#isSaveDue) return;
+    this.#isSaveDue = true;
+    state.options.clock.after(saveDelayMs, () => {
+      if (state.isClosed) return;
+      const changes = this.#changes;
+      void this.save().then((isOver) => {
+        this.#isSaveDue = false;
+        if (!isOver || this.#changes !== changes) this.#saveSoon();
+      });
+    });
+  }
+}
