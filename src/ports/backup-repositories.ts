@@ -121,8 +121,15 @@ export interface BackupRepositories {
     backups: readonly string[],
     onProgress: OnProgress,
   ): RepositoryJob<VerifyResult>;
-  /** Removes these backups and what crashed ones have left, and frees the data that no other backup uses. */
+  /** Removes these backups and what crashed ones have left, and frees the data that no other backup or reader uses. */
   prune(at: RepositoryAddress, backups: readonly string[]): RepositoryJob<PruneResult>;
+  /** Until `work` ends, `read` and `restore` find these backups even if a prune removes them, provided that this host may
+   * write to the repository. It is for work of several calls: a single one holds its backup itself. */
+  holding<Result>(
+    at: RepositoryAddress,
+    backups: readonly string[],
+    work: () => Promise<Result>,
+  ): Promise<Result>;
   /** Writes disks of the backup, by name, to exports where those differ, and flushes them. Each chunk is checked first.
    * With `salvage`, damage does not fail it. The result is null if nothing was lost. */
   restore(

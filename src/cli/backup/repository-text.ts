@@ -55,6 +55,7 @@ export function pruneText({
   freedBytes,
   foreign,
   locked,
+  held = [],
   backups,
 }: PruneTaskResult): string {
   const summary = dryRun
@@ -62,10 +63,13 @@ export function pruneText({
     : `Removed ${counted(removed, 'backup')}, kept ${kept}, and freed ${roundSize(freedBytes)}.`;
   const more = removed > backups.length ? [`and ${removed - backups.length} more`] : [];
   const others = foreign ? [`Left ${counted(foreign, 'backup')} of other clusters alone.`] : [];
-  const held = locked
+  const locks = locked
     ? [
         `Object Lock keeps ${counted(locked.count, 'backup')} until ${timeText(locked.until)} UTC at the latest.`,
       ]
     : [];
-  return lines([...backups, ...more, ...others, ...held, summary]);
+  const read = held.map(
+    (id) => `Backup ${id} is being read, so its data stays. A later prune frees it.`,
+  );
+  return lines([...backups, ...more, ...others, ...locks, ...read, summary]);
 }

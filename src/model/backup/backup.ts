@@ -110,6 +110,8 @@ export type PruneResult = {
   readonly freedBytes: number;
   /** The backups that could not be removed; absent: none. */
   readonly locked?: readonly LockedBackup[];
+  /** The removed backups whose data stays, because they are being read; absent: none. */
+  readonly held?: readonly string[];
 };
 
 export type BackupProblem = {

@@ -31,6 +31,12 @@ export interface FileHelper {
   readonly cacheDir: string;
 }
 
+export interface Hold {
+  /** 24 random hex digits. */
+  readonly reader: string;
+  readonly backups: readonly string[];
+}
+
 export interface Calls {
   open: { args: { readonly create: boolean }; result: RepositoryInfo };
   write: { args: BackupSource; result: Backup };
@@ -51,6 +57,8 @@ export interface Calls {
   addHandover: { args: Handover; result: Handover };
   verify: { args: readonly string[]; result: VerifyResult };
   prune: { args: readonly string[]; result: PruneResult };
+  hold: { args: Hold; result: unknown };
+  release: { args: Hold; result: unknown };
   restore: {
     args: {
       readonly backup: string;

@@ -2,6 +2,7 @@
 // never returns. One that shows no sign of life is killed, which the repository survives at any point.
 
 import { type ChildProcess, fork } from 'node:child_process';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import type { RepositoryAddress } from '../../model/backup/backup.ts';
 import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
@@ -12,6 +13,7 @@ import type {
 } from '../../ports/backup-repositories.ts';
 import type { Calls, FileHelper, Reply } from './calls.ts';
 import { FileSessions } from './file-sessions.ts';
+import { holding } from './holding.ts';
 
 const defaultTimes = {
   /** For a worker to take up a call. That depends on this host's load, and not on the share. */
@@ -202,6 +204,20 @@ export function createBackupRepositories(
     download: (...args) => files.download(...args),
     verify: (at, backups, onProgress) => workers.run('verify', at, backups, onProgress),
     prune: (at, backups) => workers.run('prune', at, backups, () => undefined),
+    holding: (at, backups, work) =>
+      holding(
+        {
+          hold: (hold) => workers.run('hold', at, hold).done,
+          // It must not delay the end of a task for long.
+          release: (hold) =>
+            Promise.race([
+              workers.run('release', at, hold).done,
+              sleep(defaultTimes.cancelMs, null, { ref: false }),
+            ]),
+        },
+        backups,
+        work,
+      ),
     restore: (at, backup, targets, onProgress, options) =>
       workers.run('restore', at, { backup, targets, ...options }, onProgress),
   };

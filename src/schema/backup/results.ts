@@ -42,6 +42,10 @@ export const PruneResultSchema = closed({
     }),
     'The backups that stay because of Object Lock.',
   ),
+  held: optional(
+    Type.Array(Type.String()),
+    'The ids of removed backups whose data stays, because they are being read. A later prune frees it.',
+  ),
   freedBytes: integer('The space that was freed.'),
   backups: texts('The ids of the first 1000 that were removed.'),
 });

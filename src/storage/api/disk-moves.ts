@@ -36,7 +36,7 @@ export interface SpareDisks {
     edit: SpecEditor,
     targets: readonly string[],
   ): Promise<void>;
-  /** Like `changeSpec`, under the lock of this epoch. */
+  /** Like `changeSpec`, under the lock of this epoch, which may be that of the VM's creation. */
   editSpec(vm: VmId, epoch: Epoch, edit: SpecEditor): Promise<void>;
   /** Makes every target garbage, so that no commit can take effect later. Afterwards this host's directory has every
    * commit that did. */

@@ -43,7 +43,7 @@ import type { VmCreator } from './create.ts';
 import { readDescriptor } from './disk-descriptor.ts';
 import { withOptional } from './optional-disks.ts';
 import type { VmRemover } from './remove.ts';
-import { changedDisks, changedSpec } from './spec-change.ts';
+import { changedByHolder, changedDisks, changedSpec } from './spec-change.ts';
 
 /** Snapshots leave room in the VM's record for its lock, its metadata and changes of its disks. */
 const maxBytesForSnapshots = limits.maxRecordBytes - 32 * 1024;
@@ -74,7 +74,7 @@ export function createSpareDisks(parts: {
     changeDisks: (vm, epoch, id, edit, targets) =>
       locks.changeLocked(vm, epoch, (current) => withChangedDisks(current, id, edit, targets)),
     editSpec: (vm, epoch, edit) =>
-      locks.changeLocked(vm, epoch, (current) => changedSpec(current, edit)),
+      locks.changeLocked(vm, epoch, (current) => changedByHolder(current, edit)),
     abandon: async (vm) => stateOf(await records.changeNamespace(vm, abandoned)),
     async removeObject(vm, { object, disk }) {
       if (object === undefined || directory.isDeleted(object.id)) return;

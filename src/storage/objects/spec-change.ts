@@ -76,6 +76,12 @@ export function changedSpec(
   return bootable(record, withRequired(record, change.disk, change.required));
 }
 
+/** Like `changedSpec`, for the holder of the VM's lock. That includes its creator, while it fills the disks. */
+export function changedByHolder(record: NamespaceRecord, edit: SpecEditor): NamespaceRecord {
+  if (record.lifecycle !== 'creating') return changedSpec(record, edit);
+  return { ...changedSpec({ ...record, lifecycle: 'ready' }, edit), lifecycle: 'creating' };
+}
+
 /** Like `changedSpec`, for an edit of the disks. That takes effect at once, and so do the addresses that it assigns. */
 export function changedDisks(record: NamespaceRecord, edit: SpecEditor): NamespaceRecord {
   const next = edited(record, edit);

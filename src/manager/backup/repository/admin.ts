@@ -1,6 +1,11 @@
 // `backup list`, `verify` and `prune`. A request is checked against the repository, and then becomes a task.
 
-import type { BackupList, RepositoryAddress, VerifyResult } from '../../../model/backup/backup.ts';
+import type {
+  BackupList,
+  PruneResult,
+  RepositoryAddress,
+  VerifyResult,
+} from '../../../model/backup/backup.ts';
 import type {
   DownloadRequest,
   FileDownload,
@@ -90,7 +95,7 @@ export class RepositoryTasks {
       { kind: 'backup.prune', title, user },
       dryRun ? null : at,
       () => (dryRun ? nothing : this.#repositories.prune(at, ids)),
-      ({ freedBytes, locked = [] }) => {
+      ({ freedBytes, locked = [], held }: PruneResult) => {
         const gone = ids.filter((id) => !locked.some((one) => one.id === id));
         const removed = gone.length;
         if (!dryRun && removed > 0) {
@@ -107,6 +112,7 @@ export class RepositoryTasks {
           ...(locked.length > 0 && {
             locked: { count: locked.length, until: Math.max(...locked.map(({ until }) => until)) },
           }),
+          ...(held && { held: held.slice(0, maxListedIds) }),
           backups: gone.slice(0, maxListedIds),
         };
       },

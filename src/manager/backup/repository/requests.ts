@@ -1,6 +1,6 @@
 // What users can ask of a backup repository. It is done by the host that is asked.
 
-import type { RepositoryAddress } from '../../../model/backup/backup.ts';
+import type { Backup, RepositoryAddress } from '../../../model/backup/backup.ts';
 import type { ManagerContext } from '../../context/manager.ts';
 import { requireRepositories } from '../create/backup-job.ts';
 
@@ -18,4 +18,14 @@ export function repositoriesOf(
 ): NonNullable<ManagerContext['repositories']> {
   context.upgrade.require('A backup repository');
   return requireRepositories(context);
+}
+
+/** Keeps prunes from the backup's data between the restores of its disks, each of which holds it by itself. */
+export function betweenDisks<Result>(
+  context: ManagerContext,
+  at: RepositoryAddress,
+  { id, disks }: Pick<Backup, 'id' | 'disks'>,
+  work: () => Promise<Result>,
+): Promise<Result> {
+  return disks.length > 1 ? repositoriesOf(context).holding(at, [id], work) : work();
 }

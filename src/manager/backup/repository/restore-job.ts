@@ -2,10 +2,14 @@
 
 import type { Backup, RepositoryAddress } from '../../../model/backup/backup.ts';
 import type { Losses } from '../../../model/backup/losses.ts';
-import { HoldfastError, reworded } from '../../../model/errors.ts';
+import { HoldfastError, isError, reworded } from '../../../model/errors.ts';
 import type { VmId } from '../../../model/ids.ts';
 import type { Control } from '../../../model/operations/control.ts';
-import type { BackupRepositories, OnProgress } from '../../../ports/backup-repositories.ts';
+import type {
+  BackupRepositories,
+  OnProgress,
+  TargetDisk,
+} from '../../../ports/backup-repositories.ts';
 import { createCopy, type VmCopy } from '../../clone/vm-copy.ts';
 import type { ManagerContext } from '../../context/manager.ts';
 import { IdentityInUse } from '../../identity/identity.ts';
@@ -19,6 +23,15 @@ export interface RestoreOrder {
   /** The same with a new identity, in case another VM has the old one. Null: the user has chosen. */
   readonly renewed: VmCopy | null;
   readonly salvage?: boolean;
+}
+
+/** The disks of a VM that is being created, after a prune has removed the backup that was being written to them. */
+export interface Refill {
+  readonly vm: VmId;
+  /** How far any attempt has got. */
+  furthestBytes(): number;
+  /** Writes what differs from another backup, which has the same disks. */
+  from(backup: Backup): Promise<void>;
 }
 
 /** Takes the step with the order's copy, and again with the renewed one if its identity is in use. */
@@ -45,21 +58,40 @@ export function restoreVm(
   { at, backup, copy, salvage = false }: RestoreOrder,
   control: Control,
   onLosses?: (lost: Losses) => void,
+  onPruned?: (refill: Refill, cause: unknown) => Promise<void>,
 ): Promise<VmId> {
-  const onProgress: OnProgress = (done) => control.reportBytes(done.doneBytes, done.totalBytes);
-  const fill: Fill = async (work) => {
+  let furthestBytes = 0;
+  const onProgress: OnProgress = ({ doneBytes, totalBytes }) => {
+    furthestBytes = Math.max(furthestBytes, doneBytes);
+    control.reportBytes(doneBytes, totalBytes);
+  };
+  async function write(
+    work: Parameters<Fill>[0],
+    { id, disks }: Backup,
+    more: Pick<TargetDisk, 'base'> = {},
+  ): Promise<void> {
     // The state of a TPM or firmware that the VM no longer had is not restored.
-    const targets = backup.disks.flatMap((disk) => {
+    const targets = disks.flatMap((disk) => {
       const socketPath = work.disks.find(({ name }) => name === disk.name)?.socket;
-      return socketPath === undefined ? [] : { ...disk, socketPath, exportName: disk.name };
+      return socketPath === undefined
+        ? []
+        : { ...disk, socketPath, exportName: disk.name, ...more };
     });
-    const job = repositories.restore(at, backup.id, targets, onProgress, { salvage });
+    const job = repositories.restore(at, id, targets, onProgress, { salvage });
     refreshAfterDamage(context, at, job.done);
     work.done.catch(() => job.cancel());
-    const lost = await job.done.catch((cause: unknown) => {
-      throw reworded(cause, (why) => `${why}; ${copy.request.name} was not created`);
-    });
+    const lost = await job.done;
     if (lost !== null) onLosses?.(lost);
-  };
+  }
+  const fill: Fill = (work) =>
+    write(work, backup)
+      .catch((cause: unknown) => {
+        if (onPruned === undefined || !isError(cause, 'unknown-backup')) throw cause;
+        const from = (other: Backup) => write(work, other, { base: null });
+        return onPruned({ vm: work.vm, furthestBytes: () => furthestBytes, from }, cause);
+      })
+      .catch((cause: unknown) => {
+        throw reworded(cause, (why) => `${why}; ${copy.request.name} was not created`);
+      });
   return createCopy(context, copy, cancellableFill(copy.request.name, control, fill));
 }

@@ -46,14 +46,17 @@ export async function restoreAll(
       );
     }
     const vms: VmOutcome[] = [];
-    for (const choice of choices) {
-      task.progress(
-        `${choice.name} (${vms.length + 1} of ${choices.length})`,
-        (100 * vms.length) / choices.length,
-      );
-      vms.push(await outcomeOf({ context, restores, request, checks, user, task }, choice));
-      task.control.assertWanted();
-    }
+    const ids = request.dryRun ? [] : choices.map(({ backup }) => backup.id);
+    await repositoriesOf(context).holding(addressOf(request), ids, async () => {
+      for (const choice of choices) {
+        task.progress(
+          `${choice.name} (${vms.length + 1} of ${choices.length})`,
+          (100 * vms.length) / choices.length,
+        );
+        vms.push(await outcomeOf({ context, restores, request, checks, user, task }, choice));
+        task.control.assertWanted();
+      }
+    });
     return { vms: vms.sort((a, b) => Number(a.name > b.name) - Number(a.name < b.name)) };
   });
   return tasks.stateOf(started);

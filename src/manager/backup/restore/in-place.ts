@@ -32,7 +32,7 @@ import type { VmCopy } from '../../clone/vm-copy.ts';
 import type { ManagerContext } from '../../context/manager.ts';
 import type { DiskRequest } from '../../requests.ts';
 import { toSpec } from '../../vm/spec.ts';
-import { addressOf, repositoriesOf } from '../repository/requests.ts';
+import { addressOf, betweenDisks, repositoriesOf } from '../repository/requests.ts';
 import { planRestore } from '../repository/restore-plan.ts';
 import { refreshAfterDamage, reportRestored } from './report.ts';
 
@@ -173,9 +173,9 @@ async function replace(
     earlierBytes += source.sizeBytes;
     await flush();
   };
-  await context.runner.diskChanges
-    .replace(vm, replacement, control, fill)
-    .finally(() => job?.cancel());
+  await betweenDisks(context, at, backup, () =>
+    context.runner.diskChanges.replace(vm, replacement, control, fill).finally(() => job?.cancel()),
+  );
   return reportRestored(
     context,
     at,

@@ -8,7 +8,7 @@ import { diskIn, sizeOf } from '../../../model/standby/reshape.ts';
 import { pointOf, standbyOf } from '../../../model/standby/standby.ts';
 import type { NextPoint } from '../../../runner/api.ts';
 import type { VmView } from '../../../storage/api/storage.ts';
-import { repositoriesOf } from '../../backup/repository/requests.ts';
+import { betweenDisks, repositoriesOf } from '../../backup/repository/requests.ts';
 import { identityOf } from '../../identity/identity.ts';
 import { definitionOf, planStandby, type StandbyContext, schedulesIn } from './plan.ts';
 
@@ -59,7 +59,9 @@ export async function applyBackup(
   };
   const claim = { vm, name: view.name, values: identityOf(definition, vm) };
   return context.identities.holding(claim, () =>
-    context.runner.snapshots.updateStandby(vm, mark, next, control),
+    betweenDisks(context, at, backup, () =>
+      context.runner.snapshots.updateStandby(vm, mark, next, control),
+    ),
   );
 }
 

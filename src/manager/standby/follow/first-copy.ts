@@ -17,6 +17,7 @@ import type { StandbyRequest, StandbysAdded } from '../../../schema/standby/stan
 import { repositoriesOf } from '../../backup/repository/requests.ts';
 import { restoreVm } from '../../backup/repository/restore-job.ts';
 import { markedVms } from '../records.ts';
+import { NewerBackups } from './newer-backup.ts';
 import { definitionOf, planStandby, type StandbyContext, schedulesIn } from './plan.ts';
 
 /** The newest backup of each VM, the newest first. */
@@ -108,7 +109,7 @@ export async function createStandby(
   const repositories = repositoriesOf(context);
   const detail = await repositories.read(at, backup.id);
   const planned = await planStandby(context, detail, wanted, name);
-  await definitionOf(context, planned);
+  const newer = new NewerBackups(context, backup, wanted, await definitionOf(context, planned));
   const standby = {
     ...settingsOf(wanted),
     ...(name !== backup.vmName && { hasOwnName: true }),
@@ -124,10 +125,13 @@ export async function createStandby(
     repositories,
     { at, backup, copy, renewed: null },
     control.step(),
+    undefined,
+    (refill, cause) => newer.goOn(refill, cause),
   );
   const text = `Standby VM ${name} follows VM ${backup.vmName} of cluster ${backup.cluster} from ${repository}`;
-  emit('standby.added', text, { vm, name }, { repository, backup: backup.id });
+  emit('standby.added', text, { vm, name }, { repository, backup: newer.backup.id });
   // If this fails, the first update takes the snapshot.
-  await runner.snapshots.updateStandby(vm, standby, null, control.step()).catch(() => false);
-  return { vm, name, backup: backup.id, notes: copy.notes };
+  const mark = { ...standby, ...newer.point };
+  await runner.snapshots.updateStandby(vm, mark, null, control.step()).catch(() => false);
+  return { vm, name, backup: newer.backup.id, notes: copy.notes };
 }

@@ -5,6 +5,7 @@ import { readScreenshot, writeScreenshot } from './boot-test/screenshot.ts';
 import { copyBackup } from './copy/copy.ts';
 import { explained } from './diagnosis/errors.ts';
 import { probe } from './diagnosis/probe.ts';
+import { holdsIn, reading } from './holds.ts';
 import type { Job } from './job.ts';
 import { listBackups, packsOf, StoredBackup } from './manifest.ts';
 import { Repository } from './repository.ts';
@@ -51,7 +52,9 @@ async function dispatch(
     }
     case 'browse': {
       const { browse } = await import('./browse/session.ts');
-      return browse(repository, args, job, (error) => explained(error, repository.root));
+      return reading(repository, args.backup, job, (backup) =>
+        browse(backup, args, job, (error) => explained(error, repository.root)),
+      );
     }
     case 'write':
       return writeBackup(repository, args, job);
@@ -67,7 +70,10 @@ async function dispatch(
       return verify(repository, args, job);
     case 'prune':
       return repository.store.prune(args, packsOf(repository), job);
+    case 'hold':
+    case 'release':
+      return holdsIn(repository, job)[name](args);
     case 'restore':
-      return restore(repository, args, job);
+      return reading(repository, args.backup, job, (backup) => restore(backup, args, job));
   }
 }

@@ -7,7 +7,7 @@ import { Damage } from './files.ts';
 import type { StoredBackup, StoredDisk } from './manifest.ts';
 import type { Repository } from './repository.ts';
 import type { Place } from './store/read-ahead.ts';
-import type { Draft, Output } from './store/store.ts';
+import type { Draft, Output, Source } from './store/store.ts';
 
 export const chunksPerSegment = 1024;
 export const segmentBytes = chunksPerSegment * chunkBytes;
@@ -16,6 +16,7 @@ const [blobAt, maskAt, patchAt, entryBytes] = [32, 52, 54, 74];
 const maxFrameBytes = 4 + chunksPerSegment * entryBytes;
 const readBytes = 2 ** 20;
 const cachedSegments = 4;
+const nothing: { start: number; data: Buffer } = { start: 0, data: Buffer.alloc(0) };
 const maxBlobBytes = chunkBytes + maxOverheadBytes;
 
 export interface Entry {
@@ -90,10 +91,7 @@ export class MapReader {
   /** The frames that were found so far: the segment of each, and where it ends in the file. */
   readonly #frames: { readonly index: number; readonly end: number }[] = [];
   #recent: readonly Segment[] = [];
-  #buffered: { readonly start: number; readonly data: Buffer } = {
-    start: 0,
-    data: Buffer.alloc(0),
-  };
+  #buffered: { readonly source: Source; readonly start: number; readonly data: Buffer } | undefined;
   #next = 0;
 
   /** Null if the backup has no such disk. */
@@ -132,12 +130,16 @@ export class MapReader {
     return frames[number]?.index === index ? (await this.#readFrame(number)).entries : [];
   }
 
-  async #readFrame(number: number): Promise<Segment> {
+  #readFrame(number: number): Promise<Segment> {
     const file = `backups/${this.#place}`;
+    return this.#repository.store.readIntact(file, (source) => this.#frameIn(source, file, number));
+  }
+
+  async #frameIn(source: Source, file: string, number: number): Promise<Segment> {
     const previous = this.#frames[number - 1] ?? { index: -1, end: 0 };
-    const length = (await this.#read(file, previous.end, 4)).readUInt32BE();
+    const length = (await this.#read(source, file, previous.end, 4)).readUInt32BE();
     if (length > maxFrameBytes + maxOverheadBytes) throw new Damage(file, 'is corrupt');
-    const sealed = await this.#read(file, previous.end + 4, length);
+    const sealed = await this.#read(source, file, previous.end + 4, length);
     const frame = this.#repository.codec.unseal(`${this.#place}/${number}`, sealed, maxFrameBytes);
     const segment = frame === null ? null : parseFrame(frame, this.disk.sizeBytes);
     if (segment === null || segment.index <= previous.index) throw new Damage(file, 'is corrupt');
@@ -146,12 +148,12 @@ export class MapReader {
     return segment;
   }
 
-  async #read(file: string, position: number, length: number): Promise<Buffer> {
-    let { start, data } = this.#buffered;
+  async #read(source: Source, file: string, position: number, length: number): Promise<Buffer> {
+    let { start, data } = this.#buffered?.source === source ? this.#buffered : nothing;
     if (position < start || position + length > start + data.length) {
-      [start, data] = [position, await this.#repository.store.read(file, position, readBytes)];
+      [start, data] = [position, await source.read(file, position, readBytes)];
       if (data.length < length) throw new Damage(file, 'is truncated');
-      this.#buffered = { start, data };
+      this.#buffered = { source, start, data };
     }
     return data.subarray(position - start, position - start + length);
   }

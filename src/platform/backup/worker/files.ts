@@ -26,6 +26,12 @@ export class Damage extends Error {
   }
 }
 
+export class Missing extends Damage {
+  constructor(file: string) {
+    super(file, 'is missing');
+  }
+}
+
 /** An I/O error. It may pass, as when a share reconnects, so it is never recorded. */
 export class Unreadable extends Damage {}
 
@@ -133,7 +139,7 @@ export class InputFile {
       return call();
     } catch (error) {
       const errno = errnoOf(error) ?? '';
-      if (errno === 'ENOENT') throw new Damage(this.#file, 'is missing');
+      if (errno === 'ENOENT') throw new Missing(this.#file);
       const what = `cannot be read (${errno})`;
       if (errno === 'EIO' || errno === 'ESTALE') throw new Unreadable(this.#file, what);
       if (!['ELOOP', 'ENOTDIR', 'ENXIO', 'EBADMSG', 'EUCLEAN'].includes(errno)) throw error;

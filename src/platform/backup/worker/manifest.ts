@@ -74,16 +74,18 @@ async function readJson<Value>(
   isValid: (value: Value) => boolean,
 ): Promise<Value> {
   const file = `${directory}/${id}/${name}`;
-  const sealed = await store.readWhole(file, maxBytes[name]);
-  const data = codec.unseal(`${id}/${name}`, sealed, maxBytes[name]);
-  let value: Value | null = null;
-  try {
-    if (data !== null) value = JSON.parse(data.toString());
-  } catch {
-    // Reported below.
-  }
-  if (value === null || !isValid(value)) throw new Damage(file, 'is corrupt');
-  return value;
+  return store.readIntact(file, async (source) => {
+    const sealed = await source.readWhole(file, maxBytes[name]);
+    const data = codec.unseal(`${id}/${name}`, sealed, maxBytes[name]);
+    let value: Value | null = null;
+    try {
+      if (data !== null) value = JSON.parse(data.toString());
+    } catch {
+      // Reported below.
+    }
+    if (value === null || !isValid(value)) throw new Damage(file, 'is corrupt');
+    return value;
+  });
 }
 
 export function sealJson(

@@ -9,19 +9,18 @@ import { ChunkReader, markDamage } from './chunk-reader.ts';
 import { type Entry, MapReader, segmentBytes } from './disk-map.ts';
 import { Damage, Unreadable } from './files.ts';
 import type { Job } from './job.ts';
-import { assertBackupExists, StoredBackup } from './manifest.ts';
+import { assertBackupExists, type StoredBackup } from './manifest.ts';
 import { connectDisk } from './nbd-disk.ts';
-import type { Repository } from './repository.ts';
 import { RunWindow, runsOf } from './runs.ts';
 import { Salvage } from './salvage/salvage.ts';
 import { differences, type SegmentChange } from './standby/difference.ts';
 
 export async function restore(
-  repository: Repository,
-  { backup: id, targets, salvage: maySalvage }: Calls['restore']['args'],
+  backup: StoredBackup,
+  { targets, salvage: maySalvage }: Calls['restore']['args'],
   job: Job,
 ): Promise<Calls['restore']['result']> {
-  const backup = await StoredBackup.open(repository, id);
+  const { repository, id } = backup;
   const chunks = new ChunkReader(repository);
   const salvage = maySalvage === true ? new Salvage(backup, job) : null;
   const totalBytes = targets.reduce((sum, target) => sum + target.sizeBytes, 0);

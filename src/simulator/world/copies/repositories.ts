@@ -60,6 +60,7 @@ export function virtualRepositories(
     download: notModelled,
     verify: notModelled,
     prune: notModelled,
+    holding: notModelled,
     restore: notModelled,
   };
 }

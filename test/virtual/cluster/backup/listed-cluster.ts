@@ -90,6 +90,7 @@ export class ListedCluster {
         this.backups = this.backups.filter(({ id }) => !ids.includes(id));
         return finished({ freedBytes: 0 });
       },
+      holding: (_at, _backups, work) => work(),
       restore: () => finished(null),
     };
   }

@@ -39,6 +39,7 @@ async function started() {
       unreadable: [],
     }),
     read: async (_at, id) => saved.find(({ backup }) => backup.id === id)!,
+    holding: (_at, _backups, work) => work(),
     restore: (_at, id, [target]) => ({ done: worker.fill(id, target!.name), cancel() {} }),
   };
   for (const { virtual } of cluster.machines) virtual.repositories = port as BackupRepositories;

@@ -40,6 +40,7 @@ export class FollowedCluster {
   readonly #modules = new Map<string, Modules>();
   writtenBlocks = 0;
   polls = 0;
+  held: readonly string[] = [];
   /** Runs after each block that a host writes, and may fail the restore. */
   onBlock: (host: string, backup: Saved) => unknown = () => {};
 
@@ -74,6 +75,10 @@ export class FollowedCluster {
           };
         },
         read: async (_at, id) => this.saved.get(id)!,
+        holding: async (_at, ids, work) => {
+          this.held = ids;
+          return work().finally(() => (this.held = []));
+        },
         restore: (_at, id, targets) => ({
           done: this.#restore(virtual.name, this.saved.get(id)!, targets),
           cancel() {},
@@ -93,9 +98,13 @@ export class FollowedCluster {
       const client = await connectOnce(streams, socketPath, exportName);
       for (const [block, value] of saved.content[name]!.entries()) {
         if (this.saved.get(base ?? '')?.content[name]?.[block] === value) continue;
+        if (base === null && (await client.read(block * blockBytes, 1))[0] === value) continue;
         await client.write(block * blockBytes, new Uint8Array(blockBytes).fill(value));
         this.writtenBlocks += 1;
-        await this.onBlock(host, saved);
+        await (async () => this.onBlock(host, saved))().catch((error: unknown) => {
+          client.close();
+          throw error;
+        });
       }
       client.close();
     }

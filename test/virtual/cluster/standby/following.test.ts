@@ -279,3 +279,48 @@ it.each([0, 2])('takes turns with the rebuild of a replica, asked on host %i', a
   await cluster.until(() => replicas() === 3, 90_000);
   expect(await site.read(null)).toEqual({ disk0: all(2) });
 });
+
+/** Each backup is replaced by the next of `later` as soon as one of its blocks has been copied. */
+function pruneWhileCopying(site: FollowedCluster, later: (() => string)[]): void {
+  site.onBlock = (_host, { backup }) => {
+    if (later.shift()?.() === undefined) return;
+    site.saved.get(backup.id)!.backup = { ...backup, damaged: true };
+    throw new HoldfastError('unknown-backup', 'It was removed while it was being read');
+  };
+}
+
+it.each(['builtin', 'ceph'])(
+  'goes on from a newer backup if a first copy to %s loses its own, and writes only what differs',
+  async (storage) => {
+    const site = await FollowedCluster.start(storage === 'ceph' ? { ceph: true } : {});
+    if (storage === 'ceph') await site.cluster.addCeph('ceph');
+    site.backUp({ disk0: all(1), disk1: all(1) });
+    let last = '';
+    pruneWhileCopying(site, [
+      () => site.backUp({ disk0: [1, 2, 2], disk1: all(2) }),
+      () => (last = site.backUp({ disk0: [1, 2, 3], disk1: all(3) }, { cpus: 2 })),
+    ]);
+    await site.add({ vm: 'db', storage });
+    expect(site.db.points).toMatchObject([{ backup: last, snapshot: last }]);
+    expect([site.writtenBlocks, site.manager.vm('db').spec.cpus]).toEqual([6, 2]);
+    await site.expectPointsWhole();
+
+    const held: unknown[] = [];
+    site.onBlock = () => held.push(site.held);
+    const next = site.backUp({ disk0: [4, 2, 3], disk1: [4, 3, 3] });
+    await site.follow(next);
+    expect([...held, site.held]).toEqual([[next], [next], []]);
+  },
+);
+
+it('leaves nothing of a first copy whose newer backup has other disks', async () => {
+  const site = await FollowedCluster.start();
+  site.backUp({ disk0: all(1) });
+  pruneWhileCopying(site, [() => site.backUp({ disk0: all(1), disk1: all(2) })]);
+  const task = site.manager.standbys.add({ repository: 'offsite', vm: 'db' }, null);
+  const { error } = await ended(site.cluster, site.manager, task);
+  expect([error?.message, site.manager.objects({})]).toEqual([
+    expect.stringContaining('other disks'),
+    [],
+  ]);
+});

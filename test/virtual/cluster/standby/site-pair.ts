@@ -126,6 +126,7 @@ export class SitePair {
         removed: [],
       }),
       read: async (_at, id) => backups.get(id)!,
+      holding: (_at, _backups, work) => work(),
       restore: () => jobOf(Promise.resolve(null)),
       async handovers() {
         await site.disturb('read log');

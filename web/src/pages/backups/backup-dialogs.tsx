@@ -61,8 +61,8 @@ async function remove(at: RepositoryForm, backups: readonly string[]): Promise<v
   const task = await call('POST /v1/backups/prune', { body: { ...repositoryKeys(at), backups } });
   reportTask(
     task,
-    ({ removed, freedBytes, locked }) =>
-      `Removed ${plural(removed, 'backup')}, and freed ${roundSize(freedBytes)}${lockText(locked)}`,
+    ({ removed, freedBytes, locked, held }) =>
+      `Removed ${plural(removed, 'backup')}, and freed ${roundSize(freedBytes)}${lockText(locked)}${heldText(held)}`,
   );
 }
 
@@ -112,4 +112,9 @@ export function PruneDialog({ vm, at, onClose }: Props & { vm: VmReply | undefin
 function lockText(locked: PruneTaskResult['locked']): string {
   if (locked === undefined) return '';
   return `. Object Lock keeps ${plural(locked.count, 'backup')} until ${formatTime(locked.until)}`;
+}
+
+function heldText(held: PruneTaskResult['held']): string {
+  if (held === undefined) return '';
+  return `. The data of ${plural(held.length, 'removed backup')} is being read, and stays until a later prune`;
 }

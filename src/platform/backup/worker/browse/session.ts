@@ -14,8 +14,7 @@ import {
   sessionSocket,
 } from '../../file-channel.ts';
 import type { Job } from '../job.ts';
-import { assertBackupExists, StoredBackup } from '../manifest.ts';
-import type { Repository } from '../repository.ts';
+import { assertBackupExists, type StoredBackup } from '../manifest.ts';
 import { download, listFiles } from './answers.ts';
 import { boot, buildAppliance, startGuestfish } from './appliance.ts';
 import { Exports } from './exports.ts';
@@ -26,8 +25,8 @@ const stepEveryMs = 1000;
 
 /** `job.confirm` tells the daemon that the session is ready. */
 export async function browse(
-  repository: Repository,
-  { backup: id, folder, helper }: Calls['browse']['args'],
+  backup: StoredBackup,
+  { folder, helper }: Calls['browse']['args'],
   job: Job,
   explain: (error: unknown) => HoldfastError,
 ): Promise<never> {
@@ -40,7 +39,6 @@ export async function browse(
   const exports = new Exports(end);
 
   async function open(): Promise<void> {
-    const backup = await StoredBackup.open(repository, id);
     steps = setInterval(() => void (exports.isStalled() || job.step().catch(end)), stepEveryMs);
     await exports.serve(backup, folder);
     await buildAppliance(helper, job.signal);

@@ -8,12 +8,14 @@ import { HoldfastError, isError } from '../../../../model/errors.ts';
 import type { VmSpec } from '../../../../model/vm/vm.ts';
 import { baseAllocation, dirtyFlag } from '../../../../ports/nbd/wire.ts';
 import type { Calls } from '../../calls.ts';
+import { holding } from '../../holding.ts';
 import { markDamage } from '../chunk-reader.ts';
 import { explained } from '../diagnosis/errors.ts';
 import type { Connect } from '../disk-backup.ts';
 import { chunksIn, MapReader, segmentBytes } from '../disk-map.ts';
 import { DiskReader } from '../disk-reader.ts';
 import { Damage, Unreadable, unlessDamaged } from '../files.ts';
+import { holdsIn } from '../holds.ts';
 import type { Job } from '../job.ts';
 import { assertBackupExists, StoredBackup } from '../manifest.ts';
 import { Repository } from '../repository.ts';
@@ -36,7 +38,7 @@ export async function copyBackup(
     }
     throw explained(error, from.path);
   }
-  try {
+  async function copy(): Promise<Backup> {
     const backup = await StoredBackup.open(source, id).catch(fail);
     const parent = await openIfIntact(source, args.parent?.backup ?? null).catch(fail);
     const { manifest } = backup;
@@ -50,15 +52,14 @@ export async function copyBackup(
     const definition = manifest.definition as unknown as VmSpec;
     const header = { ...manifest, id: args.copy };
     const confirm = () => assertNoCopy(target, header);
-    return await writeBackup(
+    return writeBackup(
       target,
       { header, definition, disks },
       { ...job, confirm },
       disksOf(backup, parent, fail),
     );
-  } finally {
-    source.close();
   }
+  return holding(holdsIn(source, job), [id], copy).finally(() => source.close());
 }
 
 /** Another job may have been faster. If two end at the same moment, both copies stay. */

@@ -6,6 +6,7 @@ import type { Job } from '../job.ts';
 import { type Draft, forEachAtOnce, givenUp, type Output, unusable } from '../store/store.ts';
 import { announce, announced, familyDigits, familyOf } from './announcements.ts';
 import type { Bucket, Version, VersionName } from './bucket.ts';
+import { isOfReader } from './bucket-holds.ts';
 import { fullPackBytes, removeIncoming, Upload } from './upload.ts';
 
 const touchEveryMs = 300_000;
@@ -93,7 +94,8 @@ export class BucketDraft implements Draft {
       throw givenUp(this.#id);
     }
     await bucket.client.cleanUp(async () => {
-      for (const object of incoming.values()) await bucket.remove(object);
+      for (const object of incoming.values())
+        if (!isOfReader(object.file)) await bucket.remove(object);
     });
   }
 

@@ -15,6 +15,7 @@ import {
 } from '../store/store.ts';
 import { announce, announced, familyDigits, familyOf } from './announcements.ts';
 import type { Bucket, StoredObject } from './bucket.ts';
+import { isOfReader } from './bucket-holds.ts';
 import { removeIncoming } from './upload.ts';
 
 /** The backup or pack that a file belongs to. */
@@ -29,6 +30,8 @@ export class BucketPrune {
   readonly #unused = new Map<string, StoredObject>();
   /** The backups whose packs were taken out of those. */
   readonly #counted = new Set<string>();
+  /** The removed backups that readers hold. */
+  #held: string[] = [];
 
   constructor(bucket: Bucket, store: Store, packsOf: PacksOf, job: Job) {
     this.#bucket = bucket;
@@ -59,7 +62,8 @@ export class BucketPrune {
     for (const note of await this.#objects('damaged/', packName)) {
       if (!(await bucket.find(`packs/${ownerOf(note)}`))) await bucket.remove(note);
     }
-    return locked.length === 0 ? { freedBytes } : { freedBytes, locked };
+    const held = this.#held;
+    return { freedBytes, ...(locked.length > 0 && { locked }), ...(held.length > 0 && { held }) };
   }
 
   async #withdraw(backups: readonly string[]): Promise<LockedBackup[]> {
@@ -83,8 +87,19 @@ export class BucketPrune {
   }
 
   /** Spares the packs of all backups, finished or not, and returns their ids. A writer removes its claim after it has
-   * written its manifest, so the claims are read first. */
+   * written its manifest, and a reader writes its claim before the manifest goes. So the claims are read first and last. */
   async #findUsers(): Promise<Set<string>> {
+    const first = await this.#spareClaimed();
+    const finished = await this.#store.backups();
+    await forEachAtOnce(finished, this.#job, (id) => this.#spare(id));
+    const last = await this.#spareClaimed();
+    const read = new Set(last.filter(({ file }) => isOfReader(file)).map(ownerOf));
+    this.#held = [...read].filter((id) => !finished.includes(id));
+    return new Set([...first.map(ownerOf), ...finished, ...last.map(ownerOf)]);
+  }
+
+  /** Returns the claims. */
+  async #spareClaimed(): Promise<StoredObject[]> {
     const claims = (await this.#objects('incoming/', backupName)).filter(
       ({ file, current }) => current !== null && file.endsWith('/claim'),
     );
@@ -95,9 +110,7 @@ export class BucketPrune {
     for (const claim of claims) {
       for (const pack of await announced(this.#bucket, claim)) this.#unused.delete(pack);
     }
-    const finished = await this.#store.backups();
-    await forEachAtOnce(finished, this.#job, (id) => this.#spare(id));
-    return new Set([...claims.map(ownerOf), ...finished]);
+    return claims;
   }
 
   async #spare(id: string): Promise<void> {

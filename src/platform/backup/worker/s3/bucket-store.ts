@@ -1,5 +1,6 @@
 // The store of a repository in an S3 bucket. A backup's files are written once, so it reads the oldest version of each:
-// whoever deletes or overwrites a locked object only puts something on top of that.
+// whoever deletes or overwrites a locked object only puts something on top of that. If that fails its seal, it tries the
+// others, because AWS dates a multipart upload by its start.
 
 import { randomBytes } from 'node:crypto';
 import {
@@ -8,22 +9,25 @@ import {
   type PruneResult,
   type RepositoryAccess,
 } from '../../../../model/backup/backup.ts';
-import { Damage } from '../files.ts';
+import { Damage, Missing, unlessDamaged } from '../files.ts';
 import type { Job } from '../job.ts';
 import {
   backupName,
   configFile,
   type Draft,
   forEachAtOnce,
+  type HeldFiles,
   handoverName,
   maxConfigBytes,
   type PacksOf,
+  type Source,
   type Store,
   unusable,
 } from '../store/store.ts';
 import type { Throttle } from '../store/throttle.ts';
 import { Bucket, type StoredObject, type VersionName } from './bucket.ts';
 import { BucketDraft } from './bucket-draft.ts';
+import { heldManifests, placeHold, releaseHold } from './bucket-holds.ts';
 import { BucketPrune } from './bucket-prune.ts';
 import { S3Client } from './client.ts';
 
@@ -93,16 +97,31 @@ export class BucketStore implements Store {
   }
 
   async read(file: string, position: number, length: number, scratch?: Buffer): Promise<Buffer> {
-    const version = await this.#versionOf(file);
-    const data = version && (await this.#bucket.get(version, position, length, scratch));
-    if (!data) throw new Damage(file, 'is missing');
-    return data;
+    return this.#sourceOf(await this.#versionOf(file)).read(file, position, length, scratch);
   }
 
   async readWhole(file: string, maxBytes: number): Promise<Buffer> {
-    const data = await this.read(file, 0, maxBytes + 1);
-    if (data.length > maxBytes) throw new Damage(file, 'is too large');
-    return data;
+    return this.#sourceOf(await this.#versionOf(file)).readWhole(file, maxBytes);
+  }
+
+  async readIntact<Result>(
+    file: string,
+    check: (source: Source) => Promise<Result>,
+  ): Promise<Result> {
+    try {
+      return await check(this);
+    } catch (error) {
+      if (!(error instanceof Damage)) throw error;
+      for (const version of await this.#candidatesFor(file)) {
+        const passed = await unlessDamaged(async () => ({
+          result: await check(this.#sourceOf(version)),
+        }));
+        if (passed === null) continue;
+        this.#originals.set(file, Promise.resolve(version));
+        return passed.result;
+      }
+      throw error;
+    }
   }
 
   async backups(): Promise<string[]> {
@@ -122,8 +141,9 @@ export class BucketStore implements Store {
     const bucket = this.#bucket;
     const locked: LockedBackup[] = [];
     await forEachAtOnce(bucket.isVersioned ? await this.backups() : [], job, async (id) => {
-      const manifest = await this.#versionOf(`backups/${id}/manifest`);
-      const until = manifest === undefined ? 0 : (await bucket.lockOf(manifest)).untilMs;
+      let until = 0;
+      for (const version of this.#listed?.get(`backups/${id}/manifest`)?.versions ?? [])
+        until = Math.max(until, (await bucket.lockOf(version)).untilMs);
       if (until > bucket.client.nowMs()) locked.push({ id, until });
     });
     return locked;
@@ -190,6 +210,14 @@ export class BucketStore implements Store {
     return new BucketDraft(this.#bucket, id, days ? { days, config: this.#config } : null);
   }
 
+  hold(id: string, reader: string, load: () => Promise<HeldFiles | null>): Promise<void> {
+    return placeHold(this.#bucket.briefly(), { id, reader }, load);
+  }
+
+  release(id: string, reader: string): Promise<void> {
+    return releaseHold(this.#bucket.briefly(), id, reader);
+  }
+
   async prune(backups: readonly string[], packsOf: PacksOf, job: Job): Promise<PruneResult> {
     await this.#dropFormerConfigs();
     return new BucketPrune(this.#bucket, this, packsOf, job).run(backups);
@@ -212,9 +240,32 @@ export class BucketStore implements Store {
       await this.#bucket.deleteVersion(version);
   }
 
+  #sourceOf(version: VersionName | undefined): Source {
+    const read: Source['read'] = async (file, ...range) => {
+      const data = version && (await this.#bucket.get(version, ...range));
+      if (!data) throw new Missing(file);
+      return data;
+    };
+    return {
+      read,
+      async readWhole(file, maxBytes) {
+        const data = await read(file, 0, maxBytes + 1);
+        if (data.length > maxBytes) throw new Damage(file, 'is too large');
+        return data;
+      },
+    };
+  }
+
+  /** All its versions. Once a prune has deleted a manifest, these are the copies that readers hold. */
+  async #candidatesFor(file: string): Promise<VersionName[]> {
+    const versions = (await this.#bucket.find(file))?.versions ?? [];
+    const id = /^backups\/(.+)\/manifest$/.exec(file)?.[1];
+    return versions.length > 0 || id === undefined ? versions : heldManifests(this.#bucket, id);
+  }
+
   async #versionOf(file: string): Promise<VersionName | undefined> {
     if (!this.#bucket.isVersioned || !writtenOnce.test(file)) return { file, id: null };
-    let original = this.#listed?.get(file)?.versions[0] ?? this.#originals.get(file);
+    let original = this.#originals.get(file) ?? this.#listed?.get(file)?.versions[0];
     if (original === undefined) {
       if (this.#originals.size >= maxKnownVersions) this.#originals.clear();
       original = this.#bucket.find(file).then((object) => object?.versions[0]);

@@ -52,6 +52,11 @@ export class Bucket {
     this.#prefix = prefix;
   }
 
+  /** The same bucket, for requests that give up soon. */
+  briefly(): Bucket {
+    return new Bucket(this.client.briefly(), this.#prefix, this.isVersioned);
+  }
+
   keyOf(file: string): string {
     return this.#prefix + file;
   }

@@ -46,13 +46,20 @@ export class S3Client {
   #phase: keyof typeof patience = 'connecting';
   #serverAheadMs = 0;
 
-  constructor(settings: S3Settings, bucket: string, job: Job, throttle: Throttle) {
+  constructor(
+    settings: S3Settings,
+    bucket: string,
+    job: Job,
+    throttle: Throttle,
+    transport?: Transport,
+  ) {
     this.bucket = bucket;
     this.#settings = settings;
     this.#job = job;
     this.#throttle = throttle;
-    this.#transport = new Transport(settings);
-    job.signal.addEventListener('abort', () => this.#transport.disconnect());
+    this.#transport = transport ?? new Transport(settings);
+    if (transport === undefined)
+      job.signal.addEventListener('abort', () => this.#transport.disconnect());
   }
 
   /** The server's time. It dates the objects and ends their locks. */
@@ -89,6 +96,19 @@ export class S3Client {
     this.#phase = 'cleaning';
     await work().catch(() => undefined);
     this.#phase = 'working';
+  }
+
+  /** A client on the same connections, all of whose requests are like those of `cleanUp`. */
+  briefly(): S3Client {
+    const client = new S3Client(
+      this.#settings,
+      this.bucket,
+      this.#job,
+      this.#throttle,
+      this.#transport,
+    );
+    client.#phase = 'cleaning';
+    return client;
   }
 
   close(): void {

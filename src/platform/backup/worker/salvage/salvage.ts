@@ -2,8 +2,8 @@
 
 import type { Losses, LostRange } from '../../../../model/backup/losses.ts';
 import { markDamage } from '../chunk-reader.ts';
-import type { Segment } from '../disk-map.ts';
-import { Damage, Unreadable } from '../files.ts';
+import { MapReader, type Segment } from '../disk-map.ts';
+import { Damage, Unreadable, unlessDamaged } from '../files.ts';
 import type { Job } from '../job.ts';
 import { assertBackupExists, type StoredBackup, type StoredDisk } from '../manifest.ts';
 import { intactSegments } from './map-scan.ts';
@@ -26,12 +26,15 @@ export class Salvage {
     return this.#bytes === 0 ? null : { bytes: this.#bytes, ranges: this.#ranges };
   }
 
-  segmentsOf(disk: StoredDisk): AsyncIterable<Segment> {
+  async *segmentsOf(disk: StoredDisk): AsyncIterable<Segment> {
     const backup = this.#backup;
+    // Where the map has several versions, reading it to its end selects the one that is intact.
+    if (backup.repository.store.isRemote)
+      await unlessDamaged(async () => MapReader.of(backup, disk.name)?.entriesOf(Infinity));
     const place = `${backup.id}/map-${backup.manifest.disks.indexOf(disk)}`;
     const file = `backups/${place}`;
     let cause = new Damage(file, 'is corrupt');
-    return intactSegments({
+    yield* intactSegments({
       backup,
       disk,
       place,

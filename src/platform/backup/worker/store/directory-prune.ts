@@ -2,9 +2,11 @@
 // docs/internals/protocols/backup-repository.md.
 
 import { lstatSync, renameSync, rmdirSync, rmSync, unlinkSync } from 'node:fs';
+import type { PruneResult } from '../../../../model/backup/backup.ts';
 import { exists, gone, syncDirectory, unless } from '../files.ts';
 import type { Job } from '../job.ts';
 import type { Directory } from './directory.ts';
+import { expireHolds } from './directory-holds.ts';
 import { abandonedAfterMs, backupName, type PacksOf, packName } from './store.ts';
 
 export async function prune(
@@ -12,7 +14,7 @@ export async function prune(
   backups: readonly string[],
   packsOf: PacksOf,
   job: Job,
-): Promise<{ readonly freedBytes: number }> {
+): Promise<PruneResult> {
   directory.prepareForWriting();
   for (const id of backups.filter((name) => backupName.test(name))) {
     await job.step();
@@ -26,8 +28,12 @@ export async function prune(
   }
   const removed = directory.names('removed', backupName);
   syncWithdrawals(directory);
-  for (const id of removed) await dropReferences(directory, id, packsOf, job);
-  return { freedBytes: await sweep(directory, packsOf, job) };
+  // After the listing, so that it finds the hold of every reader that has opened one of those in time.
+  const holds = expireHolds(directory);
+  for (const id of removed) if (!holds.has(id)) await dropReferences(directory, id, packsOf, job);
+  const held = removed.filter((id) => holds.has(id));
+  const freedBytes = await sweep(directory, held, packsOf, job);
+  return { freedBytes, ...(held.length > 0 && { held }) };
 }
 
 /** Returns whether it was this call that moved the backup to `removed`, from where it never returns. */
@@ -62,7 +68,12 @@ async function dropReferences(
   deleteWithdrawn(directory, id);
 }
 
-async function sweep(directory: Directory, packsOf: PacksOf, job: Job): Promise<number> {
+async function sweep(
+  directory: Directory,
+  held: readonly string[],
+  packsOf: PacksOf,
+  job: Job,
+): Promise<number> {
   const unused = new Set(
     (['packs', 'refs', 'damaged'] as const).flatMap((one) => directory.names(one, packName)),
   );
@@ -70,6 +81,9 @@ async function sweep(directory: Directory, packsOf: PacksOf, job: Job): Promise<
   for (const id of directory.names('backups', backupName)) {
     await job.step();
     for (const pack of (await packsOf(id)) ?? []) unused.delete(pack);
+  }
+  for (const id of held) {
+    for (const pack of (await packsOf(id, 'removed')) ?? []) unused.delete(pack);
   }
   let freedBytes = 0;
   for (const pack of unused) {

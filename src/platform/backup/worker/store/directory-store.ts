@@ -6,6 +6,7 @@ import {
   attempt,
   exists,
   InputFile,
+  Missing,
   makeDirectory,
   mark,
   readWhole,
@@ -14,6 +15,7 @@ import {
 import type { Job } from '../job.ts';
 import { Directory } from './directory.ts';
 import { DirectoryDraft } from './directory-draft.ts';
+import { isHeld, placeHold, releaseHold } from './directory-holds.ts';
 import { prune } from './directory-prune.ts';
 import {
   backupName,
@@ -22,6 +24,7 @@ import {
   handoverName,
   type PacksOf,
   packName,
+  type Source,
   type Store,
 } from './store.ts';
 import type { Throttle } from './throttle.ts';
@@ -60,7 +63,12 @@ export class DirectoryStore implements Store {
   }
 
   readWhole(file: string, maxBytes: number): Promise<Buffer> {
-    return this.#retrying(() => readWhole(this.#directory.root, file, maxBytes));
+    const read = (path: string): Buffer => readWhole(this.#directory.root, path, maxBytes);
+    return this.#retrying(() => this.#evenIfRemoved(file, read));
+  }
+
+  readIntact<Result>(_file: string, check: (source: Source) => Promise<Result>): Promise<Result> {
+    return check(this);
   }
 
   async backups(): Promise<string[]> {
@@ -113,6 +121,14 @@ export class DirectoryStore implements Store {
     return new DirectoryDraft(this.#directory, id, this.#throttle);
   }
 
+  async hold(id: string, reader: string): Promise<void> {
+    placeHold(this.#directory, id, reader);
+  }
+
+  async release(id: string, reader: string): Promise<void> {
+    releaseHold(this.#directory, id, reader);
+  }
+
   prune(backups: readonly string[], packsOf: PacksOf, job: Job): ReturnType<Store['prune']> {
     return prune(this.#directory, backups, packsOf, job);
   }
@@ -126,10 +142,25 @@ export class DirectoryStore implements Store {
     let input = this.#open.get(file);
     if (input === undefined) {
       if (this.#open.size >= maxOpenFiles) this.close();
-      input = new InputFile(this.#directory.root, file);
+      input = this.#evenIfRemoved(file, (path) => new InputFile(this.#directory.root, path));
       this.#open.set(file, input);
     }
     return input;
+  }
+
+  #evenIfRemoved<Result>(file: string, open: (path: string) => Result): Result {
+    try {
+      return open(file);
+    } catch (error) {
+      const [folder, id = '', name] = file.split('/');
+      const isElsewhere =
+        error instanceof Missing &&
+        folder === 'backups' &&
+        exists(this.#directory.path('removed', id)) &&
+        isHeld(this.#directory, id);
+      if (!isElsewhere) throw error;
+      return open(`removed/${id}/${name}`);
+    }
   }
 
   async #retrying<Result>(read: () => Result): Promise<Result> {

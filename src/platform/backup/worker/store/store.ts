@@ -14,14 +14,27 @@ export const maxConfigBytes = 4096;
 export const backupName = new RegExp(backupIdPattern);
 export const handoverName = /^[\w-]{1,64}\.[1-9]\d{0,8}$/;
 export const packName = /^[0-9a-f]{24}$/;
-/** A backup that is being written shows that it is alive much more often. A wrong guess only makes that backup fail. */
+/** Writers and readers show that they are alive much more often. A wrong guess only makes their work fail. */
 export const abandonedAfterMs = 3_600_000;
 
 /** The packs that a backup lists; null if the list is damaged. */
 export type PacksOf = (id: string, directory?: 'removed') => Promise<string[] | null>;
 
+/** What a hold in a bucket needs of a backup: its sealed manifest, and its packs. */
+export interface HeldFiles {
+  readonly manifest: Buffer;
+  readonly packs: readonly string[];
+}
+
 /** Files are named relative to the repository. Reads throw `Damage`. */
-export interface Store {
+export interface Source {
+  /** The result is shorter where the file ends. It may be in `scratch`. */
+  read(file: string, position: number, length: number, scratch?: Buffer): Promise<Buffer>;
+  readWhole(file: string, maxBytes: number): Promise<Buffer>;
+}
+
+/** The files of a backup that was removed can still be read while it is held. */
+export interface Store extends Source {
   /** Each read is a round trip, so readers should join their reads and start them early. */
   readonly isRemote: boolean;
   /** Null if there is no repository. Where the file has several versions, `identify` says which repository each is of, or
@@ -30,9 +43,9 @@ export interface Store {
   /** Of two hosts that create a repository at once, one wins. */
   create(config: Buffer): Promise<void>;
   replaceConfig(config: Buffer): Promise<void>;
-  /** The result is shorter where the file ends. It may be in `scratch`. */
-  read(file: string, position: number, length: number, scratch?: Buffer): Promise<Buffer>;
-  readWhole(file: string, maxBytes: number): Promise<Buffer>;
+  /** For a sealed file, of which a bucket may have several versions. While `check` throws `Damage`, it gets the next.
+   * The one that passes is read from then on. */
+  readIntact<Result>(file: string, check: (source: Source) => Promise<Result>): Promise<Result>;
   /** The ids of the finished backups, sorted. */
   backups(): Promise<string[]>;
   hasBackup(id: string): Promise<boolean>;
@@ -52,6 +65,9 @@ export interface Store {
   damagedPacks(): Promise<string[]>;
   /** An id is never used twice, even after a failure. */
   begin(id: string): Promise<Draft>;
+  /** Places or renews a reader's hold on the backup. */
+  hold(id: string, reader: string, load: () => Promise<HeldFiles | null>): Promise<void>;
+  release(id: string, reader: string): Promise<void>;
   prune(backups: readonly string[], packsOf: PacksOf, job: Job): Promise<PruneResult>;
   close(): void;
 }
