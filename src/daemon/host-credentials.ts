@@ -4,7 +4,7 @@
 // replacing the certificate commits the change. Whenever the daemon is killed, one of the two keys fits the certificate,
 // and the next start keeps that one.
 
-import { createPrivateKey, X509Certificate } from 'node:crypto';
+import { createHash, createPrivateKey, X509Certificate } from 'node:crypto';
 import { readFile, realpath, rename, rm, stat } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import type { CertificateStore } from '../host/options.ts';
@@ -79,6 +79,15 @@ export class HostCredentials implements CertificateStore {
 
   get current(): TlsCredentials {
     return this.#current;
+  }
+
+  /** A digest of the key of the cluster's CA, which all its hosts share. */
+  get clusterId(): string {
+    const key = new X509Certificate(this.#current.ca).publicKey.export({
+      type: 'spki',
+      format: 'der',
+    });
+    return createHash('sha256').update(key).digest('hex').slice(0, 16);
   }
 
   get version(): Required<CertificateVersion> {

@@ -150,7 +150,12 @@ async function runOnce(
       probe: probeLog(log.child('points')),
       restart,
     };
-    host = await createHost(ports, { ...hostOptions(config), ...memberPorts, certificates });
+    host = await createHost(ports, {
+      ...hostOptions(config),
+      ...memberPorts,
+      certificates,
+      clusterId: certificates.clusterId,
+    });
     const end = await serveUntilStopped({
       restart: restartWanted,
       manager: host.manager,

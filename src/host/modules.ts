@@ -70,6 +70,7 @@ export async function openBase(ports: HostPorts, options: HostOptions, onLevelCh
     self,
     kind: options.kind,
     cluster: options.cluster,
+    clusterId: options.clusterId,
     timings: options.timings,
     socketPath: options.socketPath,
     clock: ports.clock,

@@ -13,6 +13,8 @@ import type { MemberList } from './members.ts';
 
 export interface HostOptions {
   readonly cluster: string;
+  /** It tells clusters with one name apart. */
+  readonly clusterId: string;
   readonly name: HostId;
   readonly kind: HostKind;
   readonly members: MemberList;

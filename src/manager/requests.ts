@@ -72,6 +72,8 @@ export interface VmRequest
   readonly temporary?: TemporaryMark;
   /** For a standby VM. */
   readonly follows?: StandbyMark;
+  /** For a VM that is restored in place of its original: the first VM of their lineage. */
+  readonly origin?: string;
 }
 
 type Settable = Pick<VmSpec, 'name' | 'cpus' | 'memoryBytes' | 'boot' | 'protected' | 'priority'>;

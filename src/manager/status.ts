@@ -9,6 +9,7 @@ import { hostAccess, stateOf } from './ceph/storage-views.ts';
 import type { VmContext } from './context/vm.ts';
 import { byName } from './name-order.ts';
 import type { ClusterStatus, HostInfo } from './replies.ts';
+import { followedTags } from './standby/follow/gaps.ts';
 import { supersededWarnings } from './standby/promotion/ownership.ts';
 import { standbyInfo, standbyViews } from './standby/records.ts';
 import { updateWarnings } from './update/standing.ts';
@@ -101,7 +102,10 @@ export function createStatus(context: VmContext) {
         }),
         ...updateWarnings(context),
         ...addressWarnings(context),
-        ...standbyWarnings(standbyViews(context).map((view) => standbyInfo(context, view))),
+        ...standbyWarnings(
+          standbyViews(context).map((view) => standbyInfo(context, view)),
+          followedTags(context),
+        ),
       ],
     };
   }

@@ -98,6 +98,7 @@ export const featureLevels = {
   // Release 0.5.0
   'Draining a device': 4,
   'Removing a device': 4,
+  'The lineage of a VM': 4,
 } as const;
 
 export type Feature = keyof typeof featureLevels;

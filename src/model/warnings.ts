@@ -42,6 +42,7 @@ export const warningCodes = [
   'backup-missed',
   'standby-failed',
   'standby-late',
+  'standby-missing',
   'ca-key',
   'reserve-broken',
 ] as const;

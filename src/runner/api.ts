@@ -172,6 +172,7 @@ export interface NextPoint {
   /** That of a new VM, restored from the backup. */
   readonly definition: VmSpec;
   readonly schedules: JsonValue;
+  readonly notes: readonly string[];
   /** The disks whose content the backup has. */
   readonly disks: readonly string[];
   /** `base` is that of a `TargetDisk`. */

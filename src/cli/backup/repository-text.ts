@@ -11,6 +11,11 @@ import { counted, timeText } from '../shell/texts.ts';
 const lines = (texts: readonly string[]): string =>
   texts.map((text) => `${inline(text)}\n`).join('');
 
+function stateText(io: Io, { damaged, abandoned }: BackupReply): string {
+  if (damaged) return io.style('red', 'damaged');
+  return abandoned ? io.style('yellow', 'abandoned') : 'ok';
+}
+
 export function backupTable(io: Io, { backups, unreadable }: BackupListReply): string {
   if (backups.length + unreadable.length === 0) return 'There are no backups.\n';
   const row = (backup: BackupReply): string[] => [
@@ -21,7 +26,7 @@ export function backupTable(io: Io, { backups, unreadable }: BackupListReply): s
     roundSize(backup.storedBytes),
     backup.consistency,
     backup.schedule ?? '-',
-    backup.damaged ? io.style('red', 'damaged') : 'ok',
+    stateText(io, backup),
     backup.cluster,
     backup.vm,
   ];

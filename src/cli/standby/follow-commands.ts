@@ -36,7 +36,7 @@ function addAdd(group: Command, session: Session): void {
       'name of the repository that has the backups',
       repositoryName,
     )
-    .option('--cluster <name>', 'the other cluster, if several use the repository')
+    .option('--cluster <name>', 'name or id of the other cluster, if several use the repository')
     .option('--as <name>', "name of the copy (default: the original's)", vmName);
   withSettingsOptions(command)
     .note(

@@ -22,6 +22,12 @@ function stateText(io: Io, { isLate, problem }: StandbyReply): string {
 
 const lines = (all: readonly string[]): string => all.map((line) => `${inline(line)}\n`).join('');
 
+function tagText({ tag, repository, more, problem }: StandbyTagReply): string {
+  if (problem) return `VMs with the tag ${tag} cannot be added from ${repository}: ${problem}`;
+  const unlisted = more > 0 ? ` ${more} more have no standby VM.` : '';
+  return `VMs with the tag ${tag} are added from ${repository}.${unlisted}`;
+}
+
 export function standbyTable(
   io: Io,
   all: readonly StandbyReply[],
@@ -36,13 +42,19 @@ export function standbyTable(
     one.points.at(-1)?.cluster ?? '-',
     one.repository,
   ]);
+  const missing = tags.flatMap(({ repository, missing = [] }) =>
+    missing.map((one) => ({ ...one, repository })),
+  );
+  for (const { name, repository } of missing)
+    rows.push([name, io.style('red', 'missing'), '-', '-', 0, '-', repository]);
   const table =
     rows.length === 0
       ? 'There are no standby VMs. Add one with `holdfast standby add`.\n'
       : columns(io, ['NAME', 'STATE', 'AGE', 'RPO', 'POINTS', 'CLUSTER', 'REPOSITORY'], rows);
   const notes = [
     ...all.flatMap(({ name, problem }) => (problem === null ? [] : `${name}: ${problem}`)),
-    ...tags.map(({ tag, repository }) => `VMs with the tag ${tag} are added from ${repository}.`),
+    ...missing.map(({ name, reason }) => `${name}: ${reason}`),
+    ...tags.map(tagText),
   ];
   return notes.length === 0 ? table : `${table}\n${lines(notes)}`;
 }
@@ -60,6 +72,7 @@ export function standbyDetail(io: Io, one: StandbyReply): string {
     VLANs: mappingText(one.vlans),
     Policies: mappingText(one.policies, one.policy),
     Storage: one.storage ?? '',
+    Differences: one.notes?.join('. ') ?? '',
   }).filter(([, value]) => value !== '');
   const rows = one.points.map(({ backup, createdAt, cluster }) => [
     backup,
@@ -70,7 +83,7 @@ export function standbyDetail(io: Io, one: StandbyReply): string {
 }
 
 export function addedText({ added }: StandbysAdded, tag: string | undefined): string {
-  const none = `No new VM of another cluster has the tag ${tag} in its newest backup. If both clusters have the same name, give it with --cluster.`;
+  const none = `No new VM of another cluster has the tag ${tag} in its newest backup.`;
   return lines([
     ...added.flatMap(({ name, backup, notes }) => [
       `Added standby VM ${name} at backup ${backup}.`,

@@ -3,8 +3,13 @@
 import { type Command, Option } from '@commander-js/extra-typings';
 import { backupIdPattern } from '../../model/backup/backup.ts';
 import { HoldfastError } from '../../model/errors.ts';
-import { forcedWarning, lossText } from '../../model/standby/loss-text.ts';
-import type { Outcomes, PlanRequest, PromotionPlan } from '../../schema/standby/promotion.ts';
+import { forcedWarning, lossText, missingText } from '../../model/standby/loss-text.ts';
+import type {
+  Outcomes,
+  PlanRequest,
+  PromotionPlan,
+  PromotionPlans,
+} from '../../schema/standby/promotion.ts';
 import type { TaskReply } from '../../schema/tasks.ts';
 import { pointInTime, timeText } from '../history/time-argument.ts';
 import { confirm, isInteractive } from '../shell/confirm.ts';
@@ -83,7 +88,7 @@ function addPromote(group: Command, session: Session): void {
     .option('--dry-run', 'only say what would be lost')
     .option('-y, --yes', 'do not ask for confirmation at a terminal')
     .note(
-      'After `standby demote` in the other cluster, nothing is lost. With --force it needs neither that cluster nor the repository. In the cluster that has demoted the VMs, it calls the switchover off.',
+      'After `standby demote` in the other cluster, nothing is lost. With --force it needs neither that cluster nor the repository, but applies a newer backup if it can reach one. In the cluster that has demoted the VMs, it calls the switchover off.',
     )
     .examples('holdfast standby promote db', 'holdfast standby promote --all --force')
     .action(async (names, options) => {
@@ -92,12 +97,14 @@ function addPromote(group: Command, session: Session): void {
       const plan = await session.call('POST /v1/standbys/plan', {
         body: { ...selectionOf(names, options), ...at },
       });
-      if (dryRun) return session.print(plan, () => planTable(io, plan.vms));
-      if (!session.json || isInteractive(io)) io.err(`${planTable(io, plan.vms)}\n`);
+      if (dryRun) return session.print(plan, () => planText(io, plan));
+      if (!session.json || isInteractive(io)) io.err(`${planText(io, plan)}\n`);
+      else for (const one of plan.missing ?? []) io.err(`${inline(missingText(one))}\n`);
       assertPossible(plan.vms, force === true);
       const isForced = plan.vms.some(({ mode }) => mode === 'forced');
       if (!yes && plan.vms.some(({ lossMs }) => lossMs !== 0))
         await ask(io, `${isForced ? `${forcedWarning}\n` : ''}Promote, and lose these writes?`);
+      else if (!yes && plan.missing?.length > 0) await ask(io, 'Promote the others?');
       const vms = plan.vms.map(({ vm, mode, backup }) => ({
         vm,
         force: mode === 'forced',
@@ -162,14 +169,19 @@ async function ask(io: Io, question: string): Promise<void> {
 const pointText = (createdAt: number | null): string =>
   createdAt === null ? '-' : timeText(createdAt).slice(0, 19);
 
-function planTable(io: Io, plans: readonly PromotionPlan[]): string {
+function planText(io: Io, { vms: plans, missing = [] }: PromotionPlans): string {
   const rows = plans.map(({ name, mode, createdAt, lossMs, text }) => [
     name,
     pointText(createdAt),
     mode === 'impossible' ? '-' : lossText(lossMs),
     inline(`${mode}: ${text}`),
   ]);
-  return columns(io, ['NAME', 'DATA OF (UTC)', 'LOSES', 'PROMOTION'], rows);
+  const remarks = [
+    ...plans.flatMap(({ name, notes = [] }) => notes.map((note) => `${name}: ${note}.`)),
+    ...missing.map(missingText),
+  ].map((line) => `${inline(line)}\n`);
+  const table = columns(io, ['NAME', 'DATA OF (UTC)', 'LOSES', 'PROMOTION'], rows);
+  return remarks.length === 0 ? table : `${table}\n${remarks.join('')}`;
 }
 
 async function report(

@@ -36,6 +36,7 @@ type Ports = Pick<
 export interface HostContext extends Ports {
   readonly self: HostId;
   readonly cluster: string;
+  readonly clusterId: string;
   readonly timings: Timings;
   readonly events: EventLog;
   readonly emit: Emit;

@@ -1,5 +1,6 @@
 // The context of a feature: the host, and all parts of the manager that features share.
 
+import { Listings } from '../backup/repository/listings.ts';
 import { AdmissionControl } from '../capacity/admission.ts';
 import { createCaptures } from '../capture/captures.ts';
 import { Forwarding } from '../forward/forwarding.ts';
@@ -25,6 +26,7 @@ export function createManagerContext(host: HostContext) {
     creation: createVmCreation(context),
     changes: createVmChanges(context),
     captures: createCaptures(context),
+    listings: new Listings(context),
     imageSources: new ImageSources(context),
     dispatcher: new TaskDispatcher(context),
     forwarding: new Forwarding(context),

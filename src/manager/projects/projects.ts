@@ -1,6 +1,7 @@
 // Projects and their grants, as cluster settings, and the project that a VM or a backup belongs to.
 
 import type { Backup } from '../../model/backup/backup.ts';
+import { isSameSite } from '../../model/backup/handover.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import type { VmId } from '../../model/ids.ts';
 import {
@@ -131,9 +132,10 @@ export class Projects {
 
   /** Backups move with their VM. Those of a removed VM stay in the project that they were made in, and go neither to a
    * later project of that name nor to one of another cluster. */
-  ofBackup({ vm, cluster, project = '', createdAt }: Backup): string | null {
+  ofBackup(backup: Backup): string | null {
+    const { vm, project = '', createdAt } = backup;
     const now = this.ofVm(vm);
-    if (now !== undefined || cluster !== this.#context.cluster) return now ?? null;
+    if (now !== undefined || !isSameSite(backup, this.#context)) return now ?? null;
     return createdAt >= (this.stored(project)?.createdAt ?? Infinity) ? project : null;
   }
 

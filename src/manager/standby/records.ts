@@ -1,5 +1,6 @@
 // Reads the standby VMs from the directory, and notes why one is not updated.
 
+import { maxClockLeadMs } from '../../model/backup/lineage.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import type { VmId } from '../../model/ids.ts';
 import { recoveryPoints } from '../../model/standby/recovery-points.ts';
@@ -68,12 +69,16 @@ export function standbyInfo(
   const settings = settingsOf(standbyOf(spec));
   const points = recoveryPoints(spec);
   const newest = points.at(-1);
-  const ageMs = newest
-    ? Math.max(0, Math.round(context.clock.wallTime() - newest.createdAt))
-    : null;
+  const now = context.clock.wallTime();
+  const ageMs = newest ? Math.max(0, Math.round(now - newest.createdAt)) : null;
   const isLate = ageMs === null || ageMs > settings.rpoMs;
-  const problem = accessible.accessible ? problemOf(context, vm) : accessible.text;
-  return { vm, name, tags: spec.tags ?? [], ...settings, ageMs, isLate, points, problem };
+  const misdated =
+    newest && newest.createdAt > now + maxClockLeadMs
+      ? `Backup ${newest.backup} is dated in the future, so its age is unknown; check the clocks of both clusters`
+      : null;
+  const problem = accessible.accessible ? (problemOf(context, vm) ?? misdated) : accessible.text;
+  const { notes = [] } = standbyOf(spec);
+  return { vm, name, tags: spec.tags ?? [], ...settings, ageMs, isLate, points, problem, notes };
 }
 
 /** Only the beginning and the end of trouble are events. */

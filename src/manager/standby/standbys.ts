@@ -27,6 +27,7 @@ import { removeVm } from '../vm/life-cycle.ts';
 import { refused } from '../vm/refused.ts';
 import { backupNamed, backupsTagged, createStandby } from './follow/first-copy.ts';
 import { Follower } from './follow/follower.ts';
+import { followedTags, publishGaps, untendedVms } from './follow/gaps.ts';
 import type { StandbyContext } from './follow/plan.ts';
 import { standbyInfo, standbyViews } from './records.ts';
 
@@ -67,8 +68,8 @@ export class StandbyVms {
     await this.#check(request);
     await storage.caughtUp();
     const wanted = { ...standbyDefaults, ...request };
-    this.#follower.listings.forget(wanted.repository);
-    const listing = await this.#follower.listings.read(wanted.repository);
+    context.listings.forget(wanted.repository);
+    const listing = await context.listings.read({ path: wanted.repository });
     const spec = { kind: 'standby.add', user };
     if (tag === undefined) {
       const backup = backupNamed(context, listing, request);
@@ -86,7 +87,7 @@ export class StandbyVms {
       throw new HoldfastError('name-in-use', `The tag ${tag} is followed already`, { todo });
     }
     const rule = { ...settingsOf(wanted), ...(cluster && { cluster }), except: [] };
-    const backups = backupsTagged(context, listing, tag, rule);
+    const backups = backupsTagged(context, untendedVms(context, listing, tag, rule));
     const title = `Add standby VMs for the tag ${tag}`;
     return tasks.stateOf(
       tasks.start({ ...spec, title }, ({ control }) => this.#addAll(backups, tag, rule, control)),
@@ -176,7 +177,7 @@ export class StandbyVms {
   }
 
   tags(): StandbyTagReply[] {
-    return [...this.#context.settings.all('standbyTag')].map(([tag, rule]) => ({ tag, ...rule }));
+    return followedTags(this.#context);
   }
 
   async setTag(tag: string, change: StandbyChange): Promise<StandbyTagReply> {
@@ -187,12 +188,13 @@ export class StandbyVms {
     }
     const rule = { ...this.#rule(tag), ...change };
     await this.#context.settings.set('standbyTag', rule, tag);
-    return { tag, ...rule };
+    return this.tags().find((one) => one.tag === tag) as StandbyTagReply;
   }
 
   async removeTag(tag: string): Promise<void> {
     this.#rule(tag);
     await this.#context.settings.set('standbyTag', null, tag);
+    await publishGaps(this.#context, tag, []);
   }
 
   #rule(tag: string): StandbyTag {

@@ -72,7 +72,7 @@ export function createVmCreation(context: VmContext): VmCreation {
     const claim = { vm: null, name: spec.name, values };
     const store = () =>
       context.identities.holding(claim, () =>
-        storage.createVm({ ...spec, ...keyOf(request), ...request.follows }, request, {
+        storage.createVm({ ...spec, ...marksOf(request) }, request, {
           ...(id === undefined ? {} : { vm: id }),
           ...(fill === undefined
             ? {}
@@ -101,8 +101,8 @@ export function createVmCreation(context: VmContext): VmCreation {
   };
 }
 
-function keyOf({ idempotency }: VmRequest): Pick<VmSpec, 'idempotency'> {
-  return idempotency === undefined ? {} : { idempotency };
+function marksOf({ idempotency, origin, follows }: VmRequest): Partial<VmSpec> {
+  return { ...(idempotency && { idempotency }), ...(origin && { origin }), ...follows };
 }
 
 async function define(

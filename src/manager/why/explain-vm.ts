@@ -49,8 +49,8 @@ function verdictOf(facts: VmFacts): Verdict & { readonly wouldStartOn?: HostId }
     });
     return { state: 'removing', main };
   }
-  if (facts.successor !== null) {
-    const { text } = supersededWarning(view.name, facts.successor, place !== null);
+  if (facts.superseded !== null) {
+    const { text } = supersededWarning(view.name, facts.superseded, place !== null);
     const actions = [
       run('Make this copy the standby', `standby demote ${ref}`),
       run('Or stop the other copy, and use this one', `standby promote ${ref} --force`),

@@ -3,7 +3,6 @@
 import type { FailoverProgress, Ha, HaHostView, RunningVm } from '../../ha/api.ts';
 import type { RuleViolation } from '../../ha/migration/api.ts';
 import { type Need, placeable, type Target } from '../../ha/placement/placement.ts';
-import type { Handover } from '../../model/backup/handover.ts';
 import type { GuestCpu } from '../../model/cpu/cpu.ts';
 import { restartFacts } from '../../model/ha/protection.ts';
 import type { HostId } from '../../model/ids.ts';
@@ -14,7 +13,7 @@ import type { ObjectView, VmView } from '../../storage/api/storage.ts';
 import type { AdmissionPreview } from '../capacity/admission.ts';
 import type { ManagerContext } from '../context/manager.ts';
 import { noteOf } from '../disk/export.ts';
-import { successorOf } from '../standby/promotion/ownership.ts';
+import { type Ownership, ownershipOf, successorOf } from '../standby/promotion/ownership.ts';
 import { hypervisorsOf, suggestedCpu } from '../vm/devices/cpu.ts';
 import type { VmInfo } from '../vm/info.ts';
 import type { Survey } from './survey.ts';
@@ -53,7 +52,7 @@ export interface VmFacts {
   /** What a user's start would come to; null if no host would be found. */
   readonly start: AdmissionPreview | null;
   /** By which another cluster has taken the VM over. */
-  readonly successor: Handover | null;
+  readonly superseded: Ownership | null;
   readonly ruleObstacle: string | null;
   readonly violation: RuleViolation | null;
   readonly disarmed: SettingValues['disarmed'] | null;
@@ -99,7 +98,8 @@ export async function vmFacts(
     specs: new Map(
       rivals.flatMap((it) => storage.vm(it.vm) ?? []).map((it) => [it.vm, it.spec] as const),
     ),
-    successor: view.spec.standby ? null : successorOf(context, view.vm),
+    superseded:
+      view.spec.standby || !successorOf(context, view.vm) ? null : ownershipOf(context, view.vm),
     ruleObstacle: needsHost ? ha.dryRun(view.vm, () => ha.ruleObstacle(view.vm)) : null,
     violation: ha.migrations.violations().find((it) => it.vm === view.vm) ?? null,
     disarmed: isDisarmed(settings, at) ? settings.get('disarmed') : null,

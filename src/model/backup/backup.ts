@@ -4,6 +4,7 @@
 import type { Consistency } from '../capture/capture.ts';
 import type { JsonValue } from '../json.ts';
 import { labelRule } from '../names.ts';
+import type { Handover, Position } from './handover.ts';
 
 /** The unit of deduplication, and the best granularity for a dirty bitmap. */
 export const chunkBytes = 64 * 1024;
@@ -56,6 +57,12 @@ export type BackupHeader = {
   readonly vm: string;
   readonly vmName: string;
   readonly cluster: string;
+  /** Absent before release 0.5.0. */
+  readonly clusterId?: string;
+  /** Its place among the backups of its lineage. Absent below feature level 4. */
+  readonly position?: Position;
+  /** The entry that `position` names, so that a log which has lost it is noticed. */
+  readonly heldUnder?: Handover;
   /** The instant that it shows, in milliseconds since 1970. */
   readonly createdAt: number;
   readonly consistency: Consistency;
@@ -68,6 +75,10 @@ export type BackupDisk = { readonly name: string; readonly sizeBytes: number };
 export type Backup = BackupHeader & {
   /** From the VM's definition. */
   readonly project?: string;
+  /** The first VM of its lineage; absent: `vm`. */
+  readonly origin?: string;
+  /** Only in a list: another copy of the VM has gone on from an earlier point. */
+  readonly abandoned?: boolean;
   readonly disks: readonly BackupDisk[];
   /** What was read from the disks. */
   readonly readBytes: number;
@@ -89,7 +100,7 @@ export function projectIn(definition: JsonValue): Pick<Backup, 'project'> {
 
 export type BackupList = {
   readonly repository: RepositoryInfo;
-  /** Oldest first. */
+  /** Oldest first, by `inOrder`. */
   readonly backups: readonly Backup[];
   /** Backups whose manifest cannot be read. */
   readonly unreadable: readonly { readonly id: string; readonly text: string }[];

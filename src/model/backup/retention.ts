@@ -41,7 +41,11 @@ function keptOf<One extends Candidate>(
     day: Math.floor(zone(Math.floor(one.createdAt / minuteMs)) / minutesPerDay),
   }));
   return Object.entries(periods).flatMap(([rule, periodOf]) => {
-    const newest = new Map(dated.map(({ one, day }, index) => [periodOf(day, index), one]));
-    return [...newest.values()].reverse().slice(0, keep[rule as keyof Retention] ?? 0);
+    // From the newest back, because a clock that was corrected returns to earlier days.
+    const newest = new Map<number, One>();
+    for (const [index, { one, day }] of dated.toReversed().entries()) {
+      if (!newest.has(periodOf(day, index))) newest.set(periodOf(day, index), one);
+    }
+    return [...newest.values()].slice(0, keep[rule as keyof Retention] ?? 0);
   });
 }

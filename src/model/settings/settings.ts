@@ -5,7 +5,7 @@ import type { NamedRepository } from '../backup/named-repository.ts';
 import type { UpdateOrder, UpdateProgress } from '../ha/update.ts';
 import type { HostId } from '../ids.ts';
 import type { EmailNotification } from '../monitoring/email.ts';
-import type { StandbyTag } from '../standby/standby.ts';
+import type { StandbyGaps, StandbyTag } from '../standby/standby.ts';
 import type { StorageDefinition } from '../storage/storage.ts';
 import type { ClusterRole, StoredToken } from './access.ts';
 import type { StoredGrant, StoredProject } from './projects.ts';
@@ -49,6 +49,8 @@ export interface SettingValues {
   readonly backupRepository: NamedRepository;
   /** By tag. */
   readonly standbyTag: StandbyTag;
+  /** By tag. */
+  readonly standbyGaps: StandbyGaps;
   /** The storage of new disks that name none; not set: the built-in store. */
   readonly defaultStorage: { readonly name: string };
   /** A `cluster shutdown` is under way. */

@@ -1,60 +1,77 @@
 // Which backup a standby VM applies next.
 
 import type { LabelledBackup } from '../backup/backup.ts';
-import { type Handover, isFollowed, lastHandover } from '../backup/handover.ts';
+import { type Handover, isSameSite } from '../backup/handover.ts';
+import {
+  type Lineage,
+  type Listing,
+  lineageIn,
+  lineageOf,
+  type Newest,
+  newestOf,
+} from '../backup/lineage.ts';
 import type { VmSpec } from '../vm/vm.ts';
 import { recoveryPoints } from './recovery-points.ts';
-import { originOf, standbyOf } from './standby.ts';
+import { originOf, type RecoveryPoint, standbyOf } from './standby.ts';
 
-/** A recovery point from a clock that is further ahead would seem fresh, and keep the later backups out. */
-const maxLeadMs = 5 * 60_000;
+export type Choice = Newest<LabelledBackup>;
 
-/** What a repository had at the wall-clock time `now`. */
-export interface Listing {
-  /** By origin, the oldest first. */
-  readonly backups: ReadonlyMap<string, readonly LabelledBackup[]>;
-  readonly handovers: readonly Handover[];
-  readonly now: number;
-}
+const nothing = (problem: string | null = null): Choice => ({ backup: null, problem });
 
-export interface Choice {
-  readonly backup: LabelledBackup | null;
-  /** Why a newer one is passed over. */
-  readonly problem: string | null;
-}
-
-export function newestOf({ backups, handovers, now }: Listing, origin: string): Choice {
-  const last = lastHandover(handovers, origin);
-  // The backup that was handed over precedes those of its receiver, whatever the two clocks say.
-  const rank = ({ id }: LabelledBackup): number => (id === last?.backup ? 0 : 1);
-  const followed = (backups.get(origin) ?? [])
-    .filter((one) => isFollowed(last, one))
-    .sort((a, b) => rank(a) - rank(b));
-  const backup =
-    followed.findLast((one) => !one.damaged && one.createdAt <= now + maxLeadMs) ?? null;
-  const newest = followed.at(-1) ?? null;
-  if (newest === null || newest === backup) return { backup, problem: null };
-  const why = newest.damaged
-    ? 'is damaged'
-    : 'is dated in the future; check the clocks of both clusters';
-  return { backup, problem: `Backup ${newest.id} ${why}` };
-}
-
-export function nextBackup(listing: Listing, vm: string, spec: VmSpec): Choice {
+/** `known` is the highest number of a handover that this copy has seen. */
+export function nextBackup(listing: Listing, vm: string, spec: VmSpec, known: number): Choice {
+  const { at, demoting } = standbyOf(spec);
+  if (demoting !== undefined) return nothing();
   const origin = originOf(vm, spec);
-  const last = lastHandover(listing.handovers, origin);
+  const lineage = lineageIn(listing, origin);
+  const { head } = lineage;
+  if ((head?.number ?? 0) < known) {
+    const cure = `If the owner's next backup does not mend that, run \`holdfast standby remove ${spec.name}\` and add it again`;
+    return nothing(
+      `The repository lacks its handover ${known}, so it is damaged or out of date. ${cure}`,
+    );
+  }
   // Nobody has taken over from this copy, so it has the newest data.
-  if ((last?.vm ?? origin) === vm || standbyOf(spec).demoting !== undefined)
-    return { backup: null, problem: null };
-  if (!listing.backups.has(origin))
-    return { backup: null, problem: 'The repository has no backup of it' };
-  const { backup, problem } = newestOf(listing, origin);
+  if ((head?.vm ?? origin) === vm) return nothing();
+  if (lineage.all.length === 0) return nothing('The repository has no backup of it');
+  const newest = newestOf(lineage.line, listing.now);
+  const { backup } = newest;
+  const problem = newest.problem ?? damageOf(head) ?? namesakeOf(listing, lineage);
   const point = recoveryPoints(spec).at(-1);
-  if (backup === null || backup.id === standbyOf(spec).at?.backup) return { backup: null, problem };
-  const isStepBack =
-    point !== undefined &&
-    point.backup !== last?.backup &&
-    isFollowed(last, { ...backup, ...point, id: point.backup }) &&
-    (point.createdAt > backup.createdAt || backup.id === last?.backup);
-  return { backup: isStepBack ? null : backup, problem };
+  const standing = point && standingOf(point, origin, lineage, backup);
+  if (standing === 'abandoned' && backup === null)
+    return nothing(problem ?? `Cluster ${head?.cluster} has taken it over, and has no backup yet`);
+  const isNeeded = standing !== 'ahead' && backup?.id !== at?.backup;
+  return { backup: isNeeded ? backup : null, problem };
+}
+
+/** Where a recovery point is in its lineage, whether or not the repository still has its backup. */
+export function standingOf(
+  point: RecoveryPoint,
+  origin: string,
+  { all, head }: Lineage<LabelledBackup>,
+  backup: LabelledBackup | null,
+): 'abandoned' | 'ahead' | 'not ahead' {
+  const own = all.find(({ vm, createdAt }) => vm === point.vm && createdAt === point.createdAt);
+  const member = own ?? { ...point, id: point.backup };
+  const { line } = lineageOf(origin, own ? all : [...all, member], head);
+  if (!line.includes(member)) return 'abandoned';
+  return backup !== null && line.indexOf(member) > line.indexOf(backup) ? 'ahead' : 'not ahead';
+}
+
+function damageOf(head: Handover | null): string | null {
+  return head?.kind === 'damaged' ? 'Its last handover in the repository is damaged' : null;
+}
+
+/** A VM that is created again, or restored with a new identity, begins another lineage. */
+function namesakeOf({ backups, now }: Listing, { line }: Lineage<LabelledBackup>): string | null {
+  const own = line.at(-1);
+  if (own === undefined) return null;
+  for (const others of backups.values()) {
+    const other = others.at(-1);
+    if (other === undefined || other.origin === own.origin || other.vmName !== own.vmName) continue;
+    if (isSameSite(other, own) && other.createdAt > own.createdAt && other.createdAt <= now)
+      return `Its original is gone or renamed: the later backups of ${own.vmName} are of another VM, ${other.vm}`;
+  }
+  return null;
 }

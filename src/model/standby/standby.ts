@@ -2,6 +2,7 @@
 // on. Like a template, it is marked only while it is off, and a start reads the mark under the lock. See
 // docs/internals/protocols/standby.md.
 
+import { type Moment, momentOf } from '../backup/handover.ts';
 import { HoldfastError } from '../errors.ts';
 import type { JsonValue } from '../json.ts';
 
@@ -39,6 +40,21 @@ export type StandbyTag = StandbySettings & {
   readonly except: readonly string[];
 };
 
+export type MissingStandby = {
+  readonly origin: string;
+  readonly name: string;
+  readonly reason: string;
+};
+
+/** The VMs of a followed tag that have no standby VM. */
+export type StandbyGaps = {
+  readonly missing: readonly MissingStandby[];
+  /** How many further ones are not listed. */
+  readonly more: number;
+  /** Why the repository cannot be read, so that the list is out of date. */
+  readonly problem: string | null;
+};
+
 const settingKeys: readonly string[] = [
   'repository',
   'rpoMs',
@@ -57,18 +73,15 @@ export function settingsOf(from: StandbySettings): StandbySettings {
 }
 
 /** A backup, as the content of a standby VM. `cluster` and `vm` have made it. */
-export type RecoveryPoint = {
-  readonly backup: string;
-  readonly createdAt: number;
-  readonly cluster: string;
-  readonly vm: string;
-};
+export type RecoveryPoint = Moment & { readonly backup: string; readonly cluster: string };
 
 export type Standby = StandbySettings & {
   /** The backup that the VM's present disks equal. Null: they are being written, or their content is unknown. */
   readonly at: RecoveryPoint | null;
   /** The backup schedules that the newest applied backup has saved. They are untrusted. */
   readonly schedules?: JsonValue;
+  /** How it differs from the VM of the newest applied backup. */
+  readonly notes?: readonly string[];
   /** It does not follow a rename. */
   readonly hasOwnName?: boolean;
   /** The only number in the log of handovers under which its demotion may release it. */
@@ -79,7 +92,7 @@ export type Standby = StandbySettings & {
 
 export interface StandbyMark {
   readonly standby?: Standby;
-  /** The id of the VM of which this one is, or was, a standby, through any number of promotions. */
+  /** The first VM of its lineage, through any number of promotions and restores. */
   readonly origin?: string;
 }
 
@@ -89,8 +102,7 @@ export function originOf(vm: string, { origin }: StandbyMark): string {
 }
 
 export function pointOf(backup: Omit<RecoveryPoint, 'backup'> & { id: string }): RecoveryPoint {
-  const { id, createdAt, cluster, vm } = backup;
-  return { backup: id, createdAt, cluster, vm };
+  return { backup: backup.id, cluster: backup.cluster, ...momentOf(backup) };
 }
 
 type Named = StandbyMark & { readonly name: string };

@@ -243,6 +243,6 @@ export class StandbyUpdate {
   }
 }
 
-function reached(spec: VmSpec, { point: at, schedules }: NextPoint): VmSpec {
-  return { ...spec, standby: { ...standbyOf(spec), at, schedules } };
+function reached(spec: VmSpec, { point: at, schedules, notes }: NextPoint): VmSpec {
+  return { ...spec, standby: { ...standbyOf(spec), at, schedules, notes } };
 }

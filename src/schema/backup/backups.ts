@@ -72,6 +72,14 @@ export const RetentionSchema = closed({
   monthly: optional(Count, 'Keep the newest backup of this many months.'),
 });
 
+export const position = optional(
+  closed({
+    handover: integer('The number of the handover under which the VM ran; 0: none.'),
+    sequence: integer('A counter within that.'),
+  }),
+  'What orders the backups of a VM without a clock. Older releases do not record it.',
+);
+
 export const BackupSchema = closed({
   id: text('Id of the backup.'),
   vm: text('Id that the VM had.'),
@@ -79,6 +87,16 @@ export const BackupSchema = closed({
   currentName: optional(Type.String(), 'Present if the VM has been renamed since.'),
   project: optional(Type.String(), 'The project that the VM was in.'),
   cluster: text('Name of its cluster.'),
+  clusterId: optional(Type.String(), 'Id of its cluster. Older releases do not record it.'),
+  origin: optional(
+    Type.String(),
+    'If the VM was promoted or restored: id of the first VM of its lineage.',
+  ),
+  position,
+  abandoned: optional(
+    Type.Boolean(),
+    'Another copy of the VM has taken over, and has gone on from an earlier point.',
+  ),
   createdAt: number('The instant that it shows, in milliseconds since 1970.'),
   consistency: field(
     Type.Enum([...consistencies]),
@@ -96,7 +114,7 @@ export const BackupSchema = closed({
 });
 
 const vmFilter = optional(VmNameOrId, 'Only backups of this VM, also from before a rename.');
-const clusterFilter = optional(Name, 'Only backups that the cluster of this name has made.');
+const clusterFilter = optional(Name, 'Only backups that the cluster of this name or id has made.');
 
 export const BackupQuerySchema = closed({
   ...repositoryKeys,

@@ -31,7 +31,7 @@ export const RestoreAllRequestSchema = closed({
   ...repositoryKeys,
   cluster: optional(
     Type.String({ minLength: 1, maxLength: 128, description: 'the name of a cluster' }),
-    'The cluster whose VMs are restored.',
+    'Name or id of the cluster whose VMs are restored.',
     'the only one in the repository',
   ),
   vms: optional(
@@ -58,7 +58,7 @@ const VmOutcomeSchema = closed({
   createdAt: number('The instant that it shows, in milliseconds since 1970.'),
   outcome: field(
     Type.Enum(['restored', 'restorable', 'present', 'superseded', 'failed']),
-    '`restorable`: in a dry run. `present`: the cluster has the VM. `superseded`: another VM of this name has a later backup.',
+    '`restorable`: in a dry run. `present`: the cluster has the VM. `superseded`: another VM of this name has a later backup, or another cluster has taken the VM over.',
   ),
   vm: textOrNull('Id of the VM in this cluster.'),
   error: textOrNull('Why it has failed.'),

@@ -2,6 +2,7 @@
 
 import { Type } from 'typebox';
 import { maxRecoveryPoints, standbyDefaults } from '../../model/standby/standby.ts';
+import { position } from '../backup/backups.ts';
 import { between, closed, field, Name, nullable, number, optional, text } from '../common.ts';
 
 export const recoveryPoint = {
@@ -11,6 +12,7 @@ export const recoveryPoint = {
   ),
   cluster: text('The cluster that has made the backup.'),
   vm: text('Id of the VM in that cluster.'),
+  position,
 };
 
 const mapping = { additionalProperties: false, maxProperties: 64 };
@@ -55,6 +57,7 @@ export const StandbyMarkSchema = closed({
     'The number of the handover by which its demotion releases it.',
   ),
   demoting: optional(Type.String(), 'Present until its demotion has made the last backup.'),
+  notes: optional(Type.Array(Type.String()), 'How it differs from the original.'),
   schedules: optional(Type.Unknown(), "The original's backup schedules."),
   at: field(
     nullable(closed(recoveryPoint)),

@@ -18,6 +18,7 @@ import {
   VmNameOrId,
 } from '../common.ts';
 import { Bridge, standbySettings } from './mark.ts';
+import { MissingStandbySchema } from './standbys.ts';
 
 const someVms = { minItems: 1, maxItems: 1000, description: 'a list of 1 to 1000 VMs' };
 
@@ -61,10 +62,15 @@ export const PromotionPlanSchema = closed({
     'At most the writes of this time are lost. 0: none. Null: unknown.',
   ),
   text: text('The reason for the mode.'),
+  notes: texts('What it leaves out or changes.'),
 });
 
 export const PromotionPlansSchema = closed({
   vms: field(Type.Array(PromotionPlanSchema), 'The VMs.'),
+  missing: field(
+    Type.Array(MissingStandbySchema),
+    'The VMs that have the tag, or with `all` a followed one, but no standby VM here.',
+  ),
 });
 
 export const PromoteRequestSchema = closed({
@@ -75,7 +81,7 @@ export const PromoteRequestSchema = closed({
         backup: point.backup,
         force: optional(
           Flag,
-          'Do not consult the repository. The VM may then run in two clusters.',
+          'Promote it even if no other cluster has released it. The VM may then run in two clusters.',
           'false',
         ),
       }),
@@ -119,6 +125,7 @@ export const OutcomesSchema = closed({
 
 export type PlanRequest = Infer<typeof PlanRequestSchema>;
 export type PromotionPlan = Infer<typeof PromotionPlanSchema>;
+export type PromotionPlans = Infer<typeof PromotionPlansSchema>;
 export type PromoteRequest = Infer<typeof PromoteRequestSchema>;
 export type DemoteRequest = Infer<typeof DemoteRequestSchema>;
 export type StandbyTestRequest = Infer<typeof StandbyTestRequestSchema>;

@@ -6,6 +6,7 @@ import {
   closed,
   field,
   type Infer,
+  integer,
   Name,
   nullable,
   optional,
@@ -38,6 +39,7 @@ export const StandbySchema = closed({
     'Its recovery points, the oldest first.',
   ),
   problem: textOrNull('Why the newest backup is not applied.'),
+  notes: texts('How it differs from the original.'),
 });
 export type StandbyReply = Infer<typeof StandbySchema>;
 
@@ -45,11 +47,23 @@ const Tag = vmLabels.tags.items;
 
 export const StandbyTagParamsSchema = closed({ tag: field(Tag, 'The tag.') });
 
+export const MissingStandbySchema = closed({
+  origin: text('Id of the first VM of its lineage.'),
+  name: text('Its name in the other cluster.'),
+  reason: text('Why it has no standby VM.'),
+});
+
 export const StandbyTagSchema = closed({
   tag: text('Each VM whose newest backup has this tag gets a standby VM.'),
   ...standbySettings,
   cluster: optional(Type.String(), 'Only the VMs of this cluster.'),
   except: texts('The origins of the standby VMs that were removed, and are not added again.'),
+  missing: field(
+    Type.Array(MissingStandbySchema),
+    'The first 50 VMs that have the tag, but no standby VM.',
+  ),
+  more: integer('How many further ones there are.'),
+  problem: textOrNull('Why the repository cannot be read, so that `missing` is out of date.'),
 });
 export type StandbyTagReply = Infer<typeof StandbyTagSchema>;
 
@@ -68,7 +82,7 @@ export type StandbyChange = Infer<typeof StandbyChangeSchema>;
 export const StandbyRequestSchema = closed({
   vm: optional(VmNameOrId, 'Name or id of the VM in the other cluster.'),
   tag: optional(Tag, 'In place of `vm`: all VMs that have this tag, now or later.'),
-  cluster: optional(Name, 'The other cluster, if several use the repository.'),
+  cluster: optional(Name, 'Name or id of the other cluster, if several use the repository.'),
   name: optional(VmName, 'With `vm`: the name of the standby VM.', "the original's"),
   ...changeable,
 });

@@ -126,7 +126,10 @@ export const VmSpecSchema = closed({
   ),
   template: optional(Type.Literal(true), 'The VM is a template, and cannot be started.'),
   standby: optional(StandbyMarkSchema, 'It is a standby VM, and cannot be started or changed.'),
-  origin: optional(Type.String(), 'Id of the VM of which it is or was a standby VM.'),
+  origin: optional(
+    Type.String(),
+    'Id of the first VM of its lineage, if it is or was a standby VM, or was restored in place of its original.',
+  ),
   snapshots: optional(Type.Array(SnapshotSchema), 'Its snapshots, the oldest first.'),
   generation: optional(
     Type.Integer(),

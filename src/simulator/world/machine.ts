@@ -58,6 +58,7 @@ export interface Surroundings {
   /** All hosts that have ever joined. */
   readonly members: readonly Member[];
   readonly options: {
+    readonly seed: number;
     readonly timings: Timings;
     readonly workload: Workload;
     readonly turnMs?: number;
@@ -172,6 +173,8 @@ export class Machine {
   readonly #random: SeededRandom;
   readonly streams: LocalStreams;
   #clock: MachineClock;
+  /** A test may set it wrong at any time. */
+  readonly wallClock = { aheadMs: 0 };
   #process: Process | null = null;
   #isHostFrozen = false;
   #shutdown: { reboots: boolean } | null = null;
@@ -195,7 +198,7 @@ export class Machine {
       return new VirtualDevice(world.time, random, member.name, one, crc32);
     });
     this.streams = new LocalStreams(world.time);
-    this.#clock = new MachineClock(world.time, drift);
+    this.#clock = new MachineClock(world.time, drift, this.wallClock);
     this.#hypervisor = new Hypervisor(this, {
       time: world.time,
       streams: this.streams,
@@ -253,7 +256,7 @@ export class Machine {
     if (this.#shutdown !== null) this.#shutdown.reboots = true;
     if (this.isPowered) return;
     this.isPowered = true;
-    this.#clock = new MachineClock(this.#world.time, this.#drift);
+    this.#clock = new MachineClock(this.#world.time, this.#drift, this.wallClock);
     this.startDaemon();
   }
 
@@ -499,6 +502,7 @@ export class Machine {
       },
       {
         cluster: virtualCluster,
+        clusterId: `seed-${world.options.seed}`,
         name,
         kind,
         ...this.config.attach(process, this.build),

@@ -11,8 +11,11 @@ export class MachineClock {
   readonly #bootedAtMs: number;
   /** How much faster than true time it runs, as a fraction. */
   readonly drift: number;
+  /** How wrong the machine's wall clock is. */
+  readonly wall: { readonly aheadMs: number };
 
-  constructor(time: VirtualTime, drift: number) {
+  constructor(time: VirtualTime, drift: number, wall = { aheadMs: 0 }) {
+    this.wall = wall;
     this.#time = time;
     this.drift = drift;
     this.#bootedAtMs = time.now();
@@ -141,7 +144,7 @@ export class Process implements Receiver, Clock {
   }
 
   wallTime(): number {
-    return wallTimeAtStart + Math.floor(this.#time.now());
+    return wallTimeAtStart + Math.floor(this.#time.now()) + this.#clock.wall.aheadMs;
   }
 
   after(delayMs: number, callback: () => void) {

@@ -23,6 +23,7 @@ async function withVault() {
   for (const { name, virtual } of cluster.machines) {
     const port: Partial<BackupRepositories> = {
       handovers: async () => [],
+      news: async () => ({ added: [], removed: [] }),
       async open(at: RepositoryAccess, { create }) {
         if (!at.keyFile && !state.keys.includes(at.key!))
           throw new HoldfastError('wrong-key', 'Not the key');

@@ -9,6 +9,7 @@ import {
   backupIdPattern,
   type RepositoryAccess,
 } from '../../../model/backup/backup.ts';
+import { newestBackupOf } from '../../../model/backup/lineage.ts';
 import type { Losses } from '../../../model/backup/losses.ts';
 import { HoldfastError, isError } from '../../../model/errors.ts';
 import { diskNames } from '../../../model/vm/disk-list.ts';
@@ -73,7 +74,7 @@ async function exportDisk(session: Session, request: Export) {
   const repositories = createBackupRepositories();
   const backup = new RegExp(backupIdPattern).test(request.backup)
     ? (await repositories.read(at, request.backup)).backup
-    : newestOf((await repositories.list(at)).backups, request.backup);
+    : newestOf(session, (await repositories.list(at)).backups, request);
   const disk = diskOf(backup, request.disk);
   const { signal, release } = interruption('The export', `${file} was not written.`);
   function fill(socketPath: string): Promise<Losses | null> {
@@ -107,20 +108,19 @@ async function exportDisk(session: Session, request: Export) {
   }
 }
 
-function newestOf(backups: readonly Backup[], name: string): Backup {
-  const newest = [...new Map(backups.map((one) => [one.vm, one])).values()];
-  const [found, ...others] = newest.filter(({ vm, vmName }) => vm === name || vmName === name);
-  if (found === undefined) {
-    const names = [...new Set(newest.map(({ vmName }) => vmName))].join(', ');
-    const todo = names === '' ? '' : `The repository has backups of ${names}.`;
-    throw new HoldfastError('unknown-backup', `There is no backup of a VM ${name}`, { todo });
+function newestOf({ io }: Session, backups: readonly Backup[], request: Export): Backup {
+  try {
+    const { backup, problem } = newestBackupOf(
+      backups,
+      request.backup,
+      Date.now(),
+      request.salvage,
+    );
+    if (problem !== null) io.err(`warning: ${problem}. Exporting ${backup.id}.\n`);
+    return backup;
+  } catch (error) {
+    throw isError(error, 'bad-request') ? new UsageError(`${error.message}.`, error.todo) : error;
   }
-  if (others.length === 0) return found;
-  const ids = [found, ...others].map(({ id, cluster }) => `${id} (cluster ${cluster})`);
-  throw new UsageError(
-    `Several VMs had the name ${name}.`,
-    `Give one of their backups: ${ids.join(', ')}.`,
-  );
 }
 
 function diskOf({ id, disks }: Backup, wanted: string | undefined): BackupDisk {

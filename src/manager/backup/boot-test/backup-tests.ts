@@ -16,7 +16,7 @@ import { requireRepositories } from '../create/backup-job.ts';
 import { addressOf, type RepositoryRequest } from '../repository/requests.ts';
 import { type RestoreOrder, restoreVm } from '../repository/restore-job.ts';
 import { planRestore } from '../repository/restore-plan.ts';
-import { onlySeries } from '../repository/selection.ts';
+import { newestFor } from '../repository/selection.ts';
 import { changeStatus, refreshStatus } from '../status.ts';
 
 const defaultTimeoutMs = 600_000;
@@ -81,7 +81,7 @@ export class BackupTests {
       throw refused('backup', 'expected either backup or vm');
     if (backup !== undefined) return backup;
     const list = await requireRepositories(this.#context).list(addressOf(request));
-    return (onlySeries(this.#context, list, request).backups.at(-1) as Backup).id;
+    return newestFor(this.#context, list, request).id;
   }
 
   #test(order: RestoreOrder, task: TaskControl, timeoutMs: number): Promise<TestTaskResult> {

@@ -7,6 +7,8 @@ import {
   type RepositoryAddress,
 } from '../../../model/backup/backup.ts';
 import { originOf } from '../../../model/backup/copy.ts';
+import { copyOfEntry, isLaterEntry, lastHandover } from '../../../model/backup/handover.ts';
+import { compareInCopy, lineageIdOf } from '../../../model/backup/lineage.ts';
 import { asHoldfastError } from '../../../model/errors.ts';
 import type { Control } from '../../../model/operations/control.ts';
 import type {
@@ -16,6 +18,8 @@ import type {
 } from '../../../ports/backup-repositories.ts';
 import type { CopyTaskResult } from '../../../schema/backup/copy.ts';
 import type { HostContext } from '../../context/host.ts';
+
+type Port = Pick<BackupRepositories, 'copy' | 'handovers' | 'addHandover'>;
 
 export interface ListedRepository {
   readonly at: RepositoryAddress;
@@ -37,7 +41,7 @@ const intactIn = ({ list }: ListedRepository): Backup[] =>
   list.backups.filter(({ damaged }) => !damaged);
 
 export class CopyJob {
-  readonly #repositories: Pick<BackupRepositories, 'copy'>;
+  readonly #repositories: Port;
   readonly #random: HostContext['random'];
   readonly #order: CopyOrder;
   readonly #originals: readonly Backup[];
@@ -48,11 +52,7 @@ export class CopyJob {
   #present = 0;
   #running: RepositoryJob<Backup> | null = null;
 
-  constructor(
-    repositories: Pick<BackupRepositories, 'copy'>,
-    random: HostContext['random'],
-    order: CopyOrder,
-  ) {
+  constructor(repositories: Port, random: HostContext['random'], order: CopyOrder) {
     this.#repositories = repositories;
     this.#random = random;
     this.#order = order;
@@ -65,6 +65,8 @@ export class CopyJob {
     const totalBytes = sum(missing.map(sizeOf));
     let doneBytes = 0;
     control.onCancel(() => this.#running?.cancel());
+    // First, so that no backup of an abandoned copy is ever there without the entry that says so.
+    await this.#copyHandovers();
     for (const backup of missing) {
       if (control.cancellation !== null) throw control.cancellation;
       await this.#copy(backup, (bytes) => control.reportBytes(doneBytes + bytes, totalBytes));
@@ -92,12 +94,29 @@ export class CopyJob {
       else if (backup?.damaged === false) missing.push(backup);
       else this.#problems.push({ backup: id, text: `It is damaged in ${from.at.path}` });
     }
-    return missing.sort((a, b) => a.createdAt - b.createdAt);
+    const wanted = new Set(missing);
+    return this.#originals.filter((one) => wanted.has(one));
   }
 
-  #parentOf({ vm, createdAt }: Backup): CopyStep['parent'] {
+  /** Gives the target the last handover of each VM, unless it has a later one. */
+  async #copyHandovers(): Promise<void> {
+    const { from, to, ids } = this.#order;
+    const chosen = new Set(ids);
+    const origins = new Set(from.list.backups.filter(({ id }) => chosen.has(id)).map(lineageIdOf));
+    const log = await this.#repositories.handovers(from.at);
+    const entries = log.filter(({ origin, kind }) => origins.has(origin) && kind !== 'damaged');
+    const there = entries.length === 0 ? [] : await this.#repositories.handovers(to.at);
+    for (const entry of entries) {
+      const last = lastHandover(there, entry.origin);
+      if (last === null || (entry.number > last.number && isLaterEntry(entry, last)))
+        await this.#repositories.addHandover(to.at, copyOfEntry(entry));
+    }
+  }
+
+  #parentOf(backup: Backup): CopyStep['parent'] {
+    const { vm } = backup;
     const shared = this.#originals.filter((one) => one.vm === vm && this.#there.has(originOf(one)));
-    const nearest = shared.findLast((one) => one.createdAt <= createdAt) ?? shared[0];
+    const nearest = shared.findLast((one) => compareInCopy(one, backup) <= 0) ?? shared[0];
     const copy = nearest && this.#there.get(originOf(nearest));
     return nearest && copy ? { backup: nearest.id, copy } : null;
   }

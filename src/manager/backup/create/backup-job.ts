@@ -9,6 +9,7 @@ import { hardDisks, isScratch } from '../../../model/vm/vm.ts';
 import type { OnProgress, RepositoryJob, SourceDisk } from '../../../ports/backup-repositories.ts';
 import type { CreatedBackupReply } from '../../../schema/backup/create.ts';
 import type { ManagerContext } from '../../context/manager.ts';
+import { placeOf } from '../../standby/promotion/ownership.ts';
 import type { TaskControl } from '../../tasks/registry.ts';
 import type { BackupOrder } from '../order.ts';
 import { schedulesToSave } from '../restore/saved-schedules.ts';
@@ -108,7 +109,7 @@ export class BackupJob {
   }
 
   async #write(capture: VmCapture, task: TaskControl): Promise<Backup> {
-    const { cluster, random } = this.#context;
+    const { cluster, clusterId, random, views } = this.#context;
     const { vm, spec: definition, takenAt: createdAt, consistency } = capture;
     if (this.#reason !== null) throw this.#reason;
     const header = {
@@ -116,6 +117,8 @@ export class BackupJob {
       vm,
       vmName: definition.name,
       cluster,
+      clusterId,
+      ...placeOf(this.#context, views.find(vm)),
       createdAt,
       consistency,
       schedule: this.#order.schedule,

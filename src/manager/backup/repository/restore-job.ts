@@ -14,6 +14,7 @@ import { createCopy, type VmCopy } from '../../clone/vm-copy.ts';
 import type { ManagerContext } from '../../context/manager.ts';
 import { IdentityInUse } from '../../identity/identity.ts';
 import { cancellableFill, type Fill } from '../../tasks/cancellable-fill.ts';
+import { type Inheritance, inherit } from '../restore/inheritance.ts';
 import { refreshAfterDamage } from '../restore/report.ts';
 
 export interface RestoreOrder {
@@ -23,6 +24,8 @@ export interface RestoreOrder {
   /** The same with a new identity, in case another VM has the old one. Null: the user has chosen. */
   readonly renewed: VmCopy | null;
   readonly salvage?: boolean;
+  /** It applies to `copy`, and not to `renewed`. */
+  readonly inheritance?: Inheritance | null;
 }
 
 /** The disks of a VM that is being created, after a prune has removed the backup that was being written to them. */
@@ -55,7 +58,7 @@ export async function withFreeIdentity<Result>(
 export function restoreVm(
   context: ManagerContext,
   repositories: BackupRepositories,
-  { at, backup, copy, salvage = false }: RestoreOrder,
+  { at, backup, copy, salvage = false, inheritance }: RestoreOrder,
   control: Control,
   onLosses?: (lost: Losses) => void,
   onPruned?: (refill: Refill, cause: unknown) => Promise<void>,
@@ -89,6 +92,9 @@ export function restoreVm(
         if (onPruned === undefined || !isError(cause, 'unknown-backup')) throw cause;
         const from = (other: Backup) => write(work, other, { base: null });
         return onPruned({ vm: work.vm, furthestBytes: () => furthestBytes, from }, cause);
+      })
+      .then(async () => {
+        if (inheritance && copy.request.origin) await inherit(context, work.vm, inheritance);
       })
       .catch((cause: unknown) => {
         throw reworded(cause, (why) => `${why}; ${copy.request.name} was not created`);

@@ -6,13 +6,15 @@ import { cpuChoiceOf } from '../../../model/cpu/cpu.ts';
 import { HoldfastError } from '../../../model/errors.ts';
 import { builtInStorage } from '../../../model/storage/storage.ts';
 import { unmetText } from '../../../model/vm/capabilities.ts';
-import type { VmSpec } from '../../../model/vm/vm.ts';
+import { isPathDisk, isRbdDisk, type VmSpec } from '../../../model/vm/vm.ts';
 import type { RestoreRequestBody } from '../../../schema/backup/backups.ts';
 import type { RequestCheck } from '../../../schema/vm/vm-request-check.ts';
 import { planCopy, type VmCopy } from '../../clone/vm-copy.ts';
 import type { VmRequest } from '../../requests.ts';
 import { withOfferedHardware } from '../../vm/hardware.ts';
 import { refused } from '../../vm/refused.ts';
+
+const maxNoteLength = 200;
 
 export interface Destination {
   readonly hosts: readonly Pick<HaHostView, 'host' | 'offer'>[];
@@ -37,7 +39,7 @@ export function planRestore(
     const text = `The definition in backup ${backup.id} is invalid: ${problem}`;
     throw new HoldfastError('bad-request', text, { todo: 'A newer release may have written it.' });
   }
-  const notes: string[] = [];
+  const notes = storageNotes(source.spec, copy, wanted, hasStorage);
   const offers = hosts.flatMap(({ offer }) => offer ?? []);
   let request = withOfferedHardware(
     withKnownHosts(copy.request, hosts, notes),
@@ -69,6 +71,29 @@ export function planRestore(
     },
     notes: [...notes, ...copy.notes],
   };
+}
+
+/** Names the disks that leave the place where they were, without the user's wish. */
+function storageNotes(
+  { disks }: VmSpec,
+  { layout }: VmCopy,
+  { storage, policy }: RestoreRequestBody,
+  hasStorage: Destination['hasStorage'],
+): string[] {
+  return disks
+    .filter(({ name }) => layout.disks.includes(name))
+    .flatMap((disk) => {
+      if (isPathDisk(disk))
+        return `Its ${disk.name} is an ordinary disk, and not the file ${disk.path}`;
+      if (!isRbdDisk(disk)) return [];
+      if (disk.adopted)
+        return `Its ${disk.name} is an ordinary disk, and not the image ${disk.image}`;
+      const isMoved = (storage ?? policy) === undefined && !hasStorage(disk.storage);
+      return isMoved
+        ? `Its ${disk.name} is in the default storage, because there is no ${disk.storage}`
+        : [];
+    })
+    .map((note) => note.slice(0, maxNoteLength));
 }
 
 function withKnownHosts(

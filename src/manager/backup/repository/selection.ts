@@ -2,12 +2,14 @@
 // replaced, and clusters that share a repository may even have the same name.
 
 import type { Backup, BackupList } from '../../../model/backup/backup.ts';
+import { lineageIdOf, newestBackupOf } from '../../../model/backup/lineage.ts';
 import { expiredBackups } from '../../../model/backup/retention.ts';
 import { scheduleLimits } from '../../../model/backup/schedule.ts';
 import { parseCalendar } from '../../../model/calendar/calendar.ts';
 import { utc, type Zone, zoneNamed } from '../../../model/calendar/local-time.ts';
 import { HoldfastError } from '../../../model/errors.ts';
 import type { VmId } from '../../../model/ids.ts';
+import { originOf } from '../../../model/standby/standby.ts';
 import type {
   BackupReply,
   PruneRequestBody,
@@ -34,8 +36,8 @@ interface Series {
 function seriesOf({ storage }: RecordsContext, list: BackupList, filter: Filter): Series[] {
   const byVm = new Map<string, Series>();
   for (const backup of list.backups) {
-    const { cluster } = backup;
-    if (cluster !== (filter.cluster ?? cluster)) continue;
+    const { cluster, clusterId } = backup;
+    if (![undefined, cluster, clusterId ?? cluster].includes(filter.cluster)) continue;
     const vm = backup.vm as VmId;
     const view = storage.vm(vm);
     const backups = byVm.get(`${cluster} ${vm}`)?.backups ?? [];
@@ -69,7 +71,8 @@ export function backupsOf(
   return list.backups.flatMap((one): BackupReply[] => {
     const currentName = names.get(one);
     if (currentName === undefined) return [];
-    return [currentName === one.vmName ? one : { ...one, currentName }];
+    const { heldUnder: _, ...shown } = one;
+    return [currentName === one.vmName ? shown : { ...shown, currentName }];
   });
 }
 
@@ -86,7 +89,7 @@ function unclear(text: string, candidates: readonly Series[]): HoldfastError {
 }
 
 /** The one VM that `filter.vm` means. Without a cluster, a name that a VM of this cluster has means that VM. */
-export function onlySeries(context: RecordsContext, list: BackupList, filter: Filter): Series {
+function onlySeries(context: RecordsContext, list: BackupList, filter: Filter): Series {
   const { vm: wanted = '', repository, cluster } = filter;
   const found = seriesOf(context, list, filter);
   if (found.length === 0) throw noBackup(filter);
@@ -101,6 +104,23 @@ export function onlySeries(context: RecordsContext, list: BackupList, filter: Fi
   if (other !== undefined)
     throw unclear(`${repository} has backups of several VMs named ${wanted}`, found);
   return only;
+}
+
+/** The newest backup of the VM that `filter.vm` means. For a VM of this cluster, any copy may have made it. */
+export function newestFor(context: RecordsContext, list: BackupList, filter: Filter): Backup {
+  const { vm: wanted = '', cluster } = filter;
+  const { storage, clock } = context;
+  const here =
+    storage.vm(wanted as VmId) ?? storage.vmsNamed(wanted).find(({ name }) => name === wanted);
+  const origin = here && cluster === undefined ? originOf(here.vm, here.spec) : null;
+  const isKnown = list.backups.some((one) => lineageIdOf(one) === origin);
+  const found = seriesOf(context, list, filter).flatMap(({ backups }) => backups);
+  const origins = new Set(origin !== null && isKnown ? [origin] : found.map(lineageIdOf));
+  // It says why the name is not clear.
+  if (origins.size !== 1 || (origin !== null && !isKnown)) onlySeries(context, list, filter);
+  const backups =
+    cluster === undefined ? list.backups : list.backups.filter((one) => found.includes(one));
+  return newestBackupOf(backups, [...origins][0] ?? wanted, clock.wallTime()).backup;
 }
 
 /** Without `vm` and `cluster`, it includes the backups that cannot be read. */
@@ -157,8 +177,10 @@ export function toPrune(
   }
   const latest = context.clock.wallTime() + scheduleLimits.clockCorrectionMs;
   const ids = meant.flatMap((series) => {
-    // Backups that a fast clock has dated must not displace others.
-    const dated = series.backups.filter(({ createdAt }) => createdAt <= latest);
+    // Backups that only a fast clock orders must not displace others.
+    const dated = series.backups.filter(
+      ({ position, createdAt }) => position || createdAt <= latest,
+    );
     const zones =
       timeZone === undefined ? zonesOf(context, series.vm) : [zoneNamed(timeZone) ?? utc];
     const expired = zones.map((zone) => new Set(expiredBackups(dated, keep, zone)));

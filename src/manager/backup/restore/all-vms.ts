@@ -1,9 +1,11 @@
 // The task that restores the VMs of a lost cluster. Each VM is a task of its own, and fails on its own. A VM is recognised
-// by its UUID, so a second run restores only what is missing.
+// by its lineage or its UUID, so a second run restores only what is missing.
 
+import { lineageIdOf } from '../../../model/backup/lineage.ts';
 import { lossText } from '../../../model/backup/losses.ts';
 import { asHoldfastError } from '../../../model/errors.ts';
 import type { VmId } from '../../../model/ids.ts';
+import { originOf } from '../../../model/standby/standby.ts';
 import { uuidOf } from '../../../model/vm/machine-settings.ts';
 import type {
   RestoreAllRequestBody,
@@ -13,8 +15,10 @@ import type {
 import type { RestoreTaskResult } from '../../../schema/backup/results.ts';
 import type { Task } from '../../../schema/tasks.ts';
 import type { ManagerContext } from '../../context/manager.ts';
+import { originsHere } from '../../standby/follow/gaps.ts';
 import type { TaskControl } from '../../tasks/registry.ts';
 import { addressOf, repositoriesOf } from '../repository/requests.ts';
+import { type Survey, survey, unreadNotes } from './inheritance.ts';
 import type { BackupChecks, NewVmRestores } from './new-vm.ts';
 import { type Choice, newestBackups } from './newest-backups.ts';
 
@@ -25,6 +29,7 @@ interface Run {
   readonly checks: BackupChecks;
   readonly user: string | null;
   readonly task: TaskControl;
+  readonly surveyed: Survey;
 }
 
 export async function restoreAll(
@@ -34,10 +39,13 @@ export async function restoreAll(
   checks: BackupChecks,
   user: string | null,
 ): Promise<Task<RestoreAllResult>> {
-  const { storage, tasks } = context;
-  const list = await repositoriesOf(context).list(addressOf(request));
-  const choices = newestBackups(list, request);
+  const { storage, tasks, clock } = context;
+  const at = addressOf(request);
+  const list = await repositoriesOf(context).list(at);
+  const handovers = await repositoriesOf(context).handovers(at);
   await storage.caughtUp();
+  const contents = { ...list, handovers, now: clock.wallTime(), present: originsHere(context) };
+  const choices = newestBackups(contents, request);
   const title = `${request.dryRun ? 'Plan to restore' : 'Restore'} the VMs in ${request.repository}`;
   const started = tasks.start({ kind: 'backup.restoreAll', title, user }, async (task) => {
     if (list.unreadable.length > 0) {
@@ -45,6 +53,8 @@ export async function restoreAll(
         'Some backups cannot be read, so a VM may be missing or older. `holdfast backup list` shows them.',
       );
     }
+    const surveyed = await survey(context, at);
+    for (const note of unreadNotes(surveyed)) task.warn(`${note}.`);
     const vms: VmOutcome[] = [];
     const ids = request.dryRun ? [] : choices.map(({ backup }) => backup.id);
     await repositoriesOf(context).holding(addressOf(request), ids, async () => {
@@ -53,7 +63,9 @@ export async function restoreAll(
           `${choice.name} (${vms.length + 1} of ${choices.length})`,
           (100 * vms.length) / choices.length,
         );
-        vms.push(await outcomeOf({ context, restores, request, checks, user, task }, choice));
+        vms.push(
+          await outcomeOf({ context, restores, request, checks, user, task, surveyed }, choice),
+        );
         task.control.assertWanted();
       }
     });
@@ -72,25 +84,33 @@ async function outcomeOf(run: Run, choice: Choice): Promise<VmOutcome> {
     error: null,
     notes: [],
   };
-  if (choice.isSuperseded) return { ...facts, outcome: 'superseded' };
+  if (choice.isSuperseded) return { ...facts, outcome: 'superseded', notes: choice.notes };
   try {
     return { ...facts, ...(await restoreIfMissing(run, choice)) };
   } catch (error) {
-    return { ...facts, outcome: 'failed', error: asHoldfastError(error).message };
+    const { message, todo } = asHoldfastError(error);
+    const hint = error === choice.refusal ? `. ${todo.slice(0, -1)}` : '';
+    return { ...facts, outcome: 'failed', error: message + hint };
   }
 }
 
 async function restoreIfMissing(
-  { context: { storage, tasks }, restores, request, checks, user, task }: Run,
-  { name, backup, notes: ofChoice }: Choice,
+  { context: { storage, tasks }, restores, request, checks, user, task, surveyed }: Run,
+  { name, backup, refusal, notes: ofChoice }: Choice,
 ): Promise<Pick<VmOutcome, 'outcome' | 'vm' | 'notes'>> {
-  const order = await restores.order(backup.id, { ...request, name, identity: 'keep' }, checks);
+  const wanted = { ...request, name, identity: 'keep' } as const;
+  const order = await restores.order(backup.id, wanted, checks, surveyed);
   const { copy } = order;
   const present = storage
     .vms()
     .filter(({ lifecycle }) => lifecycle === 'ready')
-    .find(({ vm, spec }) => vm === backup.vm || (spec.uuid ?? uuidOf(vm)) === copy.request.uuid);
+    .find(
+      ({ vm, spec }) =>
+        originOf(vm, spec) === lineageIdOf(backup) ||
+        (spec.uuid ?? uuidOf(vm)) === copy.request.uuid,
+    );
   if (present !== undefined) return { outcome: 'present', vm: present.vm, notes: [] };
+  if (refusal !== null) throw refusal;
   const notes = storage.wasRemoved(backup.vm as VmId)
     ? ['It was removed from this cluster', ...ofChoice]
     : ofChoice;

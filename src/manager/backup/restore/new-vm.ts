@@ -17,6 +17,15 @@ import { assertFitsOtherRules } from '../../vm/placement-rules.ts';
 import { addressOf, repositoriesOf } from '../repository/requests.ts';
 import { type RestoreOrder, restoreVm, withFreeIdentity } from '../repository/restore-job.ts';
 import { planRestore } from '../repository/restore-plan.ts';
+import {
+  barNotes,
+  inheritanceOf,
+  leftOutNotes,
+  type Survey,
+  survey,
+  twinNotes,
+  unreadNotes,
+} from './inheritance.ts';
 import { reportRestored } from './report.ts';
 import { restoreSchedules, type SavedSchedules, savedSchedulesOf } from './saved-schedules.ts';
 
@@ -49,8 +58,15 @@ export class NewVmRestores {
     return this.begin(await this.order(id, request, checks), user);
   }
 
-  async order(id: string, request: RestoreRequestBody, checks: BackupChecks): Promise<Order> {
-    const { ha, runner, storage } = this.#context;
+  /** `surveyed`: the restore is one of many, which share that. */
+  async order(
+    id: string,
+    request: RestoreRequestBody,
+    checks: BackupChecks,
+    surveyed?: Survey,
+  ): Promise<Order> {
+    const context = this.#context;
+    const { ha, runner, storage } = context;
     if (request.project && !this.#context.settings.get('project', request.project))
       throw unknownProject(request.project);
     const at = addressOf(request);
@@ -68,11 +84,29 @@ export class NewVmRestores {
         ),
         request.project,
       );
+    const { backup } = detail;
+    const kept = plan(request);
+    const found = surveyed ?? (await survey(context, at));
+    await storage.caughtUp();
+    const inheritance = request.identity === 'new' ? null : inheritanceOf(context, found, backup);
+    // A member of a project is not told of other repositories.
+    const shown = request.project ? { sources: found.sources.slice(0, 1), unread: [] } : found;
+    const leftOut = [...leftOutNotes(shown, backup), ...(surveyed ? [] : unreadNotes(shown))];
+    const own = [
+      ...barNotes(inheritance, kept.request.name),
+      ...(surveyed ? [] : twinNotes(context, inheritance, backup)),
+    ];
+    const renewed = request.identity === undefined ? plan({ ...request, identity: 'new' }) : null;
     return {
       at,
-      backup: detail.backup,
-      copy: plan(request),
-      renewed: request.identity === undefined ? plan({ ...request, identity: 'new' }) : null,
+      backup,
+      inheritance,
+      copy: {
+        ...kept,
+        request: { ...kept.request, ...(inheritance && { origin: inheritance.origin }) },
+        notes: [...own, ...leftOut, ...kept.notes],
+      },
+      renewed: renewed && { ...renewed, notes: [...leftOut, ...renewed.notes] },
       salvage: request.salvage === true,
       schedules: savedSchedulesOf(detail, checks.isSchedule),
     };

@@ -2,6 +2,7 @@
 
 import type { Backup, RepositoryAddress } from '../../../model/backup/backup.ts';
 import { originOf } from '../../../model/backup/copy.ts';
+import { compareInCopy } from '../../../model/backup/lineage.ts';
 import { expiredBackups } from '../../../model/backup/retention.ts';
 import { isDue, type Schedule, type ScheduleSettings } from '../../../model/backup/schedule.ts';
 import { parseCalendar } from '../../../model/calendar/calendar.ts';
@@ -103,15 +104,16 @@ function wanted(
   originals: readonly Backup[],
   copies: readonly Backup[],
 ): string[] {
-  const newestAt = originals.find(({ id }) => id === backup)?.createdAt ?? 0;
+  const newest = originals.find(({ id }) => id === backup);
   const isOwn = (one: Backup): boolean =>
     one.vm === view.vm &&
     one.schedule === schedule.name &&
     !one.damaged &&
-    one.createdAt <= newestAt;
+    newest !== undefined &&
+    compareInCopy(one, newest) <= 0;
   const own = originals.filter(isOwn);
   const both = new Map([...copies.filter(isOwn), ...own].map((one) => [originOf(one), one]));
-  const all = [...both.values()].sort((a, b) => a.createdAt - b.createdAt);
+  const all = [...both.values()].sort(compareInCopy);
   const keep = schedule.copyKeep ?? schedule.keep ?? {};
   const expired = new Set(
     expiredBackups(all, keep, parseCalendar(schedule.calendar).zone).map(originOf),

@@ -172,7 +172,7 @@ async function expiredIn(
   const own = backups.filter(
     (it) => it.cluster === cluster && it.vm === view.vm && it.schedule === schedule.name,
   );
-  // Backups that a fast clock has dated later must not displace the new one, or any other.
+  // Backups that only a fast clock orders must not displace the new one, or any other.
   const upToNew = own.slice(0, own.findIndex(({ id }) => id === made.id) + 1);
   const { zone } = parseCalendar(schedule.calendar);
   const byEach = retentions.map((keep) => new Set(expiredBackups(upToNew, keep, zone)));

@@ -41,6 +41,7 @@ export async function applyBackup(
     point: pointOf(backup),
     definition,
     schedules: schedulesIn(detail),
+    notes: copy.notes,
     disks: sources.map(({ name }) => name),
     write({ name, socket }, base) {
       const sizeBytes = sources.find((one) => one.name === name)?.sizeBytes ?? 0;

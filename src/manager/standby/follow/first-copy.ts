@@ -1,41 +1,33 @@
 // Chooses the VMs that get a standby VM, and creates one: a restore whose VM has the mark from the start.
 
 import type { LabelledBackup } from '../../../model/backup/backup.ts';
-import { lastHandover } from '../../../model/backup/handover.ts';
+import { isSameSite } from '../../../model/backup/handover.ts';
+import { isCalled, type Listing } from '../../../model/backup/lineage.ts';
 import { HoldfastError } from '../../../model/errors.ts';
-import { foldName } from '../../../model/names.ts';
 import type { Control } from '../../../model/operations/control.ts';
-import { type Listing, newestOf } from '../../../model/standby/choice.ts';
 import {
   originOf,
   pointOf,
   type StandbySettings,
-  type StandbyTag,
   settingsOf,
 } from '../../../model/standby/standby.ts';
 import type { StandbyRequest, StandbysAdded } from '../../../schema/standby/standbys.ts';
 import { repositoriesOf } from '../../backup/repository/requests.ts';
 import { restoreVm } from '../../backup/repository/restore-job.ts';
 import { markedVms } from '../records.ts';
+import { type Candidate, candidates } from './gaps.ts';
 import { NewerBackups } from './newer-backup.ts';
 import { definitionOf, planStandby, type StandbyContext, schedulesIn } from './plan.ts';
-
-/** The newest backup of each VM, the newest first. */
-function candidates(listing: Listing, cluster: string | undefined): LabelledBackup[] {
-  return [...listing.backups.keys()]
-    .flatMap((origin) => newestOf(listing, origin).backup ?? [])
-    .filter((one) => one.cluster === (cluster ?? one.cluster))
-    .sort((a, b) => b.createdAt - a.createdAt);
-}
 
 export function backupNamed(
   { storage }: StandbyContext,
   listing: Listing,
   { vm = '', cluster, repository }: StandbyRequest,
 ): LabelledBackup {
-  const found = candidates(listing, cluster).filter(
-    (one) => one.vm === vm || foldName(one.vmName) === foldName(vm),
-  );
+  // Of two VMs of one cluster with this name, the earlier has been removed.
+  const found = candidates(listing, cluster)
+    .flatMap(({ backup, obstacle }) => (obstacle === null && isCalled(backup, vm) ? backup : []))
+    .sort((a, b) => b.createdAt - a.createdAt);
   const [backup] = found;
   if (backup === undefined) {
     throw new HoldfastError(
@@ -46,10 +38,14 @@ export function backupNamed(
       },
     );
   }
-  const clusters = [...new Set(found.map((one) => one.cluster))];
-  if (clusters.length > 1) {
-    const text = `Several clusters have a VM ${vm}: ${clusters.join(', ')}`;
-    throw new HoldfastError('bad-request', text, { todo: 'Choose one with --cluster.' });
+  if (found.some((one) => !isSameSite(one, backup))) {
+    const sites = found.map(
+      (one) => `${one.cluster}${one.clusterId ? ` (id ${one.clusterId})` : ''}`,
+    );
+    const text = `Several clusters have a VM ${vm}: ${[...new Set(sites)].join(', ')}`;
+    throw new HoldfastError('bad-request', text, {
+      todo: 'Choose one with --cluster, by its name or id.',
+    });
   }
   const own = storage.vms().find((one) => originOf(one.vm, one.spec) === backup.origin);
   if (own === undefined) return backup;
@@ -62,34 +58,17 @@ export function backupNamed(
   });
 }
 
-/** The other clusters' VMs with this tag that have no copy here. Of two with one name, the older has been removed. */
+/** The backups from which the VMs of a tag get their standby VMs, unless that is under way. */
 export function backupsTagged(
   context: StandbyContext,
-  listing: Listing,
-  tag: string,
-  { cluster, except }: StandbyTag,
+  untended: readonly Candidate[],
 ): LabelledBackup[] {
-  const { storage } = context;
-  const followed = new Set(
-    markedVms(context).map((vm) => originOf(vm, storage.vm(vm)?.spec ?? {})),
+  const begun = new Set(
+    markedVms(context).map((vm) => originOf(vm, context.storage.vm(vm)?.spec ?? {})),
   );
-  const all = candidates(listing, cluster);
-  const found = all
-    .filter(
-      ({ tags, origin }) => tags.includes(tag) && !followed.has(origin) && !except.includes(origin),
-    )
-    .filter(
-      (one) => all.find((it) => it.cluster === one.cluster && it.vmName === one.vmName) === one,
-    )
-    // A VM that was removed here must not return from its own backups.
-    .filter(
-      (one) =>
-        cluster !== undefined ||
-        (lastHandover(listing.handovers, one.origin) ?? one).cluster !== context.cluster,
-    );
-  if (found.length === 0) return [];
-  const present = new Set(storage.vms().map(({ vm, spec }) => originOf(vm, spec)));
-  return found.filter(({ origin }) => !present.has(origin));
+  return untended.flatMap(({ backup, obstacle }) =>
+    obstacle === null && !begun.has(backup.origin) ? backup : [],
+  );
 }
 
 export async function createStandby(
@@ -115,6 +94,7 @@ export async function createStandby(
     ...(name !== backup.vmName && { hasOwnName: true }),
     at: pointOf(backup),
     schedules: schedulesIn(detail),
+    notes: planned.notes,
   };
   const copy = {
     ...planned,

@@ -2,13 +2,15 @@
 // follows nothing. See docs/internals/protocols/standby.md.
 
 import type { LabelledBackup } from '../../../model/backup/backup.ts';
+import { type Listing, lineageIn } from '../../../model/backup/lineage.ts';
 import { asHoldfastError, HoldfastError, isError } from '../../../model/errors.ts';
 import type { VmId } from '../../../model/ids.ts';
 import { sameJson } from '../../../model/json.ts';
 import { Control } from '../../../model/operations/control.ts';
-import { type Listing, nextBackup } from '../../../model/standby/choice.ts';
+import { type Choice, nextBackup } from '../../../model/standby/choice.ts';
 import { isUnfinished } from '../../../model/standby/recovery-points.ts';
 import {
+  originOf,
   type StandbySettings,
   type StandbyTag,
   standbyOf,
@@ -18,10 +20,11 @@ import { pause, type Timer } from '../../../ports/clock.ts';
 import type { VmView } from '../../../storage/api/storage.ts';
 import { onDutyHere } from '../../backup/schedules/duty.ts';
 import type { TaskSpec } from '../../tasks/registry.ts';
+import { knownHandover, noteSeen } from '../promotion/ownership.ts';
 import { markedVms, noteProblem, standbyViews } from '../records.ts';
 import { applyBackup } from './apply.ts';
 import { backupsTagged, createStandby } from './first-copy.ts';
-import { Listings } from './listings.ts';
+import { missingOf, publishGaps, unfinishedCopy, untendedVms } from './gaps.ts';
 import type { StandbyContext } from './plan.ts';
 
 const tickMs = 4000;
@@ -37,7 +40,6 @@ const isDisplaced = (error: unknown): boolean =>
   isError(error, 'lock-held') || isError(error, 'already-running') || isError(error, 'stopped');
 
 export class Follower {
-  readonly listings: Listings;
   readonly #context: StandbyContext;
   /** The VMs and tags that this host is looking after right now. */
   readonly #busy = new Set<string>();
@@ -45,13 +47,14 @@ export class Follower {
   readonly #controls = new Set<Control>();
   /** The VMs and origins that rest after a failure. */
   readonly #resting = new Set<string>();
+  /** By origin: why the last first copy has failed. */
+  readonly #failures = new Map<string, string>();
   #ticks = 0;
   #timer: Timer | null = null;
   #isStopped = false;
 
   constructor(context: StandbyContext) {
     this.#context = context;
-    this.listings = new Listings(context);
     context.storage.watchMetadata(standbyService, () => this.#wake());
     context.settings.onChange(() => this.#wake());
     context.onStop(() => {
@@ -64,12 +67,12 @@ export class Follower {
 
   /** Applies the newest backup now, on this host. It waits for whoever else works on the VM. */
   async catchUp(vm: VmId, control: Control): Promise<void> {
-    const { views, clock } = this.#context;
+    const { views, clock, listings } = this.#context;
     for (; !this.#isStopped; await pause(clock, retryMs.busy)) {
       control.assertWanted();
       const view = views.find(vm);
-      const listing = await this.listings.read(standbyOf(view.spec).repository);
-      const { backup, problem } = nextBackup(listing, vm, view.spec);
+      const listing = await listings.read({ path: standbyOf(view.spec).repository });
+      const { backup, problem } = await this.#next(view, listing);
       const isDone = await this.#applyIfFree(view, backup, control);
       control.reportWait(isDone ? null : 'it is being updated, repaired or read');
       if (!isDone) continue;
@@ -80,6 +83,14 @@ export class Follower {
       });
     }
     throw new HoldfastError('stopped', 'The daemon is stopping');
+  }
+
+  async #next(view: VmView, listing: Listing): Promise<Choice> {
+    const { vm, spec } = view;
+    const known = knownHandover(this.#context, view);
+    const number = lineageIn(listing, originOf(vm, spec)).head?.number ?? 0;
+    if (number > known) await noteSeen(this.#context, vm, number);
+    return nextBackup(listing, vm, spec, known);
   }
 
   async #applyIfFree(
@@ -101,7 +112,8 @@ export class Follower {
     try {
       return await applyBackup(this.#context, view, id, control);
     } catch (error) {
-      if (isError(error, 'backup-damaged')) this.listings.forget(standbyOf(view.spec).repository);
+      if (isError(error, 'backup-damaged'))
+        this.#context.listings.forget(standbyOf(view.spec).repository);
       throw error;
     } finally {
       this.#updates.delete(view.vm);
@@ -131,7 +143,7 @@ export class Follower {
     ): void => {
       const period = Math.ceil(Math.min(maxPollMs, rpoMs / pollsPerRpo) / tickMs);
       if (this.#ticks % period !== 0 || this.#busy.has(key) || this.#resting.has(key)) return;
-      const listing = listings.get(repository) ?? this.listings.read(repository);
+      const listing = listings.get(repository) ?? context.listings.read({ path: repository });
       listings.set(repository, listing);
       this.#busy.add(key);
       void work(listing)
@@ -147,6 +159,7 @@ export class Follower {
     if (!isOnDuty({ lock: { holder: null }, dataHosts: [] })) return;
     for (const [tag, rule] of context.settings.all('standbyTag')) {
       visit(`tag ${tag}`, rule, async (listing) => this.#addTagged(tag, rule, await listing));
+      visit(`gaps ${tag}`, rule, (listing) => this.#reportGaps(tag, rule, listing));
     }
   }
 
@@ -155,7 +168,7 @@ export class Follower {
     const { clock, storage } = this.#context;
     const { vm, name, spec } = view;
     try {
-      const { backup, problem } = nextBackup(await listing, vm, spec);
+      const { backup, problem } = await this.#next(view, await listing);
       if (backup !== null) {
         while (this.#updates.size >= updatesAtOnce) await pause(clock, retryMs.busy);
         if (this.#updates.has(vm) || this.#isStopped || storage.vm(vm) === null) return;
@@ -186,20 +199,34 @@ export class Follower {
     const context = this.#context;
     await context.storage.caughtUp();
     if (!sameJson(context.settings.get('standbyTag', tag), rule) || this.#isStopped) return;
-    const backup = backupsTagged(context, listing, tag, rule).find(
+    const backup = backupsTagged(context, untendedVms(context, listing, tag, rule)).find(
       ({ origin }) => !this.#resting.has(origin),
     );
     if (backup === undefined) return;
     const { vmName: name, origin } = backup;
+    this.#failures.delete(origin);
     const task = { kind: 'standby.add', title: `Add standby VM ${name}`, vm: { vm: null, name } };
     await this.#run(task, (control) => createStandby(context, backup, rule, control)).catch(
       (error: unknown) => {
         this.#rest(origin, retryMs.firstCopy);
-        this.listings.forget(rule.repository);
+        this.#failures.set(origin, asHoldfastError(error).message);
+        context.listings.forget(rule.repository);
         const text = `VM ${name} has the tag ${tag}, but gets no standby VM: ${asHoldfastError(error).message}`;
         context.emit('standby.failed', text, undefined, { tag });
       },
     );
+  }
+
+  async #reportGaps(tag: string, rule: StandbyTag, listing: Promise<Listing>): Promise<void> {
+    const context = this.#context;
+    const read = await listing.catch((error: unknown) => asHoldfastError(error).message);
+    await context.storage.caughtUp();
+    if (!sameJson(context.settings.get('standbyTag', tag), rule) || this.#isStopped) return;
+    if (typeof read === 'string') return publishGaps(context, tag, read);
+    const missing = untendedVms(context, read, tag, rule).map((one) =>
+      missingOf(one, one.obstacle ?? this.#failures.get(one.backup.origin) ?? unfinishedCopy),
+    );
+    await publishGaps(context, tag, missing);
   }
 
   #run<Result>(spec: TaskSpec, work: (control: Control) => Promise<Result>): Promise<Result> {

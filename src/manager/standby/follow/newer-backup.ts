@@ -2,10 +2,10 @@
 // the newest backup: the worker compares the disks with that, and fetches only what differs.
 
 import type { LabelledBackup } from '../../../model/backup/backup.ts';
+import { lineageIn, newestOf } from '../../../model/backup/lineage.ts';
 import { HoldfastError, isError } from '../../../model/errors.ts';
 import type { VmId } from '../../../model/ids.ts';
 import { sameJson } from '../../../model/json.ts';
-import { newestOf } from '../../../model/standby/choice.ts';
 import { hasSameDisks, withDefinition } from '../../../model/standby/reshape.ts';
 import {
   pointOf,
@@ -17,7 +17,6 @@ import type { VmSpec } from '../../../model/vm/vm.ts';
 import { repositoriesOf } from '../../backup/repository/requests.ts';
 import type { Refill } from '../../backup/repository/restore-job.ts';
 import { identityOf } from '../../identity/identity.ts';
-import { Listings } from './listings.ts';
 import { definitionOf, planStandby, type StandbyContext, schedulesIn } from './plan.ts';
 
 /** It gives up after this many backups in a row with which it has got no further. */
@@ -46,10 +45,9 @@ export class NewerBackups {
   }
 
   async goOn(refill: Refill, cause: unknown): Promise<void> {
-    const listings = new Listings(this.#context);
     for (let idle = 0; idle < maxIdleAttempts; ) {
-      const listing = await listings.read(this.#settings.repository);
-      const { backup } = newestOf(listing, this.backup.origin);
+      const listing = await this.#context.listings.read({ path: this.#settings.repository });
+      const { backup } = newestOf(lineageIn(listing, this.backup.origin).line, listing.now);
       if (backup === null || backup.id === this.backup.id) break;
       this.backup = backup;
       const before = refill.furthestBytes();
@@ -76,7 +74,7 @@ export class NewerBackups {
       const text = `The backup that was being copied was removed, and VM ${backup.vmName} has other disks or network cards now`;
       throw new HoldfastError('conflict', text, { todo: 'Add the standby VM again.' });
     }
-    this.point = { at: pointOf(backup), schedules: schedulesIn(detail) };
+    this.point = { at: pointOf(backup), schedules: schedulesIn(detail), notes: planned.notes };
     const epoch = context.storage.heldEpoch(vm);
     if (epoch === null)
       throw new HoldfastError('inaccessible', `This host has lost the lock of VM ${first.name}`);

@@ -1,8 +1,9 @@
 // `standby demote`: stops each VM, marks it as a standby, backs it up, and releases it in the repository. Each step can be
 // repeated. See docs/internals/protocols/switchover.md.
 
-import type { Handover } from '../../../model/backup/handover.ts';
-import { HoldfastError, isError, reworded } from '../../../model/errors.ts';
+import type { RepositoryAddress } from '../../../model/backup/backup.ts';
+import { type Handover, isRelease, momentOf } from '../../../model/backup/handover.ts';
+import { asHoldfastError, HoldfastError, isError, reworded } from '../../../model/errors.ts';
 import { assertSameDemotion } from '../../../model/standby/demotion.ts';
 import {
   pointOf,
@@ -11,6 +12,7 @@ import {
   standbyDefaults,
   standbyOf,
 } from '../../../model/standby/standby.ts';
+import { isPathDisk } from '../../../model/vm/vm.ts';
 import type { DemoteRequest, Outcomes } from '../../../schema/standby/promotion.ts';
 import type { Task } from '../../../schema/tasks.ts';
 import type { VmView } from '../../../storage/api/storage.ts';
@@ -21,8 +23,19 @@ import { endStaleLock } from '../../clone/template-mark.ts';
 import type { ManagerContext } from '../../context/manager.ts';
 import { assertAccessible } from '../../vm/in-use.ts';
 import { Group, type Report, selected, titleOf } from './group.ts';
-import { changeOwnership, namedAddress, newEntry, ownershipOf, takeoverText } from './ownership.ts';
-import { isOwner } from './plan.ts';
+import {
+  changeOwnership,
+  copyOf,
+  isUnfinishedForce,
+  knownHandover,
+  namedAddress,
+  newEntry,
+  noteSeen,
+  type Ownership,
+  ownershipOf,
+  successorOf,
+  takeoverText,
+} from './ownership.ts';
 import { repositoriesOf, type TakeoverWatch } from './takeover-watch.ts';
 
 interface Parts {
@@ -58,7 +71,12 @@ export class Demotions {
       // No guest is stopped for a repository that cannot take its backup.
       for (const path of new Set([...settings.values()].map(({ repository }) => repository))) {
         group.step(`Checking repository ${path}`);
-        await requireRepositories(context).probe({ path });
+        await requireRepositories(context)
+          .probe({ path })
+          .catch((cause: unknown) => {
+            const todo = `${asHoldfastError(cause).todo} If it is lost, back the VMs up to another one, and name that with --to.`;
+            throw reworded(cause, (why) => why, todo.trim());
+          });
       }
       return group.run((view, report) =>
         this.#demote(group, view, settings.get(view.vm) as StandbySettings, report),
@@ -110,29 +128,27 @@ export class Demotions {
     const context = this.#context;
     const { vm, name } = view;
     const repository = namedAddress(context, settings.repository);
-    await group.limited(() => this.#parts.watch.settle(vm));
-    const last = await this.#parts.watch.last(repository, view);
-    const number = (last?.number ?? 0) + 1;
-    const known = ownershipOf(context, vm)?.entry;
-    // Where the log is damaged or new, the VM's record says who has won the last number.
-    const isKnownOwner = known?.vm === vm && known.number >= number - 1;
-    const isReadable = last !== null && last.kind !== 'damaged';
-    const isOwn = isReadable || known === undefined ? isOwner(view, last) : isKnownOwner;
-    if (!isOwn && isReadable)
-      await changeOwnership(context, vm, (now) => ({ ...now, repository, entry: last }));
-    if (isOwn) assertNoPromotionBegun(view, last);
+    const { last, head } = await group.limited(() => this.#parts.watch.compare(view, repository));
+    const known = knownHandover(context, view);
+    const number = Math.max(known, last?.number ?? 0, head?.number ?? 0) + 1;
+    const ownership = ownershipOf(context, vm);
+    const isOwn = isOwner(view, ownership, head);
+    const isReleased = last?.kind === 'released' && last.number === view.spec.standby?.demotion;
+    if (isOwn) assertNoPromotionBegun(view, ownership, last);
+    if (isOwn && !isReleased) assertReleasable(view, ownership, repository, known);
+    // From now on, a promotion that calls the demotion off competes in this repository.
+    if (isOwn && view.spec.standby === undefined)
+      await changeOwnership(context, vm, (now) => now && { ...now, repository });
     let mark = view.spec.standby ?? (await this.#stopAndMark(group, view, settings, number));
     try {
       const isNew = mark.demoting !== undefined;
       if (isNew) mark = await group.limited(() => this.#backUp(group, view, mark));
       report.point = mark.at;
-      if (!isOwn) report.notes.push(notOwnerText(last, isNew));
-      else if (last?.kind !== 'released' || mark.demotion !== last.number)
-        await group.limited(() => this.#release(view, mark));
-      if (isOwn)
-        report.notes.push(
-          'It is released. Promote it in the other cluster, or here to call that off',
-        );
+      if (isOwn && !isReleased) await group.limited(() => this.#release(view, mark));
+      if (isOwn) await noteSeen(context, vm, mark.demotion ?? 0);
+      const released = 'It is released. Promote it in the other cluster, or here to call that off';
+      report.notes.push(isOwn ? released : notOwnerText(successorOf(context, vm), isNew));
+      if (isNew) report.notes.push(...pathNotes(view));
       if (isNew)
         context.emit('standby.demoted', `VM ${name} was demoted to a standby VM`, view, {
           backup: mark.at?.backup ?? null,
@@ -193,12 +209,11 @@ export class Demotions {
     const overtaken = new HoldfastError('conflict', 'a promotion has begun meanwhile');
     if (number === undefined || at?.vm !== view.vm) throw overtaken;
     const repository = namedAddress(context, path);
-    const entry = {
-      ...newEntry(context, view, { number, kind: 'released', backup: at.backup }),
-      at: at.createdAt,
-    };
+    const facts = { number, kind: 'released', backup: at.backup, base: momentOf(at) } as const;
+    const entry = { ...newEntry(context, copyOf(view), facts), at: at.createdAt };
     await changeOwnership(context, view.vm, (now) => {
       standbyOf(context.views.find(view.vm).spec);
+      if (now !== null && now.entry.number >= number && !isRelease(now.entry)) throw overtaken;
       return { ...now, repository, entry, isUnfinished: false };
     });
     const winner = await requireRepositories(context).addHandover(repository, entry);
@@ -206,21 +221,69 @@ export class Demotions {
   }
 }
 
+/** The record has been compared with the log, and so names any other copy that has taken over. */
+function isOwner(view: VmView, ownership: Ownership | null, head: Handover | null): boolean {
+  const { vm, origin } = copyOf(view);
+  const known = ownership?.entry;
+  if (head !== null && head.number > (known?.number ?? 0)) {
+    if (head.kind === 'damaged' || head.vm === vm) return head.vm === vm;
+  }
+  return (known?.vm ?? origin) === vm;
+}
+
+/** A release is written once. If it is gone, or is in another repository, a standby may have taken it up. */
+function assertReleasable(
+  { name, spec: { standby } }: VmView,
+  ownership: Ownership | null,
+  repository: RepositoryAddress,
+  known: number,
+): void {
+  if (standby?.demotion === undefined) return;
+  const isElsewhere = ownership !== null && ownership.repository.id !== repository.id;
+  if (!isElsewhere && known < standby.demotion) return;
+  const text = isElsewhere
+    ? `VM ${name} was demoted through repository ${ownership.repository.path}, and not ${repository.path}`
+    : `Repository ${repository.path} has lost the release of VM ${name}`;
+  throw new HoldfastError('conflict', text, {
+    todo: `Check that it runs in neither cluster. Then run \`holdfast standby promote ${name} --force\` in the one that is to run it.`,
+  });
+}
+
+function pathNotes({ spec }: VmView): string[] {
+  const more = spec.snapshots?.length ? ', and the snapshots are removed' : '';
+  return spec.disks
+    .filter(isPathDisk)
+    .map(
+      ({ name, path }) =>
+        `Once it follows the other copy, its ${name} is an ordinary disk and no longer ${path}${more}`,
+    );
+}
+
 /** A promotion has won its number, and ended before it removed the mark. That mark can release nothing any more. */
-function assertNoPromotionBegun({ name, spec: { standby } }: VmView, last: Handover | null): void {
-  if (!standby || last?.kind !== 'promoted' || last.number < (standby.demotion ?? 0)) return;
+function assertNoPromotionBegun(
+  view: VmView,
+  ownership: Ownership | null,
+  last: Handover | null,
+): void {
+  const {
+    name,
+    spec: { standby },
+  } = view;
+  const hasWon = last?.kind === 'promoted' && last.number >= (standby?.demotion ?? 0);
+  const isForced = ownership !== null && isUnfinishedForce(view, ownership);
+  if (!standby || !(hasWon || isForced)) return;
   throw new HoldfastError(
     'conflict',
     `The promotion of VM ${name} in this cluster is not complete`,
     {
-      todo: `Run \`holdfast standby promote ${name} --no-start\`, and then this command again.`,
+      todo: `Run \`holdfast standby promote ${name} --no-start${isForced ? ' --force' : ''}\`, and then this command again.`,
     },
   );
 }
 
-function notOwnerText(last: Handover | null, hasBackedUp: boolean): string {
+function notOwnerText(successor: Handover | null, hasBackedUp: boolean): string {
   if (!hasBackedUp) return 'It was a standby VM already';
-  if (last === null || last.kind === 'damaged')
+  if (successor === null || successor.kind === 'damaged')
     return 'It was not released, because the repository does not show that it is the owner. The other cluster needs --force';
-  return `It follows the other copy from now on: ${takeoverText(last)}. This backup keeps the writes that the other copy never got`;
+  return `It follows the other copy from now on: ${takeoverText(successor)}. This backup keeps the writes that the other copy never got`;
 }

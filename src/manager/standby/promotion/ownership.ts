@@ -1,9 +1,10 @@
 // What a VM's record knows of its handovers, so that a start can be decided without the repository.
 
-import type { RepositoryAddress } from '../../../model/backup/backup.ts';
-import type { Handover } from '../../../model/backup/handover.ts';
+import type { BackupHeader, RepositoryAddress } from '../../../model/backup/backup.ts';
+import { type Handover, isRelease, type Moment } from '../../../model/backup/handover.ts';
 import { utcText } from '../../../model/calendar/local-time.ts';
 import type { VmId } from '../../../model/ids.ts';
+import { recoveryPoints } from '../../../model/standby/recovery-points.ts';
 import { originOf, type StandbySettings } from '../../../model/standby/standby.ts';
 import type { Warning } from '../../../model/warnings.ts';
 import type { VmView } from '../../../storage/api/storage.ts';
@@ -12,15 +13,26 @@ import type { HostContext } from '../../context/host.ts';
 import type { VmContext } from '../../context/vm.ts';
 
 const key = 'ownership';
+const seenKey = 'seenHandover';
 
 export type Ownership = {
+  /** Where the entry was won or found. */
   readonly repository: RepositoryAddress;
-  /** If it is of another copy, this VM is superseded. Number 0: it is still to be written to the repository. */
+  /** If it is of another copy, this VM is superseded. Number 0: a forced promotion below feature level 4, which gets its
+   * number when it is written. */
   readonly entry: Handover;
+  /** A repository that has not heard of this VM's forced promotion yet. */
+  readonly owedTo?: RepositoryAddress;
   /** Its promotion has not started it yet. */
   readonly isUnfinished?: boolean;
-  /** What it had as a standby, for when it becomes one again. */
+  /** Its standby settings, kept for a later demotion. */
   readonly settings?: StandbySettings;
+  /** If it is superseded: the entry under which it ran. */
+  readonly own?: Handover;
+  /** If it is superseded since its restore: the backup that it equals. */
+  readonly restored?: Moment;
+  /** It was running when a restored copy superseded it, so it may still start. */
+  readonly mayRun?: boolean;
 };
 
 export function ownerships(context: RecordsContext, vms?: readonly VmId[]): Map<VmId, Ownership> {
@@ -42,18 +54,63 @@ export function changeOwnership(
   return changeValue(context, vm, key, (value) => edit(value as Ownership | null));
 }
 
+/** Its forced promotion has ended before it removed the mark, so the entry counts for nothing yet. */
+export function isUnfinishedForce(
+  { vm, spec }: VmView,
+  { entry, isUnfinished }: Ownership,
+): boolean {
+  return spec.standby !== undefined && entry.vm === vm && entry.kind === 'forced' && !!isUnfinished;
+}
+
+/** The highest number that this copy knows to be taken. A log that ends before it is damaged. */
+export function knownHandover(context: RecordsContext, view: VmView): number {
+  const own = ownershipOf(context, view.vm);
+  // A release is noted before it is written.
+  const isAttempt = own?.entry.vm === view.vm && isRelease(own.entry);
+  return Math.max(
+    Number(readValues(context, seenKey, [view.vm])[0]?.value ?? 0),
+    own === null || isAttempt || isUnfinishedForce(view, own) ? 0 : own.entry.number,
+    ...recoveryPoints(view.spec).map(({ position }) => position?.handover ?? 0),
+  );
+}
+
+export async function noteSeen(context: RecordsContext, vm: VmId, number: number): Promise<void> {
+  await changeValue(context, vm, seenKey, (seen) => (number > Number(seen) ? number : seen));
+}
+
+/** What a backup that is made now says of its place in the lineage. */
+export function placeOf(
+  context: HostContext,
+  { vm, spec, revision }: VmView,
+): Pick<BackupHeader, 'position' | 'heldUnder'> {
+  if (!context.upgrade.has('The lineage of a VM')) return {};
+  const now = ownershipOf(context, vm);
+  const entry = now?.entry.vm === vm ? now.entry : now?.own;
+  if (entry === undefined) {
+    const isFirst = originOf(vm, spec) === vm || now?.restored !== undefined;
+    return isFirst ? { position: { handover: 0, sequence: revision } } : {};
+  }
+  if (entry.number === 0 || isRelease(entry)) return {};
+  return { position: { handover: entry.number, sequence: revision }, heldUnder: entry };
+}
+
 export function namedAddress({ settings }: HostContext, path: string): RepositoryAddress {
   const id = settings.get('backupRepository', path)?.id;
   return id === undefined ? { path } : { path, id };
 }
 
 export function newEntry(
-  { cluster, clock }: HostContext,
-  { vm, spec }: VmView,
-  facts: Pick<Handover, 'number' | 'kind' | 'backup'>,
+  { cluster, clusterId, clock }: HostContext,
+  copy: Pick<Handover, 'vm' | 'origin'>,
+  facts: Pick<Handover, 'number' | 'kind' | 'backup' | 'base' | 'isRestore'>,
 ): Handover {
-  return { origin: originOf(vm, spec), vm, cluster, at: Math.floor(clock.wallTime()), ...facts };
+  return { ...copy, cluster, clusterId, at: Math.floor(clock.wallTime()), ...facts };
 }
+
+export const copyOf = ({ vm, spec }: VmView): Pick<Handover, 'vm' | 'origin'> => ({
+  vm,
+  origin: originOf(vm, spec),
+});
 
 /** The entry by which another copy has taken this VM's place. */
 export function successorOf(context: RecordsContext, vm: VmId): Handover | null {
@@ -61,23 +118,28 @@ export function successorOf(context: RecordsContext, vm: VmId): Handover | null 
   return entry === undefined || entry.vm === vm ? null : entry;
 }
 
-export function takeoverText({ cluster, at }: Handover): string {
-  return `cluster ${cluster} has taken it over (recorded at ${utcText(at)})`;
+export function takeoverText(entry: Handover): string {
+  const { kind, cluster, at, isRestore } = entry;
+  if (kind === 'damaged') return 'its last handover in the repository is damaged';
+  if (entry.number === 0) return `it belongs to cluster ${cluster}`;
+  const verb = isRestore ? 'restored it from a backup' : 'taken it over';
+  return `cluster ${cluster} has ${isRelease(entry) ? 'released it to its standby' : verb} (recorded at ${utcText(at)})`;
 }
 
-export function supersededWarning(name: string, successor: Handover, isRunning: boolean): Warning {
-  const state = isRunning ? 'may be running in two clusters' : 'does not start here';
+export function supersededWarning(name: string, ownership: Ownership, isRunning: boolean): Warning {
+  const stopped = ownership.mayRun ? 'exists in two clusters' : 'does not start here';
+  const state = isRunning ? 'may be running in two clusters' : stopped;
   return {
     code: isRunning ? 'vm-runs-twice' : 'vm-superseded',
-    text: `VM ${name} ${state}: ${takeoverText(successor)}`,
+    text: `VM ${name} ${state}: ${takeoverText(ownership.entry)}`,
     fix: `\`holdfast standby demote ${name}\` makes this copy the standby. To use this copy instead, stop the other and run \`holdfast standby promote ${name} --force\`.`,
   };
 }
 
 export function supersededWarnings(context: VmContext): Warning[] {
-  return [...ownerships(context)].flatMap(([vm, { entry }]) => {
+  return [...ownerships(context)].flatMap(([vm, ownership]) => {
     const view = context.storage.vm(vm);
-    if (view === null || view.spec.standby || entry.vm === vm) return [];
-    return supersededWarning(view.name, entry, context.views.running(view) !== null);
+    if (view?.lifecycle !== 'ready' || view.spec.standby || ownership.entry.vm === vm) return [];
+    return supersededWarning(view.name, ownership, context.views.running(view) !== null);
   });
 }

@@ -1,36 +1,43 @@
 // `standby promote`: wins the right to run each VM, removes its mark, and starts it. Each step can be repeated. See
 // docs/internals/protocols/switchover.md.
 
-import type { Handover } from '../../../model/backup/handover.ts';
+import { forcedSkip, momentOf } from '../../../model/backup/handover.ts';
+import { lineageIn } from '../../../model/backup/lineage.ts';
 import { utcText } from '../../../model/calendar/local-time.ts';
 import { asHoldfastError, HoldfastError, isError, reworded } from '../../../model/errors.ts';
 import type { VmId } from '../../../model/ids.ts';
 import type { Control } from '../../../model/operations/control.ts';
 import { assertSameDemotion, type Demotion } from '../../../model/standby/demotion.ts';
-import { recoveryPoints } from '../../../model/standby/recovery-points.ts';
-import { settingsOf } from '../../../model/standby/standby.ts';
+import { type KeptPoint, recoveryPoints } from '../../../model/standby/recovery-points.ts';
+import { originOf, type RecoveryPoint, settingsOf } from '../../../model/standby/standby.ts';
 import type {
   Outcomes,
   PlanRequest,
   PromoteRequest,
   PromotionPlan,
+  PromotionPlans,
 } from '../../../schema/standby/promotion.ts';
 import type { Task } from '../../../schema/tasks.ts';
 import type { VmView } from '../../../storage/api/storage.ts';
 import { requireRepositories } from '../../backup/create/backup-job.ts';
+import type { ReadOnce } from '../../backup/repository/listings.ts';
 import type { ManagerContext } from '../../context/manager.ts';
 import type { DefinedTask } from '../../tasks/definition.ts';
 import { assertAccessible } from '../../vm/in-use.ts';
+import { leftBehind } from '../follow/gaps.ts';
 import { Group, type Report, selected, titleOf } from './group.ts';
 import {
   changeOwnership,
+  copyOf,
+  knownHandover,
   namedAddress,
   newEntry,
   ownershipOf,
+  placeOf,
   successorOf,
   takeoverText,
 } from './ownership.ts';
-import { type Choice, isOwner, noPoint, planOf, planWithoutPoint } from './plan.ts';
+import { type Choice, chosenPoint, noPoint, planOf, planWithoutPoint } from './plan.ts';
 import { type IsSchedule, takeOverSchedules } from './schedules.ts';
 import type { TakeoverWatch } from './takeover-watch.ts';
 
@@ -43,9 +50,19 @@ interface Parts {
 
 interface Decision {
   readonly plan: PromotionPlan;
-  /** The number in the log that the VM must win. */
-  readonly number?: number;
+  /** The highest number that is known to be taken. */
+  readonly highest: number;
 }
+
+/** What the promotions of one command share. */
+interface Run {
+  readonly group: Group;
+  readonly read: ReadOnce;
+  readonly isSchedule: IsSchedule;
+}
+
+/** So many damaged backups are passed over for a forced promotion. */
+const maxAttempts = 4;
 
 export class Promotions {
   readonly #context: ManagerContext;
@@ -71,12 +88,18 @@ export class Promotions {
     });
   }
 
-  async plan(request: PlanRequest): Promise<{ vms: PromotionPlan[] }> {
+  async plan(request: PlanRequest): Promise<PromotionPlans> {
+    const context = this.#context;
     const applies = ({ vm, spec }: VmView): boolean =>
-      spec.standby !== undefined || ownershipOf(this.#context, vm)?.isUnfinished === true;
-    const views = await selected(this.#context, request, 'standby VM', applies);
-    const decisions = await Promise.all(views.map((view) => this.#decide(view, request)));
-    return { vms: decisions.map(({ plan }) => plan) };
+      spec.standby !== undefined || ownershipOf(context, vm)?.isUnfinished === true;
+    const views = await selected(context, request, 'standby VM', applies);
+    const read = context.listings.readingOnce();
+    const repositories = [...new Set(views.flatMap(({ spec }) => spec.standby?.repository ?? []))];
+    const [decisions, missing] = await Promise.all([
+      Promise.all(views.map((view) => this.#decide(view, request, read))),
+      request.vms ? [] : leftBehind(context, read, repositories, request.tag),
+    ]);
+    return { vms: decisions.map(({ plan }) => plan), missing };
   }
 
   async start(
@@ -91,11 +114,10 @@ export class Promotions {
     const spec = { kind: 'standby.promote', title: titleOf('Promote', all), user };
     const started = tasks.start(spec, (task) => {
       const group = new Group(context, task, all);
+      const run = { group, read: context.listings.readingOnce(), isSchedule };
       return group.run(async (view, report) => {
         const { vm } = view;
-        await group.limited(() =>
-          this.#promote(group, orders.get(vm) as Order, isSchedule, report),
-        );
+        await group.limited(() => this.#promote(run, orders.get(vm) as Order, report));
         if (request.start !== false && !view.spec.template) await this.#boot(group, view);
         await changeOwnership(context, vm, (now) => now && { ...now, isUnfinished: false });
         // If this fails, the host on duty tries again.
@@ -105,51 +127,40 @@ export class Promotions {
     return tasks.stateOf(started);
   }
 
-  async #decide(view: VmView, choice: Choice, force = false): Promise<Decision> {
+  async #decide(view: VmView, choice: Choice, read: ReadOnce, force = false): Promise<Decision> {
     const context = this.#context;
-    const { standby } = view.spec;
-    if (standby === undefined || standby.demoting !== undefined)
-      return { plan: planWithoutPoint(view, successorOf(context, view.vm), choice) };
-    const last = force ? 'it is forced' : await this.#lastHandover(view, standby.repository);
-    const plan = planOf(view, last, choice, context.clock.wallTime());
-    return typeof last === 'string' ? { plan } : { plan, number: (last?.number ?? 0) + 1 };
+    const { vm, spec } = view;
+    const { standby } = spec;
+    const known = knownHandover(context, view);
+    const used = ownershipOf(context, vm)?.repository;
+    const successor = successorOf(context, vm);
+    const hasPoints = standby !== undefined && standby.demoting === undefined;
+    const at = standby ? namedAddress(context, standby.repository) : used;
+    const listing = at && (hasPoints || successor) ? await read(at) : '';
+    const head = typeof listing === 'string' ? null : lineageIn(listing, originOf(vm, spec)).head;
+    const highest = Math.max(known, head?.number ?? 0);
+    if (!hasPoints) return { plan: planWithoutPoint(view, successor, choice), highest };
+    const hasChangedRepository = used !== undefined && used.id !== at?.id;
+    const evidence = { listing, known, hasChangedRepository, now: context.clock.wallTime() };
+    return { plan: planOf(view, evidence, choice, force), highest };
   }
 
-  async #lastHandover(view: VmView, repository: string): Promise<Handover | null | string> {
-    const at = namedAddress(this.#context, repository);
-    const used = ownershipOf(this.#context, view.vm)?.repository ?? at;
-    try {
-      const last = await this.#parts.watch.last(at, view);
-      return isOwner(view, last) && used.id !== at.id
-        ? 'it was handed over through another repository'
-        : last;
-    } catch (error) {
-      return `the repository cannot be read (${asHoldfastError(error).message})`;
-    }
-  }
-
-  async #promote(
-    group: Group,
-    order: Order,
-    isSchedule: IsSchedule,
-    report: Report,
-  ): Promise<void> {
+  async #promote({ group, read, isSchedule }: Run, order: Order, report: Report): Promise<void> {
     const context = this.#context;
     const view = context.views.find(order.vm);
     const { vm, name } = view;
     const { standby } = view.spec;
     assertAccessible(view);
-    const decision = await this.#decide(view, order, order.force);
-    const { mode, backup, createdAt, text } = decision.plan;
+    const decision = await this.#decide(view, order, read, order.force);
+    const { mode, text } = decision.plan;
     if (mode === 'impossible') throw noPoint(name, order);
     if (mode === 'forced' && !order.force) throw notReleased(name, text);
     if (mode === 'planned' && standby === undefined) return;
-    if (backup !== null && createdAt !== null) {
-      await this.#apply(group, view, backup);
-      report.point = { backup, createdAt };
-    }
+    const point = await this.#reach(group, view, decision.plan, report);
+    report.point = point;
+    const backup = point?.backup ?? null;
     group.step(`Promoting ${name}`);
-    await this.#claim(view, decision);
+    await this.#claim(view, decision, point);
     if (standby !== undefined && backup !== null) {
       const latest = context.views.find(vm).spec.standby ?? standby;
       const notes = await takeOverSchedules(context, view, latest, isSchedule).catch(
@@ -157,14 +168,48 @@ export class Promotions {
           `Its backup schedules were not taken over: ${asHoldfastError(error).message}`,
         ],
       );
-      report.notes.push(...notes);
+      report.notes.push(...(latest.notes ?? []), ...notes);
     }
     await this.#unmark(group, view, backup);
-    const how = `${mode === 'forced' ? ' by force' : ''}${createdAt === null ? '' : `, with its data of ${utcText(createdAt)}`}`;
+    const how = `${mode === 'forced' ? ' by force' : ''}${point === null ? '' : `, with its data of ${utcText(point.createdAt)}`}`;
     context.emit('standby.promoted', `VM ${name} was promoted${how}`, view, {
       backup,
       forced: mode === 'forced',
     });
+  }
+
+  /** Resolves with the recovery point of the plan. A forced promotion makes do with the newest that it can get. */
+  async #reach(
+    group: Group,
+    view: VmView,
+    { backup, mode }: PromotionPlan,
+    report: Report,
+  ): Promise<RecoveryPoint | null> {
+    if (backup === null) return null;
+    const points = (): KeptPoint[] => recoveryPoints(this.#context.views.find(view.vm).spec);
+    if (mode === 'planned') await this.#apply(group, view, backup);
+    const found = chosenPoint(points(), { backup });
+    if (found !== undefined) return found;
+    const failure = await this.#applyNewest(group, view);
+    const newest = points().at(-1);
+    if (newest === undefined) throw failure ?? noPoint(view.name, {});
+    if (failure !== null && newest.backup !== backup)
+      report.notes.push(
+        `It lacks the newer backup ${backup}, which was not applied: ${failure.message}`,
+      );
+    return newest;
+  }
+
+  /** Resolves with the last failure, unless it is cancelled. */
+  async #applyNewest(group: Group, { vm, name }: VmView): Promise<HoldfastError | null> {
+    for (let attempt = 1; ; attempt += 1) {
+      group.step(`Applying the newest backup of ${name}`);
+      const failure = await this.#parts
+        .catchUp(vm, group.task.control.step())
+        .then(() => null, asHoldfastError);
+      group.task.control.assertWanted();
+      if (failure?.code !== 'backup-damaged' || attempt === maxAttempts) return failure;
+    }
   }
 
   async #apply(group: Group, { vm, name }: VmView, backup: string): Promise<void> {
@@ -186,15 +231,30 @@ export class Promotions {
   }
 
   /** Wins the next number of the log, or notes that a forced promotion owes its entry. */
-  async #claim(view: VmView, { plan, number = 0 }: Decision): Promise<void> {
+  async #claim(
+    view: VmView,
+    { plan, highest }: Decision,
+    point: RecoveryPoint | null,
+  ): Promise<void> {
     const context = this.#context;
     const { standby } = view.spec;
     const kind = plan.mode === 'forced' ? 'forced' : 'promoted';
-    const repository = standby
-      ? namedAddress(context, standby.repository)
-      : ownershipOf(context, view.vm)?.repository;
-    if (repository === undefined || (kind === 'promoted' && number === 0)) return;
-    const wanted = newEntry(context, view, { number, kind, backup: plan.backup });
+    const before = ownershipOf(context, view.vm);
+    const repository = standby ? namedAddress(context, standby.repository) : before?.repository;
+    if (repository === undefined || (kind === 'promoted' && point === null)) return;
+    const { position } = placeOf(context, view);
+    const present = {
+      vm: view.vm,
+      createdAt: Math.floor(context.clock.wallTime()),
+      ...(position && { position }),
+    };
+    const skipped = context.upgrade.has('The lineage of a VM') ? highest + forcedSkip : 0;
+    const wanted = newEntry(context, copyOf(view), {
+      number: kind === 'forced' ? skipped : highest + 1,
+      kind,
+      backup: point?.backup ?? null,
+      base: momentOf(point ?? before?.restored ?? present),
+    });
     const entry =
       kind === 'forced'
         ? wanted
@@ -206,14 +266,17 @@ export class Promotions {
         todo: isRival ? '' : 'Run the command again.',
       });
     }
-    const settings = standby && { settings: settingsOf(standby) };
-    await changeOwnership(context, view.vm, (now) => ({
-      ...now,
-      ...settings,
-      repository,
-      entry,
-      isUnfinished: true,
-    }));
+    await changeOwnership(context, view.vm, (now) => {
+      const settings = standby ? settingsOf(standby) : now?.settings;
+      const owedTo = kind === 'forced' && entry.number > 0 ? repository : now?.owedTo;
+      return {
+        repository,
+        entry,
+        isUnfinished: true,
+        ...(settings && { settings }),
+        ...(owedTo && { owedTo }),
+      };
+    });
   }
 
   async #unmark(group: Group, { vm, spec }: VmView, backup: string | null): Promise<void> {

@@ -1,9 +1,19 @@
-// Keeps the VMs' records and the logs of handovers in step after forced promotions: it writes this cluster's, and notices
-// those of others. It reads a log when a VM starts or was backed up, and has a timer only while an entry is owed.
+// Keeps the VMs' records and the logs of handovers in step: it writes a VM's own entry where that is missing, and notices
+// those of other copies. It reads a log when a VM starts or was backed up, and has a timer only while an entry is owed.
 
 import type { RepositoryAddress } from '../../../model/backup/backup.ts';
-import { type Handover, lastHandover } from '../../../model/backup/handover.ts';
+import {
+  copyOfEntry,
+  forcedSkip,
+  type Handover,
+  isLaterEntry,
+  isRelease,
+  lastHandover,
+} from '../../../model/backup/handover.ts';
+import { type Listing, lineageIn } from '../../../model/backup/lineage.ts';
+import { isRepositoryName } from '../../../model/backup/named-repository.ts';
 import { scheduleService } from '../../../model/backup/schedule.ts';
+import { statusIn } from '../../../model/backup/status.ts';
 import { HoldfastError } from '../../../model/errors.ts';
 import type { VmId } from '../../../model/ids.ts';
 import { sameJson } from '../../../model/json.ts';
@@ -12,31 +22,38 @@ import { settlesWithin, type Timer } from '../../../ports/clock.ts';
 import type { StartOptions } from '../../../runner/api.ts';
 import type { VmView } from '../../../storage/api/storage.ts';
 import { requireRepositories } from '../../backup/create/backup-job.ts';
+import { patienceMs } from '../../backup/repository/listings.ts';
 import { onDutyHere } from '../../backup/schedules/duty.ts';
 import { readSchedules } from '../../backup/schedules/records.ts';
 import { readStatuses } from '../../backup/status.ts';
 import type { ManagerContext } from '../../context/manager.ts';
 import {
   changeOwnership,
+  isUnfinishedForce,
   namedAddress,
   type Ownership,
   ownershipOf,
   ownerships,
-  successorOf,
   supersededWarning,
 } from './ownership.ts';
 
-const patienceMs = 10_000;
+/** After the log, a start waits this long for the entries that backups carry. */
+const carriedMs = 2000;
 const retryMs = 10_000;
 /** A start this soon after a promotion belongs to it. */
 const promotionMs = 60_000;
 
-type Log = Promise<readonly Handover[]>;
+/** The two steps of a comparison with a VM's repositories. Neither rejects. */
+interface Look {
+  readonly logs: Promise<unknown>;
+  readonly backups: Promise<unknown>;
+}
 
 export class TakeoverWatch {
   readonly #context: ManagerContext;
   /** Callers share a read, so a repository that hangs occupies one worker. */
-  readonly #reads = new Map<string, Log>();
+  readonly #logs = new Map<string, Promise<readonly Handover[]>>();
+  readonly #listings = new Map<string, Promise<Listing>>();
   readonly #lastBackups = new Map<VmId, string | undefined>();
   #timer: Timer | null = null;
   #isStopped = false;
@@ -52,59 +69,113 @@ export class TakeoverWatch {
     });
   }
 
-  /** The VM's last handover. Rejects if the repository does not answer soon. */
-  async last(at: RepositoryAddress, { vm, spec }: VmView): Promise<Handover | null> {
-    const log = this.#read(at);
-    if (await settlesWithin(this.#context.clock, patienceMs, log))
-      return lastHandover(await log, originOf(vm, spec));
-    const text = `Repository ${at.path} has not answered within ${patienceMs / 1000} s`;
-    throw new HoldfastError('timeout', text, {
-      todo: 'Check the repository, and run the command again.',
-    });
+  /** Brings the VM's record and the log in step, and resolves with the log's last entry and the lineage's. Rejects if the
+   * repository does not answer soon. */
+  async compare(
+    view: VmView,
+    at: RepositoryAddress,
+  ): Promise<{ last: Handover | null; head: Handover | null }> {
+    const compared = this.#compareLog(view, at, view.spec.standby === undefined);
+    const last = await this.#context.listings.within(patienceMs.log, at, compared);
+    return { last, head: await this.#compareBackups(view, at) };
   }
 
   /** Writes the entry of the VM's forced promotion, if that is owed. */
   async settle(vm: VmId): Promise<void> {
     const context = this.#context;
-    const owed = ownershipOf(context, vm);
-    if (owed?.entry.number !== 0 || context.storage.vm(vm)?.spec.standby) return;
-    let entry = lastHandover(await this.#read(owed.repository), owed.entry.origin);
-    while (entry?.vm !== vm || entry.at < owed.entry.at) {
-      const next: Handover = { ...owed.entry, number: (entry?.number ?? 0) + 1 };
-      entry = await requireRepositories(context).addHandover(owed.repository, next);
+    const [view, now] = [context.storage.vm(vm), ownershipOf(context, vm)];
+    const at = now && creditorOf(vm, now);
+    if (view === null || !at || isUnfinishedForce(view, now)) return;
+    const isGivenUp = isRepositoryName(at.path) && namedAddress(context, at.path).id !== at.id;
+    await (isGivenUp ? this.#noteTold(vm, at) : this.#compareLog(view, at, true));
+  }
+
+  /** Resolves with the log's last entry. */
+  async #compareLog(
+    view: VmView,
+    at: RepositoryAddress,
+    mayWrite: boolean,
+  ): Promise<Handover | null> {
+    const log = await shared(this.#logs, at, () =>
+      requireRepositories(this.#context).handovers(at),
+    );
+    let last = lastHandover(log, originOf(view.vm, view.spec));
+    await this.#note(view, at, last);
+    if (!mayWrite) return last;
+    last = await this.#publish(view.vm, at, last);
+    await this.#note(view, at, last);
+    await this.#noteTold(view.vm, at);
+    return last;
+  }
+
+  async #compareBackups(view: VmView, at: RepositoryAddress): Promise<Handover | null> {
+    const listing = await shared(this.#listings, at, () => this.#context.listings.read(at));
+    const { head } = lineageIn(listing, originOf(view.vm, view.spec));
+    await this.#note(view, at, head);
+    return head;
+  }
+
+  /** Adds the VM's own entry to a log that ends before it. */
+  async #publish(vm: VmId, at: RepositoryAddress, last: Handover | null): Promise<Handover | null> {
+    const now = ownershipOf(this.#context, vm);
+    if (now?.entry.vm !== vm) return last;
+    if (now.entry.number === 0) return this.#publishOnTop(now, at, last);
+    // Only its demotion writes a release.
+    const isOwnRelease = isRelease(now.entry) && now.repository.id === at.id;
+    if (isOwnRelease || now.entry.number <= (last?.number ?? 0)) return last;
+    return requireRepositories(this.#context).addHandover(at, copyOfEntry(now.entry));
+  }
+
+  /** For an entry that has no number yet. */
+  async #publishOnTop(
+    { entry: owed, repository }: Ownership,
+    at: RepositoryAddress,
+    last: Handover | null,
+  ): Promise<Handover> {
+    const context = this.#context;
+    const skip = context.upgrade.has('The lineage of a VM') ? forcedSkip : 1;
+    let entry = last;
+    while (entry?.vm !== owed.vm || entry.at !== owed.at) {
+      const next: Handover = { ...owed, number: (entry?.number ?? 0) + skip };
+      entry = await requireRepositories(context).addHandover(at, next);
       if (entry.kind === 'damaged')
         throw new HoldfastError('backup-damaged', 'The new handover is damaged');
     }
-    await changeOwnership(context, vm, (now) =>
-      now && sameJson(now.entry, owed.entry) ? { ...now, entry } : now,
+    const numbered = { entry, repository: at, owedTo: repository };
+    await changeOwnership(context, owed.vm as VmId, (now) =>
+      now && sameJson(now.entry, owed) ? { ...now, ...numbered } : now,
     );
+    return entry;
   }
 
-  #read(at: RepositoryAddress): Log {
-    const key = `${at.id} ${at.path}`;
-    const read = async (): Log => requireRepositories(this.#context).handovers(at);
-    const log = this.#reads.get(key) ?? read().finally(() => this.#reads.delete(key));
-    this.#reads.set(key, log);
-    return log;
+  async #noteTold(vm: VmId, at: RepositoryAddress): Promise<void> {
+    await changeOwnership(this.#context, vm, (now) => {
+      if (now?.owedTo === undefined || now.owedTo.id !== at.id) return now;
+      const { owedTo: _, ...rest } = now;
+      return rest;
+    });
   }
 
   #checkStart(vm: VmId, { byHa, isAfterOutage, proof }: StartOptions): Promise<void> | undefined {
     const context = this.#context;
+    const { clock } = context;
     const decide = (): void => {
-      const successor = successorOf(context, vm);
-      if (successor === null) return;
+      const now = ownershipOf(context, vm);
+      if (now === null || now.entry.vm === vm || now.mayRun) return;
       // HA would try again and again.
-      if (proof)
-        context.clock.after(0, () => void context.power.stop(vm, false).catch(() => undefined));
-      const { text, fix } = supersededWarning(context.views.find(vm).name, successor, false);
+      if (proof) clock.after(0, () => void context.power.stop(vm, false).catch(() => undefined));
+      const { text, fix } = supersededWarning(context.views.find(vm).name, now, false);
       throw new HoldfastError('conflict', text, { todo: fix });
     };
     decide();
     const own = ownershipOf(context, vm);
-    const isPromotion = own?.isUnfinished && context.clock.wallTime() - own.entry.at < promotionMs;
-    const looks = isPromotion ? [] : this.#look(vm);
-    if (looks.length === 0 || (byHa && !isAfterOutage)) return undefined;
-    return settlesWithin(context.clock, patienceMs, Promise.all(looks)).then(decide);
+    const isPromotion =
+      own?.isUnfinished && Math.abs(clock.wallTime() - own.entry.at) < promotionMs;
+    const look = isPromotion ? null : this.#look(vm);
+    if (look === null || (byHa && !isAfterOutage)) return undefined;
+    return settlesWithin(clock, patienceMs.log, look.logs)
+      .then((hasAnswered) => hasAnswered && settlesWithin(clock, carriedMs, look.backups))
+      .then(decide);
   }
 
   #onChange(vms: readonly VmId[]): void {
@@ -114,45 +185,59 @@ export class TakeoverWatch {
       const view = this.#context.storage.vm(vm);
       if (view === null || backup === this.#lastBackups.get(vm)) continue;
       this.#lastBackups.set(vm, backup);
-      if (onDutyHere(this.#context)(view)) void this.#look(vm);
+      if (onDutyHere(this.#context)(view)) this.#look(vm);
     }
   }
 
-  /** Reads the log in each repository of the VM. No promise rejects. */
-  #look(vm: VmId): Promise<void>[] {
-    const { storage, log } = this.#context;
-    const view = storage.vm(vm);
-    const isOwed = ownershipOf(this.#context, vm)?.entry.number === 0;
-    if (view === null || view.spec.standby || isOwed || this.#isStopped) return [];
-    return repositoriesOf(this.#context, vm).map((at) =>
-      this.#read(at)
-        .then((all) => this.#note(view, at, lastHandover(all, originOf(vm, view.spec))))
+  #look(vm: VmId): Look | null {
+    const context = this.#context;
+    const view = context.storage.vm(vm);
+    if (view === null || view.spec.standby || this.#isStopped) return null;
+    // A restored copy may be a rehearsal, so it takes the original's place only where it is backed up.
+    const status = readStatuses(context, [vm]).get(vm);
+    const mayWrite = ({ id = '' }: RepositoryAddress): boolean =>
+      !ownershipOf(context, vm)?.entry.isRestore || !!(status && statusIn(status, id)?.newest);
+    const looks = repositoriesOf(context, vm).map((at) => {
+      const log = this.#compareLog(view, at, mayWrite(at));
+      const backups = log
+        .then(() => this.#compareBackups(view, at))
         .catch((error: unknown) =>
-          log.info(`the handovers of ${view.name} in ${at.path} are unknown: ${String(error)}`),
-        ),
-    );
+          context.log.info(
+            `the handovers of ${view.name} in ${at.path} are unknown: ${String(error)}`,
+          ),
+        );
+      return { log, backups };
+    });
+    if (looks.length === 0) return null;
+    return {
+      logs: Promise.allSettled(looks.map(({ log }) => log)),
+      backups: Promise.all(looks.map(({ backups }) => backups)),
+    };
   }
 
+  /** Records that another copy has taken the VM's place. */
   async #note(view: VmView, repository: RepositoryAddress, entry: Handover | null): Promise<void> {
-    const { views, emit } = this.#context;
+    const context = this.#context;
     const { vm, name } = view;
     if (entry === null || entry.vm === vm || entry.kind === 'damaged') return;
-    const isNews = ({ entry: known, repository: { id } }: Ownership): boolean =>
-      known.vm === vm &&
-      known.number > 0 &&
-      (id === repository.id ? entry.number >= known.number : entry.at > known.at);
-    const hasChanged = await changeOwnership(this.#context, vm, (now) =>
-      now === null || isNews(now) ? { ...now, repository, entry, isUnfinished: false } : now,
+    const guest = context.views.running(context.views.find(vm))?.guest;
+    const isRunning = (guest?.state ?? 'starting') !== 'starting';
+    const before = ownershipOf(context, vm);
+    const hasChanged = await changeOwnership(context, vm, (now) =>
+      now === null || isNews(vm, now, repository, entry)
+        ? superseded(vm, now, { repository, entry }, isRunning)
+        : now,
     );
-    if (!hasChanged) return;
-    const isRunning = (views.running(views.find(vm))?.guest.state ?? 'starting') !== 'starting';
-    const { text } = supersededWarning(name, entry, isRunning);
-    emit('standby.superseded', text, view, { cluster: entry.cluster, isRunning });
+    const after = ownershipOf(context, vm);
+    const wasBarred = before !== null && before.entry.vm !== vm && !before.mayRun;
+    if (!hasChanged || after === null || wasBarred || view.spec.standby) return;
+    const { text } = supersededWarning(name, after, isRunning);
+    context.emit('standby.superseded', text, view, { cluster: entry.cluster, isRunning });
   }
 
   #owing(vms?: readonly VmId[]): VmView[] {
-    return [...ownerships(this.#context, vms)].flatMap(([vm, { entry }]) =>
-      entry.number === 0 ? (this.#context.storage.vm(vm) ?? []) : [],
+    return [...ownerships(this.#context, vms)].flatMap(([vm, now]) =>
+      creditorOf(vm, now) ? (this.#context.storage.vm(vm) ?? []) : [],
     );
   }
 
@@ -173,6 +258,43 @@ export class TakeoverWatch {
     this.#timer = null;
     this.#retryOwed();
   }
+}
+
+function shared<Value>(
+  reads: Map<string, Promise<Value>>,
+  { id, path }: RepositoryAddress,
+  read: () => Promise<Value>,
+): Promise<Value> {
+  const key = `${id} ${path}`;
+  const result = reads.get(key) ?? (async () => read())().finally(() => reads.delete(key));
+  reads.set(key, result);
+  return result;
+}
+
+function creditorOf(vm: VmId, { entry, repository, owedTo }: Ownership): RepositoryAddress | null {
+  return entry.vm === vm && entry.number === 0 ? repository : (owedTo ?? null);
+}
+
+/** `entry` is of another copy. Of two copies that have taken one number, the one that finds the other's entry yields. */
+function isNews(vm: VmId, now: Ownership, at: RepositoryAddress, entry: Handover): boolean {
+  const known = now.entry;
+  const isOwn = known.vm === vm;
+  if (isOwn && known.number === 0) return false;
+  const isSameCount = at.id === now.repository.id || entry.clusterId !== undefined;
+  if (!isSameCount) return isLaterEntry(entry, known);
+  return entry.number > known.number || (isOwn && entry.number === known.number);
+}
+
+function superseded(
+  vm: VmId,
+  now: Ownership | null,
+  found: Pick<Ownership, 'repository' | 'entry'>,
+  isRunning: boolean,
+): Ownership {
+  const wasOwner = now === null || now.entry.vm === vm;
+  const mayRun = found.entry.isRestore === true && (wasOwner ? isRunning : now.mayRun === true);
+  const own = now?.entry.vm === vm && !isRelease(now.entry) && { own: now.entry };
+  return { ...now, ...own, ...found, isUnfinished: !wasOwner && !!now.isUnfinished, mayRun };
 }
 
 /** Those to which the VM's backups go or went, each once. */

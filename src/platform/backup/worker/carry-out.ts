@@ -41,7 +41,7 @@ async function dispatch(
       return copyBackup(repository, args, job);
     case 'list':
       return {
-        ...(await listBackups(repository, job)),
+        ...(await listBackups(repository, job, () => lastHandovers(repository, job))),
         ...(args && { locked: await repository.store.locked(job) }),
       };
     case 'news':

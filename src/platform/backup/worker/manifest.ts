@@ -2,6 +2,9 @@
 
 import type { Backup, BackupList } from '../../../model/backup/backup.ts';
 import { projectIn } from '../../../model/backup/backup.ts';
+import type { Handover } from '../../../model/backup/handover.ts';
+import { inOrder } from '../../../model/backup/lineage.ts';
+import { lineageFieldsIn } from '../../../model/backup/stored-lineage.ts';
 import { consistencies } from '../../../model/capture/capture.ts';
 import { HoldfastError, isError } from '../../../model/errors.ts';
 import type { JsonValue } from '../../../model/json.ts';
@@ -165,10 +168,16 @@ export function summaryOf(manifest: Manifest, damaged: boolean): Backup {
     incremental,
     damaged,
     ...projectIn(manifest.definition),
+    ...lineageFieldsIn(manifest, manifest.definition),
   };
 }
 
-export async function listBackups(repository: Repository, job: Job): Promise<BackupList> {
+/** `log` is read after the backups, so that it covers all of them. */
+export async function listBackups(
+  repository: Repository,
+  job: Job,
+  log = async (): Promise<readonly Handover[]> => [],
+): Promise<BackupList> {
   const backups: Backup[] = [];
   const unreadable: { id: string; text: string }[] = [];
   await forEachAtOnce(await repository.store.backups(), job, async (id) => {
@@ -180,7 +189,6 @@ export async function listBackups(repository: Repository, job: Job): Promise<Bac
       else if (!isError(error, 'unknown-backup')) throw error;
     }
   });
-  backups.sort((a, b) => a.createdAt - b.createdAt || a.id.localeCompare(b.id));
   unreadable.sort((a, b) => a.id.localeCompare(b.id));
-  return { repository: repository.info, backups, unreadable };
+  return { repository: repository.info, backups: inOrder(backups, await log()), unreadable };
 }

@@ -47,7 +47,7 @@ export function virtualRepositories(
       return { done: deliveredTo(daemon, Promise.race([cancelled, write()])), cancel };
     },
     list: async () => notModelled(),
-    news: async () => notModelled(),
+    news: async () => ({ added: [], removed: [] }),
     read: async () => notModelled(),
     readScreenshot: notModelled,
     writeScreenshot: notModelled,

@@ -24,6 +24,7 @@ async function withRepository() {
   const repository = { id: 'r', encrypted: false };
   const port: Partial<BackupRepositories> = {
     handovers: async () => [],
+    news: async () => ({ added: [], removed: [] }),
     list: async () => ({ repository, backups: state.backups, unreadable: [] }),
     read: async () => ({ backup: state.backups[0]!, definition: state.definition }),
     prune: (_at, ids) => finished({ freedBytes: state.pruned.push(...ids) }),

@@ -25,6 +25,7 @@ function addRepository(cluster: Cluster): void {
   const port: Partial<NonNullable<Cluster['machines'][number]['virtual']['repositories']>> = {
     open: async () => repository,
     handovers: async () => [],
+    news: async () => ({ added: [], removed: [] }),
     list: async () => ({ repository, backups: kept.map(({ backup }) => backup), unreadable: [] }),
     async read(_at, id) {
       const found = kept.find(({ backup }) => backup.id === id);

@@ -20,6 +20,7 @@ async function withTwoRepositories(more = {}) {
   const port: Partial<BackupRepositories> = {
     open: async ({ path }) => ({ id: path, encrypted: false }),
     handovers: async () => [],
+    news: async () => ({ added: [], removed: [] }),
     list: async ({ path }, detail) => ({
       ...(detail && { locked: lists[path]!.map(({ id }) => ({ id, until: 1 })) }),
       repository: { id: path, encrypted: false },

@@ -73,6 +73,7 @@ export class ListedCluster {
         return finished(backup);
       },
       handovers: async () => [],
+      news: async () => ({ added: [], removed: [] }),
       list: async () => ({ repository: info, backups: this.backups, unreadable: [] }),
       read: async (_at, id) => ({
         backup: this.backups.find((one) => one.id === id)!,

@@ -20,6 +20,7 @@ async function started() {
   const info = { id: 'one', encrypted: false };
   const port: Partial<BackupRepositories> = {
     handovers: async () => [],
+    news: async () => ({ added: [], removed: [] }),
     open: async () => info,
     write(_at, { header, definition, disks }) {
       const backup = {
@@ -183,7 +184,7 @@ it('restores a cluster past a failure, with rules and paused schedules, and then
   expect(await cluster.wait(manager.backupSchedules.list('web'))).toMatchObject([
     { name: 'nightly', state: 'paused' },
   ]);
-  Object.assign(newest, { cluster: 'other' });
+  Object.assign(newest, { cluster: 'other', clusterId: 'other' });
   await expect(outcomes()).rejects.toThrow('several clusters');
 });
 

@@ -93,7 +93,10 @@ it('takes no path from a backup, and keeps a disk that the original could not re
   ];
   await site.follow(site.backUp({ disk0: all(1), disk1: all(2) }, { disks }));
   await site.follow(site.backUp({ disk0: all(3) }, { disks }));
-  expect(JSON.stringify(site.manager.vm('db').spec)).not.toContain('/shared');
+  expect(JSON.stringify(site.manager.vm('db').spec.disks)).not.toContain('/shared');
+  expect(site.db.notes).toEqual([
+    'Its disk1 is an ordinary disk, and not the file /shared/other.raw',
+  ]);
   expect(await site.read(null)).toEqual({ disk0: all(3), disk1: all(2) });
 });
 

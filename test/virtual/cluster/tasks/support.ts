@@ -29,6 +29,7 @@ export async function clusterWithRepository(hosts: number): Promise<Cluster> {
   let last: BackupDetail;
   const repositories: Partial<BackupRepositories> = {
     handovers: async () => [],
+    news: async () => ({ added: [], removed: [] }),
     open: async () => ({ id: 'one', encrypted: false }),
     write(_at, { header, definition, disks }) {
       const backup = {

@@ -67,9 +67,10 @@ const factColumns: readonly Column<BackupReply>[] = [
   {
     header: 'Time',
     sortBy: ({ createdAt }) => createdAt,
-    cell: ({ id, createdAt, damaged }) => (
+    cell: ({ id, createdAt, damaged, abandoned }) => (
       <>
         {formatTime(createdAt)} {damaged && <Badge tone="danger">Damaged</Badge>}
+        {abandoned && <Badge tone="warning">Abandoned</Badge>}
         <p class="muted mono">{id}</p>
       </>
     ),

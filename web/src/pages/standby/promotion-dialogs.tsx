@@ -2,7 +2,7 @@
 
 import { ArrowDownToLine, ArrowUpFromLine, MonitorCheck } from 'lucide-preact';
 import { useState } from 'preact/hooks';
-import { forcedWarning, lossText } from '../../../../src/model/standby/loss-text.ts';
+import { forcedWarning, lossText, missingText } from '../../../../src/model/standby/loss-text.ts';
 import type { Outcomes, PlanRequest } from '../../../../src/schema/standby/promotion.ts';
 import type { StandbyReply } from '../../../../src/schema/standby/standbys.ts';
 import type { TaskReply } from '../../../../src/schema/tasks.ts';
@@ -117,7 +117,7 @@ function TestDialog({ standbys, onClose }: Props) {
 }
 
 async function askToPromote(body: PlanRequest, start: boolean): Promise<void> {
-  const { vms: plans } = await call('POST /v1/standbys/plan', { body });
+  const { vms: plans, missing } = await call('POST /v1/standbys/plan', { body });
   const isForced = plans.some(({ mode }) => mode === 'forced');
   const vms = plans.map(({ vm, mode }) => ({
     vm,
@@ -128,12 +128,18 @@ async function askToPromote(body: PlanRequest, start: boolean): Promise<void> {
     title: `Promote ${plural(plans.length, 'VM')}${isForced ? ' by force' : ''}?`,
     body: (
       <div class="stack">
-        {plans.map(({ vm, name, mode, lossMs, createdAt, text }) => (
+        {plans.map(({ vm, name, mode, lossMs, createdAt, text, notes }) => (
           <p key={vm}>
             <strong>
               {name} {mode === 'impossible' ? 'cannot be promoted' : `loses ${lossText(lossMs)}`}
             </strong>
             : {text}.{createdAt !== null && ` Its data is of ${formatTime(createdAt)}.`}
+            {notes.map((note) => ` ${note}.`)}
+          </p>
+        ))}
+        {missing.map((one) => (
+          <p key={one.origin}>
+            <strong>{missingText(one)}</strong>
           </p>
         ))}
         {isForced && <p>{forcedWarning}</p>}

@@ -61,8 +61,28 @@ const columns: readonly Column<StandbyReply>[] = [
   },
 ];
 
+function Gaps({ missing, more, problem }: StandbyTagReply) {
+  if (missing.length === 0 && problem === null) return <span class="muted">None</span>;
+  return (
+    <>
+      {missing.map(({ origin, name, reason }) => (
+        <div key={origin}>
+          <Badge tone="danger">{name}</Badge> <small class="muted">{reason}</small>
+        </div>
+      ))}
+      {more > 0 && <div>and {more} more</div>}
+      {problem !== null && (
+        <div>
+          <Badge tone="warning">Unknown</Badge> <small class="muted">{problem}</small>
+        </div>
+      )}
+    </>
+  );
+}
+
 const tagColumns: readonly Column<StandbyTagReply>[] = [
   { header: 'Tag', cell: ({ tag }) => tag },
+  { header: 'VMs without a standby VM', cell: (tag) => <Gaps {...tag} /> },
   ...settingColumns,
 ];
 
@@ -100,7 +120,7 @@ function Actions({ subject, onEdit }: { subject: Subject; onEdit: () => void }) 
 
 export function StandbyPage() {
   const standbys = useResource('GET /v1/standbys', { everyMs: 5000 });
-  const tags = useResource('GET /v1/standby-tags', {}).data ?? [];
+  const tags = useResource('GET /v1/standby-tags', { everyMs: 5000 }).data ?? [];
   const [edited, setEdited] = useState<Subject | null>(null);
   const actions: Column<Subject> = {
     header: 'Actions',

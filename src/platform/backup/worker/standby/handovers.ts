@@ -1,12 +1,12 @@
 // The log of handovers: one sealed file for each entry, which is never changed or removed.
 
-import { type Handover, handoverKinds } from '../../../../model/backup/handover.ts';
+import type { Handover } from '../../../../model/backup/handover.ts';
+import { handoverIn } from '../../../../model/backup/stored-lineage.ts';
 import { HoldfastError } from '../../../../model/errors.ts';
 import { unlessDamaged } from '../files.ts';
 import type { Job } from '../job.ts';
-import { isCount, isText } from '../manifest.ts';
 import type { Repository } from '../repository.ts';
-import { backupName, forEachAtOnce, handoverName } from '../store/store.ts';
+import { forEachAtOnce, handoverName } from '../store/store.ts';
 
 const maxBytes = 4096;
 
@@ -40,14 +40,8 @@ async function read(
   const sealed = await unlessDamaged(() => store.readWhole(file, maxBytes));
   const data = sealed && codec.unseal(file, sealed, maxBytes);
   try {
-    const { kind, vm, cluster, at, backup } = JSON.parse(String(data));
-    const isValid =
-      handoverKinds.includes(kind) &&
-      [vm, cluster].every(isText) &&
-      isCount(at) &&
-      at < Date.UTC(10_000, 0) &&
-      (backup === null ? kind !== 'released' : isText(backup) && backupName.test(backup));
-    if (isValid) return { origin, number, kind, vm, cluster, at, backup };
+    const entry = handoverIn(JSON.parse(String(data)), origin, number);
+    if (entry !== null) return entry;
   } catch {
     // It is reported as damaged, so that the entries of other VMs can still be read.
   }

@@ -1,6 +1,7 @@
 // Lists a repository for a host that polls it. Only the manifests that the host does not know are read.
 
 import type { BackupNews, LabelledBackup } from '../../../../model/backup/backup.ts';
+import { lineageIdOf } from '../../../../model/backup/lineage.ts';
 import { isError } from '../../../../model/errors.ts';
 import { Damage } from '../files.ts';
 import type { Job } from '../job.ts';
@@ -27,11 +28,11 @@ export async function listNews(
 }
 
 async function labelled(stored: StoredBackup): Promise<LabelledBackup> {
-  const { vm, definition } = stored.manifest;
-  const { origin, tags } = (definition ?? {}) as { origin?: unknown; tags?: unknown };
+  const { tags } = (stored.manifest.definition ?? {}) as { tags?: unknown };
+  const backup = await stored.summary();
   return {
-    ...(await stored.summary()),
-    origin: typeof origin === 'string' && /^[\w-]{1,128}$/.test(origin) ? origin : vm,
+    ...backup,
+    origin: lineageIdOf(backup),
     tags: Array.isArray(tags) ? tags.filter((tag) => typeof tag === 'string') : [],
   };
 }
