@@ -7,7 +7,8 @@ import { components, type DiskRecord, stripeSizeBytes } from '../../model/record
 import { typedPeer } from '../../peer/typed-peer.ts';
 import { pause } from '../../ports/clock.ts';
 import type { ComponentMessages } from '../block/messages.ts';
-import { isTransient, type Replica } from '../mirror/replica.ts';
+import type { Replica } from '../mirror/replica.ts';
+import { isTransient } from '../mirror/replica-errors.ts';
 import { type DiskState, stopped } from './disk-state.ts';
 import { type RecordChanges, RefusedError } from './record-changes.ts';
 import { grown } from './record-steps.ts';

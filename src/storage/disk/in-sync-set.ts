@@ -6,12 +6,8 @@ import { HoldfastError, isError } from '../../model/errors.ts';
 import type { ComponentId } from '../../model/ids.ts';
 import type { DiskRecord } from '../../model/record.ts';
 import type { Timer } from '../../ports/clock.ts';
-import {
-  isDeviceError,
-  type LossDecision,
-  type Replica,
-  type ReplicaFault,
-} from '../mirror/replica.ts';
+import type { LossDecision, Replica, ReplicaFault } from '../mirror/replica.ts';
+import { isDeviceError } from '../mirror/replica-errors.ts';
 import type { ReplicaEvent } from '../mirror/replica-states.ts';
 import { type DiskState, idsOf } from './disk-state.ts';
 import type { RecordChanges } from './record-changes.ts';

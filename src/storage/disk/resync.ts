@@ -6,7 +6,8 @@ import type { Timer } from '../../ports/clock.ts';
 import { ProgressMeter } from '../api/progress.ts';
 import type { Mirror } from '../mirror/mirror.ts';
 import type { OpenedReplicas } from '../mirror/open-replicas.ts';
-import { isDeviceError, isTransient, type Replica } from '../mirror/replica.ts';
+import type { Replica } from '../mirror/replica.ts';
+import { isDeviceError, isTransient } from '../mirror/replica-errors.ts';
 import type { DiskState, ResyncAttempt } from './disk-state.ts';
 import type { InSyncSet } from './in-sync-set.ts';
 

@@ -24,7 +24,8 @@ import {
   type ReadSources,
   readAndRepair,
 } from './read-repair.ts';
-import { isBlockError, type Replica } from './replica.ts';
+import type { Replica } from './replica.ts';
+import { isBlockError } from './replica-errors.ts';
 import { flushAll, toAll } from './to-all.ts';
 
 /** Lets requests through while the lease is valid. */

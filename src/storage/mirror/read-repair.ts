@@ -6,7 +6,8 @@ import { HoldfastError } from '../../model/errors.ts';
 import type { HostId } from '../../model/ids.ts';
 import { limits } from '../../model/limits.ts';
 import { type ReadDone } from '../block/block-device.ts';
-import { isBlockError, type Replica } from './replica.ts';
+import type { Replica } from './replica.ts';
+import { isBlockError } from './replica-errors.ts';
 
 /** A block that no replica has right. */
 export interface BadBlock {

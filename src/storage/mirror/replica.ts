@@ -1,13 +1,12 @@
 // One replica of a stripe as the disk's writer sees it: a link to a component that carries writes and flushes until
 // they are acknowledged, across reconnects and daemon restarts.
 //
-// When a request fails, the component is reopened (same fence, new token), and everything that it has not acknowledged
-// is resent. Writes in flight never overlap, so resending is idempotent. A fault that persists, or is not transient, is
-// reported to the disk, which decides through the object's register whether the replica stays in the in-sync set.
+// When a request fails, the component is reopened (same fence, new token), and `operation-queue.ts` resends everything
+// that it has not acknowledged. A fault that persists, or is not transient, is reported to the disk, which decides through
+// the object's register whether the replica stays in the in-sync set.
 
 import { HoldfastError } from '../../model/errors.ts';
 import { limits, type Timings } from '../../model/limits.ts';
-import { LinkedList, type ListNode } from '../../model/primitives/linked-list.ts';
 import type { Component, Fence } from '../../model/record.ts';
 import { noPayload } from '../../peer/frame.ts';
 import type { Peer } from '../../peer/peer.ts';
@@ -16,9 +15,11 @@ import type { Clock, Timer } from '../../ports/clock.ts';
 import { type ReadDone, type ZeroOptions } from '../block/block-device.ts';
 import { type ComponentMessages, decodePieces, encodeRegions } from '../block/messages.ts';
 import { RegionSet } from '../block/region-set.ts';
+import { Durability } from './durability.ts';
 import { type Marks, marksOf, noMarks } from './marks.ts';
+import { lastReplicaRetryMs, type Operation, OperationQueue } from './operation-queue.ts';
+import { isBlockError, isRefusal, isTransient } from './replica-errors.ts';
 import { mayBeInSet, type ReplicaEvent, type ReplicaState, stateAfter } from './replica-states.ts';
-import { SendWindow } from './send-window.ts';
 
 /** `silent`: a timeout, or an error of the replica's device. `fenced`: another writer has opened the disk. */
 export type ReplicaFault = 'silent' | 'fenced';
@@ -30,29 +31,7 @@ export type LossDecision = 'out' | 'wait' | 'over';
 /** `adopt`, `repair`: see `ReadComponent`. */
 export type ReadKind = 'plain' | 'adopt' | 'repair';
 
-type OperationType = 'component.write' | 'component.zero' | 'component.flush';
-
-/** The fields of a request other than component and token, which are added each time it is sent. */
-type FieldsOf<Type extends OperationType> = Type extends unknown
-  ? Omit<ComponentMessages[Type]['request'], 'component' | 'token'>
-  : never;
-
-interface Operation extends ListNode {
-  readonly type: OperationType;
-  fields: FieldsOf<OperationType>;
-  readonly bytes: Uint8Array;
-  readonly fua: boolean;
-  /** For a flush: the number of writes acknowledged before it was submitted. */
-  readonly covers: number;
-  readonly done: () => void;
-  /** Called instead of `done` if the device rejects the operation and the replica is kept. Null: the operation is
-   * resent until the device accepts it. */
-  readonly refused: (() => void) | null;
-}
-
 const reopenDelayMs = 100;
-/** Delay between retries on the last replica of a disk, whose device may be full. */
-const lastReplicaRetryMs = 500;
 
 export class Replica {
   component: Component;
@@ -70,26 +49,14 @@ export class Replica {
   /** When the device last refused data of this replica, for lack of space or with an error, or was too slow for too
    * long. Null: never since the replica last joined. */
   refusedAtMs: number | null = null;
-  /** It is the last replica, and its device has refused a write and accepted none since. */
-  isRefusing = false;
   /** When the component was last opened, its host reported a failed sync. */
   hostReportsFailedSync = false;
   /** When the eviction of the replica was last decided. */
   failingSinceMs = 0;
   private current: ReplicaState;
-  /** Send time of the newest request that the replica has answered with its device, not just from its host's memory. */
-  private lastConfirmedMs = Number.NEGATIVE_INFINITY;
-  /** A sync of the component has failed. Its host may not have been able to note that. */
-  private hasFailedSync = false;
   private token = '';
-  /** How often all outstanding operations were sent again. */
-  private resends = 0;
-  private incarnation: string | null = null;
-  private readonly outstanding = new LinkedList<Operation>();
-  private readonly window = new SendWindow<Operation>((operation) => this.send(operation));
-  /** Starts at 1, which stands for everything that was written before the disk was opened. */
-  private acknowledgedWrites = 1;
-  private flushedWrites = 0;
+  private readonly durability = new Durability();
+  private readonly queue: OperationQueue;
   private faultSinceMs: number | null = null;
   private isRetryingForever = false;
   private isReopening = false;
@@ -119,6 +86,17 @@ export class Replica {
     this.isCatchingUp = !mayBeInSet(state);
     this.options = options;
     this.peer = typedPeer(options.peer);
+    this.queue = new OperationQueue(this.durability, {
+      peer: this.peer,
+      clock: options.clock,
+      timings: options.timings,
+      component: () => this.component,
+      token: () => this.token,
+      isReady: () => this.isReady,
+      hasEnded: () => this.ended,
+      onRefused: (error) => options.onRefused(this, error),
+      onFault: (error, sentAtMs) => this.fault(error, sentAtMs),
+    });
   }
 
   get state(): ReplicaState {
@@ -137,9 +115,9 @@ export class Replica {
     return this.component.host === this.options.peer.self;
   }
 
-  /** Whether all acknowledged writes are durable, so that a restart of the host loses nothing. */
-  get isClean(): boolean {
-    return this.flushedWrites === this.acknowledgedWrites;
+  /** It is the last replica, and its device has refused a write and accepted none since. */
+  get isRefusing(): boolean {
+    return this.queue.isRefusing;
   }
 
   /** Whether the fault has lasted so long that the replica would be evicted if it were not the last one. */
@@ -155,11 +133,7 @@ export class Replica {
   /** Whether the device has carried out a request that was sent at `atMs` or later. Plain writes and reads prove
    * nothing: when a device is dead, its host's page cache keeps serving them for a while. */
   hasAnsweredSince(atMs: number): boolean {
-    return this.lastConfirmedMs >= atMs;
-  }
-
-  private confirm(sentAtMs: number): void {
-    if (sentAtMs > this.lastConfirmedMs) this.lastConfirmedMs = sentAtMs;
+    return this.durability.lastConfirmedMs >= atMs;
   }
 
   /** Marks the replica for eviction. It stays in the in-sync set until the record is changed. */
@@ -199,20 +173,14 @@ export class Replica {
         if (this.ended) return;
         if (error !== null) return done(error, false, noMarks());
         if (sizeBytes !== this.component.sizeBytes) return this.openAndFence(done);
-        this.confirm(sentAtMs);
+        this.durability.confirm(sentAtMs);
         this.token = response.token;
         this.hostReportsFailedSync = response.hasFailedSync === true;
-        const restarted = this.incarnation !== null && this.incarnation !== response.incarnation;
-        this.incarnation = response.incarnation;
         this.faultSinceMs = null;
         this.isRetryingForever = false;
         this.isReady = true;
-        const mayHaveLost = response.mayHaveLost || restarted || this.hasFailedSync;
         const marks = marksOf(response, payload);
-        // A region stays active until everything that was written to it is durable. So without active regions, all
-        // writes from before the disk was opened are durable.
-        if (this.acknowledgedWrites === 1 && marks.active.size === 0) this.flushedWrites = 1;
-        done(null, mayHaveLost, marks);
+        done(null, this.durability.opened(response, marks), marks);
       },
     );
   }
@@ -226,7 +194,7 @@ export class Replica {
   ): void {
     if (fua && this.isCatchingUp)
       return this.write(offset, bytes, false, this.lateFua(done), refused);
-    this.submit('component.write', { offset, fua }, bytes, fua, 0, done, refused);
+    this.queue.submit('component.write', { offset, fua }, bytes, fua, 0, done, refused);
   }
 
   /** Writes bytes or zeros for a resync or reconciliation. The replica may be the last one by now, and nothing waits for
@@ -239,8 +207,16 @@ export class Replica {
   ): void {
     const fields = { offset, fua: false, ...(isRepair && { isRepair }) };
     if ('unmap' in content) {
-      this.submit('component.zero', { ...fields, ...content }, noPayload, false, 0, done, done);
-    } else this.submit('component.write', fields, content, false, 0, done, done);
+      this.queue.submit(
+        'component.zero',
+        { ...fields, ...content },
+        noPayload,
+        false,
+        0,
+        done,
+        done,
+      );
+    } else this.queue.submit('component.write', fields, content, false, 0, done, done);
   }
 
   /** Completes a FUA write that was sent without FUA. The replica may have had its last flush of the resync meanwhile. */
@@ -251,7 +227,7 @@ export class Replica {
   /** Marks whole blocks as bad, because nobody knows what they should hold. Whoever reads them gets an error. */
   writeBad(offset: number, length: number, done: () => void): void {
     const fields = { offset, fua: false, badBytes: length };
-    this.submit('component.write', fields, noPayload, false, 0, done);
+    this.queue.submit('component.write', fields, noPayload, false, 0, done);
   }
 
   /** Equals a write of zeros in every way, except that no bytes are sent. */
@@ -266,11 +242,18 @@ export class Replica {
     if (fua && this.isCatchingUp)
       return this.zero(offset, length, { unmap, fua: false }, this.lateFua(done), refused);
     const fields = { offset, length, fua, unmap };
-    this.submit('component.zero', fields, noPayload, fua, 0, done, refused);
+    this.queue.submit('component.zero', fields, noPayload, fua, 0, done, refused);
   }
 
   flush(done: () => void): void {
-    this.submit('component.flush', {}, noPayload, false, this.acknowledgedWrites, done);
+    this.queue.submit(
+      'component.flush',
+      {},
+      noPayload,
+      false,
+      this.durability.acknowledgedWrites,
+      done,
+    );
   }
 
   /** Checks that the replica is alive, with a flush that no request waits for. A replica on a full device is alive. */
@@ -285,7 +268,7 @@ export class Replica {
         const length = Math.min(limits.blockBytes, this.component.sizeBytes);
         return this.readOnce(0, length, 'plain', (failure) => {
           const isReadable = !this.ended && (failure === null || isBlockError(failure));
-          if (isReadable) this.confirm(sentAtMs);
+          if (isReadable) this.durability.confirm(sentAtMs);
           done(isReadable);
         });
       }
@@ -297,7 +280,7 @@ export class Replica {
   private flushOnce(done: (error: HoldfastError | null, sentAtMs: number) => void): void {
     const { timings, clock } = this.options;
     const sentAtMs = clock.now();
-    const covers = this.acknowledgedWrites;
+    const covers = this.durability.acknowledgedWrites;
     const body = { component: this.component.id, token: this.token };
     this.peer.request(
       this.component.host,
@@ -306,17 +289,12 @@ export class Replica {
       noPayload,
       timings.componentTimeoutMs,
       (error) => {
-        if (error === null) this.flushed(covers);
-        else this.hasFailedSync ||= error.code === 'sync-failed';
-        if (error === null || error.code === 'disk-full') this.confirm(sentAtMs);
+        if (error === null) this.durability.flushed(covers);
+        else this.durability.failed(error);
+        if (error === null || error.code === 'disk-full') this.durability.confirm(sentAtMs);
         done(error, sentAtMs);
       },
     );
-  }
-
-  private flushed(covers: number): void {
-    this.flushedWrites = Math.max(this.flushedWrites, covers);
-    this.hasFailedSync = false;
   }
 
   /** The errors `bad-block` and `unsettled-block` say nothing against the replica as a whole. */
@@ -340,7 +318,7 @@ export class Replica {
         const isCurrent = error === null && this.isReady && token === this.token;
         if (!isCurrent || !Number.isSafeInteger(bytes) || bytes <= 0) return done(0);
         // A resync takes the answer in place of a write, and the hole may come from a discard that is not durable.
-        if (this.state === 'syncing') this.acknowledgedWrites += 1;
+        if (this.state === 'syncing') this.durability.acknowledgedWrites += 1;
         done(Math.min(bytes, length));
       },
     );
@@ -412,12 +390,10 @@ export class Replica {
     this.lostSinceMs = null;
     this.isRetryingForever = false;
     this.faultSinceMs = null;
-    this.incarnation = null;
-    this.hasFailedSync = false;
+    this.durability.forgetLosses();
     this.timer?.cancel();
     this.timer = null;
-    this.window.clear();
-    for (const operation of this.outstanding.removeAll()) operation.done();
+    for (const operation of this.queue.removeAll()) operation.done();
   }
 
   /** Ends all traffic, because the disk is closed, has another layout, or is suspended. Nothing is sent any more, and
@@ -426,94 +402,7 @@ export class Replica {
     this.ended = true;
     this.isReady = false;
     this.timer?.cancel();
-    this.window.clear();
-    this.outstanding.removeAll();
-  }
-
-  private submit<Type extends OperationType>(
-    type: Type,
-    fields: FieldsOf<Type>,
-    bytes: Uint8Array,
-    fua: boolean,
-    covers: number,
-    done: () => void,
-    refused: Operation['refused'] = null,
-  ): void {
-    const operation = {
-      type,
-      fields,
-      bytes,
-      fua,
-      covers,
-      done,
-      refused,
-      previous: null,
-      next: null,
-    };
-    this.outstanding.add(operation);
-    if (this.isReady) this.window.send(operation);
-  }
-
-  /** Returns false if the replica is not ready. The operation is then sent when the component is reopened. */
-  private send(operation: Operation): boolean {
-    // The buffer of an operation that has ended may have been reused.
-    if (!this.isReady || !this.outstanding.has(operation)) return false;
-    const { timings, clock } = this.options;
-    const sentAtMs = clock.now();
-    const { token, resends } = this;
-    const body = { component: this.component.id, token, ...operation.fields };
-    this.peer.request(
-      this.component.host,
-      operation.type,
-      body,
-      operation.bytes,
-      timings.componentTimeoutMs,
-      (error, windowBytes) => {
-        if (error === null && operation.type === 'component.write') this.window.resize(windowBytes);
-        this.window.answered(operation);
-        if (this.ended || !this.outstanding.has(operation)) return;
-        if (error !== null) {
-          this.hasFailedSync ||= error.code === 'sync-failed';
-          // An error for an older token says nothing: the operation has been sent again since.
-          if (token === this.token) this.onOperationError(operation, error, sentAtMs);
-          return;
-        }
-        // The reopen has overtaken this answer on another path. If the operation were completed now, its latest attempt
-        // could land after a later write to the same blocks, or after a flush.
-        if (resends !== this.resends) return;
-        if (operation.type === 'component.flush' || operation.fua) this.confirm(sentAtMs);
-        this.outstanding.remove(operation);
-        if (operation.type === 'component.flush') {
-          this.flushed(operation.covers);
-        } else {
-          this.isRefusing = false;
-          if (!operation.fua) this.acknowledgedWrites += 1;
-        }
-        operation.done();
-      },
-    );
-    return true;
-  }
-
-  private onOperationError(operation: Operation, error: HoldfastError, sentAtMs: number): void {
-    const { refused, type } = operation;
-    // A failed sync is not a mere refusal: it puts more than this operation in doubt.
-    const isRefused = isRefusal(error);
-    if (error.code === 'disk-full') this.confirm(sentAtMs);
-    const mayStay = isRefused && (refused !== null || type === 'component.flush');
-    if (!mayStay || !this.options.onRefused(this, error)) return this.fault(error, sentAtMs);
-    this.isRefusing = true;
-    if (refused !== null) {
-      this.outstanding.remove(operation);
-      return refused();
-    }
-    // The replica can still be read. The flush is retried until the device accepts it.
-    operation.fields = { isLast: true };
-    const { token } = this;
-    this.options.clock.after(lastReplicaRetryMs, () => {
-      const isSame = !this.ended && this.isReady && token === this.token;
-      if (isSame && this.outstanding.has(operation)) this.window.send(operation);
-    });
+    this.queue.removeAll();
   }
 
   /** Whether the replica is evicted or about to be, so that nothing is sent to it any more. */
@@ -565,11 +454,9 @@ export class Replica {
         return;
       }
       if (error === null) {
-        if (mayHaveLost && !this.isClean) return this.loseWrites();
+        if (mayHaveLost && !this.durability.isClean) return this.loseWrites();
         this.lostSinceMs = null;
-        this.window.clear();
-        this.resends += 1;
-        for (const operation of this.outstanding.all()) this.window.send(operation);
+        this.queue.resendAll();
         // Without this flush, each later open would report a loss, although nothing was lost.
         if (mayHaveLost) this.flushOnce(() => {});
         this.options.onReady(this, isUnsettled ? active : new RegionSet());
@@ -584,25 +471,4 @@ export class Replica {
       }
     });
   }
-}
-
-/** Whether a retry may help: the component was unreachable, or a restart of its host invalidated the token. */
-export function isTransient(error: HoldfastError): boolean {
-  return error.code === 'timeout' || error.code === 'unreachable' || error.code === 'fenced';
-}
-
-/** Whether the component's host is reachable but fails to store data. `internal`, an unexpected exception on that host,
- * is handled like a device error: retrying at once does not help, and the replica may have to be rebuilt elsewhere. */
-export function isDeviceError(error: HoldfastError | null): boolean {
-  return ['disk-full', 'disk-error', 'sync-failed', 'internal'].includes(error?.code ?? '');
-}
-
-/** Whether the device refused just this operation, so that nothing else is in doubt. */
-function isRefusal(error: HoldfastError): boolean {
-  return isDeviceError(error) && error.code !== 'sync-failed';
-}
-
-/** Whether the error only says that some block is not, or may not be, what was written to it. */
-export function isBlockError(error: HoldfastError): boolean {
-  return error.code === 'bad-block' || error.code === 'unsettled-block';
 }

@@ -7,7 +7,7 @@ import { type TypedPeer, typedPeer } from '../../peer/typed-peer.ts';
 import { type Clock, pause } from '../../ports/clock.ts';
 import type { ComponentMessages, CreateComponent } from '../block/messages.ts';
 import type { OpenDisk } from '../disk/open-disk.ts';
-import { isDeviceError } from '../mirror/replica.ts';
+import { isDeviceError } from '../mirror/replica-errors.ts';
 import type { DeviceBackoff } from '../placement/device-backoff.ts';
 
 const timeoutMs = 60_000;

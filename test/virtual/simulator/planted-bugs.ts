@@ -200,7 +200,7 @@ const protectionOf = (record) => recorded(record) && { ...recorded(record), prot
     name: 'loss of un-synced writes not noticed',
     why: 'a copy whose machine lost power goes on as if nothing was lost',
     file: 'storage/mirror/replica.ts',
-    find: 'if (mayHaveLost && !this.isClean) return this.loseWrites();',
+    find: 'if (mayHaveLost && !this.durability.isClean) return this.loseWrites();',
     replace: '',
     foundBy: durability,
   },
