@@ -33,6 +33,10 @@ export type S3Settings = {
   readonly region: string;
   readonly accessKeyId: string;
   readonly secretAccessKey: string;
+  /** Of temporary credentials. */
+  readonly sessionToken?: string;
+  /** The bucket is named in the host, as `BUCKET.ENDPOINT`. Absent: in the path. */
+  readonly virtualHost?: boolean;
   /** PEM. Absent: the system's authorities. */
   readonly caCertificate?: string;
   /** With Object Lock, nothing can destroy a backup for this many days. */
@@ -46,6 +50,8 @@ export type RepositoryAccess = RepositoryAddress & {
   readonly key?: string;
   readonly s3?: S3Settings;
   readonly maxBytesPerSecond?: number;
+  /** A user has just given these settings, so a server that fails is probably the wrong one. It is never saved. */
+  readonly isTrial?: boolean;
 };
 
 export type RepositoryInfo = { readonly id: string; readonly encrypted: boolean };

@@ -2,7 +2,9 @@
 
 import type { RepositoryAccess, S3Settings } from './backup.ts';
 
-export type NamedRepository = Omit<RepositoryAccess, 'keyFile' | 'id'> & { readonly id: string };
+export type NamedRepository = Omit<RepositoryAccess, 'keyFile' | 'id' | 'isTrial'> & {
+  readonly id: string;
+};
 
 /** What a host has found when it read from and wrote to a repository. */
 export type RepositoryProbe = {
@@ -29,6 +31,7 @@ const s3Rules = {
   region: [/^[\w.-]{1,64}$/, 'a name such as eu-central-1'],
   accessKeyId: [/^[!-~]{1,256}$/, 'up to 256 ASCII characters without spaces'],
   secretAccessKey: [/^[^\p{C}]{1,256}$/u, 'one line of up to 256 characters'],
+  sessionToken: [/^[!-~]+$/, 'ASCII characters without spaces'],
   caCertificate: [/-----BEGIN CERTIFICATE-----/, 'certificates in PEM format'],
 } as const;
 
@@ -39,5 +42,9 @@ export function bucketProblem(location: string, s3: S3Settings): string | null {
     const value = s3[key as keyof typeof s3Rules];
     if (value !== undefined && !pattern.test(value)) return `${key}: expected ${expected}`;
   }
-  return null;
+  if (s3.virtualHost !== true) return null;
+  if (/^\w+:\/\/(\[|[\d.]+(:|\/|$))/.test(s3.endpoint))
+    return 'virtualHost: the endpoint must have a name, not an IP address';
+  const isHostName = /^s3:\/\/[a-z\d]+((-+|\.)[a-z\d]+)*(\/|$)/.test(location);
+  return isHostName ? null : "virtualHost: the bucket's name must be a host name in lower case";
 }

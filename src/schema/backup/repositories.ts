@@ -34,6 +34,15 @@ const settings = {
   region: optional(Text, 'Region of the bucket.', `\`${defaultRegion}\``),
   accessKeyId: optional(Text, 'The S3 access key id.'),
   secretAccessKey: optional(Text, 'The S3 secret key.'),
+  sessionToken: optional(
+    Type.String({ maxLength: 16_384 }),
+    'The session token of temporary credentials. A new access key removes the former token.',
+  ),
+  virtualHost: optional(
+    Type.Boolean(),
+    'Reach the bucket at `BUCKET.ENDPOINT`, instead of `ENDPOINT/BUCKET`.',
+    'false',
+  ),
   caCertificate: optional(
     nullable(Type.String({ maxLength: 16_384 })),
     "The CA of the server's certificate, in PEM.",
@@ -72,6 +81,8 @@ export const RepositorySchema = closed({
   encrypted: boolean('It has a key.'),
   endpoint: textOrNull('URL of the S3 server.'),
   region: textOrNull('Region of the bucket.'),
+  virtualHost: boolean('The bucket is reached at `BUCKET.ENDPOINT`.'),
+  temporaryCredentials: boolean('Its credentials have a session token, and so expire.'),
   lockDays: countOrNull('For how long Object Lock protects a new backup.'),
   maxBytesPerSecond: countOrNull('The bandwidth limit of each task.'),
   schedules: texts('The schedules that use it, as `VM/SCHEDULE`.'),
@@ -97,6 +108,10 @@ export const RepositoryCheckSchema = closed({
       }),
     ),
     'All hosts but witnesses.',
+  ),
+  warnings: optional(
+    Type.Array(Type.String()),
+    'Problems of its settings that concern no single host.',
   ),
 });
 

@@ -124,3 +124,33 @@ it('changes the key without locking out a schedule or the cluster', async () => 
   await repository('check vault');
   expect([state.keys, state.probed.get('host-2')?.key]).toEqual([[btoa(newKey)], btoa(newKey)]);
 });
+
+it('keeps a session token with its access key, and a virtual host until it is turned off', async () => {
+  const { state, repository } = await withVault();
+  const s3 = () => state.probed.get('host-2')?.s3;
+  const env = { AWS_ACCESS_KEY_ID: 'a', AWS_SECRET_ACCESS_KEY: 'b' };
+  expect((await repository('set vault --virtual-host')).err).toContain('not an IP address');
+  const options = '--credentials-from-env --endpoint http://s3.test --virtual-host -o json';
+  const { out } = await repository(`set vault ${options}`, { ...env, AWS_SESSION_TOKEN: secret });
+  expect(JSON.parse(out)).toMatchObject({ virtualHost: true, temporaryCredentials: true });
+  expect(out).not.toContain(secret);
+  await repository('set vault --lock-days 1');
+  expect(s3()).toMatchObject({ sessionToken: secret, virtualHost: true });
+  expect(state.probed.get('host-2')).not.toHaveProperty('isTrial');
+  await repository('set vault --credentials-from-env --no-virtual-host', env);
+  expect([s3()?.accessKeyId, s3()?.sessionToken, s3()?.virtualHost]).toEqual([
+    'a',
+    undefined,
+    undefined,
+  ]);
+});
+
+it('warns of a lock that a schedule turns into thousands of backups', async () => {
+  const { repository, run, addVm } = await withVault();
+  await addVm('web');
+  await run('backup schedule set web --calendar hourly --to vault');
+  expect((await repository('check vault')).out).not.toContain('lock');
+  expect((await repository('set vault --lock-days 90')).out).toContain(
+    'schedule web/default will keep about 2160 backups',
+  );
+});

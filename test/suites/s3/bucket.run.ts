@@ -79,7 +79,7 @@ test.each<Fault>([503, 'lose reply', 'cut reply'])(
 test('a wrong endpoint, key, bucket, region or clock is named, and leaves nothing', async () => {
   const { at, bucket } = await newBucket();
   const create = (s3: object, path = at.path) =>
-    call({ ...at, path, s3: { ...at.s3, ...s3 } }, 'open', { create: true });
+    call({ ...at, path, s3: { ...at.s3, ...s3 }, isTrial: true }, 'open', { create: true });
   const causes: [object, string][] = [
     [{ endpoint: at.s3.endpoint.replace('.1:', '.2:') }, 'refuses the connection'],
     [{ endpoint: at.s3.endpoint.replace('http', 'https') }, 'does not speak TLS'],

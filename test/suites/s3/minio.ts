@@ -19,6 +19,16 @@ export interface TestBucket {
   readonly bucket: Bucket;
 }
 
+export function clientOf(settings: S3Settings, bucket: string): S3Client {
+  const job = {
+    signal: new AbortController().signal,
+    async step() {},
+    async confirm() {},
+    progress() {},
+  };
+  return new S3Client(settings, bucket, job, async () => {});
+}
+
 export class Minio {
   readonly settings: S3Settings;
   readonly #folder: string;
@@ -56,6 +66,7 @@ export class Minio {
       MINIO_ROOT_USER: accessKeyId,
       MINIO_ROOT_PASSWORD: secretAccessKey,
       MINIO_SITE_REGION: this.settings.region,
+      MINIO_DOMAIN: 's3.test',
       MINIO_UPDATE: 'off',
       MINIO_CALLHOME_ENABLE: 'off',
       MINIO_BROWSER: 'off',
@@ -70,13 +81,7 @@ export class Minio {
   /** With `lockDays`, it has Object Lock and so versions. */
   async newBucket({ lockDays }: { readonly lockDays?: number } = {}): Promise<TestBucket> {
     const name = `bucket-${++this.#buckets}`;
-    const job = {
-      signal: new AbortController().signal,
-      async step() {},
-      async confirm() {},
-      progress() {},
-    };
-    const client = new S3Client(this.settings, name, job, async () => {});
+    const client = clientOf(this.settings, name);
     const headers = { 'X-Amz-Bucket-Object-Lock-Enabled': String(lockDays !== undefined) };
     await client.send({ method: 'PUT', headers });
     const s3 = { ...this.settings, ...(lockDays && { lockDays }) };

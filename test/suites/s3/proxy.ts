@@ -8,8 +8,9 @@ import { createServer as createTlsServer, type TlsOptions } from 'node:tls';
 import { cleanUp } from '../../support/clean-up.ts';
 import type { TestBucket } from './minio.ts';
 
-/** A number is the status of a refusal. With `lose reply`, the server has carried out the request. */
-export type Fault = number | 'lose reply' | 'cut reply' | undefined;
+/** A number is the status of a refusal. With `lose reply`, the server has carried out the request. `late error`
+ * is a failure with the status 200. */
+export type Fault = number | 'late error' | 'lose reply' | 'cut reply' | undefined;
 
 /** Returns the same repository behind the proxy. `aheadMs` is added to the server's time. */
 export async function proxied(
@@ -20,6 +21,10 @@ export async function proxied(
   const server = createServer((incoming, outgoing) => {
     function forward(fault: Fault): void {
       if (typeof fault === 'number') return void outgoing.writeHead(fault).end();
+      if (fault === 'late error')
+        return void outgoing.end(
+          ' \n<?xml version="1.0"?><Error><Code>InternalError</Code></Error>',
+        );
       const { method, headers, url: path } = incoming;
       const upstream = request(at.s3.endpoint, { method, headers, path }, (reply) => {
         const date = new Date(Date.now() + aheadMs).toUTCString();

@@ -14,7 +14,7 @@ import type { RouteTable } from '../route.ts';
 
 const maxBodyBytes = 65_536;
 const settings =
-  '`key` (base64), `endpoint`, `region`, `accessKeyId`, `secretAccessKey`, `caCertificate` (up to 16 KiB), `lockDays` (from 1) and `maxBytesPerSecond` (from 256 KiB)';
+  '`key` (base64), `endpoint`, `region`, `accessKeyId`, `secretAccessKey`, `sessionToken` and `caCertificate` (up to 16 KiB each), `virtualHost` (true or false), `lockDays` (from 1) and `maxBytesPerSecond` (from 256 KiB)';
 
 export const repositoryRoutes = {
   'GET /v1/backup-repositories': {

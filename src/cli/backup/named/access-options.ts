@@ -15,6 +15,7 @@ interface AccessOptions {
   readonly keyFile?: string | undefined;
   readonly endpoint?: string | undefined;
   readonly region?: string | undefined;
+  readonly virtualHost?: boolean | undefined;
   readonly credentialsFile?: string | undefined;
   readonly caFile?: string | undefined;
   /** 0: no limit. */
@@ -25,9 +26,10 @@ export function withS3Options(command: Command) {
   return command
     .option('--endpoint <url>', 'URL of the S3 server')
     .option('--region <region>', `region of the bucket (default: ${defaultRegion})`)
+    .option('--virtual-host', 'reach the bucket at BUCKET.ENDPOINT, not at ENDPOINT/BUCKET')
     .option(
       '--credentials-file <file>',
-      'file with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or - for standard input',
+      'file with AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and any AWS_SESSION_TOKEN, or - for standard input',
       withHome,
     )
     .option('--ca-file <file>', "the CA of the S3 server's certificate, in PEM", withHome)
@@ -53,7 +55,7 @@ export async function directAccess(
     return { path: location, ...common, s3: await s3Of(io, location, options) };
   if (location === '' || location.includes('://'))
     throw new UsageError('Expected a directory, or s3://BUCKET/PREFIX.');
-  if ((endpoint ?? region ?? credentialsFile ?? caFile) !== undefined) {
+  if ((endpoint ?? region ?? credentialsFile ?? caFile ?? options.virtualHost) !== undefined) {
     throw new UsageError(`${location} is a directory, but the options are for s3://BUCKET/PREFIX.`);
   }
   return { path: resolve(location), ...common };
@@ -66,6 +68,7 @@ async function s3Of(io: Io, location: string, options: AccessOptions): Promise<S
   const s3 = {
     endpoint,
     region,
+    ...(options.virtualHost && { virtualHost: true }),
     ...(await readCredentials(io, credentialsFile)),
     ...(caFile === undefined ? {} : { caCertificate: await readInput('A CA file', caFile) }),
   };

@@ -113,6 +113,7 @@ function addSet(group: Command, session: Session): void {
   withS3Options(group.command('set'))
     .description("Change a repository's credentials, limits or location")
     .argument('<repository>', nameHelp, plainName)
+    .option('--no-virtual-host', 'reach the bucket at ENDPOINT/BUCKET again')
     .option('--no-ca-file', "trust the system's CAs again")
     .addOption(
       new Option('--credentials-from-env', 'take new credentials from the environment').conflicts(
@@ -134,6 +135,7 @@ function addSet(group: Command, session: Session): void {
         key: keyFile && (await readKeyFile(keyFile)),
         endpoint: options.endpoint,
         region: options.region,
+        virtualHost: options.virtualHost,
         ...(hasCredentials && (await readCredentials(session.io, credentialsFile))),
         caCertificate: caFile === false ? null : caFile && (await readInput('A CA file', caFile)),
         lockDays: lockDays === 0 ? null : lockDays,

@@ -18,7 +18,7 @@ export function repositoryTable(io: Io, repositories: readonly RepositoryReply[]
     repositories.map((one) => [
       one.name,
       inline(one.location),
-      one.endpoint ?? '-',
+      `${one.endpoint ?? '-'}${one.virtualHost ? ' (virtual host)' : ''}${one.temporaryCredentials ? ' (temporary credentials)' : ''}`,
       one.encrypted ? 'yes' : 'no',
       one.lockDays === null ? '-' : counted(one.lockDays, 'day'),
       one.maxBytesPerSecond === null ? '-' : `${roundSize(one.maxBytesPerSecond)}/s`,
@@ -28,7 +28,7 @@ export function repositoryTable(io: Io, repositories: readonly RepositoryReply[]
 }
 
 /** Hosts with the same finding share a line. */
-export function checkText(io: Io, { hosts }: RepositoryCheckReply): string {
+export function checkText(io: Io, { hosts, warnings = [] }: RepositoryCheckReply): string {
   const table = columns(
     io,
     ['HOST', 'STATE', 'BACKUPS', 'FREE'],
@@ -45,5 +45,6 @@ export function checkText(io: Io, { hosts }: RepositoryCheckReply): string {
       append(findings, text, host);
   }
   const lines = [...findings].map(([text, names]) => `${names.join(', ')}: ${inline(text)}\n`);
+  lines.push(...warnings.map((text) => `${inline(text)}\n`));
   return lines.length === 0 ? table : `${table}\n${lines.join('')}`;
 }

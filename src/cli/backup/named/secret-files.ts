@@ -8,7 +8,7 @@ import { UsageError } from '../../shell/failure.ts';
 import { readInput } from '../../shell/input.ts';
 import type { Io } from '../../shell/io.ts';
 
-type Credentials = Pick<S3Settings, 'accessKeyId' | 'secretAccessKey'>;
+type Credentials = Pick<S3Settings, 'accessKeyId' | 'secretAccessKey' | 'sessionToken'>;
 
 /** Returns the content in base64, because a key may be binary. */
 export async function readKeyFile(file: string): Promise<string> {
@@ -32,13 +32,9 @@ export async function readCredentials({ env }: Io, file: string | undefined): Pr
       ? env
       : variablesIn(await readInput('A credentials file', file), env['AWS_PROFILE']);
   const { AWS_ACCESS_KEY_ID: accessKeyId, AWS_SECRET_ACCESS_KEY: secretAccessKey } = values;
-  if (values['AWS_SESSION_TOKEN']) {
-    throw new UsageError(
-      'Temporary credentials (AWS_SESSION_TOKEN) are not supported.',
-      'Use an access key that does not expire.',
-    );
-  }
-  if (accessKeyId && secretAccessKey) return { accessKeyId, secretAccessKey };
+  const { AWS_SESSION_TOKEN: sessionToken } = values;
+  if (accessKeyId && secretAccessKey)
+    return { accessKeyId, secretAccessKey, ...(sessionToken && { sessionToken }) };
   throw new UsageError(
     `${file ?? 'The environment'} lacks AWS_ACCESS_KEY_ID or AWS_SECRET_ACCESS_KEY.`,
     file === undefined

@@ -34,13 +34,21 @@ export function accessOf(
     if (misplaced !== undefined) throw refused(misplaced, 'it is only for a location on S3');
     return common;
   }
-  const { caCertificate, lockDays, ...given } = { ...current?.s3, ...ofBucket };
+  // A token belongs to its access key.
+  const hasNewKey = (change.accessKeyId ?? change.secretAccessKey) !== undefined;
+  const { caCertificate, lockDays, sessionToken, virtualHost, ...given } = {
+    ...current?.s3,
+    ...(hasNewKey && { sessionToken: '' }),
+    ...ofBucket,
+  };
   const s3 = {
     endpoint: '',
     region: defaultRegion,
     accessKeyId: '',
     secretAccessKey: '',
     ...given,
+    ...(sessionToken ? { sessionToken } : {}),
+    ...(virtualHost ? { virtualHost } : {}),
     ...(caCertificate ? { caCertificate } : {}),
     ...(lockDays ? { lockDays } : {}),
   };

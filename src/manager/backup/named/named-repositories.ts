@@ -1,5 +1,6 @@
 // Adds, changes, lists and removes named repositories. Settings are saved only once they have opened the repository.
 
+import type { RepositoryAccess } from '../../../model/backup/backup.ts';
 import { isRepositoryName, type NamedRepository } from '../../../model/backup/named-repository.ts';
 import { HoldfastError, reworded } from '../../../model/errors.ts';
 import { sameJson } from '../../../model/json.ts';
@@ -19,6 +20,7 @@ import { scheduleInfos } from '../schedules/records.ts';
 import { openTarget } from '../target.ts';
 import { accessOf } from './definition.ts';
 import { createHostCheck } from './host-check.ts';
+import { lockWarnings } from './lock-warning.ts';
 import { repositoryNamed } from './resolving.ts';
 
 export class NamedRepositories {
@@ -35,8 +37,10 @@ export class NamedRepositories {
   }
 
   async check(name: string): Promise<RepositoryCheckReply> {
-    repositoryNamed(this.#context.settings, name);
-    return this.#check(name);
+    const lockDays = repositoryNamed(this.#context.settings, name).s3?.lockDays ?? 0;
+    const users = scheduleInfos(this.#context).filter((one) => uses(one, name));
+    const warnings = lockWarnings(name, lockDays, users);
+    return { ...(await this.#check(name)), ...(warnings.length > 0 && { warnings }) };
   }
 
   async add({
@@ -56,7 +60,7 @@ export class NamedRepositories {
     const { id } = await openTarget(
       this.#context,
       requireRepositories(this.#context),
-      access,
+      this.#trialOf(access),
       newRepository,
     );
     const saved = await this.#save(name, null, { ...access, id });
@@ -73,7 +77,7 @@ export class NamedRepositories {
     const fields = Object.keys(change).join(', ');
     if (fields === '') throw refused('The request', 'expected at least one setting');
     const wanted = { ...accessOf(change, current), id: current.id };
-    await requireRepositories(this.#context).open(wanted, { create: false });
+    await requireRepositories(this.#context).open(this.#trialOf(wanted), { create: false });
     const saved = await this.#save(name, current, wanted);
     emit('backup.repositorySet', `Repository ${name} was changed: ${fields}`, undefined, {
       repository: name,
@@ -137,6 +141,12 @@ export class NamedRepositories {
     return { ...info, ...write };
   }
 
+  #trialOf(access: RepositoryAccess): RepositoryAccess {
+    if (access.s3?.sessionToken !== undefined || access.s3?.virtualHost === true)
+      this.#context.upgrade.require('A session token or a virtual-host URL');
+    return { ...access, isTrial: true };
+  }
+
   async #save(
     name: string,
     expected: NamedRepository | null,
@@ -169,12 +179,17 @@ export class NamedRepositories {
       encrypted: key !== undefined,
       endpoint: s3?.endpoint ?? null,
       region: s3?.region ?? null,
+      virtualHost: s3?.virtualHost === true,
+      temporaryCredentials: s3?.sessionToken !== undefined,
       lockDays: s3?.lockDays ?? null,
       maxBytesPerSecond: maxBytesPerSecond ?? null,
-      schedules: this.#schedules((one) => one.repository === name || one.copyTo === name),
+      schedules: this.#schedules((one) => uses(one, name)),
     };
   }
 }
+
+const uses = ({ repository, copyTo }: ScheduleInfo, name: string): boolean =>
+  repository === name || copyTo === name;
 
 function schedulesText([first, ...others]: readonly string[]): string {
   return `schedule ${first}${others.length === 0 ? '' : ` and ${others.length} more`}`;

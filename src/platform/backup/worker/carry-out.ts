@@ -15,10 +15,23 @@ import { listNews } from './standby/news.ts';
 import { verify } from './verify.ts';
 import { writeBackup } from './writer.ts';
 
+/** A promotion or a user waits for these, and must learn soon that the server is gone. */
+const questions = new Set<Request['name']>([
+  'probe',
+  'list',
+  'news',
+  'read',
+  'readScreenshot',
+  'handovers',
+]);
+
 export async function carryOut(request: Request, job: Job): Promise<unknown> {
   try {
     const create = request.name === 'open' && request.args.create;
-    const repository = await Repository.open(request.at, job, { create });
+    const repository = await Repository.open(request.at, job, {
+      create,
+      isQuestion: questions.has(request.name),
+    });
     return await dispatch(repository, request, job).finally(() => repository.close());
   } catch (error) {
     throw explained(error, request.at.path);

@@ -71,24 +71,35 @@ const isPackList = (list: readonly (PackUse | null)[]): boolean =>
       [pack.sizeBytes, pack.usedBytes].every(isCount),
   );
 
-async function readJson<Value>(
+/** Throws `Damage`. */
+export function readSealed(
   { store, codec }: Repository,
+  file: string,
+  place: string,
+  limitBytes: number,
+): Promise<Buffer> {
+  return store.readIntact(file, async (source) => {
+    const data = codec.unseal(place, await source.readWhole(file, limitBytes), limitBytes);
+    if (data === null) throw new Damage(file, 'is corrupt');
+    return data;
+  });
+}
+
+async function readJson<Value>(
+  repository: Repository,
   [directory, id, name]: readonly ['backups' | 'removed', string, keyof typeof maxBytes],
   isValid: (value: Value) => boolean,
 ): Promise<Value> {
   const file = `${directory}/${id}/${name}`;
-  return store.readIntact(file, async (source) => {
-    const sealed = await source.readWhole(file, maxBytes[name]);
-    const data = codec.unseal(`${id}/${name}`, sealed, maxBytes[name]);
-    let value: Value | null = null;
-    try {
-      if (data !== null) value = JSON.parse(data.toString());
-    } catch {
-      // Reported below.
-    }
-    if (value === null || !isValid(value)) throw new Damage(file, 'is corrupt');
-    return value;
-  });
+  const data = await readSealed(repository, file, `${id}/${name}`, maxBytes[name]);
+  let value: Value | null = null;
+  try {
+    value = JSON.parse(data.toString());
+  } catch {
+    // Reported below.
+  }
+  if (value === null || !isValid(value)) throw new Damage(file, 'is corrupt');
+  return value;
 }
 
 export function sealJson(

@@ -18,8 +18,13 @@ export class Repository {
   readonly #masterKey: Buffer | null;
 
   /** Of two hosts that create a repository at once, one wins, and both use the result. */
-  static async open(at: RepositoryAccess, job: Job, { create = false } = {}): Promise<Repository> {
-    const store = await openStore(at, job);
+  static async open(
+    at: RepositoryAccess,
+    job: Job,
+    { create = false, isQuestion = false } = {},
+  ): Promise<Repository> {
+    const urgency = isQuestion ? 'question' : 'working';
+    const store = await openStore(at, job, at.isTrial ? 'trial' : urgency);
     if (create && (await store.readConfig()) === null) await store.create(newConfig(at));
     const content = await store.readConfig((version) => identityOf(at, version));
     if (content === null) throw unusable(`There is no backup repository at ${at.path}`);

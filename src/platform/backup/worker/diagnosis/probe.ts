@@ -6,6 +6,6 @@ import { describeShare } from './share.ts';
 
 export async function probe({ root, store }: Repository): Promise<RepositoryProbe> {
   const backups = (await store.backups()).length;
-  await store.probe();
-  return { backups, ...(isBucket(root) ? { freeBytes: null, notes: [] } : describeShare(root)) };
+  const notes = await store.probe();
+  return { backups, ...(isBucket(root) ? { freeBytes: null, notes } : describeShare(root)) };
 }

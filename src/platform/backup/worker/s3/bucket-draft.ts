@@ -116,9 +116,10 @@ export class BucketDraft implements Draft {
   async #lock({ days, config }: Locking, job: Job): Promise<number> {
     const untilMs = Math.ceil((this.#bucket.client.nowMs() + days * dayMs) / 1000) * 1000;
     const objects = await this.#ownObjects();
-    const own = this.#written.map((file) => {
-      const version = objects.get(file)?.versions[0];
-      if (version !== undefined) return version;
+    const own = this.#written.flatMap((file) => {
+      // All of them, because the oldest need not be the one that this backup has written.
+      const versions = objects.get(file)?.versions ?? [];
+      if (versions.length > 0) return versions;
       throw unusable(`${file} was deleted before it could be locked`, 'Run the backup again.');
     });
     await forEachAtOnce([config, ...this.#reused, ...own], job, (version) =>

@@ -22,6 +22,7 @@ import {
   type PacksOf,
   type Source,
   type Store,
+  type Urgency,
   unusable,
 } from '../store/store.ts';
 import type { Throttle } from '../store/throttle.ts';
@@ -30,6 +31,7 @@ import { BucketDraft } from './bucket-draft.ts';
 import { heldManifests, placeHold, releaseHold } from './bucket-holds.ts';
 import { BucketPrune } from './bucket-prune.ts';
 import { S3Client } from './client.ts';
+import { lifecycleWarnings } from './lifecycle.ts';
 
 const writtenOnce = /^(packs|handovers)\/|\/(manifest|packs|map-\d+)$/;
 const maxKnownVersions = 16_384;
@@ -43,13 +45,19 @@ export class BucketStore implements Store {
   #listed: Map<string, StoredObject> | null = null;
   #config: VersionName = { file: configFile, id: null };
 
-  static async open(at: RepositoryAccess, job: Job, throttle: Throttle): Promise<BucketStore> {
+  static async open(
+    at: RepositoryAccess,
+    job: Job,
+    throttle: Throttle,
+    urgency: Urgency,
+  ): Promise<BucketStore> {
     if (at.s3 === undefined) {
       const todo = 'Give them with `holdfast backup repository add`, and use its name.';
       throw unusable(`${at.path} needs an endpoint and credentials`, todo);
     }
     const [name = '', ...folders] = at.path.slice('s3://'.length).split('/').filter(Boolean);
     const client = new S3Client(at.s3, name, job, throttle);
+    client.beginAs(urgency);
     return new BucketStore(at, await Bucket.open(client, [...folders, ''].join('/')));
   }
 
@@ -186,7 +194,7 @@ export class BucketStore implements Store {
     if (version) await bucket.lock(version, bucket.client.nowMs() + days * 86_400_000);
   }
 
-  async probe(): Promise<void> {
+  async probe(): Promise<string[]> {
     await this.#assertLockable();
     // There a prune removes it, should this be interrupted.
     const file = `incoming/${newBackupId(Date.now(), randomBytes(4).toString('hex'))}/probe`;
@@ -196,6 +204,7 @@ export class BucketStore implements Store {
     } finally {
       await this.#bucket.remove(await this.#bucket.find(file));
     }
+    return lifecycleWarnings(this.#bucket);
   }
 
   async damagedPacks(): Promise<string[]> {

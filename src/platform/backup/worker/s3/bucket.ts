@@ -20,7 +20,7 @@ export interface Version extends VersionName {
 
 export interface StoredObject {
   readonly file: string;
-  /** Oldest first. So for a file that is written once, the first is the genuine one. */
+  /** Oldest first. So for a file that is written once, the first is nearly always the genuine one. */
   readonly versions: Version[];
   readonly deleteMarkers: Version[];
   /** Null if a delete marker hides it. */

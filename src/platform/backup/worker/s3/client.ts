@@ -1,5 +1,5 @@
 // Signed requests to one bucket, repeated with exponential back-off while a failure may pass. Credentials come from the
-// repository's settings alone, and no request goes anywhere but to its endpoint.
+// repository's settings alone, and no request goes anywhere but to its endpoint, or to the bucket's name below that.
 
 import { createHash } from 'node:crypto';
 import { stringify } from 'node:querystring';
@@ -9,14 +9,16 @@ import aws4 from 'aws4';
 import type { S3Settings } from '../../../../model/backup/backup.ts';
 import type { HoldfastError } from '../../../../model/errors.ts';
 import type { Job } from '../job.ts';
+import type { Urgency } from '../store/store.ts';
 import type { Throttle } from '../store/throttle.ts';
-import { isTransient, notS3, refusal, unreachable } from './failures.ts';
+import { isPermanent, isTransient, notS3, refusal, unreachable } from './failures.ts';
 import { type Response, Transport } from './transport.ts';
 import { parseXml } from './xml.ts';
 
-/** A wrong endpoint is reported soon, while work that has begun outlasts a restart of the server. */
+/** Work outlasts a restart of the server. Only before the server has answered do `trial` and `question` give up sooner. */
 const patience = {
-  connecting: { silenceMs: 15_000, retryForMs: 2000 },
+  trial: { silenceMs: 15_000, retryForMs: 2000 },
+  question: { silenceMs: 15_000, retryForMs: 20_000 },
   working: { silenceMs: 30_000, retryForMs: 120_000 },
   cleaning: { silenceMs: 10_000, retryForMs: 1000 },
   closed: { silenceMs: 1, retryForMs: 0 },
@@ -35,6 +37,8 @@ export interface Request {
   readonly maxBytes?: number;
   /** The reply is put there if it fits. */
   readonly scratch?: Buffer | undefined;
+  /** The server may send the status 200 first, and then an error. */
+  readonly mayFailLate?: boolean;
 }
 
 export class S3Client {
@@ -43,7 +47,7 @@ export class S3Client {
   readonly #job: Job;
   readonly #throttle: Throttle;
   readonly #transport: Transport;
-  #phase: keyof typeof patience = 'connecting';
+  #phase: keyof typeof patience = 'working';
   #serverAheadMs = 0;
 
   constructor(
@@ -57,9 +61,14 @@ export class S3Client {
     this.#settings = settings;
     this.#job = job;
     this.#throttle = throttle;
-    this.#transport = transport ?? new Transport(settings);
+    this.#transport = transport ?? new Transport(settings, bucket);
     if (transport === undefined)
       job.signal.addEventListener('abort', () => this.#transport.disconnect());
+  }
+
+  /** For before the first request. */
+  beginAs(urgency: Urgency): void {
+    this.#phase = urgency;
   }
 
   /** The server's time. It dates the objects and ends their locks. */
@@ -74,7 +83,7 @@ export class S3Client {
     const response = await this.#retrying(request).finally(() => clearInterval(pulse));
     if (response.status >= 300 && !expected.includes(response.status))
       throw this.refusal(request, response);
-    if (this.#phase === 'connecting') this.#phase = 'working';
+    if (this.#phase === 'trial') this.#phase = 'working';
     this.#serverAheadMs = Date.parse(response.headers.date ?? '') - Date.now() || 0;
     return response;
   }
@@ -121,16 +130,19 @@ export class S3Client {
     for (let backOffMs = firstBackOffMs; ; backOffMs = Math.min(2 * backOffMs, maxBackOffMs)) {
       this.#assertWanted();
       const outcome = await this.#exchange(request).catch((error: Error) => error);
-      if ('status' in outcome && !isTransient(outcome)) return outcome;
+      if ('status' in outcome) {
+        if (this.#phase === 'question') this.#phase = 'working';
+        if (!isTransient(outcome, request.mayFailLate)) return outcome;
+      }
       this.#assertWanted();
       failingSinceMs ??= performance.now();
       const isSilent =
         this.#phase !== 'working' && 'code' in outcome && outcome.code === 'ETIMEDOUT';
       const isOver =
         performance.now() + backOffMs - failingSinceMs > patience[this.#phase].retryForMs;
-      if (isOver || isSilent || outcome instanceof RangeError) {
+      if (isOver || isSilent || (outcome instanceof Error && isPermanent(outcome))) {
         if ('status' in outcome) return outcome;
-        throw unreachable(this.#settings.endpoint, outcome);
+        throw unreachable(this.#transport.url.origin, outcome);
       }
       await sleep(backOffMs * (0.5 + Math.random() / 2));
     }
@@ -143,13 +155,11 @@ export class S3Client {
 
   async #exchange(request: Request): Promise<Response> {
     const { method, key, query, body = Buffer.alloc(0), maxBytes = 0 } = request;
-    const { endpoint, region, accessKeyId, secretAccessKey } = this.#settings;
-    const { host, pathname } = new URL(endpoint);
-    const resource = [this.bucket, ...(key?.split('/') ?? [])].map(encodeURIComponent).join('/');
-    const path = `${pathname.replace(/\/$/, '')}/${resource}?${stringify(query)}`.replace(
-      /\?$/,
-      '',
-    );
+    const { region, accessKeyId, secretAccessKey, sessionToken, virtualHost } = this.#settings;
+    const { host } = this.#transport.url;
+    const names = [...(virtualHost ? [] : [this.bucket]), ...(key?.split('/') ?? [])];
+    const resource = names.map(encodeURIComponent).join('/');
+    const path = `/${resource}?${stringify(query)}`.replace(/\?$/, '');
     const headers: Record<string, string> = { ...request.headers };
     if (request.body !== undefined) {
       // Object Lock demands this digest. It is signed and the server checks it, so the data is not hashed twice.
@@ -159,7 +169,7 @@ export class S3Client {
     }
     const signed = aws4.sign(
       { service: 's3', region, host, method, path, headers },
-      { accessKeyId, secretAccessKey },
+      { accessKeyId, secretAccessKey, ...(sessionToken && { sessionToken }) },
     );
     return this.#transport.exchange({ method, path: signed.path, headers: signed.headers }, body, {
       silenceMs: patience[this.#phase].silenceMs,

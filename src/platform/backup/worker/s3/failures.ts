@@ -8,8 +8,10 @@ import { parseXml, textOf } from './xml.ts';
 
 const checkEndpoint = 'Check the endpoint: its scheme, name and port.';
 
+const untrusted = /CERT|SELF_SIGNED|UNABLE_TO_VERIFY/;
+
 /** The server's text is untrusted. */
-const printable = (text: string): string =>
+export const printable = (text: string): string =>
   text
     .replaceAll(/\p{C}+/gu, ' ')
     .slice(0, 200)
@@ -20,11 +22,16 @@ const fieldOf = ({ body }: Response, name: string): string =>
 
 export const codeOf = (response: Response): string => fieldOf(response, 'Code');
 
-export function isTransient(response: Response): boolean {
+export function isTransient(response: Response, mayFailLate = false): boolean {
   if ([408, 429, 500, 502, 503, 504].includes(response.status)) return true;
   const codes =
-    /^(RequestTimeout|BadDigest|IncompleteBody|OperationAborted|ConditionalRequestConflict)$/;
-  return response.status >= 400 && codes.test(codeOf(response));
+    /^(InternalError|SlowDown|ServiceUnavailable|RequestTimeout|BadDigest|IncompleteBody|OperationAborted|ConditionalRequestConflict)$/;
+  return (response.status >= 400 || mayFailLate) && codes.test(codeOf(response));
+}
+
+/** Whether an exchange that has got no reply would fail again. */
+export function isPermanent(error: NodeJS.ErrnoException): boolean {
+  return error instanceof RangeError || untrusted.test(error.code ?? '');
 }
 
 export function notS3(endpoint: string, { status }: Response): HoldfastError {
@@ -39,7 +46,7 @@ export function unreachable(
   { code = '', message }: NodeJS.ErrnoException,
 ): HoldfastError {
   const subject = `The endpoint ${endpoint}`;
-  if (/CERT|SELF_SIGNED|UNABLE_TO_VERIFY/.test(code)) {
+  if (untrusted.test(code)) {
     const todo =
       "Check the endpoint's name and this host's clock, or give its authority with --ca-file.";
     return unusable(
@@ -59,7 +66,7 @@ export function unreachable(
 
 /** `what` is the request, such as `PUT packs/x`. */
 export function refusal(
-  { endpoint, region }: S3Settings,
+  { endpoint, region, sessionToken }: S3Settings,
   bucket: string,
   what: string,
   response: Response,
@@ -73,6 +80,14 @@ export function refusal(
     const side = aheadMinutes > 0 ? 'ahead of' : 'behind';
     const how = aheadMinutes ? `is ${Math.abs(aheadMinutes)} minutes ${side}` : 'differs from';
     return unusable(`This host's clock ${how} that of ${endpoint}`, 'Set both clocks, with NTP.');
+  }
+  // MinIO forgets the access key of a session that has ended.
+  if (sessionToken !== undefined && /Token|^InvalidAccessKeyId$/.test(code)) {
+    const text = `${server} rejects the temporary credentials, which may have expired (${code})`;
+    return unusable(
+      text,
+      'Give new ones with --credentials-file, as in `holdfast backup repository set`.',
+    );
   }
   if (code === 'InvalidAccessKeyId') {
     return unusable(`${server} does not know the access key id`, 'Check the credentials.');

@@ -22,19 +22,20 @@ interface Limits {
 }
 
 export class Transport {
-  readonly #endpoint: URL;
+  /** Where the requests go. */
+  readonly url: URL;
   readonly #protocol: Pick<typeof https, 'request'>;
   readonly #agent: http.Agent;
 
-  constructor({ endpoint, caCertificate }: S3Settings) {
-    this.#endpoint = new URL(endpoint);
-    const protocol = this.#endpoint.protocol === 'https:' ? https : http;
+  constructor({ endpoint, caCertificate, virtualHost }: S3Settings, bucket: string) {
+    this.url = new URL(virtualHost ? endpoint.replace('://', `://${bucket}.`) : endpoint);
+    const protocol = this.url.protocol === 'https:' ? https : http;
     this.#protocol = protocol;
     this.#agent = new protocol.Agent({ keepAlive: true, ca: caCertificate });
   }
 
   exchange(options: http.RequestOptions, body: Buffer, limits: Limits): Promise<Response> {
-    const request = this.#protocol.request(this.#endpoint, { ...options, agent: this.#agent });
+    const request = this.#protocol.request(this.url, { ...options, agent: this.#agent });
     let pauses = 0;
     const timer = setInterval(() => {
       const error = new Error(`no answer for ${limits.silenceMs / 1000} s`);

@@ -72,7 +72,7 @@ export class Upload implements Output {
     const body = Buffer.from(
       `<CompleteMultipartUpload>${this.#parts.join('')}</CompleteMultipartUpload>`,
     );
-    const request = this.#request('POST', { uploadId }, body);
+    const request = { ...this.#request('POST', { uploadId }, body), mayFailLate: true };
     // The status does not tell: a failure may come with 200, and a repeated request gets 404 after a success.
     const response = await client.send(request, 404);
     if (!(await this.#bucket.find(this.#file))?.current) throw client.refusal(request, response);

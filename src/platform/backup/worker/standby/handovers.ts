@@ -5,6 +5,7 @@ import { handoverIn } from '../../../../model/backup/stored-lineage.ts';
 import { HoldfastError } from '../../../../model/errors.ts';
 import { unlessDamaged } from '../files.ts';
 import type { Job } from '../job.ts';
+import { readSealed } from '../manifest.ts';
 import type { Repository } from '../repository.ts';
 import { forEachAtOnce, handoverName } from '../store/store.ts';
 
@@ -31,14 +32,9 @@ export async function addHandover(repository: Repository, entry: Handover): Prom
   return read(repository, entry.origin, entry.number);
 }
 
-async function read(
-  { store, codec }: Repository,
-  origin: string,
-  number: number,
-): Promise<Handover> {
+async function read(repository: Repository, origin: string, number: number): Promise<Handover> {
   const file = `handovers/${origin}.${number}`;
-  const sealed = await unlessDamaged(() => store.readWhole(file, maxBytes));
-  const data = sealed && codec.unseal(file, sealed, maxBytes);
+  const data = await unlessDamaged(() => readSealed(repository, file, file, maxBytes));
   try {
     const entry = handoverIn(JSON.parse(String(data)), origin, number);
     if (entry !== null) return entry;

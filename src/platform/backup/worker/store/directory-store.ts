@@ -109,8 +109,9 @@ export class DirectoryStore implements Store {
     this.#directory.writeOnce(file, data);
   }
 
-  async probe(): Promise<void> {
+  async probe(): Promise<string[]> {
     this.#directory.writeFile('', Buffer.from('probe'), (draft) => readFileSync(draft));
+    return [];
   }
 
   async damagedPacks(): Promise<string[]> {

@@ -20,6 +20,9 @@ export const abandonedAfterMs = 3_600_000;
 /** The packs that a backup lists; null if the list is damaged. */
 export type PacksOf = (id: string, directory?: 'removed') => Promise<string[] | null>;
 
+/** Who waits for a call: a user who tries new settings, a user who has asked a question, or a task. */
+export type Urgency = 'trial' | 'question' | 'working';
+
 /** What a hold in a bucket needs of a backup: its sealed manifest, and its packs. */
 export interface HeldFiles {
   readonly manifest: Buffer;
@@ -60,8 +63,8 @@ export interface Store extends Source {
   handovers(): Promise<string[]>;
   /** Creates a small file durably, unless it exists. Of two hosts that do so at once, one wins. */
   writeOnce(file: string, data: Buffer): Promise<void>;
-  /** Writes, reads and deletes a small file. */
-  probe(): Promise<void>;
+  /** Writes, reads and deletes a small file. Returns warnings about the store's own settings. */
+  probe(): Promise<string[]>;
   damagedPacks(): Promise<string[]>;
   /** An id is never used twice, even after a failure. */
   begin(id: string): Promise<Draft>;

@@ -15,7 +15,13 @@ import type {
 import { call } from '../../../api/client.ts';
 import { Badge } from '../../../components/badge.tsx';
 import { Dialog } from '../../../components/dialog.tsx';
-import { binder, Field, TextAreaField, TextField } from '../../../components/fields.tsx';
+import {
+  binder,
+  CheckField,
+  Field,
+  TextAreaField,
+  TextField,
+} from '../../../components/fields.tsx';
 import { Sentence } from '../../../components/states.tsx';
 import { toast } from '../../../components/toast.tsx';
 import { plural } from '../../../format.ts';
@@ -59,6 +65,11 @@ function BucketFields(props: {
         required
         {...bind('endpoint')}
       />
+      <CheckField
+        label="Virtual-host URLs"
+        hint="Reach the bucket at BUCKET.ENDPOINT, not at ENDPOINT/BUCKET."
+        {...bind('virtualHost')}
+      />
       <div class="grid backup-placement">
         <TextField label="Access key id" {...secret} {...bind('accessKeyId')} />
         <TextField
@@ -69,6 +80,13 @@ function BucketFields(props: {
           {...bind('secretAccessKey')}
         />
       </div>
+      <TextField
+        label="Session token"
+        hint="Only for temporary credentials. Give it with each new access key."
+        type="password"
+        autocomplete="new-password"
+        {...bind('sessionToken')}
+      />
       <div class="grid backup-placement">
         <TextField label="Region" placeholder={defaultRegion} {...bind('region')} />
         <TextField
@@ -189,6 +207,11 @@ export function CheckDialog(props: {
             <Sentence text={problem ? `${problem}. ${hint}` : notes.join(' ')} />
           </p>
         </div>
+      ))}
+      {props.result.warnings?.map((text) => (
+        <p key={text}>
+          <Badge tone="warning">Warning</Badge> <Sentence text={text} />
+        </p>
       ))}
     </Dialog>
   );

@@ -30,10 +30,11 @@ const factColumns: readonly Column<RepositoryReply>[] = [
   {
     header: 'Location',
     secondary: true,
-    cell: ({ location, endpoint }) => (
+    cell: ({ location, endpoint, temporaryCredentials }) => (
       <>
         {location}
         {endpoint && <p class="muted">{endpoint}</p>}
+        {temporaryCredentials && <p class="muted">Temporary credentials</p>}
       </>
     ),
   },

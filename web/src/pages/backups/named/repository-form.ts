@@ -19,6 +19,8 @@ export function namedFormOf(current: RepositoryReply | undefined) {
     region: current?.region ?? '',
     accessKeyId: '',
     secretAccessKey: '',
+    sessionToken: '',
+    virtualHost: current?.virtualHost ?? false,
     caCertificate: '',
     lockDays: String(current?.lockDays ?? ''),
     bandwidth: current?.maxBytesPerSecond ? String(current.maxBytesPerSecond / mebibyte) : '',
@@ -27,7 +29,7 @@ export function namedFormOf(current: RepositoryReply | undefined) {
 
 /** An empty text is left out, so a secret stays as it is. An empty number removes its limit. */
 export function settingsOf(form: NamedForm): RepositoryChangeBody & { location: string } {
-  const { name: _, location, key, lockDays, bandwidth, ...texts } = form;
+  const { name: _, location, key, lockDays, bandwidth, virtualHost, ...texts } = form;
   const given = Object.entries(texts)
     .map(([name, text]) => [name, text.trim()] as const)
     .filter(([, text]) => text !== '');
@@ -37,6 +39,7 @@ export function settingsOf(form: NamedForm): RepositoryChangeBody & { location: 
     ...(key !== '' && { key }),
     ...(isBucket(location.trim()) && {
       ...Object.fromEntries(given),
+      virtualHost,
       lockDays: Number(lockDays) || null,
     }),
   };
