@@ -4,7 +4,9 @@ import { mkdir } from 'node:fs/promises';
 import { resolve } from 'node:path';
 import type { Command } from '@commander-js/extra-typings';
 import { type DownloadRequest, download } from '../../api/client/download.ts';
+import { backupIdPattern } from '../../model/backup/backup.ts';
 import type { FileList } from '../../model/backup/files.ts';
+import { newestBackupOf } from '../../model/backup/lineage.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import { roundSize } from '../../model/quantities.ts';
 import type { FileEntryReply } from '../../schema/backup/files.ts';
@@ -14,10 +16,10 @@ import type { Session } from '../shell/session.ts';
 import { columns } from '../shell/tables.ts';
 import { inline } from '../shell/terminal.ts';
 import { counted, timeText } from '../shell/texts.ts';
-import { backupId } from './repository-commands.ts';
 import { fromOption, keyFileOption, repositoryKeys } from './repository-options.ts';
 
 const example = '20270131-020000-5f3a9c1e';
+const backupHelp = 'id of the backup, or the name of a VM for its newest one';
 
 export function addFileCommands(parent: Command, session: Session): void {
   const group = parent
@@ -32,16 +34,17 @@ function addList(group: Command, session: Session): void {
   group
     .command('list')
     .description('List the file systems of a backup, or a folder in one')
-    .argument('<backup>', 'id of the backup', backupId)
+    .argument('<backup>', backupHelp)
     .argument('[guest-path]', 'a file system and a path in it, such as /disk0p1/etc')
     .addOption(fromOption())
     .addOption(keyFileOption())
     .examples(
-      `holdfast backup files list ${example} --from /mnt/backup`,
+      'holdfast backup files list web --from /mnt/backup',
       `holdfast backup files list ${example} /disk0p1/etc --from /mnt/backup`,
     )
-    .action(async (backup, path, { from, keyFile }) => {
+    .action(async (given, path, { from, keyFile }) => {
       const at = await repositoryKeys(session, from, keyFile);
+      const backup = await backupMeant(session, at, given);
       const page = (after?: string): Promise<FileList> =>
         session.call('GET /v1/backups/:backup/files', { backup, query: { ...at, path, after } });
       let list = await session.during('Reading the backup', page());
@@ -54,6 +57,21 @@ function addList(group: Command, session: Session): void {
         (list.folder === '/' ? fileSystemTable : fileTable)(session.io, entries),
       );
     });
+}
+
+/** It is chosen once, so that all pages of a list come from one backup. */
+async function backupMeant(
+  session: Session,
+  query: Awaited<ReturnType<typeof repositoryKeys>>,
+  given: string,
+): Promise<string> {
+  if (new RegExp(backupIdPattern).test(given)) return given;
+  const { backups } = await session.call('GET /v1/backups', { query });
+  const { backup, problem } = newestBackupOf(backups, given, Date.now());
+  if (problem !== null) session.io.err(`warning: ${inline(problem)}.\n`);
+  if (!session.json)
+    session.io.err(`Reading backup ${backup.id} of VM ${inline(backup.vmName)}.\n`);
+  return backup.id;
 }
 
 function fileSystemTable(io: Io, entries: readonly FileEntryReply[]): string {
@@ -88,7 +106,7 @@ function addGet(group: Command, session: Session): void {
   group
     .command('get')
     .description('Copy a file or folder from a backup to this machine')
-    .argument('<backup>', 'id of the backup', backupId)
+    .argument('<backup>', backupHelp)
     .argument('<guest-path>', 'a file system and a path in it, such as /disk0p1/etc/fstab')
     .argument('[dir]', 'the folder to put it in (default: the current one)')
     .addOption(fromOption())
@@ -97,8 +115,9 @@ function addGet(group: Command, session: Session): void {
       'It replaces nothing. The copies belong to you. Devices, pipes, sockets and setuid bits are left out.',
     )
     .examples(`holdfast backup files get ${example} /disk0p1/etc/nginx restored --from /mnt/backup`)
-    .action(async (backup, path, dir = '.', { from, keyFile }) => {
+    .action(async (given, path, dir = '.', { from, keyFile }) => {
       const at = await repositoryKeys(session, from, keyFile);
+      const backup = await backupMeant(session, at, given);
       const query = { ...at, path, format: 'tar' } as const;
       await copy(session, { backup, query }, resolve(dir));
     });
