@@ -276,6 +276,27 @@ groups:
           runbook: >-
             It runs as soon as it can. `holdfast events --vm {{ $labels.vm }}` shows what it waits for.
 
+      - alert: HoldfastBackupJobFailed
+        expr: max by (job, backup_job) (holdfast_backup_job_failed_vms) > 0
+        for: 30m
+        labels:
+          severity: warning
+        annotations:
+          summary: Backup job {{ $labels.backup_job }} has failed for {{ $value }} VMs
+          runbook: >-
+            `holdfast backup job show {{ $labels.backup_job }}` gives the errors. Remove the cause, then run `holdfast
+            backup job run {{ $labels.backup_job }}`.
+
+      - alert: HoldfastBackupJobPaused
+        expr: max by (job, backup_job) (holdfast_backup_job_paused) == 1
+        for: 1d
+        labels:
+          severity: warning
+        annotations:
+          summary: Backup job {{ $labels.backup_job }} has been paused for a day
+          runbook: >-
+            Run `holdfast backup job resume {{ $labels.backup_job }}`, or remove the job.
+
       - alert: HoldfastStandbyLate
         expr: max by (job, vm) (holdfast_standby_late) == 1
         for: 2m

@@ -98,6 +98,7 @@ const exampleInputs: Partial<Record<RouteKey, object>> = {
     repository: '/mnt/backup',
     keep: { daily: 7 },
   },
+  'PUT /v1/backup-jobs/:job': { calendar: '02:30', repository: '/mnt/backup', keep: { daily: 7 } },
   'POST /v1/vms/:vm/clone': { name: 'web2', start: true },
   'POST /v1/vms/:vm/disks': { sizeBytes: 100 * 2 ** 30 },
   'POST /v1/vms/:vm/disk-imports': { sizeBytes: 100 * 2 ** 30 },

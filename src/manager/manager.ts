@@ -12,7 +12,7 @@ import { RepositoryTasks } from './backup/repository/admin.ts';
 import { createRestores } from './backup/restore/restores.ts';
 import type { ScheduleBackend } from './backup/schedules/context.ts';
 import { agesOnDuty } from './backup/schedules/duty.ts';
-import { createSchedules } from './backup/schedules/schedules.ts';
+import { createScheduling } from './backup/schedules/schedules.ts';
 import { createCapacity } from './capacity/capacity.ts';
 import { CopyWriter } from './ceph/copy-writer.ts';
 import { recoverVms } from './ceph/recover-vms.ts';
@@ -131,7 +131,7 @@ export function createManager(context: ManagerContext, parts: HostedParts) {
     restores: createRestores(context),
     backupCopies,
     namedRepositories: new NamedRepositories(context),
-    backupSchedules: createSchedules(scheduling, forwarding),
+    ...createScheduling(scheduling, forwarding),
     repository,
     backupTests,
     standbys,

@@ -4,6 +4,7 @@ import type { HaHostView } from '../ha/api.ts';
 import { timingProfileOf } from '../model/settings/timing-profile.ts';
 import type { StorageHostView } from '../storage/api/storage.ts';
 import { addressStatus, addressWarnings } from './address/status.ts';
+import { jobInfos } from './backup/schedules/job-records.ts';
 import { scheduleInfos } from './backup/schedules/records.ts';
 import { hostAccess, stateOf } from './ceph/storage-views.ts';
 import type { VmContext } from './context/vm.ts';
@@ -14,6 +15,7 @@ import { supersededWarnings } from './standby/promotion/ownership.ts';
 import { standbyInfo, standbyViews } from './standby/records.ts';
 import { updateWarnings } from './update/standing.ts';
 import type { VmInfo } from './vm/info.ts';
+import { jobWarnings } from './warnings/backups.ts';
 import { settingWarnings } from './warnings/settings.ts';
 import { standbyWarnings } from './warnings/standbys.ts';
 import { clusterWarnings } from './warnings/warnings.ts';
@@ -100,6 +102,7 @@ export function createStatus(context: VmContext) {
           schedules: scheduleInfos(context),
           caKeyHolders: context.caKeyHolders(),
         }),
+        ...jobWarnings(jobInfos(context)),
         ...updateWarnings(context),
         ...addressWarnings(context),
         ...standbyWarnings(

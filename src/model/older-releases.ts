@@ -96,6 +96,7 @@ export const featureLevels = {
   'Wide physical addresses': 3,
 
   // Release 0.5.0
+  'A backup job': 4,
   'A session token or a virtual-host URL': 4,
   'Draining a device': 4,
   'Removing a device': 4,

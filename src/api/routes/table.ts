@@ -23,6 +23,7 @@ import { whyRoutes } from './monitoring/why.ts';
 import { promotionRoutes } from './standby/promotion.ts';
 import { standbyRoutes } from './standby/standbys.ts';
 import { backupFileRoutes } from './storage/backup-files.ts';
+import { backupJobRoutes } from './storage/backup-jobs.ts';
 import { backupRoutes } from './storage/backups.ts';
 import { cephRoutes } from './storage/ceph.ts';
 import { diskRoutes } from './storage/disks.ts';
@@ -65,6 +66,7 @@ export const generalRoutes = {
   ...storageRoutes,
   ...cephRoutes,
   ...backupRoutes,
+  ...backupJobRoutes,
   ...backupFileRoutes,
   ...restoreRoutes,
   ...repositoryRoutes,

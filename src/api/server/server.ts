@@ -32,6 +32,7 @@ import { promotionHandlers } from './standby/promotion-handlers.ts';
 import { standbyHandlers } from './standby/standby-handlers.ts';
 import { backupFileHandlers } from './storage/backup-file-handlers.ts';
 import { backupHandlers } from './storage/backup-handlers.ts';
+import { backupJobHandlers } from './storage/backup-job-handlers.ts';
 import { cephHandlers } from './storage/ceph-handlers.ts';
 import { diskHandlers } from './storage/disk-handlers.ts';
 import { imageHandlers } from './storage/image-handlers.ts';
@@ -140,6 +141,7 @@ export function addRoutes(
     ...repositoryHandlers(manager),
     ...backupFileHandlers(manager),
     ...backupHandlers(manager),
+    ...backupJobHandlers(manager),
     ...restoreHandlers(manager),
     ...standbyHandlers(manager),
     ...promotionHandlers(manager),

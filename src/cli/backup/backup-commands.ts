@@ -5,6 +5,7 @@ import type { Session } from '../shell/session.ts';
 import { addCopyCommand } from './copy-command.ts';
 import { addCreateCommand } from './create-command.ts';
 import { addFileCommands } from './file-commands.ts';
+import { addJobCommands } from './job-commands.ts';
 import { addNamedRepositoryCommands } from './named/named-commands.ts';
 import { addRepositoryCommands } from './repository-commands.ts';
 import { addExportCommand } from './restore/export-command.ts';
@@ -25,5 +26,6 @@ export function backupCommands(session: Session): Command {
   addNamedRepositoryCommands(group, session);
   addFileCommands(group, session);
   addScheduleCommands(group, session);
+  addJobCommands(group, session);
   return group;
 }

@@ -2,15 +2,11 @@
 
 import type { Command } from '@commander-js/extra-typings';
 import { type ApiClient, ApiError } from '../../api/client/client.ts';
-import { isRepositoryName } from '../../model/backup/named-repository.ts';
-import { isFrequent } from '../../model/backup/schedule.ts';
 import { plainName } from '../shell/arguments.ts';
 import { UsageError } from '../shell/failure.ts';
 import type { Session } from '../shell/session.ts';
-import { defined } from '../shell/settings.ts';
 import { showView, watchOption } from '../shell/watch.ts';
-import { hostPath, keyFileOption, repositoryHelp, repositoryKeys } from './repository-options.ts';
-import { retentionKeys, withRetentionOptions } from './schedule-options.ts';
+import { scheduleBody, warnIfKeepsAll, withScheduleOptions } from './schedule-options.ts';
 import { scheduleSetText, scheduleTable } from './schedule-text.ts';
 
 export function addScheduleCommands(backup: Command, session: Session): void {
@@ -23,26 +19,11 @@ export function addScheduleCommands(backup: Command, session: Session): void {
   addPauseAndResume(group, session);
 }
 
-const keepsAllWarning =
-  'warning: This schedule makes many backups, and keeps them all. Add, for example, `--keep-last 10 --keep-daily 7`.\n';
-
 function addSet(group: Command, session: Session): void {
-  withRetentionOptions(group.command('set'))
+  withScheduleOptions(group.command('set'))
     .description('Create a backup schedule of a VM, or change it')
     .argument('<vm>', 'name or id of the VM')
     .argument('[schedule]', 'name of the schedule', plainName, 'default')
-    .option(
-      '--calendar <event>',
-      "when: daily, 02:30, 'Sat 22:00', '*:0/15', '21:00 Europe/Berlin'",
-    )
-    .option('--to <repository>', repositoryHelp)
-    .addOption(keyFileOption())
-    .option('--no-key-file', 'the new repository of the schedule is not encrypted')
-    .option('--verify <event>', "also verify the VM's backups this often, such as weekly")
-    .option('--no-verify', 'stop verifying')
-    .option('--test <event>', 'also test the new backup this often, such as monthly')
-    .option('--no-test', 'stop testing')
-    .option('--new-repository', 'create the repository even where the cluster misses one')
     .note(
       'The calendar is a subset of OnCalendar in systemd, in UTC unless it names a zone. Without a --keep option, all backups stay. Without a --copy-keep option, copies are kept like the originals. An existing schedule keeps what you leave out; a count of 0 removes that rule.',
     )
@@ -55,36 +36,15 @@ function addSet(group: Command, session: Session): void {
       const old = (await client.call('GET /v1/backup-schedules', { query: { vm } })).find(
         (one) => one.name === name,
       );
-      const { calendar = old?.calendar, to = old?.repository } = options;
-      if (calendar === undefined || to === undefined) {
-        throw new UsageError(`VM ${vm} has no schedule ${name} yet, so give --calendar and --to.`);
-      }
-      const at =
-        options.to === undefined
-          ? { repository: to }
-          : await repositoryKeys(session, to, undefined);
-      const keyFile = unlessOff(
-        options.keyFile ?? (!isRepositoryName(at.repository) && old?.keyFile),
-      );
-      const { verify = old?.verify, test = old?.test, newRepository } = options;
       const schedule = await client.call('PUT /v1/vms/:vm/backup-schedules/:schedule', {
         vm,
         schedule: name,
-        body: {
-          calendar,
-          ...defined({ verify: unlessOff(verify), test: unlessOff(test), newRepository }),
-          ...at,
-          keyFile: keyFile && hostPath(keyFile, await session.isRemote()),
-          ...retentionKeys(options, old),
-        },
+        body: await scheduleBody(session, options, old, `VM ${vm} has no schedule ${name} yet`),
       });
       session.print(schedule, scheduleSetText);
-      if (schedule.keep === undefined && isFrequent(schedule)) session.io.err(keepsAllWarning);
+      warnIfKeepsAll(session, schedule, 'schedule');
     });
 }
-
-const unlessOff = (value: string | false | undefined): string | undefined =>
-  value === false ? undefined : value;
 
 function addOthers(group: Command, session: Session): void {
   group

@@ -1,19 +1,27 @@
 // Backup schedules as text.
 
 import { utcText } from '../../model/calendar/local-time.ts';
-import type { BackupScheduleReply } from '../../schema/backup/schedules.ts';
+import type { BackupScheduleBody, BackupScheduleReply } from '../../schema/backup/schedules.ts';
 import type { Io } from '../shell/io.ts';
 import { columns } from '../shell/tables.ts';
 import { inline } from '../shell/terminal.ts';
 
-function keepText(keep: BackupScheduleReply['keep']): string {
+export function keepText(keep: BackupScheduleReply['keep']): string {
   if (keep === undefined) return 'all';
   const rules = (['last', 'daily', 'weekly', 'monthly'] as const).filter((rule) => rule in keep);
   return rules.map((rule) => `${rule}=${keep[rule]}`).join(',');
 }
 
-function checksText({ verify, test }: BackupScheduleReply): string {
+export function checksText({ verify, test }: BackupScheduleBody): string {
   return inline([verify && `verify ${verify}`, test && `test ${test}`].filter(Boolean).join(', '));
+}
+
+export function copiesText({ copyTo, keep, copyKeep = keep }: BackupScheduleBody): string {
+  return copyTo ? `${copyTo} (${keepText(copyKeep)})` : '-';
+}
+
+export function stateText(io: Io, state: string): string {
+  return state === 'failed' || state === 'missed' ? io.style('red', state) : state;
 }
 
 function pausedText({ vmName, name, paused }: BackupScheduleReply): string {
@@ -31,7 +39,7 @@ export function scheduleSetText(schedule: BackupScheduleReply): string {
 
 export function scheduleTable(io: Io, schedules: readonly BackupScheduleReply[]): string {
   if (schedules.length === 0) {
-    return 'There are no backup schedules. Add one with `holdfast backup schedule set`.\n';
+    return 'There are no backup schedules. Add one with `holdfast backup schedule set`. For jobs, see `holdfast backup job list`.\n';
   }
   const table = columns(
     io,
@@ -52,12 +60,12 @@ export function scheduleTable(io: Io, schedules: readonly BackupScheduleReply[])
       one.name,
       inline(one.calendar),
       keepText(one.keep),
-      one.state === 'failed' || one.state === 'missed' ? io.style('red', one.state) : one.state,
+      stateText(io, one.state),
       one.lastSuccessAt === null ? '-' : utcText(one.lastSuccessAt),
       one.paused === undefined ? utcText(one.nextAt) : '-',
       inline(one.repository),
       checksText(one) || '-',
-      one.copyTo ? `${one.copyTo} (${keepText(one.copyKeep ?? one.keep)})` : '-',
+      copiesText(one),
     ]),
   );
   const errors = schedules.flatMap(({ vmName, name, last }) =>

@@ -11,7 +11,7 @@ import type { HostContext } from '../context/host.ts';
 const attempts = 5;
 const retryAfterMs = 200;
 
-export type RecordsContext = Pick<HostContext, 'storage' | 'clock'>;
+export type RecordsContext = Pick<HostContext, 'storage' | 'clock' | 'settings'>;
 
 /** With the last known values of inaccessible VMs. */
 export function readValues(

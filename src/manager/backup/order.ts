@@ -20,8 +20,8 @@ export type BackupOrder = {
   /** The name of the schedule that orders it. */
   readonly schedule: string | null;
   readonly user: string | null;
-  /** The outcome that a frequent schedule has reported lately. It is no event again. */
-  readonly reported?: 'success' | 'failure';
+  /** The outcome that a frequent schedule has reported lately, which is no event again. A job's summary reports `both`. */
+  readonly reported?: 'success' | 'failure' | 'both';
 };
 
 /** Backs up a VM that runs on this host or is off, as a task. It emits `backup.created` or `backup.failed`. */

@@ -18,7 +18,7 @@ import type { BackupRepositories } from '../../ports/backup-repositories.ts';
 import type { BackupAges } from '../../schema/backup/ages.ts';
 import type { HostContext } from '../context/host.ts';
 import { changeValue, type RecordsContext, readValues } from './metadata.ts';
-import { readSchedules } from './schedules/records.ts';
+import { ownSchedules, readSchedules } from './schedules/records.ts';
 
 type StatusContext = RecordsContext &
   Pick<HostContext, 'log'> & {
@@ -44,7 +44,7 @@ export function backupAges(
 ): (vm: VmId) => BackupAges {
   const statuses = readStatuses(context, vms);
   const schedules = new Map<VmId, Schedule[]>();
-  for (const { vm, schedule } of readSchedules(context, vms)) append(schedules, vm, schedule);
+  for (const { vm, schedule } of ownSchedules(context, vms)) append(schedules, vm, schedule);
   return (vm) => {
     const status = statuses.get(vm) ?? noStatus;
     return {

@@ -4,12 +4,10 @@
 import type { RepositoryAddress, RepositoryInfo } from '../../model/backup/backup.ts';
 import { HoldfastError, isError } from '../../model/errors.ts';
 import type { BackupRepositories } from '../../ports/backup-repositories.ts';
-import type { HostContext } from '../context/host.ts';
 import type { RecordsContext } from './metadata.ts';
 import { readSchedules } from './schedules/records.ts';
 import { readStatuses } from './status.ts';
 
-type TargetContext = RecordsContext & Pick<HostContext, 'settings'>;
 type Opener = Pick<BackupRepositories, 'open'>;
 
 const normal = (path: string): string => `${path}/`.replaceAll(/\/(\.?\/)+/g, '/');
@@ -24,7 +22,7 @@ const isMissing = (error: unknown): boolean =>
 
 /** `isNew`: the user has said that the repository is to be created. */
 export async function openTarget(
-  context: TargetContext,
+  context: RecordsContext,
   repositories: Opener,
   at: RepositoryAddress,
   isNew = false,
@@ -50,9 +48,10 @@ export async function openTarget(
 }
 
 /** The known repository at this path, or else those that seem to be on the same share. */
-function expectedNear(context: TargetContext, path: string): string[] {
+function expectedNear(context: RecordsContext, path: string): string[] {
   const configured = [
     ...readSchedules(context).map(({ schedule }) => schedule.repository),
+    ...[...context.settings.all('backupJob').values()].map(({ settings }) => settings.repository),
     ...[...context.settings.all('backupRepository').values()].map((named) => named.path),
   ];
   const used = [...readStatuses(context).values()].flatMap(({ repositories }) =>

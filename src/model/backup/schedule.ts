@@ -43,11 +43,7 @@ export type RunResult = ScheduledRun & {
   readonly error: string | null;
 };
 
-export type Schedule = ScheduleSettings & {
-  readonly name: string;
-  readonly repositoryId: string;
-  /** Why it does not run, as a clause. */
-  readonly paused?: string;
+export type ScheduleProgress = {
   /** It stays in the past until that run is claimed. */
   readonly nextAt: number;
   /** When `nextAt` was chosen. */
@@ -59,7 +55,29 @@ export type Schedule = ScheduleSettings & {
   readonly lastSuccessAt: number | null;
   /** When the last run that has passed each check began. */
   readonly checkedAt?: Readonly<Partial<Record<ScheduledCheck, number>>>;
+  /** Only in a job, like the next two: the number of the retry that is due or running. */
+  readonly retry?: number;
+  /** The host that has claimed an attempt, until the steps after its backup have ended too. */
+  readonly unsettledOn?: HostId;
+  readonly settledAt?: number;
 };
+
+export type Schedule = ScheduleSettings &
+  ScheduleProgress & {
+    readonly name: string;
+    readonly repositoryId: string;
+    /** Why it does not run, as a clause. */
+    readonly paused?: string;
+    /** It stands for a job that covers the VM (job.ts). */
+    readonly job?: {
+      readonly name: string;
+      readonly retries: number;
+      /** The due time of the job's first run that has not ended. */
+      readonly runAt: number;
+      /** It waits for its turn in that run, which is no miss. */
+      readonly isQueued: boolean;
+    };
+  };
 
 export type ScheduledCheck = 'verify' | 'test';
 
@@ -95,8 +113,8 @@ export const isDue = ({ nextAt, paused }: Schedule, now: number): boolean =>
 export const scheduleStates = ['new', 'ok', 'running', 'failed', 'missed', 'paused'] as const;
 export type ScheduleState = (typeof scheduleStates)[number];
 
-const isOverdue = ({ nextAt, paused }: Schedule, now: number): boolean =>
-  paused === undefined && now - nextAt > scheduleLimits.missedAfterMs;
+const isOverdue = ({ nextAt, paused, job }: Schedule, now: number): boolean =>
+  paused === undefined && job?.isQueued !== true && now - nextAt > scheduleLimits.missedAfterMs;
 
 const hasFailed = ({ last }: Schedule): boolean => last !== null && last.error !== null;
 
@@ -108,7 +126,7 @@ export function stateOf(schedule: Schedule, now: number): ScheduleState {
   return hasFailed(schedule) ? 'failed' : 'ok';
 }
 
-function nextAfter({ calendar }: ScheduleSettings, time: number): number {
+export function nextAfter({ calendar }: ScheduleSettings, time: number): number {
   return nextOccurrence(parseCalendar(calendar), time);
 }
 
@@ -119,12 +137,15 @@ export function planFrom(
   return { nextAt: nextAfter(settings, now), plannedAt: now, missedAt: null };
 }
 
-export const wasPlannedByFastClock = ({ plannedAt }: Schedule, now: number): boolean =>
-  plannedAt - now > scheduleLimits.clockCorrectionMs;
+export const wasPlannedByFastClock = (
+  { plannedAt }: Pick<Schedule, 'plannedAt'>,
+  now: number,
+): boolean => plannedAt - now > scheduleLimits.clockCorrectionMs;
 
 /** One run stands for all that are due. */
 export function claimed(schedule: Schedule, run: ScheduledRun): Schedule {
-  return { ...schedule, ...planFrom(schedule, run.startedAt), running: run };
+  const unsettled = schedule.job && { unsettledOn: run.host };
+  return { ...schedule, ...planFrom(schedule, run.startedAt), running: run, ...unsettled };
 }
 
 /** The time of the first missed run that has not been reported; null if there is none. */

@@ -1,6 +1,7 @@
 // Cluster settings. Every host keeps a copy, and copies are merged without a quorum, so a setting informs decisions but
 // never grants the right to run a VM. See docs/internals/protocols/settings.md.
 
+import type { JobRuns, StoredJob } from '../backup/job.ts';
 import type { NamedRepository } from '../backup/named-repository.ts';
 import type { UpdateOrder, UpdateProgress } from '../ha/update.ts';
 import type { HostId } from '../ids.ts';
@@ -47,6 +48,9 @@ export interface SettingValues {
   readonly storage: StorageDefinition;
   /** By name. It holds secrets. */
   readonly backupRepository: NamedRepository;
+  /** By name, like the next. */
+  readonly backupJob: StoredJob;
+  readonly backupJobRuns: JobRuns;
   /** By tag. */
   readonly standbyTag: StandbyTag;
   /** By tag. */

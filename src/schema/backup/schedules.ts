@@ -23,7 +23,7 @@ const Calendar = Type.String({
   description: calendarSyntax,
 });
 
-const settings = {
+export const scheduleSettings = {
   calendar: field(Calendar, "When to back up, in systemd's notation. The default zone is UTC."),
   ...repositoryKeys,
   keep: optional(
@@ -50,13 +50,13 @@ const run = {
   startedAt: number('Milliseconds since 1970.'),
 };
 
-export const BackupScheduleRequestSchema = closed({ ...settings, newRepository });
+export const BackupScheduleRequestSchema = closed({ ...scheduleSettings, newRepository });
 
 export const BackupScheduleSchema = closed({
   vm: text('Id of the VM.'),
   vmName: text('Name of the VM.'),
   name: text('Name of the schedule.'),
-  ...settings,
+  ...scheduleSettings,
   repositoryId: text('A run fails unless it finds this repository at the path.'),
   state: field(
     Type.Enum(scheduleStates),

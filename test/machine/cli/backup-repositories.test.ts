@@ -105,6 +105,9 @@ it('explains which hosts fail the check, and stays while a schedule uses it', as
   );
   expect(err).toContain('Not every host');
   await run('backup schedule remove web');
+  await run('backup job set all --calendar daily --to vault');
+  expect((await repository('remove vault')).err).toContain('used by backup job all');
+  await run('backup job remove all');
   expect((await repository('remove vault')).out).toContain('Not yet saved on host-3');
 });
 

@@ -15,17 +15,24 @@ tests:
         values: "1+0x25"
       - series: 'holdfast_backup_schedule_paused{job="holdfast",instance="h1",vm="web",schedule="nightly"}'
         values: "1+0x25"
+      - series: 'holdfast_backup_job_failed_vms{job="holdfast",instance="h1",backup_job="gold"}'
+        values: "3+0x25"
+      - series: 'holdfast_backup_job_paused{job="holdfast",instance="h1",backup_job="all"}'
+        values: "1+0x25"
     promql_expr_test:
       - expr: &firing sum without (alertstate, job, severity) (ALERTS{alertstate="firing"})
         eval_time: 2h
         exp_samples:
           - { labels: '{alertname="HoldfastStandbyLate",vm="mail"}', value: 1 }
           - { labels: '{alertname="HoldfastBackupTestFailed",vm="web"}', value: 1 }
+          - { labels: '{alertname="HoldfastBackupJobFailed",backup_job="gold"}', value: 1 }
       - expr: *firing
         eval_time: 50h
         exp_samples:
           - { labels: '{alertname="HoldfastStandbyLate",vm="mail"}', value: 1 }
           - { labels: '{alertname="HoldfastBackupTestFailed",vm="web"}', value: 1 }
+          - { labels: '{alertname="HoldfastBackupJobFailed",backup_job="gold"}', value: 1 }
+          - { labels: '{alertname="HoldfastBackupJobPaused",backup_job="all"}', value: 1 }
           - { labels: '{alertname="HoldfastBackupOld",vm="web"}', value: 1 }
           - { labels: '{alertname="HoldfastBackupPaused",vm="web",schedule="nightly"}', value: 1 }
           - { labels: '{alertname="HoldfastVmWithoutBackup",vm="db"}', value: 1 }

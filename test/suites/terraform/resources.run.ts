@@ -91,6 +91,26 @@ it('names a wrong token, address, certificate or attribute', async () => {
   expect(await work.fails('validate')).toContain('Two blocks have the label "same"');
 });
 
+it('keeps a backup job with exclusions by id and by name, and imports it', async () => {
+  const work = await workspace('job');
+  const job = (...lines: string[]): string =>
+    `${vm('spared', off, disk('boot', 1))}resource "holdfast_backup_job" "it" {\nname = "all"\ncalendar = "monthly"\nrepository = "${cluster.folder}/jobs"\n${lines.join('\n')}\n}\n`;
+  work.write('main.tf', job('exclude = [holdfast_vm.it.name]', 'tag = "gold"', 'parallel = 1'));
+  await work.succeeds('apply');
+  await work.expectEmptyPlan();
+  const exclude = [(await api.vm('spared')).id];
+  expect(await api.call('GET /v1/backup-jobs')).toMatchObject([{ exclude, parallel: 1 }]);
+
+  work.write('main.tf', job('exclude = [holdfast_vm.it.id]', 'keep {\ndaily = 7\n}'));
+  await work.succeeds('apply');
+  await work.succeeds('state', 'rm', 'holdfast_backup_job.it');
+  expect(await work.fails('apply')).toContain('import it with the id all');
+  await work.succeeds('import', 'holdfast_backup_job.it', 'all');
+  await work.expectEmptyPlan();
+  await work.succeeds('destroy');
+  expect(await api.call('GET /v1/backup-jobs')).toEqual([]);
+});
+
 it('removes, adds and grows the disk that a label names', async () => {
   const work = await workspace('disks');
   const blocks =

@@ -93,6 +93,12 @@ const patterns: Readonly<Record<string, (a: string, b: string, c: string) => Sug
     admin('Resume it', () =>
       call('POST /v1/vms/:vm/backup-schedules/:schedule/resume', { vm, schedule }),
     ),
+  'backup job run *': (job) =>
+    admin('Run it now', () => call('POST /v1/backup-jobs/:job/run', { job })),
+  'backup job run * *': (job, vm) =>
+    admin('Run it now', () => call('POST /v1/vms/:vm/backup-jobs/:job/run', { vm, job })),
+  'backup job resume *': (job) =>
+    admin('Resume it', () => call('POST /v1/backup-jobs/:job/resume', { job })),
   'task cancel *': (id) =>
     operator('Cancel the task', () => call('POST /v1/tasks/:id/cancel', { id })),
   'ha arm': () => admin('Arm HA', () => call('POST /v1/ha/arm')),
@@ -127,7 +133,8 @@ const patterns: Readonly<Record<string, (a: string, b: string, c: string) => Sug
   'disk (list *|remove */*|move */* --to STORAGE)': (vm) => path`/vms/${vm}/hardware`,
   'snapshot (list *|remove * *|remove * SNAPSHOT)': (vm) => path`/vms/${vm}/snapshots`,
   'backup schedule (list|set) *': (vm) => path`/vms/${vm}/backups`,
-  'backup (list|schedule list|repository list|repository set *)': () => '/backups',
+  'backup (list|schedule list|job list|job show *|repository list|repository set *)': () =>
+    '/backups',
   'events --vm *': (vm) => path`/events?vm=${vm}`,
   'task list': () => '/tasks',
   'host (list|token)': () => '/hosts',

@@ -62,7 +62,7 @@ export const repositoryRoutes = {
   },
   'DELETE /v1/backup-repositories/:repository': {
     role: 'admin',
-    summary: 'Forget a repository that no schedule uses, with its key. Its backups stay.',
+    summary: 'Forget a repository that no schedule or job uses, with its key. Its backups stay.',
     params: RepositoryParamsSchema,
     reply: RepositorySavedSchema,
   },

@@ -30,6 +30,7 @@ export function monitoringHandlers(manager: Manager, app: App): Handlers<typeof 
           webhooks: manager.webhooks.list(),
           emails: manager.email.list(),
           schedules: manager.backupSchedules.own(),
+          jobs: manager.backupJobs.known(),
           backupAges: manager.backupAges(),
           standbys: manager.standbys.own(),
         },

@@ -9,6 +9,7 @@ import { eventTypes } from '../../../model/events.ts';
 import type { DiskIo } from '../../../model/monitoring/disk-io.ts';
 import { redundancyStates } from '../../../model/redundancy.ts';
 import { warningCodes } from '../../../model/warnings.ts';
+import type { BackupJobReply } from '../../../schema/backup/jobs.ts';
 import type { StandbyReply } from '../../../schema/standby/standbys.ts';
 import type { StorageReply } from '../../../schema/storage/ceph.ts';
 import type { DeviceView } from '../../../storage/api/storage.ts';
@@ -18,6 +19,7 @@ type Receiver = DeliveryStatus & { readonly name: string };
 export interface State extends Snapshot {
   readonly webhooks: readonly Receiver[];
   readonly emails: readonly Receiver[];
+  readonly jobs: readonly BackupJobReply[];
   /** Only those for which this host is on duty. */
   readonly schedules: readonly ScheduleInfo[];
   readonly backupAges: readonly VmAges[];
@@ -94,6 +96,7 @@ const perStorage = per<StorageReply>(['storage'], ({ storages }) =>
 const perSchedule = per<ScheduleInfo>(['vm', 'vm_id', 'schedule'], ({ schedules }) =>
   schedules.map((it) => [[it.vmName, it.vm, it.name], it]),
 );
+const perJob = per<BackupJobReply>(['backup_job'], ({ jobs }) => jobs.map((it) => [[it.name], it]));
 const perVmAges = per<VmAges>(['vm', 'vm_id'], ({ backupAges }) =>
   backupAges.map((it) => [[it.name, it.vm], it]),
 );
@@ -351,6 +354,16 @@ const backupMetrics: readonly StateMetric[] = [
     'backup_schedule_last_success_timestamp_seconds',
     "When the schedule's last good backup began, in Unix seconds.",
     ({ lastSuccessAt }) => seconds(lastSuccessAt),
+  ),
+  perJob('backup_job_paused', 'Whether the job is paused.', (it) => it.state === 'paused'),
+  perJob('backup_job_vms', 'The VMs that the job covers.', (it) => it.vms.length),
+  perJob(
+    'backup_job_failed_vms',
+    'The VMs whose last backup by the job has failed or was missed.',
+    ({ state, vms }) =>
+      state === 'paused'
+        ? 0
+        : vms.filter((it) => it.state === 'missed' || it.error !== null).length,
   ),
 ];
 

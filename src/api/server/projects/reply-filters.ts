@@ -1,8 +1,9 @@
 // Narrows replies to the caller's projects, before they are paged.
 
-import { backupWarnings } from '../../../manager/warnings/backups.ts';
+import { backupWarnings, jobWarnings } from '../../../manager/warnings/backups.ts';
 import { unreadableWarnings } from '../../../manager/warnings/unreadable.ts';
 import { vmWarnings } from '../../../manager/warnings/vms.ts';
+import type { BackupJobReply } from '../../../schema/backup/jobs.ts';
 import type { ClusterReply, HostReply } from '../../../schema/cluster/cluster.ts';
 import type { VmExplanationReply } from '../../../schema/monitoring/why.ts';
 import type { projectAccess } from '../../routes/access/project-access.ts';
@@ -12,7 +13,10 @@ import type { AnyHandler } from '../handlers.ts';
 import { type Scope, scopes } from './scope.ts';
 
 type Filter<Reply> = (reply: Reply, scope: Scope) => Reply | Promise<Reply>;
-type FilteredKey = (typeof projectAccess.list)[number] | 'GET /v1/vms/:vm/why';
+type FilteredKey =
+  | (typeof projectAccess.list)[number]
+  | 'GET /v1/vms/:vm/why'
+  | 'POST /v1/vms/:vm/backup-jobs/:job/run';
 
 const ofOwnVms = <Item extends { readonly vm: string }>(
   items: readonly Item[],
@@ -36,6 +40,8 @@ export const replyFilters: { [Key in FilteredKey]: Filter<ReplyOf<Key>> | null }
   'GET /v1/migrations': (all, scope) =>
     ofOwnVms(all, scope).map((one) => ({ ...one, error: one.error && scope.redact(one.error) })),
   'GET /v1/backup-schedules': ofOwnVms,
+  'GET /v1/backup-jobs': ownJobs,
+  'POST /v1/vms/:vm/backup-jobs/:job/run': ownPartOf,
   'GET /v1/availability': (report, scope) => ({ ...report, vms: ofOwnVms(report.vms, scope) }),
   'GET /v1/images': (all, scope) => all.filter(({ name }) => scope.allows('images', name)),
   'GET /v1/policies': (all, scope) =>
@@ -87,6 +93,18 @@ export function filtered(key: RouteKey, handler: AnyHandler): AnyHandler {
   };
 }
 
+/** Without what tells of other VMs. */
+function ownPartOf(job: BackupJobReply, scope: Scope): BackupJobReply {
+  const vms = ofOwnVms(job.vms, scope);
+  const hasFailed = vms.some(({ state, error }) => state === 'missed' || error !== null);
+  const state = job.state === 'failed' && !hasFailed ? 'ok' : job.state;
+  return { ...job, state, vms, exclude: [], excludedNames: [], lastRun: null };
+}
+
+function ownJobs(jobs: readonly BackupJobReply[], scope: Scope): BackupJobReply[] {
+  return jobs.map((job) => ownPartOf(job, scope)).filter(({ vms }) => vms.length > 0);
+}
+
 const ownVms = (scope: Scope) => scope.manager.vms().filter(({ spec }) => scope.has(spec.project));
 
 /** What a host offers to the caller's VMs, without what others use of it. */
@@ -123,6 +141,7 @@ async function ownStatus(whole: ClusterReply, scope: Scope): Promise<ClusterRepl
     text: scope.redact(one.text),
   }));
   const schedules = ofOwnVms(await scope.manager.backupSchedules.list(), scope);
+  const jobs = ownJobs(await scope.manager.backupJobs.list(), scope);
   return {
     cluster,
     answeredBy,
@@ -140,6 +159,7 @@ async function ownStatus(whole: ClusterReply, scope: Scope): Promise<ClusterRepl
       ),
       ...vmWarnings(vms, waiting),
       ...backupWarnings(schedules),
+      ...jobWarnings(jobs, true),
     ],
   };
 }

@@ -34,6 +34,7 @@ interface Checked {
   readonly route: Route;
   readonly params: Record<'vm' | 'id' | 'object' | 'image' | 'project' | 'backup', string> & {
     schedule?: string;
+    job?: string;
   };
   readonly input: Input;
 }
@@ -73,6 +74,12 @@ export const requestChecks: Record<
     assertImages(scope, input);
     assertRepositories(scope, input);
     if (input.backup !== undefined) await findBackup(scope, input, input.backup);
+    if (params.job !== undefined) {
+      const job = (await scope.manager.backupJobs.list(vm)).find(({ name }) => name === params.job);
+      if (job === undefined)
+        throw new HoldfastError('unknown-object', `No backup job ${params.job} covers this VM`);
+      assertRepositories(scope, job);
+    }
     if (params.schedule === undefined) return;
     const schedules = await scope.manager.backupSchedules.list(vm);
     assertRepositories(scope, schedules.find(({ name }) => name === params.schedule) ?? {});
@@ -201,7 +208,10 @@ function assertImages(scope: Scope, input: Input): void {
   }
 }
 
-function assertRepositories(scope: Scope, { repository, copyTo, keyFile, test }: Input): void {
+function assertRepositories(
+  scope: Scope,
+  { repository, copyTo, keyFile, test }: Omit<Input, 'vms'>,
+): void {
   if (keyFile !== undefined || repository?.includes('/')) throw forbidden('A repository at a path');
   // Its temporary VM is outside the quota.
   if (test !== undefined) throw forbidden('A schedule that tests its backups');

@@ -58,13 +58,13 @@ function backupTask(
       const made = await new BackupJob(context, order).run(task);
       const { id: backup, consistency, readBytes, storedBytes } = made;
       const details = { backup, schedule: order.schedule, consistency, readBytes, storedBytes };
-      if (order.reported !== 'success')
+      if (order.reported === undefined || order.reported === 'failure')
         emit('backup.created', createdText(made), { vm, name }, details);
       return made;
     },
     onFailure({ vm, name }, { order }, { code, message }) {
       const text = `The backup of VM ${name} to ${order.directory} failed: ${message}`;
-      if (order.reported !== 'failure')
+      if (order.reported === undefined || order.reported === 'success')
         emit('backup.failed', text, { vm, name }, { schedule: order.schedule, code });
     },
   };

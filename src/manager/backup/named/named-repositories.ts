@@ -16,6 +16,7 @@ import { assertNotFollowed } from '../../standby/records.ts';
 import { refused } from '../../vm/refused.ts';
 import { requireRepositories } from '../create/backup-job.ts';
 import type { ScheduleInfo } from '../schedules/api.ts';
+import { readJobs } from '../schedules/job-records.ts';
 import { scheduleInfos } from '../schedules/records.ts';
 import { openTarget } from '../target.ts';
 import { accessOf } from './definition.ts';
@@ -104,6 +105,14 @@ export class NamedRepositories {
       const todo = `Use the name there first: \`holdfast backup schedule set VM SCHEDULE --to ${name}\`.`;
       throw new HoldfastError('conflict', text, { todo });
     }
+    const job = readJobs(this.#context).find(
+      (one) => one.repositoryId === current.id && !isRepositoryName(one.settings.repository),
+    );
+    if (job !== undefined) {
+      const text = `Repository ${name} is used with a key file by backup job ${job.name}`;
+      const todo = `Use the name there first: \`holdfast backup job set ${job.name} --to ${name}\`.`;
+      throw new HoldfastError('conflict', text, { todo });
+    }
     const wanted = { ...current, key };
     await repositories.setKeys(current, [key, current.key]);
     await repositories.open(wanted, { create: false });
@@ -133,6 +142,14 @@ export class NamedRepositories {
     if (info.schedules.length > 0) {
       const text = `Repository ${name} is used by ${schedulesText(info.schedules)}`;
       const todo = 'Change or remove the schedules first: `holdfast backup schedule list`.';
+      throw new HoldfastError('conflict', text, { todo });
+    }
+    const job = readJobs(this.#context).find(({ settings: used }) =>
+      [used.repository, used.copyTo].includes(name),
+    );
+    if (job !== undefined) {
+      const todo = 'Change or remove the job first: `holdfast backup job list`.';
+      const text = `Repository ${name} is used by backup job ${job.name}`;
       throw new HoldfastError('conflict', text, { todo });
     }
     assertNotFollowed(this.#context, name);

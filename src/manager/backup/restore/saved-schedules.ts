@@ -1,7 +1,8 @@
 // A backup keeps its VM's schedules, and a restore brings them back paused: their repositories may not exist in this
-// cluster, and their paths come from an untrusted file.
+// cluster, and their paths come from an untrusted file. The jobs that covered the VM are saved with them, for a promotion.
 
 import type { BackupDetail } from '../../../model/backup/backup.ts';
+import { jobNameOf } from '../../../model/backup/job.ts';
 import {
   planFrom,
   type Schedule,
@@ -13,7 +14,8 @@ import { asHoldfastError } from '../../../model/errors.ts';
 import type { VmId } from '../../../model/ids.ts';
 import { labelRule } from '../../../model/names.ts';
 import type { ManagerContext } from '../../context/manager.ts';
-import { changeSchedule, readSchedules } from '../schedules/records.ts';
+import { jobSchedulesOf } from '../schedules/job-records.ts';
+import { changeSchedule, ownSchedules } from '../schedules/records.ts';
 
 type Definition = ScheduleSettings & Pick<Schedule, 'name' | 'repositoryId'>;
 
@@ -26,17 +28,27 @@ const progressKeys: Record<Exclude<keyof Schedule, keyof Definition>, true> = {
   lastSuccessAt: true,
   paused: true,
   checkedAt: true,
+  retry: true,
+  unsettledOn: true,
+  settledAt: true,
+  job: true,
 };
 
 export interface SavedSchedules {
   readonly valid: readonly Definition[];
+  /** The jobs among them, by the name that each has as a schedule. */
+  readonly jobs?: Readonly<Record<string, string>>;
   /** The VM had others, which the backup lacks or this release cannot read. */
   readonly isIncomplete: boolean;
 }
 
 /** For the key `backupSchedules` of a backup's definition. */
 export function schedulesToSave(context: ManagerContext, vm: VmId): object[] {
-  return readSchedules(context, [vm]).map(({ schedule }) =>
+  const own = ownSchedules(context, [vm]).map(({ schedule }) => schedule);
+  const jobs = jobSchedulesOf(context, vm).sort(
+    (a, b) => Number('paused' in a) - Number('paused' in b),
+  );
+  return [...own, ...jobs.slice(0, scheduleLimits.maxPerVm)].map((schedule) =>
     Object.fromEntries(Object.entries(schedule).filter(([key]) => !(key in progressKeys))),
   );
 }
@@ -54,31 +66,51 @@ export function validSchedules(
   saved: readonly unknown[],
   isSchedule: (settings: unknown) => boolean,
 ): SavedSchedules {
-  const valid = saved
-    .slice(0, scheduleLimits.maxPerVm)
+  const readable = saved
+    .slice(0, 2 * scheduleLimits.maxPerVm)
     .filter((one: unknown): one is Definition => {
       const { name, repositoryId, ...settings } = (one ?? {}) as Record<string, unknown>;
       return (
         typeof name === 'string' &&
-        labelRule.allows(name) &&
+        labelRule.allows(jobNameOf(name) ?? name) &&
         typeof repositoryId === 'string' &&
         isSchedule(settings)
       );
     });
-  return { valid, isIncomplete: valid.length < saved.length };
+  const taken = new Set(readable.map(({ name }) => name));
+  const jobs: Record<string, string> = {};
+  const valid = readable.map((one) => {
+    const job = jobNameOf(one.name);
+    if (job === null) return one;
+    let name = job;
+    for (let count = 2; taken.has(name); count += 1) name = `${job.slice(0, 50)}-${count}`;
+    taken.add(name);
+    jobs[name] = job;
+    return { ...one, name };
+  });
+  return { valid, jobs, isIncomplete: valid.length < saved.length };
 }
 
 /** Returns the notes for the user. It never rejects, because the VM exists by now. */
 export async function restoreSchedules(
   context: ManagerContext,
   { vm, name }: { readonly vm: VmId; readonly name: string },
-  { valid, isIncomplete }: SavedSchedules,
+  { valid, jobs = {}, isIncomplete }: SavedSchedules,
 ): Promise<string[]> {
   const setAgain = `set it again with \`holdfast backup schedule set ${name}\``;
   const notes = isIncomplete
     ? [`It had a backup schedule that cannot be restored; ${setAgain}`]
     : [];
+  const covering = jobSchedulesOf(context, vm).flatMap(({ job }) => job?.name ?? []);
+  notes.push(...covering.map((job) => `Backup job ${job} covers it`));
   for (const schedule of valid) {
+    const job = Object.hasOwn(jobs, schedule.name) ? jobs[schedule.name] : undefined;
+    if (job !== undefined) {
+      const former = `Backup job ${job} (${schedule.calendar}, to ${schedule.repository})`;
+      if (!covering.includes(job))
+        notes.push(`${former} covered the original, but does not cover it`);
+      continue;
+    }
     const subject = `Its backup schedule ${schedule.name} (${schedule.calendar}, to ${schedule.repository})`;
     try {
       context.upgrade.require('A paused backup schedule');

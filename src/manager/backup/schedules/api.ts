@@ -5,7 +5,10 @@ import type { VmId } from '../../../model/ids.ts';
 import type { BackupAges } from '../../../schema/backup/ages.ts';
 import type { BackupScheduleBody } from '../../../schema/backup/schedules.ts';
 
-export type ScheduleInfo = Omit<Schedule, 'plannedAt' | 'missedAt'> & {
+export type ScheduleInfo = Omit<
+  Schedule,
+  'plannedAt' | 'missedAt' | 'job' | 'retry' | 'unsettledOn' | 'settledAt'
+> & {
   readonly vm: VmId;
   readonly vmName: string;
   readonly state: ScheduleState;

@@ -26,6 +26,7 @@ interface Subject {
   readonly backup: string;
   /** Its success is no event. */
   readonly isRoutine: boolean;
+  readonly emit: ScheduleContext['emit'];
   readonly isStopped: () => boolean;
 }
 
@@ -51,8 +52,8 @@ export class ScheduledCopies {
 
   /** Also makes the copies that earlier runs have missed. Resolves with the id of the new backup's copy, if it has made one. */
   async run(subject: Subject): Promise<string | undefined> {
-    const { backupCopies, emit } = this.#context;
-    const { view, schedule, to } = subject;
+    const { backupCopies } = this.#context;
+    const { view, schedule, to, emit } = subject;
     this.#queue.push(subject);
     try {
       const order = await this.#orderInTurn(subject).catch((error: unknown) => {

@@ -11,11 +11,24 @@ import type { ScheduleContext } from './context.ts';
 
 type Subject = Pick<VmView, 'dataHosts'> & { readonly lock: Pick<VmView['lock'], 'holder'> };
 
-/** Returns a test for many VMs. The host on duty is the holder of the lock if that is in reach. Otherwise it is the first
- * host that is in service, and of those one with the VM's data. */
-export function onDutyHere(context: Omit<HostContext, 'repositories'>): (view: Subject) => boolean {
-  const { self, storage, ha, runner, isWitness } = context;
-  if (runner.hasLeft) return () => false;
+type DutyContext = Omit<HostContext, 'repositories'>;
+
+/** Returns a test for many VMs. */
+export function onDutyHere(context: DutyContext): (view: Subject) => boolean {
+  const hostFor = hostsOnDuty(context);
+  return (view) => hostFor(view) === context.self;
+}
+
+/** The host that limits the backups of jobs, and ends their runs. Each side of a partition has one. */
+export function coordinatorOf(context: DutyContext): HostId | undefined {
+  return hostsOnDuty(context)({ lock: { holder: null }, dataHosts: [] });
+}
+
+/** The host on duty is the holder of the lock if that is in reach. Otherwise it is the first host that is in service, and
+ * of those one with the VM's data. */
+function hostsOnDuty(context: DutyContext): (view: Subject) => HostId | undefined {
+  const { storage, ha, runner, isWitness } = context;
+  if (runner.hasLeft) return () => undefined;
   const usable = storage
     .hosts()
     .filter(({ host, reachable, store }) => reachable && store !== 'failed' && !isWitness(host))
@@ -24,11 +37,10 @@ export function onDutyHere(context: Omit<HostContext, 'repositories'>): (view: S
   const draining = ha.hosts().flatMap(({ host, drain }) => (drain === undefined ? [] : host));
   const inService = usable.filter((host) => !draining.includes(host));
   const candidates = inService.length > 0 ? inService : usable;
-  const hostFor = ({ lock, dataHosts }: Subject): HostId | undefined =>
+  return ({ lock, dataHosts }) =>
     usable.find((host) => host === lock.holder) ??
     candidates.find((host) => dataHosts.includes(host)) ??
     candidates[0];
-  return (view) => hostFor(view) === self;
 }
 
 /** Completes "... because"; null if there is no obstacle. */

@@ -1,18 +1,30 @@
 // Reads and changes the backup schedules in the VMs' records.
 
+import { jobNameOf } from '../../../model/backup/job.ts';
 import { type Schedule, schedulesKey, stateOf } from '../../../model/backup/schedule.ts';
 import type { VmId } from '../../../model/ids.ts';
 import type { JsonValue } from '../../../model/json.ts';
 import type { VmView } from '../../../storage/api/storage.ts';
 import { changeValue, type RecordsContext, readValues } from '../metadata.ts';
 import type { ScheduleInfo } from './api.ts';
+import { type CoveredVms, changeProgress, readCovered } from './job-records.ts';
 
 export interface VmSchedule {
   readonly vm: VmId;
   readonly schedule: Schedule;
 }
 
+/** With one for each job that covers the VM. */
 export function readSchedules(context: RecordsContext, vms?: readonly VmId[]): VmSchedule[] {
+  return withJobs(ownSchedules(context, vms), readCovered(context, vms));
+}
+
+export function withJobs(own: readonly VmSchedule[], jobs: readonly CoveredVms[]): VmSchedule[] {
+  return [...own, ...jobs.flatMap(({ members }) => members)];
+}
+
+/** Without those of jobs. */
+export function ownSchedules(context: RecordsContext, vms?: readonly VmId[]): VmSchedule[] {
   return readValues(context, schedulesKey, vms).flatMap(({ vm, value }) =>
     listIn(value).map((schedule) => ({ vm, schedule })),
   );
@@ -33,6 +45,8 @@ export function changeSchedule(
   name: string,
   edit: (current: Schedule | null, all: readonly Schedule[]) => Schedule | null,
 ): Promise<boolean> {
+  const job = jobNameOf(name);
+  if (job !== null) return changeProgress(context, vm, job, (current) => edit(current, []));
   return changeValue(context, vm, schedulesKey, (value) => {
     const all = listIn(value);
     const current = all.find((it) => it.name === name) ?? null;
@@ -47,7 +61,7 @@ export function scheduleInfos(
   context: RecordsContext,
   isWanted: (view: VmView) => boolean = () => true,
 ): ScheduleInfo[] {
-  return readSchedules(context).flatMap(({ vm, schedule }) => {
+  return ownSchedules(context).flatMap(({ vm, schedule }) => {
     const view = context.storage.vm(vm);
     return view !== null && isWanted(view) ? infoOf(view, schedule, context.clock.wallTime()) : [];
   });

@@ -1,9 +1,11 @@
 // One claimed run of a schedule: the backup, its result in the record, and then the checks, copies and pruning.
 
 import type { RepositoryAddress, Retention } from '../../../model/backup/backup.ts';
+import { isSummarised, settled } from '../../../model/backup/job.ts';
 import { expiredBackups } from '../../../model/backup/retention.ts';
 import {
   finished,
+  isSameRun,
   type RunResult,
   runInSamePeriod,
   type Schedule,
@@ -11,9 +13,11 @@ import {
 } from '../../../model/backup/schedule.ts';
 import { parseCalendar } from '../../../model/calendar/calendar.ts';
 import { asHoldfastError, HoldfastError, isError } from '../../../model/errors.ts';
+import type { Emit } from '../../../model/events.ts';
 import { pause } from '../../../ports/clock.ts';
 import type { VmView } from '../../../storage/api/storage.ts';
 import { requireRepositories } from '../create/backup-job.ts';
+import type { BackupOrder } from '../order.ts';
 import { readStatuses } from '../status.ts';
 import type { ScheduledChecks } from './checks.ts';
 import type { MadeBackup, ScheduleContext } from './context.ts';
@@ -36,29 +40,61 @@ export interface Run {
 
 /** Never rejects. */
 export async function carryOut(context: ScheduleContext, run: Run): Promise<void> {
+  if (run.schedule.job === undefined) return attempt(context, run);
+  const emit: Emit = (...event) => {
+    if (!isLeftToSummary(context, run)) context.emit(...event);
+  };
+  await attempt({ ...context, emit }, run);
+  await persist(context, run, (it) =>
+    it.unsettledOn !== undefined && it.running === null && isSameRun(it.last, run.claim)
+      ? settled(it, context.clock.wallTime())
+      : it,
+  );
+}
+
+/** An attempt that outlasts the run of its job has events of its own, unless its VM is gone. */
+function isLeftToSummary(context: ScheduleContext, run: Run): boolean {
+  if (context.storage.vm(run.view.vm)?.lifecycle !== 'ready') return true;
+  const current = currentOf(context, run);
+  return current !== undefined && isSummarised(current, run.claim.startedAt);
+}
+
+function currentOf(context: ScheduleContext, { view, schedule }: Run): Schedule | undefined {
+  const all = readSchedules(context, [view.vm]);
+  return all.find((it) => it.schedule.name === schedule.name)?.schedule;
+}
+
+function reportedOf({ schedule, claim }: Run): BackupOrder['reported'] {
+  if (isSummarised(schedule, claim.startedAt)) return 'both';
+  const recent = runInSamePeriod(schedule, claim, periodMinutes.event);
+  if (recent === null) return undefined;
+  return recent.backup === null ? 'failure' : 'success';
+}
+
+async function attempt(context: ScheduleContext, run: Run): Promise<void> {
   const { view, schedule, claim } = run;
   const { name, repository: directory, repositoryId, keyFile = null } = schedule;
   // What a failed run has left may be what fills the repository.
   if (schedule.last?.backup === null) await cleanUp(context, addressOf(schedule));
   if (run.isStopped()) return;
+  const reported = reportedOf(run);
   let made: MadeBackup;
   try {
     const order = { vm: view.vm, directory, repositoryId, keyFile, schedule: name, user: null };
-    const recent = runInSamePeriod(schedule, claim, periodMinutes.event);
-    const reported = recent?.backup === null ? 'failure' : 'success';
     made = await context
-      .runBackup(recent === null ? order : { ...order, reported })
+      .runBackup(reported === undefined ? order : { ...order, reported })
       .done.finally(run.onBackupEnded);
   } catch (error) {
-    return record(context, run, { ...claim, backup: null, error: asHoldfastError(error).message });
+    const { code, message } = asHoldfastError(error);
+    const text = `The backup of VM ${view.name} to ${directory} failed: ${message}`;
+    if (reported === 'both') context.emit('backup.failed', text, view, { schedule: name, code });
+    return record(context, run, { ...claim, backup: null, error: message });
   }
   const backup = made.id;
   await record(context, run, { ...claim, backup, error: null });
   const errors: string[] = [];
   for (const [what, step] of Object.entries(followUps(context, run, made))) {
-    const current = readSchedules(context, [view.vm]).find(
-      (it) => it.schedule.name === name,
-    )?.schedule;
+    const current = currentOf(context, run);
     if (current?.repositoryId !== repositoryId || current.paused !== undefined || run.isStopped())
       return;
     try {
@@ -86,8 +122,16 @@ function followUps(
     async Copying(schedule) {
       if (schedule.copyTo === undefined) return;
       const [from, to] = [addressOf(schedule), { path: schedule.copyTo }];
-      const isRoutine = runInSamePeriod(run.schedule, run.claim, periodMinutes.event) !== null;
-      copy = await run.copies.run({ ...run, schedule, from, to, backup: made.id, isRoutine });
+      const isRoutine = reportedOf(run) !== undefined;
+      copy = await run.copies.run({
+        ...run,
+        emit: context.emit,
+        schedule,
+        from,
+        to,
+        backup: made.id,
+        isRoutine,
+      });
       copiedTo = to.path;
     },
     async 'Pruning the copies'({ copyTo: path, keep, copyKeep = keep }) {
@@ -106,11 +150,19 @@ function addressOf({ repository: path, repositoryId: id, keyFile }: Schedule): R
   return { path, id, ...(keyFile === undefined ? {} : { keyFile }) };
 }
 
-async function record(context: ScheduleContext, run: Run, result: RunResult): Promise<void> {
+function record(context: ScheduleContext, run: Run, result: RunResult): Promise<void> {
+  return persist(context, run, (it) => finished(it, result));
+}
+
+async function persist(
+  context: ScheduleContext,
+  run: Run,
+  edit: (current: Schedule) => Schedule,
+): Promise<void> {
   const { view, schedule } = run;
   while (!run.isStopped() && context.storage.vm(view.vm) !== null) {
     try {
-      await changeSchedule(context, view.vm, schedule.name, (it) => it && finished(it, result));
+      await changeSchedule(context, view.vm, schedule.name, (it) => it && edit(it));
       return;
     } catch (error) {
       if (isError(error, 'unknown-vm')) return;

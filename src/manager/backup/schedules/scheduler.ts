@@ -1,6 +1,7 @@
 // Starts the backups that are due, and reports those that are missed or were interrupted. Each host has one scheduler,
-// which has no timer while the cluster has no schedule. See docs/internals/protocols/backup-schedules.md.
+// which has no timer while the cluster has no schedule and no job. See docs/internals/protocols/backup-schedules.md.
 
+import { isSummarised, settled } from '../../../model/backup/job.ts';
 import {
   claimed,
   finished,
@@ -23,7 +24,10 @@ import { ScheduledChecks } from './checks.ts';
 import type { ScheduleContext } from './context.ts';
 import { ScheduledCopies } from './copies.ts';
 import { obstacleOf, onDutyHere } from './duty.ts';
-import { changeSchedule, readSchedules, type VmSchedule } from './records.ts';
+import { readCovered } from './job-records.ts';
+import { JobSlots } from './job-slots.ts';
+import type { JobSummaries } from './job-summaries.ts';
+import { changeSchedule, ownSchedules, type VmSchedule, withJobs } from './records.ts';
 import { carryOut } from './run.ts';
 
 /** The wall clock may step, so it is polled. */
@@ -40,6 +44,8 @@ export class Scheduler {
   readonly #context: ScheduleContext;
   readonly #copies: ScheduledCopies;
   readonly #checks: ScheduledChecks;
+  readonly #slots: JobSlots;
+  readonly #summaries: JobSummaries;
   /** VMs of which this host is changing the schedules or making a backup. */
   readonly #busy = new Set<VmId>();
   /** Those that count against `backupsAtOnce`. One that only waits to record its result must not hold up others. */
@@ -52,16 +58,22 @@ export class Scheduler {
   #isWaking = false;
   #isStopped = false;
 
-  constructor(context: ScheduleContext) {
+  constructor(context: ScheduleContext, summaries: JobSummaries) {
     this.#context = context;
     this.#copies = new ScheduledCopies(context);
     this.#checks = new ScheduledChecks(context);
+    this.#slots = new JobSlots(context, () => this.#wake());
+    this.#summaries = summaries;
   }
 
   start(): void {
     const context = this.#context;
     context.storage.watchMetadata(scheduleService, () => this.#wake());
-    if (readSchedules(context).length > 0) this.#wake();
+    const hasJobs = (): boolean => context.settings.all('backupJob').size > 0;
+    context.settings.onChange(() => {
+      if (hasJobs()) this.#wake();
+    });
+    if (hasJobs() || ownSchedules(context).length > 0) this.#wake();
     context.onStop(() => {
       this.#isStopped = true;
       this.#timer?.cancel();
@@ -78,18 +90,19 @@ export class Scheduler {
   #poll(): void {
     const { clock, upSinceMs, upgrade } = this.#context;
     this.#isWaking = false;
-    const all = readSchedules(this.#context);
-    if (all.length === 0) return;
+    const jobs = readCovered(this.#context);
+    const all = withJobs(ownSchedules(this.#context), jobs);
+    if (all.length === 0 && jobs.length === 0) return;
     this.#timer = clock.after(pollIntervalMs, () => this.#poll());
-    if (upgrade.has('A backup schedule') && clock.now() - upSinceMs() >= settleMs) this.#visit(all);
+    if (!upgrade.has('A backup schedule') || clock.now() - upSinceMs() < settleMs) return;
+    this.#visit(all);
+    this.#summaries.visit(jobs);
   }
 
   #visit(all: readonly VmSchedule[]): void {
     const { storage, clock, log } = this.#context;
     const now = clock.wallTime();
-    const pending = all
-      .filter(({ schedule: it }) => isDue(it, now) || it.running || wasPlannedByFastClock(it, now))
-      .sort((a, b) => a.schedule.nextAt - b.schedule.nextAt);
+    const pending = all.filter(({ schedule }) => needsStep(schedule, now)).sort(inTurn);
     const foreignBefore = this.#foreignSinceMs;
     this.#foreignSinceMs = new Map();
     if (pending.length === 0) return;
@@ -113,20 +126,43 @@ export class Scheduler {
       return;
     }
     const obstacle = this.#obstacle(view, schedule);
-    const missed = unreportedMiss(schedule, now);
+    const missed = schedule.job ? null : unreportedMiss(schedule, now);
     if (missed !== null) return this.#reportMiss(view, schedule, missed, obstacle);
-    if (running === null) return obstacle === null ? this.#claimAndRun(view, schedule) : undefined;
+    if (running === null) {
+      if (schedule.unsettledOn !== undefined) return this.#settleAbandoned(view, schedule, foreign);
+      if (obstacle !== null || !this.#hasSlot(view, schedule)) return;
+      return this.#claimAndRun(view, schedule);
+    }
     if (running.host !== self) {
-      const key = `${view.vm} ${running.host} ${running.startedAt}`;
-      const sinceMs = foreign.get(key) ?? clock.now();
-      this.#foreignSinceMs.set(key, sinceMs);
-      if (clock.now() - sinceMs < interruptedAfterMs) return;
+      if (!this.#hasOutlasted(view, running, foreign)) return;
     } else if (this.#busy.has(view.vm)) {
       return;
     } else if (isSameRun(this.#unconfirmed.get(keyOf(view, schedule)) ?? null, running)) {
       return this.#occupy(view, () => this.#run(view, schedule, running));
     }
     return this.#reportInterruption(view, schedule, running);
+  }
+
+  #hasOutlasted({ vm }: VmView, run: ScheduledRun, foreign: Map<string, number>): boolean {
+    const nowMs = this.#context.clock.now();
+    const key = `${vm} ${run.host} ${run.startedAt}`;
+    const sinceMs = foreign.get(key) ?? nowMs;
+    this.#foreignSinceMs.set(key, sinceMs);
+    return nowMs - sinceMs >= interruptedAfterMs;
+  }
+
+  /** The backup of a job has its result, but its host has not reported the end of the steps after it. */
+  async #settleAbandoned(view: VmView, schedule: Schedule, foreign: Map<string, number>) {
+    const { self, clock } = this.#context;
+    const { last } = schedule;
+    const isForeign = last !== null && last.host !== self;
+    if (isForeign ? !this.#hasOutlasted(view, last, foreign) : this.#busy.has(view.vm)) return;
+    await this.#replace(view, schedule, settled(schedule, clock.wallTime()));
+  }
+
+  #hasSlot({ vm }: VmView, { job, nextAt: dueAt, last }: Schedule): boolean {
+    const request = { host: this.#context.self, vm, dueAt, lastAt: last?.startedAt ?? null };
+    return job === undefined || this.#slots.has({ job: job.name, ...request });
   }
 
   #obstacle(view: VmView, { running }: Schedule): string | null {
@@ -169,6 +205,7 @@ export class Scheduler {
 
   async #run(view: VmView, schedule: Schedule, claim: ScheduledRun): Promise<void> {
     this.#unconfirmed.delete(keyOf(view, schedule));
+    if (schedule.job) this.#slots.claimed(schedule.job.name, view.vm);
     if (this.#isStopped) return;
     await carryOut(this.#context, {
       view,
@@ -193,10 +230,26 @@ export class Scheduler {
   async #reportInterruption(view: VmView, schedule: Schedule, run: ScheduledRun): Promise<void> {
     const error = `It was interrupted on ${run.host}`;
     const result = { ...run, backup: null, error };
-    if (!(await this.#replace(view, schedule, finished(schedule, result)))) return;
+    const ended = finished(schedule, result);
+    const next = schedule.job ? settled(ended, this.#context.clock.wallTime()) : ended;
+    if (!(await this.#replace(view, schedule, next)) || isSummarised(schedule, run.startedAt))
+      return;
     const text = `The backup of VM ${view.name} by schedule ${schedule.name} was interrupted on ${run.host}`;
     this.#context.emit('backup.failed', text, view, { schedule: schedule.name });
   }
+}
+
+const needsStep = (schedule: Schedule, now: number): boolean =>
+  isDue(schedule, now) ||
+  schedule.running !== null ||
+  schedule.unsettledOn !== undefined ||
+  wasPlannedByFastClock(schedule, now);
+
+/** Of those with the same due time, the schedules of single VMs go first, and jobs take turns. */
+function inTurn(a: VmSchedule, b: VmSchedule): number {
+  const rank = ({ vm, schedule }: VmSchedule): string => (schedule.job ? vm : '');
+  const tie = Number(rank(a) > rank(b)) - Number(rank(a) < rank(b));
+  return a.schedule.nextAt - b.schedule.nextAt || tie;
 }
 
 const keyOf = ({ vm }: VmView, { name }: Schedule): string => `${vm} ${name}`;

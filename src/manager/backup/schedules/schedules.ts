@@ -1,41 +1,37 @@
 // `backup schedule set|list|run|remove`. Any host that reaches the VM's record can change its schedules.
 
-import {
-  planFrom,
-  type Schedule,
-  type ScheduleSettings,
-  scheduleLimits,
-} from '../../../model/backup/schedule.ts';
-import { parseCalendar } from '../../../model/calendar/calendar.ts';
+import { planFrom, type Schedule, scheduleLimits } from '../../../model/backup/schedule.ts';
 import { HoldfastError } from '../../../model/errors.ts';
-import { labelRule } from '../../../model/names.ts';
 import type { BackupScheduleBody } from '../../../schema/backup/schedules.ts';
 import type { VmView } from '../../../storage/api/storage.ts';
 import type { Forwarding } from '../../forward/forwarding.ts';
 import { assertAccessible } from '../../vm/in-use.ts';
-import { refused } from '../../vm/refused.ts';
-import { requireRepositories } from '../create/backup-job.ts';
-import { openTarget } from '../target.ts';
 import type { BackupSchedules, ScheduleInfo } from './api.ts';
 import type { ScheduleContext } from './context.ts';
-import { checkCopySettings } from './copies.ts';
 import { onDutyHere } from './duty.ts';
-import { changeSchedule, infoOf, readSchedules, scheduleInfos } from './records.ts';
+import { JobSummaries } from './job-summaries.ts';
+import { BackupJobs } from './jobs.ts';
+import { changeSchedule, infoOf, ownSchedules, scheduleInfos } from './records.ts';
 import { Scheduler } from './scheduler.ts';
+import { checkSettings, openRepository } from './settings.ts';
 
-/** So that the results of all runs still fit into one metadata value. */
-const maxPathBytes = 2048;
-
-export function createSchedules(context: ScheduleContext, { routed }: Forwarding): BackupSchedules {
-  new Scheduler(context).start();
+export function createScheduling(
+  context: ScheduleContext,
+  { routed }: Forwarding,
+): { readonly backupSchedules: BackupSchedules; readonly backupJobs: BackupJobs } {
+  const summaries = new JobSummaries(context);
+  new Scheduler(context, summaries).start();
   const schedules = new Schedules(context);
   return {
-    list: (vm) => schedules.list(vm),
-    own: () => scheduleInfos(context, onDutyHere(context)),
-    set: routed('setSchedule', schedules.set.bind(schedules)),
-    run: routed('runSchedule', schedules.run.bind(schedules)),
-    setPaused: routed('pauseSchedule', schedules.setPaused.bind(schedules)),
-    remove: routed('removeSchedule', schedules.remove.bind(schedules)),
+    backupSchedules: {
+      list: (vm) => schedules.list(vm),
+      own: () => scheduleInfos(context, onDutyHere(context)),
+      set: routed('setSchedule', schedules.set.bind(schedules)),
+      run: routed('runSchedule', schedules.run.bind(schedules)),
+      setPaused: routed('pauseSchedule', schedules.setPaused.bind(schedules)),
+      remove: routed('removeSchedule', schedules.remove.bind(schedules)),
+    },
+    backupJobs: new BackupJobs(context, summaries),
   };
 }
 
@@ -57,24 +53,14 @@ class Schedules {
   }
 
   async set(nameOrId: string, name: string, request: BackupScheduleBody): Promise<ScheduleInfo> {
-    const { clock, emit, upgrade } = this.#context;
+    const { clock, emit } = this.#context;
     const { newRepository, ...settings } = request;
-    assertValid(name, settings);
-    const copyId = checkCopySettings(this.#context, settings);
-    for (const check of [settings.verify, settings.test]) {
-      if (check === undefined) continue;
-      parseCalendar(check);
-      upgrade.require('A schedule that verifies or tests');
-    }
+    checkSettings(this.#context, name, settings);
     const view = await this.#find(nameOrId);
     assertAccessible(view);
     assertRoom(view, name, this.#of(view));
-    const { repository: path, keyFile, calendar } = settings;
-    const at = { path, ...(keyFile === undefined ? {} : { keyFile }) };
-    const repositories = requireRepositories(this.#context);
-    const { id: repositoryId } = await openTarget(this.#context, repositories, at, newRepository);
-    if (copyId === repositoryId)
-      throw refused('copyTo', `it is the same repository as ${path}`, '');
+    const { repository: path, calendar } = settings;
+    const repositoryId = await openRepository(this.#context, settings, newRepository);
     const info = await this.#change(view, name, (current, all) => {
       assertRoom(view, name, all);
       const { running = null, last = null, paused } = current ?? {};
@@ -158,7 +144,7 @@ class Schedules {
   }
 
   #of({ vm }: VmView): Schedule[] {
-    return readSchedules(this.#context, [vm]).map(({ schedule }) => schedule);
+    return ownSchedules(this.#context, [vm]).map(({ schedule }) => schedule);
   }
 
   #info(view: VmView, schedule: Schedule): ScheduleInfo {
@@ -166,20 +152,10 @@ class Schedules {
   }
 }
 
-function assertValid(name: string, { calendar, repository, keyFile, keep }: ScheduleSettings) {
-  if (!labelRule.allows(name)) throw refused('name', `expected ${labelRule.syntax}`);
-  parseCalendar(calendar);
-  if (keep !== undefined && Object.keys(keep).length === 0) {
-    throw refused('keep', 'it has no rule; leave it out to keep all backups');
-  }
-  if (new TextEncoder().encode(JSON.stringify([repository, keyFile])).length > maxPathBytes) {
-    throw refused('repository', `with the key file, the paths exceed ${maxPathBytes} bytes`);
-  }
-}
-
+/** A promotion may have given the VM more, for the jobs that had covered it. */
 function assertRoom(view: VmView, name: string, all: readonly Schedule[]): void {
   const { maxPerVm } = scheduleLimits;
-  if (all.filter((it) => it.name !== name).length < maxPerVm) return;
+  if (all.length < maxPerVm || all.some((it) => it.name === name)) return;
   const text = `VM ${view.name} has ${maxPerVm} backup schedules, which is the limit`;
   const todo = `Change or remove one: \`holdfast backup schedule list ${view.name}\`.`;
   throw new HoldfastError('no-capacity', text, { todo });

@@ -9,7 +9,8 @@ import {
   type SavedSchedules,
   validSchedules,
 } from '../../backup/restore/saved-schedules.ts';
-import { changeSchedule, readSchedules } from '../../backup/schedules/records.ts';
+import { jobSchedulesOf } from '../../backup/schedules/job-records.ts';
+import { changeSchedule, ownSchedules } from '../../backup/schedules/records.ts';
 import type { ManagerContext } from '../../context/manager.ts';
 import { namedAddress } from './ownership.ts';
 
@@ -31,8 +32,8 @@ function standInFor(
   return { name: fallback.name, calendar: first.calendar, ...(keep && { keep }) };
 }
 
-/** A VM that has run here before keeps its own schedules, and gets one more if none of them writes to the repository.
- * Returns notes for the user. */
+/** A VM that has run here before keeps its own schedules and jobs, and gets one more if none of them writes to the
+ * repository. Returns notes for the user. */
 export async function takeOverSchedules(
   context: ManagerContext,
   view: VmView,
@@ -40,7 +41,8 @@ export async function takeOverSchedules(
   isSchedule: IsSchedule,
 ): Promise<string[]> {
   const now = context.clock.wallTime();
-  const own = readSchedules(context, [view.vm]);
+  const jobs = jobSchedulesOf(context, view.vm).filter(({ last }) => last !== null);
+  const own = [...ownSchedules(context, [view.vm]), ...jobs.map((schedule) => ({ schedule }))];
   for (const { schedule } of own)
     await changeSchedule(
       context,

@@ -43,6 +43,7 @@ async function scrape(): Promise<string> {
   await cluster.addCeph();
   await runVm('web', 'host-2', { affinity: { hosts: [hostId('host-1')], required: false } });
   await manager.backupSchedules.set('web', 'nightly', { calendar: 'daily', repository: '/backup' });
+  await manager.backupJobs.set('all', { calendar: 'daily', repository: '/backup' });
   await manager.createBackup('web', { repository: '/backup' }, null);
   await cluster.until(() => manager.vm('web').backups?.lastGoodAt !== null, 60_000);
   await crash('host-2');
@@ -72,6 +73,7 @@ it('serves metrics that follow the conventions of Prometheus', async () => {
       'holdfast_vms{state="running"} 1',
       'holdfast_vms{state="paused"} 0',
       'holdfast_backup_schedule_failed{vm="web",vm_id="ID",schedule="nightly"} 0',
+      'holdfast_backup_job_vms{backup_job="all"} 1',
       'holdfast_recovery_duration_seconds_bucket{le="2.5"} 0',
       'holdfast_recovery_duration_seconds_bucket{le="7.5"} 1',
     ]),

@@ -42,6 +42,9 @@ async function furnish({ manager, addVm, runVm, ended, cluster }: World) {
     repository: 'nas',
     calendar: 'daily',
   });
+  const job = { repository: 'nas', calendar: 'daily' };
+  await manager.backupJobs.set('secret-job', { ...job, project });
+  await manager.backupJobs.set('all', { ...job, exclude: ['secret-unowned'] });
   await manager.policies.create('secret-policy', { failuresToTolerate: 1, stripes: 2 });
   const image = await manager.images.begin({
     name: 'secret-image',
@@ -169,9 +172,9 @@ it('finds no access to another project and no trace of it, unless a check is rem
     expect.soft(leaks, `without ${name}`).not.toEqual([]);
     mend();
   }
-  // `why` names other VMs only while memory is short: members.test.ts has that case.
+  // `why` names other VMs only while memory is short, and `run` needs a job: members.test.ts has those cases.
   for (const [name, filter] of Object.entries(replyFilters)) {
-    if (filter !== null && !name.endsWith('/why'))
+    if (filter !== null && !/\/(why|run)$/.test(name))
       await plant(replyFilters, name, null, ({ key }) => key === name);
   }
   await plant(

@@ -46,6 +46,16 @@ it('lets a member create, back up and restore VMs, within what the project allow
       .soft((await ann(route.replace(' ', ' /v1/vms/web'), body)).body.message)
       .toContain(message);
   }
+  await manager.backupJobs.set('near', { repository, calendar: 'daily', exclude: ['secret-db'] });
+  await manager.backupJobs.set('path', { repository: '/shared/nas', calendar: 'daily' });
+  expect((await ann('POST /v1/vms/web/backup-jobs/path/run')).status).toBe(403);
+  expect((await ann('POST /v1/backup-jobs/near/run')).status).toBe(403);
+  expect((await ann('POST /v1/vms/web/backup-jobs/near/run')).body).toMatchObject({
+    vms: [{ vmName: 'web', state: 'waiting' }],
+    exclude: [],
+    excludedNames: [],
+  });
+  for (const job of ['near', 'path']) await cluster.wait(manager.backupJobs.remove(job));
   async function result(route: string, body: object) {
     const begun = await ann(route, body);
     expect(begun).toMatchObject({ status: 202 });

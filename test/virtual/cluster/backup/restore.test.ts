@@ -188,6 +188,22 @@ it('restores a cluster past a failure, with rules and paused schedules, and then
   await expect(outcomes()).rejects.toThrow('several clusters');
 });
 
+it('gives a restored VM no schedule for its job, and does not exclude it like its original', async () => {
+  const { cluster, manager, done, create, backUp } = await started();
+  await create('web');
+  const job = { calendar: '02:30', repository };
+  for (const name of ['kept', 'gone']) await cluster.wait(manager.backupJobs.set(name, job));
+  const backup = await backUp('web');
+  await cluster.wait(manager.backupJobs.remove('gone'));
+  await cluster.wait(manager.backupJobs.set('kept', { ...job, exclude: ['web'] }));
+  await cluster.wait(manager.removeVm('web'));
+  const result = JSON.stringify(await done(manager.restores.all({ repository }, checks, null)));
+  expect(result).toContain(backup);
+  expect(result).toMatch(/job kept covers it.*job gone .* does not cover it/);
+  expect(await cluster.wait(manager.backupSchedules.list('web'))).toEqual([]);
+  expect(await cluster.wait(manager.backupJobs.list('web'))).toMatchObject([{ name: 'kept' }]);
+});
+
 it('points out the VMs that may not be wanted back', async () => {
   const { cluster, manager, saved, done, create, backUp } = await started();
   for (const name of ['old', 'web']) {

@@ -29,6 +29,10 @@ export class ScheduledCluster {
   backupMs = 500;
   missingDisks: string[] = [];
   failing: 'backup' | 'prune' | null = null;
+  /** The ids of VMs whose backups fail. */
+  failingVms: string[] = [];
+  mostAtOnce = 0;
+  #atOnce = 0;
 
   constructor(hosts = 3) {
     const parts = ({ name }: { name: string }, clock: Clock) => ({
@@ -91,8 +95,11 @@ export class ScheduledCluster {
     const backUp = async ({ vm, schedule }: BackupOrder) => {
       const id = `b${this.begun.push(host)}`;
       const createdAt = clock.wallTime();
+      this.#atOnce += 1;
+      this.mostAtOnce = Math.max(this.mostAtOnce, this.#atOnce);
       await pause(clock, this.backupMs);
-      if (this.failing === 'backup') throw failure;
+      this.#atOnce -= 1;
+      if (this.failing === 'backup' || this.failingVms.includes(vm)) throw failure;
       this.backups.push({ id, vm, schedule, createdAt, damaged: false } as unknown as Backup);
       this.backups.sort((a, b) => a.createdAt - b.createdAt);
       return { id, missingDisks: this.missingDisks };

@@ -1,4 +1,4 @@
-// Schedules, running tasks and a repository: for the whole cluster as a page, and for one VM as its tab.
+// Jobs, schedules, running tasks and a repository: for the whole cluster as a page, and for one VM as its tab.
 
 import './backups.css';
 import { Archive } from 'lucide-preact';
@@ -13,6 +13,7 @@ import { CancelTask, TaskState } from '../../components/task-state.tsx';
 import { BackUpDialog } from './backup-dialogs.tsx';
 import { shownRepository, useNamedRepositories } from './chosen-repository.ts';
 import { Coverage, VmCoverage } from './coverage.tsx';
+import { Jobs, JobsOfVm, useJobs } from './jobs/jobs.tsx';
 import { NamedRepositories } from './named/named-repositories.tsx';
 import { Repository } from './repository.tsx';
 import { Schedules } from './schedules.tsx';
@@ -34,27 +35,38 @@ const useSchedules = (vm?: string) =>
   useResource('GET /v1/backup-schedules', { query: { vm }, everyMs: 3000 });
 
 export function BackupsPage() {
+  const jobs = useJobs();
+  const own = useSchedules();
+  const plans = jobs.data &&
+    own.data && [
+      ...jobs.data
+        .filter(({ state }) => state !== 'paused')
+        .flatMap(({ name, vms }) => vms.map(({ vm }) => ({ vm, name: `job ${name}` }))),
+      ...own.data.filter(({ paused }) => paused === undefined),
+    ];
   return (
     <Page title="Backups">
       <BackupTasks />
       <Loaded resource={useNamedRepositories()}>
         {(named) => <NamedRepositories named={named} />}
       </Loaded>
-      <Loaded resource={useSchedules()}>
+      <Loaded resource={jobs}>{(all) => <Jobs jobs={all} />}</Loaded>
+      <Loaded resource={own}>
         {(schedules) => (
           <>
             <Schedules schedules={schedules} />
-            <Repository at={shownRepository(schedules)} />
+            <Repository at={shownRepository([...schedules, ...(jobs.data ?? [])])} />
           </>
         )}
       </Loaded>
-      <Coverage />
+      <Coverage plans={plans} />
     </Page>
   );
 }
 
 export function BackupsTab({ vm }: { vm: VmReply }) {
   const [isBackingUp, setBackingUp] = useState(false);
+  const jobs = useJobs(vm.id).data ?? [];
   useNamedRepositories(); // for `shownRepository`
   const backUp = (
     <Button variant="primary" icon={Archive} needs="backups" onClick={() => setBackingUp(true)}>
@@ -65,12 +77,13 @@ export function BackupsTab({ vm }: { vm: VmReply }) {
     <>
       <BackupTasks vm={vm} />
       <VmCoverage vm={vm} />
+      <JobsOfVm jobs={jobs} />
       <Loaded resource={useSchedules(vm.id)}>
         {(schedules) => {
-          const at = shownRepository(schedules);
+          const at = shownRepository([...schedules, ...jobs]);
           return (
             <>
-              <Schedules vm={vm} schedules={schedules} />
+              <Schedules vm={vm} schedules={schedules} hasJob={jobs.length > 0} />
               <Repository vm={vm} at={at} more={backUp} />
               {isBackingUp && <BackUpDialog vm={vm} at={at} onClose={() => setBackingUp(false)} />}
             </>

@@ -3,7 +3,7 @@
 import { signal } from '@preact/signals';
 import { useEffect } from 'preact/hooks';
 import type { RepositoryReply } from '../../../../src/schema/backup/repositories.ts';
-import type { BackupScheduleReply } from '../../../../src/schema/backup/schedules.ts';
+import type { BackupScheduleBody } from '../../../../src/schema/backup/schedules.ts';
 import { type Resource, useResource } from '../../api/resource.ts';
 import { type RepositoryForm, repositoryFormOf } from './backup-values.ts';
 
@@ -47,7 +47,7 @@ export function forgetRepository(name: string): void {
 }
 
 /** What the user has chosen since the page was loaded, else that of a schedule, an earlier choice or the first name. */
-export function shownRepository(schedules: readonly BackupScheduleReply[]): RepositoryForm {
+export function shownRepository(schedules: readonly BackupScheduleBody[]): RepositoryForm {
   const named = (lastNamed.value ?? []).map(({ name }) => ({ repository: name }));
   const earlier = remembered();
   const isValid =

@@ -20,14 +20,23 @@ const columns: readonly Column<VmReply>[] = [
   { header: 'Last tested backup', cell: (vm) => <LastTested vm={vm} /> },
 ];
 
-export function Coverage() {
+/** `plans`: the names of the jobs and schedules that are not paused, each with its VM. */
+export function Coverage({
+  plans,
+}: {
+  plans?: readonly { vm: string; name: string }[] | undefined;
+}) {
+  const namesOf = ({ id, spec }: VmReply): string => {
+    if (plans === undefined || spec.standby) return '–';
+    return plans.flatMap(({ vm, name }) => (vm === id ? name : [])).join(', ') || 'Nothing';
+  };
   return (
     <Card flush title="Longest without a backup">
       <Loaded resource={useResource('GET /v1/vms', { everyMs: 10_000 })}>
         {(vms) => (
           <Table
             label="Ages"
-            columns={columns}
+            columns={[...columns, { header: 'Backed up by', secondary: true, cell: namesOf }]}
             rows={[...vms].sort((a, b) => rank(a) - rank(b)).slice(0, maxRows)}
             rowKey={({ id }) => id}
             empty={<EmptyState icon={Archive} title="No VMs" />}

@@ -10,11 +10,10 @@ import { Button } from '../../components/button.tsx';
 import { Card } from '../../components/card.tsx';
 import { confirm, Dialog } from '../../components/dialog.tsx';
 import { binder, TextField } from '../../components/fields.tsx';
-import { EmptyState, Notice, Sentence } from '../../components/states.tsx';
+import { EmptyState, Notice } from '../../components/states.tsx';
 import { type Column, Table } from '../../components/table.tsx';
 import { toast } from '../../components/toast.tsx';
 import { formatTime } from '../../format.ts';
-import { KeepFields, RepositoryFields } from './backup-fields.tsx';
 import {
   keepText,
   repositoryFormOf,
@@ -22,18 +21,36 @@ import {
   scheduleFormOf,
   scheduleRequest,
 } from './backup-values.ts';
-import { chooseRepository, shownRepository } from './chosen-repository.ts';
-import { CopyFields } from './copy/copy-fields.tsx';
+import { chooseRepository } from './chosen-repository.ts';
 import { useNewRepository } from './new-repository.tsx';
+import { defaultSchedule, ScheduleFields } from './schedule-fields.tsx';
 
-const states: Readonly<Record<Schedule['state'], readonly [string, Tone]>> = {
+const states: Readonly<Record<Schedule['state'] | 'waiting', readonly [string, Tone]>> = {
   new: ['Not run yet', 'neutral'],
   ok: ['OK', 'good'],
+  waiting: ['Waiting', 'neutral'],
   running: ['Running', 'info'],
   failed: ['Failed', 'danger'],
   paused: ['Paused', 'warning'],
   missed: ['Missed', 'danger'],
 };
+
+export function StateBadge({ state }: { state: keyof typeof states }) {
+  return <Badge tone={states[state][1]}>{states[state][0]}</Badge>;
+}
+
+export function RepositoryLink({ at }: { at: Pick<Schedule, 'repository' | 'keyFile'> }) {
+  return (
+    <button
+      type="button"
+      class="backup-link"
+      title="Show its backups"
+      onClick={() => chooseRepository(repositoryFormOf(at))}
+    >
+      {at.repository}
+    </button>
+  );
+}
 
 interface Edit {
   readonly vm: string;
@@ -67,36 +84,12 @@ function ScheduleDialog({ edit, onClose }: { edit: Edit; onClose: () => void }) 
       onClose={onClose}
     >
       {taken && <TextField label="Name" required {...bind('name')} />}
-      <TextField
-        label="Calendar"
-        hint={
-          <Sentence text="Such as `hourly`, `02:30`, `Sat 22:00` or `Mon..Fri 21:00 Europe/Berlin`. Without a zone, times are UTC." />
-        }
-        required
-        {...bind('calendar')}
+      <ScheduleFields
+        noun="schedule"
+        value={form}
+        onChange={setForm}
+        afterRepository={fresh.field}
       />
-      <RepositoryFields isTarget value={form} onChange={setForm} />
-      {fresh.field}
-      <KeepFields {...bind('keep')} />
-      <p class="muted">
-        After each good backup, the schedule removes those of its own that no count keeps. Without a
-        count, all stay.
-      </p>
-      <div class="grid backup-placement">
-        <TextField
-          label="Verify"
-          placeholder="Never"
-          hint="How often to read and check the data, such as weekly."
-          {...bind('verify')}
-        />
-        <TextField
-          label="Test"
-          placeholder="Never"
-          hint="How often to boot the new backup, such as monthly. It needs the guest agent."
-          {...bind('test')}
-        />
-      </div>
-      <CopyFields value={form} onChange={setForm} />
     </Dialog>
   );
 }
@@ -167,7 +160,7 @@ const factColumns: readonly Column<Schedule>[] = [
     sortBy: ({ state }) => state,
     cell: ({ state, paused }) => (
       <>
-        <Badge tone={states[state][1]}>{states[state][0]}</Badge>
+        <StateBadge state={state} />
         {paused && <p class="muted">{paused}</p>}
       </>
     ),
@@ -188,16 +181,7 @@ const factColumns: readonly Column<Schedule>[] = [
   {
     header: 'Repository',
     secondary: true,
-    cell: (schedule) => (
-      <button
-        type="button"
-        class="backup-link"
-        title="Show its backups"
-        onClick={() => chooseRepository(repositoryFormOf(schedule))}
-      >
-        {schedule.repository}
-      </button>
-    ),
+    cell: (schedule) => <RepositoryLink at={schedule} />,
   },
 ];
 
@@ -220,17 +204,18 @@ function Failures({ schedules }: { schedules: readonly Schedule[] }) {
 
 function newSchedule(vm: VmReply, schedules: readonly Schedule[]): Edit {
   const taken = schedules.map(({ name }) => name);
-  const form = scheduleFormOf({
-    name: taken.length === 0 ? 'default' : '',
-    calendar: `02:00 ${Intl.DateTimeFormat().resolvedOptions().timeZone}`,
-    ...shownRepository(schedules),
-    keep: { daily: 7, weekly: 4 },
-  });
+  const form = scheduleFormOf(defaultSchedule(taken.length === 0 ? 'default' : '', schedules));
   return { vm: vm.id, vmName: vm.name, form, taken };
 }
 
 /** Without `vm`, the schedules are those of all VMs. */
-export function Schedules({ vm, schedules }: { vm?: VmReply; schedules: readonly Schedule[] }) {
+export function Schedules(props: {
+  vm?: VmReply;
+  schedules: readonly Schedule[];
+  hasJob?: boolean;
+}) {
+  const { vm, schedules, hasJob } = props;
+  const absence = hasJob ? 'is backed up only by jobs' : 'is not backed up automatically';
   const [edit, setEdit] = useState<Edit | null>(null);
   const columns: readonly Column<Schedule>[] = [
     ...(vm ? [] : [vmColumn]),
@@ -251,7 +236,7 @@ export function Schedules({ vm, schedules }: { vm?: VmReply; schedules: readonly
         rowKey={(one) => `${one.vm} ${one.name}`}
         empty={
           <EmptyState icon={CalendarClock} title="No schedules">
-            {vm ? `${vm.name} is not backed up automatically.` : "Add one on a VM's Backups tab."}
+            {vm ? `${vm.name} ${absence}.` : "Add one on a VM's Backups tab."}
           </EmptyState>
         }
       />

@@ -1,0 +1,74 @@
+// Backup jobs as text.
+
+import { selectionText, summaryText } from '../../model/backup/job-run.ts';
+import { utcText } from '../../model/calendar/local-time.ts';
+import type { BackupJobReply } from '../../schema/backup/jobs.ts';
+import type { Io } from '../shell/io.ts';
+import { columns, pairs } from '../shell/tables.ts';
+import { inline } from '../shell/terminal.ts';
+import { checksText, copiesText, keepText, stateText } from './schedule-text.ts';
+
+const nextText = ({ state, nextAt }: BackupJobReply): string =>
+  state === 'paused' ? '-' : utcText(nextAt);
+
+export function jobSetText(job: BackupJobReply): string {
+  const { name, repository, keep, vms, exclude } = job;
+  if (job.state === 'paused')
+    return `Backup job ${name} is paused. To resume it: \`holdfast backup job resume ${name}\`.\n`;
+  const counts = `${vms.length} now${exclude.length === 0 ? '' : `, ${exclude.length} excluded`}`;
+  return `Backup job ${name} backs up ${selectionText(job)} (${counts}) to ${inline(repository)}, and keeps ${keepText(keep)}. Next run: ${nextText(job)}.\n`;
+}
+
+export function jobTable(io: Io, jobs: readonly BackupJobReply[], vm?: string): string {
+  if (jobs.length === 0 && vm !== undefined) return `No backup job covers VM ${vm}.\n`;
+  if (jobs.length === 0)
+    return 'There are no backup jobs. Add one with `holdfast backup job set`.\n';
+  return columns(
+    io,
+    ['NAME', 'COVERS', 'VMS', 'CALENDAR', 'KEEP', 'STATE', 'LAST RUN', 'NEXT RUN', 'REPOSITORY'],
+    jobs.map((job) => [
+      job.name,
+      selectionText(job),
+      String(job.vms.length),
+      inline(job.calendar),
+      keepText(job.keep),
+      stateText(io, job.state),
+      job.lastRun === null ? '-' : summaryText(job.lastRun),
+      nextText(job),
+      inline(job.repository),
+    ]),
+  );
+}
+
+export function jobText(io: Io, job: BackupJobReply): string {
+  const { lastRun, exclude, excludedNames } = job;
+  const excluded = exclude.map((id, at) => excludedNames[at] ?? `${id} (removed)`);
+  const facts = pairs(io, [
+    ['Job', job.name],
+    ['State', stateText(io, job.state)],
+    ['Covers', selectionText(job)],
+    ['Excludes', excluded.join(', ') || '-'],
+    ['Calendar', inline(job.calendar)],
+    ['Repository', inline(job.repository)],
+    ['Keeps', keepText(job.keep)],
+    ['Copies', copiesText(job)],
+    ['Checks', checksText(job) || '-'],
+    ['Parallel', String(job.parallel)],
+    ['Retries', String(job.retries)],
+    ['Last run', lastRun === null ? '-' : `${utcText(lastRun.dueAt)}: ${summaryText(lastRun)}`],
+    ['Next run', nextText(job)],
+  ]);
+  if (job.vms.length === 0) return `${facts}\nIt covers no VM.\n`;
+  const table = columns(
+    io,
+    ['VM', 'STATE', 'LAST BACKUP', 'NEXT BACKUP', 'ERROR'],
+    job.vms.map(({ vmName, state, lastSuccessAt, nextAt, error }) => [
+      vmName,
+      stateText(io, state),
+      lastSuccessAt === null ? '-' : utcText(lastSuccessAt),
+      state === 'paused' ? '-' : utcText(nextAt),
+      inline(error ?? '-'),
+    ]),
+  );
+  return `${facts}\n${table}`;
+}

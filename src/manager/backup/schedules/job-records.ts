@@ -1,0 +1,139 @@
+// Reads backup jobs from the cluster's settings, and their progress from the VMs' records.
+
+import {
+  type Job,
+  type JobProgress,
+  jobOf,
+  progressKeyOf,
+  progressOf,
+  scheduleOf,
+  selects,
+} from '../../../model/backup/job.ts';
+import { isRunOpen, type JobMember } from '../../../model/backup/job-run.ts';
+import { type Schedule, stateOf } from '../../../model/backup/schedule.ts';
+import type { HostId, VmId } from '../../../model/ids.ts';
+import { sameJson } from '../../../model/json.ts';
+import { isVmRecord } from '../../../model/names.ts';
+import type { BackupJobReply, JobVmReply } from '../../../schema/backup/jobs.ts';
+import type { VmView } from '../../../storage/api/storage.ts';
+import { sortedByName } from '../../name-order.ts';
+import { temporaryMarks } from '../../temporary/mark.ts';
+import { changeValue, type RecordsContext, readValues } from '../metadata.ts';
+
+export interface CoveredVms {
+  readonly job: Job;
+  readonly members: readonly JobMember[];
+}
+
+export function readJob({ settings }: RecordsContext, name: string): Job | null {
+  const stored = settings.get('backupJob', name);
+  return stored && jobOf(name, stored, settings.get('backupJobRuns', name));
+}
+
+export function readJobs(context: RecordsContext): Job[] {
+  const names = [...context.settings.all('backupJob').keys()].sort();
+  return names.flatMap((name) => readJob(context, name) ?? []);
+}
+
+/** Each job with the VMs that it covers, of these or of all. */
+export function readCovered(
+  context: RecordsContext,
+  vms?: readonly VmId[],
+  jobs: readonly Job[] = readJobs(context),
+): CoveredVms[] {
+  if (jobs.length === 0) return [];
+  const { storage, clock } = context;
+  const now = clock.wallTime();
+  const temporary = temporaryMarks(storage, vms);
+  const views = (vms?.flatMap((vm) => storage.vm(vm) ?? []) ?? storage.vms()).filter(
+    ({ vm, name, lifecycle }) => lifecycle === 'ready' && isVmRecord(name) && !temporary.has(vm),
+  );
+  const reachable = new Set(storage.hosts().flatMap((it) => (it.reachable ? it.host : [])));
+  return jobs.map((job) => {
+    const values = readValues(context, progressKeyOf(job.name), vms);
+    const stored = new Map(values.map(({ vm, value }) => [vm, value as JobProgress]));
+    const members = views
+      .filter(({ vm, spec }) => spec.standby === undefined && selects(job, vm, spec))
+      .map((view) =>
+        memberOf(view, scheduleOf(job, view.vm, stored.get(view.vm) ?? null, now), reachable),
+      );
+    return { job, members };
+  });
+}
+
+/** Also of a standby VM, which a demotion or a promotion still or already takes for an ordinary one. */
+export function jobSchedulesOf(context: RecordsContext, vm: VmId): Schedule[] {
+  const spec = context.storage.vm(vm)?.spec;
+  return readJobs(context).flatMap((job) => {
+    if (spec === undefined || !selects(job, vm, spec)) return [];
+    const stored = readValues(context, progressKeyOf(job.name), [vm])[0]?.value ?? null;
+    return scheduleOf(job, vm, stored as JobProgress | null, context.clock.wallTime());
+  });
+}
+
+function memberOf(view: VmView, schedule: Schedule, reachable: ReadonlySet<HostId>): JobMember {
+  const { vm, name, accessible } = view;
+  const { unsettledOn } = schedule;
+  const isActive = accessible.accessible && unsettledOn !== undefined && reachable.has(unsettledOn);
+  return { vm, name, schedule, isActive, problem: accessible.accessible ? null : accessible.text };
+}
+
+/** As `changeSchedule`. It also works for a VM that has left the job during its backup. */
+export function changeProgress(
+  context: RecordsContext,
+  vm: VmId,
+  name: string,
+  edit: (current: Schedule) => Schedule | null,
+): Promise<boolean> {
+  return changeValue(context, vm, progressKeyOf(name), (value) => {
+    const job = readJob(context, name);
+    if (job === null) return value;
+    const current = scheduleOf(job, vm, value as JobProgress | null, context.clock.wallTime());
+    const edited = edit(current);
+    return edited === null || sameJson(edited, current) ? value : progressOf(job, edited);
+  });
+}
+
+export function jobInfo(context: RecordsContext, { job, members }: CoveredVms): BackupJobReply {
+  const { name, settings, repositoryId, tag, project, exclude, parallel, retries } = job;
+  const now = context.clock.wallTime();
+  const vms = sortedByName(members).map((member) => vmInfo(member, now));
+  const isOpen = isRunOpen(job, now);
+  return {
+    name,
+    ...settings,
+    repositoryId,
+    ...(tag === undefined ? {} : { tag }),
+    ...(project === undefined ? {} : { project }),
+    exclude,
+    excludedNames: exclude.map((vm) => context.storage.vm(vm)?.name ?? null),
+    parallel,
+    retries,
+    state: job.isPaused ? 'paused' : isOpen ? 'running' : restingState(job, vms),
+    nextAt: isOpen ? job.followingAt : job.plan.nextAt,
+    lastRun: job.last,
+    vms,
+  };
+}
+
+function restingState({ last }: Job, vms: readonly JobVmReply[]): BackupJobReply['state'] {
+  if (vms.some(({ state, error }) => state === 'missed' || error !== null)) return 'failed';
+  return last === null ? 'new' : 'ok';
+}
+
+function vmInfo({ vm, name, schedule }: JobMember, now: number): JobVmReply {
+  const { nextAt, last, lastSuccessAt } = schedule;
+  const state = stateOf(schedule, now);
+  const isWaiting = nextAt <= now && (state === 'new' || state === 'ok' || state === 'failed');
+  return {
+    vm,
+    vmName: name,
+    state: isWaiting ? 'waiting' : state,
+    nextAt,
+    lastSuccessAt,
+    error: last?.error ?? null,
+  };
+}
+
+export const jobInfos = (context: RecordsContext): BackupJobReply[] =>
+  readCovered(context).map((covered) => jobInfo(context, covered));

@@ -1,0 +1,190 @@
+// `backup job set|list|run|pause|resume|remove`. A job is a cluster setting, so any host can change it.
+
+import {
+  type Job,
+  type JobPlan,
+  jobLimits,
+  progressKeyOf,
+  type StoredJob,
+} from '../../../model/backup/job.ts';
+import { selectionText } from '../../../model/backup/job-run.ts';
+import {
+  nextAfter,
+  type ScheduleSettings,
+  scheduleService,
+} from '../../../model/backup/schedule.ts';
+import { HoldfastError } from '../../../model/errors.ts';
+import type { VmId } from '../../../model/ids.ts';
+import { unknownProject } from '../../../model/settings/projects.ts';
+import type { BackupJobBody, BackupJobReply, JobSavedReply } from '../../../schema/backup/jobs.ts';
+import { assertAccessible } from '../../vm/in-use.ts';
+import type { ScheduleContext } from './context.ts';
+import {
+  type CoveredVms,
+  changeProgress,
+  jobInfo,
+  jobInfos,
+  readCovered,
+  readJob,
+} from './job-records.ts';
+import type { JobSummaries } from './job-summaries.ts';
+import { checkSettings, openRepository } from './settings.ts';
+
+export class BackupJobs {
+  readonly #context: ScheduleContext;
+  readonly #summaries: JobSummaries;
+
+  constructor(context: ScheduleContext, summaries: JobSummaries) {
+    this.#context = context;
+    this.#summaries = summaries;
+  }
+
+  /** With a VM: the jobs that cover it, each with that VM alone. */
+  async list(nameOrId?: string): Promise<BackupJobReply[]> {
+    const context = this.#context;
+    await context.storage.caughtUp();
+    if (nameOrId === undefined) return jobInfos(context);
+    return readCovered(context, [context.views.find(nameOrId).vm])
+      .filter(({ members }) => members.length > 0)
+      .map((covered) => jobInfo(context, covered));
+  }
+
+  /** For the metrics, which do not wait for other hosts. */
+  known(): BackupJobReply[] {
+    return jobInfos(this.#context);
+  }
+
+  /** Creates or replaces the job. */
+  async set(name: string, request: BackupJobBody): Promise<JobSavedReply> {
+    const context = this.#context;
+    const { defaultParallel, defaultRetries } = jobLimits;
+    const { newRepository, tag, project, exclude: excluded = [], ...rest } = request;
+    const { parallel = defaultParallel, retries = defaultRetries, ...settings } = rest;
+    context.upgrade.require('A backup job');
+    checkSettings(context, name, settings);
+    await context.storage.caughtUp();
+    if (project !== undefined && context.settings.get('project', project) === null)
+      throw unknownProject(project);
+    const exclude = this.#idsOf(excluded, context.settings.get('backupJob', name));
+    this.#assertRoom(name);
+    const repositoryId = await openRepository(context, settings, newRepository);
+    const current = context.settings.get('backupJob', name);
+    const job = {
+      id: current?.id ?? context.random.id(),
+      settings,
+      repositoryId,
+      ...(tag === undefined ? {} : { tag }),
+      ...(project === undefined ? {} : { project }),
+      exclude,
+      parallel,
+      retries,
+      isPaused: current?.isPaused ?? false,
+      plan: current?.settings.calendar === settings.calendar ? current.plan : this.#plan(settings),
+    };
+    const saved = await this.#save(name, job);
+    const text = `Backup job ${name} backs up ${selectionText(job)} to ${settings.repository}: ${settings.calendar}`;
+    context.emit('backup.jobSet', text, undefined, { job: name });
+    return saved;
+  }
+
+  /** Begins a run for all its VMs. One that is under way ends. */
+  async run(name: string): Promise<JobSavedReply> {
+    const job = this.#active(name);
+    const plan = this.#plan(job.settings);
+    return this.#save(name, { ...job, plan: { ...plan, nextAt: plan.plannedAt } });
+  }
+
+  /** Makes the backup of one VM due now. The reply has that VM alone. */
+  async runVm(nameOrId: string, name: string): Promise<BackupJobReply> {
+    const context = this.#context;
+    await context.storage.caughtUp();
+    const view = context.views.find(nameOrId);
+    this.#active(name);
+    if (this.#covered(name, [view.vm]).members.length === 0) {
+      throw new HoldfastError('conflict', `Backup job ${name} does not cover VM ${view.name}`, {
+        todo: `\`holdfast backup job show ${name}\` lists its VMs.`,
+      });
+    }
+    assertAccessible(view);
+    const now = context.clock.wallTime();
+    await changeProgress(context, view.vm, name, (it) =>
+      it.nextAt <= now ? it : { ...it, nextAt: now, plannedAt: now },
+    );
+    return jobInfo(context, this.#covered(name, [view.vm]));
+  }
+
+  /** Backups that have begun go on, but prune nothing. Runs that fall into the pause are not made up for. */
+  async setPaused(name: string, isPaused: boolean): Promise<JobSavedReply> {
+    const job = this.#stored(name);
+    const plan = job.isPaused === isPaused ? job.plan : this.#plan(job.settings);
+    const saved = await this.#save(name, { ...job, isPaused, plan });
+    const text = `Backup job ${name} was ${isPaused ? 'paused' : 'resumed'}`;
+    this.#context.emit('backup.jobSet', text, undefined, { job: name });
+    return saved;
+  }
+
+  /** Its backups stay. So does its progress in the record of an inaccessible VM, where it has no effect. */
+  async remove(name: string): Promise<JobSavedReply> {
+    const { settings, storage, emit } = this.#context;
+    const covered = this.#covered(name);
+    const write = await settings.set('backupJob', null, name);
+    await this.#summaries.cutShort(covered);
+    emit('backup.jobRemoved', `Backup job ${name} was removed`, undefined, { job: name });
+    await settings.set('backupJobRuns', null, name);
+    const removal = { service: scheduleService, key: progressKeyOf(name), value: null };
+    const { values } = storage.getMetadata(removal.service, removal.key);
+    await storage.setAllMetadata(values.map(({ vm }) => ({ vm, ...removal, condition: {} })));
+    return { ...jobInfo(this.#context, covered), ...write };
+  }
+
+  async #save(name: string, job: StoredJob): Promise<JobSavedReply> {
+    const { settings } = this.#context;
+    const planBefore = settings.get('backupJob', name)?.plan ?? job.plan;
+    const replaced = planBefore.id === job.plan.id ? null : this.#covered(name);
+    const write = await settings.set('backupJob', job, name);
+    if (replaced !== null) await this.#summaries.cutShort(replaced);
+    return { ...jobInfo(this.#context, this.#covered(name)), ...write };
+  }
+
+  #plan(settings: ScheduleSettings): JobPlan {
+    const { random, clock } = this.#context;
+    const now = clock.wallTime();
+    return { id: random.id(), nextAt: nextAfter(settings, now), plannedAt: now };
+  }
+
+  /** An id that is excluded already stays valid after its VM was removed. */
+  #idsOf(namesOrIds: readonly string[], current: StoredJob | null): VmId[] {
+    const { storage, views } = this.#context;
+    const isKept = (vm: VmId): boolean => current?.exclude.includes(vm) || storage.wasRemoved(vm);
+    const ids = namesOrIds.map((one) => (isKept(one as VmId) ? (one as VmId) : views.find(one).vm));
+    return [...new Set(ids)];
+  }
+
+  #assertRoom(name: string): void {
+    const all = this.#context.settings.all('backupJob');
+    if (all.has(name) || all.size < jobLimits.maxJobs) return;
+    const text = `A cluster has at most ${jobLimits.maxJobs} backup jobs`;
+    throw new HoldfastError('no-capacity', text, { todo: 'Remove one first.' });
+  }
+
+  #stored(name: string): StoredJob {
+    const job = this.#context.settings.get('backupJob', name);
+    if (job !== null) return job;
+    throw new HoldfastError('unknown-object', `There is no backup job ${name}`, {
+      todo: 'Run `holdfast backup job list` to see the names.',
+    });
+  }
+
+  #active(name: string): StoredJob {
+    const job = this.#stored(name);
+    if (!job.isPaused) return job;
+    throw new HoldfastError('conflict', `Backup job ${name} is paused`, {
+      todo: `Resume it first: \`holdfast backup job resume ${name}\`.`,
+    });
+  }
+
+  #covered(name: string, vms?: readonly VmId[]): CoveredVms {
+    this.#stored(name);
+    return readCovered(this.#context, vms, [readJob(this.#context, name) as Job])[0] as CoveredVms;
+  }
+}

@@ -1,0 +1,141 @@
+// The dialog that adds or changes a backup job.
+
+import { X } from 'lucide-preact';
+import { useState } from 'preact/hooks';
+import { jobLimits } from '../../../../../src/model/backup/job.ts';
+import type { BackupJobReply } from '../../../../../src/schema/backup/jobs.ts';
+import { call } from '../../../api/client.ts';
+import { useResource } from '../../../api/resource.ts';
+import { Button } from '../../../components/button.tsx';
+import { Dialog } from '../../../components/dialog.tsx';
+import { binder, SelectField, TextField } from '../../../components/fields.tsx';
+import { toast } from '../../../components/toast.tsx';
+import { formatTime } from '../../../format.ts';
+import { type ScheduleForm, scheduleFormOf, scheduleRequest } from '../backup-values.ts';
+import { chooseRepository } from '../chosen-repository.ts';
+import { useNewRepository } from '../new-repository.tsx';
+import { defaultSchedule, ScheduleFields } from '../schedule-fields.tsx';
+
+type JobForm = ScheduleForm & {
+  /** Empty: any. */
+  readonly tag: string;
+  readonly project: string;
+  readonly exclude: readonly string[];
+  readonly parallel: string;
+  readonly retries: string;
+};
+
+function formOf(job: BackupJobReply | null, all: readonly BackupJobReply[]): JobForm {
+  return {
+    ...scheduleFormOf(job ?? defaultSchedule(all.length === 0 ? 'nightly' : '', all)),
+    tag: job?.tag ?? '',
+    project: job?.project ?? '',
+    exclude: job?.exclude ?? [],
+    parallel: String(job?.parallel ?? jobLimits.defaultParallel),
+    retries: String(job?.retries ?? jobLimits.defaultRetries),
+  };
+}
+
+function Exclusions(props: {
+  value: readonly string[];
+  onChange: (value: readonly string[]) => void;
+}) {
+  const { value, onChange } = props;
+  const vms = useResource('GET /v1/vms', {}).data;
+  const others = (vms ?? []).filter(({ id }) => !value.includes(id));
+  const nameOf = (vm: string): string => vms?.find(({ id }) => id === vm)?.name ?? 'A removed VM';
+  return (
+    <>
+      <SelectField
+        label="Exclude"
+        options={[
+          { value: '', label: 'Choose a VM…' },
+          ...others.map(({ id, name }) => ({ value: id, label: name })),
+        ]}
+        value=""
+        onChange={(vm) => onChange(vm === '' ? value : [...value, vm])}
+      />
+      {vms && value.length > 0 && (
+        <div class="row">
+          {value.map((vm) => (
+            <Button
+              key={vm}
+              icon={X}
+              label={`Include ${nameOf(vm)}`}
+              onClick={() => onChange(value.filter((one) => one !== vm))}
+            >
+              {nameOf(vm)}
+            </Button>
+          ))}
+        </div>
+      )}
+    </>
+  );
+}
+
+/** Without `job`, it adds one. */
+export function JobDialog(props: {
+  job: BackupJobReply | null;
+  all: readonly BackupJobReply[];
+  onClose: () => void;
+}) {
+  const { job, all, onClose } = props;
+  const [form, setForm] = useState(formOf(job, all));
+  const [taken] = useState(job === null ? all.map(({ name }) => name) : []);
+  const bind = binder(form, setForm);
+  const fresh = useNewRepository();
+  const projects = useResource('GET /v1/projects', {}).data?.map(({ name }) => name) ?? [];
+  const choices = [...new Set(['', ...projects, form.project])];
+  async function save(): Promise<void> {
+    const { name, project, exclude } = form;
+    const tag = form.tag.trim();
+    const limits = { parallel: Number(form.parallel), retries: Number(form.retries) };
+    const selection = { ...(tag && { tag }), ...(project && { project }), exclude };
+    const { vms, state, nextAt } = await call('PUT /v1/backup-jobs/:job', {
+      job: name,
+      body: { ...scheduleRequest(form), ...selection, ...limits, ...fresh.keys },
+    }).catch(fresh.onError);
+    chooseRepository(form);
+    const next = state === 'paused' ? 'It is paused' : `Next run: ${formatTime(nextAt)}`;
+    toast(`Saved job ${name}, which covers ${vms.length} of the VMs. ${next}`);
+  }
+  const count = { type: 'number', required: true } as const;
+  return (
+    <Dialog
+      title={job ? `Edit backup job ${job.name}` : 'Add a backup job'}
+      disabledReason={taken.includes(form.name) ? 'There is a job of this name.' : null}
+      onSubmit={save}
+      onClose={onClose}
+    >
+      {job === null && <TextField label="Name" required {...bind('name')} />}
+      <div class="grid backup-placement">
+        <TextField label="Only VMs with the tag" placeholder="Any" {...bind('tag')} />
+        {choices.length > 1 && (
+          <SelectField
+            label="Only VMs of the project"
+            options={choices.map((value) => ({ value, label: value || 'Any' }))}
+            {...bind('project')}
+          />
+        )}
+      </div>
+      <Exclusions {...bind('exclude')} />
+      <ScheduleFields noun="job" value={form} onChange={setForm} afterRepository={fresh.field} />
+      <div class="grid backup-placement">
+        <TextField
+          label="Backups at a time"
+          {...count}
+          min={1}
+          max={jobLimits.maxParallel}
+          {...bind('parallel')}
+        />
+        <TextField
+          label="Retries"
+          {...count}
+          min={0}
+          max={jobLimits.maxRetries}
+          {...bind('retries')}
+        />
+      </div>
+    </Dialog>
+  );
+}
