@@ -6,12 +6,14 @@ import { isError } from '../../model/errors.ts';
 import type { StoreId } from '../../model/ids.ts';
 import { sameJson } from '../../model/json.ts';
 import { limits } from '../../model/limits.ts';
-import type { DiskRecord, Unreadable } from '../../model/record.ts';
+import type { DiskRecord, Fence, Unreadable } from '../../model/record.ts';
 import { releaseBuffer } from '../../ports/buffers.ts';
 import { RangeSet } from '../block/range-set.ts';
-import type { DiskState } from './disk-state.ts';
+import type { Mirror } from '../mirror/mirror.ts';
+import type { DiskOptions } from './open-disk.ts';
 import { assertFence } from './record-steps.ts';
 import { type Segment, segments } from './stripe-map.ts';
+import type { Layout } from './target-layout.ts';
 
 const maxRanges = { inMemory: 16_384, inRecord: 128 };
 /** Blocks are found and overwritten in bursts, which share one change of the record. */
@@ -19,10 +21,21 @@ const saveDelayMs = 1000;
 /** A failing drive may take seconds for each block, and a write to the piece waits for that. */
 const recheckBytes = 64 * 1024;
 
+/** The parts of the disk's state that are needed here. */
+interface State {
+  readonly options: DiskOptions;
+  readonly sizeBytes: number;
+  readonly fence: Fence;
+  readonly layout: Layout;
+  readonly isClosed: boolean;
+  readonly isSuspended: boolean;
+  mirror(stripe: number): Mirror;
+}
+
 export class UnreadableBlocks {
   /** The devices of all replicas that this writer has had, and those that the record names. */
   readonly stores = new Set<StoreId>();
-  readonly #state: DiskState;
+  readonly #state: State;
   /** By their offsets on the disk, so that they outlast a change of its layout. */
   readonly #blocks = new RangeSet(maxRanges.inMemory);
   /** The record's ranges may include good blocks. Until they have been read again, its count is the better one. */
@@ -33,7 +46,7 @@ export class UnreadableBlocks {
   #recheck: object | null = null;
   #toldAtMs = Number.NEGATIVE_INFINITY;
 
-  constructor(state: DiskState) {
+  constructor(state: State) {
     this.#state = state;
   }
 
