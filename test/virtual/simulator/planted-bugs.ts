@@ -37,6 +37,21 @@ function ofDegradedDisk(title: string): Pick<PlantedBug, 'foundBy' | 'failingTes
   };
 }
 
+const ofHistories: Pick<PlantedBug, 'foundBy' | 'failingTest'> = {
+  foundBy: [],
+  failingTest: {
+    file: 'test/virtual/cluster/standby/history/history.property.test.ts',
+    title: 'through history',
+  },
+};
+
+function ofLineage(title: string): Pick<PlantedBug, 'foundBy' | 'failingTest'> {
+  return {
+    foundBy: [],
+    failingTest: { file: 'test/virtual/cluster/standby/history/lineage.test.ts', title },
+  };
+}
+
 export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'lease without the voters refusal',
@@ -460,5 +475,37 @@ const protectionOf = (record) => recorded(record) && { ...recorded(record), prot
     replace: 'if ((isDirty && chunk !== dirty.lastIndexOf(true)) || (',
     foundBy: ['copy-is-one-instant'],
     test: 'test/e2e/mixed.test.ts',
+  },
+  {
+    name: 'a restore forgets the origin',
+    why: 'the restored VM leaves its standby and its handovers behind',
+    file: 'manager/backup/restore/new-vm.ts',
+    find: '...(inheritance && { origin: inheritance.origin })',
+    replace: '',
+    ...ofHistories,
+  },
+  {
+    name: 'a short log of handovers is trusted',
+    why: 'a site that has missed a promotion takes the release up again',
+    file: 'manager/standby/promotion/plan.ts',
+    find: '(last?.number ?? 0) < highest',
+    replace: 'highest < 0',
+    ...ofLineage('for damage'),
+  },
+  {
+    name: 'a copied release can be taken up',
+    why: 'two sites win the next number, each in its own repository',
+    file: 'model/backup/handover.ts',
+    find: "entry.kind === 'released' ? { ...entry, kind: 'releasedElsewhere' } : entry",
+    replace: 'entry',
+    ...ofLineage('in one repository only'),
+  },
+  {
+    name: 'backups are ordered by date',
+    why: 'a backup from a clock that was ahead hides the later ones',
+    file: 'model/backup/lineage.ts',
+    find: '(a.position?.sequence ?? -1) - (b.position?.sequence ?? -1) ||',
+    replace: '',
+    ...ofLineage('whatever the clock said'),
   },
 ];

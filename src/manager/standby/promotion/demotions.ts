@@ -56,15 +56,20 @@ export class Demotions {
     const context = this.#context;
     const { vms: _vms, tag: _tag, all: _all, ...wanted } = request;
     if (wanted.repository !== undefined) repositoryNamed(context.settings, wanted.repository);
+    const known = await this.#lineagesIn(wanted.repository);
+    const candidates = (view: VmView): string[] =>
+      wanted.repository !== undefined && known.has(copyOf(view).origin)
+        ? [wanted.repository]
+        : this.#candidates(view, wanted.repository);
     const applies = (view: VmView): boolean =>
-      view.spec.standby
-        ? view.spec.standby.demotion !== undefined
-        : this.#candidates(view, wanted.repository).length > 0;
+      view.spec.standby ? view.spec.standby.demotion !== undefined : candidates(view).length > 0;
     // A tag stands for VMs that belong together, so one without backups is refused and not left behind.
     const views = request.all
       ? await selected(context, request, 'VM with backups in a named repository', applies)
       : await selected(context, request, 'VM', () => true);
-    const settings = new Map(views.map((view) => [view.vm, this.#settings(view, wanted)]));
+    const settings = new Map(
+      views.map((view) => [view.vm, this.#settings(view, wanted, candidates(view))]),
+    );
     const spec = { kind: 'standby.demote', title: titleOf('Demote', views), user };
     const started = context.tasks.start(spec, async (task) => {
       const group = new Group(context, task, views);
@@ -85,6 +90,14 @@ export class Demotions {
     return context.tasks.stateOf(started);
   }
 
+  /** A site that returns has never used the repository that the other has set up meanwhile. */
+  async #lineagesIn(repository: string | undefined): Promise<ReadonlySet<string>> {
+    const context = this.#context;
+    if (repository === undefined) return new Set();
+    const listing = await context.listings.readingOnce()(namedAddress(context, repository));
+    return new Set(typeof listing === 'string' ? [] : listing.backups.keys());
+  }
+
   #candidates({ vm }: VmView, wanted: string | undefined): string[] {
     const used = repositoriesOf(this.#context, vm).map(({ id }) => id);
     const named = [...this.#context.settings.all('backupRepository')];
@@ -93,11 +106,14 @@ export class Demotions {
     );
   }
 
-  #settings(view: VmView, wanted: Partial<StandbySettings>): StandbySettings {
+  #settings(
+    view: VmView,
+    wanted: Partial<StandbySettings>,
+    names: readonly string[],
+  ): StandbySettings {
     assertAccessible(view);
     if (view.spec.standby) return view.spec.standby;
     const known = ownershipOf(this.#context, view.vm);
-    const names = this.#candidates(view, wanted.repository);
     const former = names.find(
       (name) => namedAddress(this.#context, name).id === known?.repository.id,
     );

@@ -226,6 +226,7 @@ export class Site extends Cluster {
     for (const { virtual } of this.machines) virtual.powerOn();
     const isUp = () => this.machines.every(({ host }) => host?.manager.status().master != null);
     await this.#sites.run(30_000, isUp);
+    await this.#sites.run(1000);
     this.isOn = true;
   }
 }

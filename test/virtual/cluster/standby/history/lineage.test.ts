@@ -1,0 +1,227 @@
+// The incidents that a second site and a restore must survive, each with its right outcome.
+
+import { expect, it } from 'vitest';
+import { type Reply, type Site, TwoSites, tag } from './two-sites.ts';
+
+const dayMs = 86_400_000;
+
+async function started() {
+  const sites = new TwoSites();
+  const [a, b] = await sites.start();
+  return { sites, a, b, r1: sites.repository('r1') };
+}
+
+async function ok(reply: Promise<Reply>): Promise<Reply> {
+  expect(await reply).toMatchObject({ isOk: true });
+  return reply;
+}
+
+async function refused(reply: Promise<Reply>, text: string | RegExp): Promise<void> {
+  expect(await reply).toMatchObject({ isOk: false, said: expect.stringMatching(text) });
+}
+
+async function save(site: Site, description: string): Promise<string> {
+  await ok(site.change({ description }));
+  return (await ok(site.backUp())).backup!;
+}
+
+async function switchOver(from: Site, to: Site): Promise<void> {
+  await ok(from.demote());
+  await ok(to.promote());
+}
+
+it.each(['alone', 'with its cluster'])('keeps the standby of a VM restored %s', async (how) => {
+  const { sites, a: old, b } = await started();
+  if (how === 'alone') await ok(old.removeVm());
+  const a = how === 'alone' ? old : await sites.build(0, 'r1');
+  await ok(a.restoreAll());
+  await ok(a.startVm());
+  await save(a, 'v1');
+  await sites.run(16_000);
+  expect([b.data, b.standby]).toMatchObject(['v1', { problem: null, isLate: false }]);
+  await switchOver(a, b);
+});
+
+it('does not start a restored VM that belongs to the second site', async () => {
+  const { sites, a: old, b } = await started();
+  await switchOver(old, b);
+  await save(b, 'v1');
+  const a = await sites.build(0, 'r1');
+  expect((await ok(a.restoreAll())).said).toContain('It does not start');
+  await refused(a.startVm(), 'has taken it over');
+  await ok(a.demote());
+  await save(b, 'v2');
+  await switchOver(b, a);
+  expect(a.data).toBe('v2');
+});
+
+it('lets a rehearsal of a restore leave the original alone', async () => {
+  const { sites, a, r1 } = await started();
+  const lab = await sites.build(1, 'r1');
+  const [backup] = r1.backups.keys();
+  expect((await ok(lab.restore(backup!))).said).toContain('--identity new');
+  await ok(lab.startVm());
+  await ok(lab.use(sites.addRepository()));
+  await save(lab, 'rehearsed');
+  await save(a, 'v1');
+  await sites.run(2000);
+  expect([r1.log.size, a.warning('vm-runs-twice')]).toEqual([0, undefined]);
+
+  await ok(lab.backUp('r1'));
+  await save(a, 'v2');
+  await sites.run(2000);
+  expect(a.warning('vm-runs-twice')?.text).toContain('has restored it');
+  a.cutPower();
+  await a.powerOn();
+  await sites.run(30_000);
+  expect(a.isRunning).toBe(true);
+});
+
+it('restores the last backup, and prunes by their order, whatever the clock said', async () => {
+  const { sites, a, b, r1 } = await started();
+  for (const [index, errorMs] of [400 * dayMs, -dayMs, 400 * dayMs, 0].entries()) {
+    a.clockErrorMs = errorMs;
+    await save(a, `v${index + 1}`);
+    await sites.run(16_000);
+    expect([b.data, b.standby!.problem !== null]).toEqual([`v${index + 1}`, errorMs > 0]);
+  }
+  await ok(a.prune({ daily: 1 }));
+  expect([...r1.backups.values()].map(({ definition }) => definition.description)).toEqual(['v4']);
+});
+
+it('never restores the abandoned copy unasked', async () => {
+  const { sites, a, b, r1 } = await started();
+  a.isCutOff = true;
+  await ok(b.promote({ force: true }));
+  a.isCutOff = false;
+  const abandoned = await save(a, 'abandoned');
+  b.cutPower();
+  const c = await sites.build(0, 'r1');
+  expect((await ok(c.restoreAll())).said).toContain(`leaves out backup ${abandoned}`);
+  expect(c.data).toBe('v0');
+  await ok(c.removeVm());
+  r1.backups.delete([...r1.backups.keys()][0]!);
+  await refused(c.restoreAll(), abandoned);
+  expect((await ok(c.restore(abandoned))).said).toContain('abandoned');
+});
+
+it.each(['applies', 'names', 'passes over'])('%s a newer backup when it forces', async (what) => {
+  const { a, b, r1 } = await started();
+  const first = b.standby!.points[0]!.backup;
+  b.cutPower();
+  await save(a, 'v1');
+  const newest = r1.saved(await save(a, 'v2'));
+  newest.backup = { ...newest.backup, damaged: what === 'passes over' };
+  a.cutPower();
+  await b.powerOn();
+  const { said } = await ok(
+    b.promote({ force: true, backup: what === 'names' ? first : undefined }),
+  );
+  expect(said).toContain(newest.backup.id);
+  expect(b.data).toBe({ applies: 'v2', names: 'v0', 'passes over': 'v1' }[what]);
+});
+
+it.each(['the log', 'its last entry'])('takes the loss of %s for damage', async (what) => {
+  const { sites, a, b, r1 } = await started();
+  await ok(a.demote());
+  a.cutPower();
+  await ok(b.promote());
+  await save(b, 'v1');
+  await sites.run(2000);
+  if (what === 'the log') r1.log.clear();
+  else r1.log.delete([...r1.log.keys()].at(-1)!);
+  await a.powerOn();
+  await refused(a.promote(), 'lacks its handover 2');
+  await switchOver(b, a);
+  expect(a.data).toBe('v1');
+});
+
+it('keeps a returning site off by the entry in a backup, when the log is gone', async () => {
+  const { sites, a, b, r1 } = await started();
+  a.cutPower();
+  await ok(b.promote({ force: true }));
+  await save(b, 'v1');
+  await sites.run(12_000);
+  r1.log.clear();
+  await a.powerOn();
+  await sites.run(30_000);
+  expect([a.isRunning, a.warning('vm-superseded')?.code]).toEqual([false, 'vm-superseded']);
+});
+
+it('lets a release be taken up in one repository only', async () => {
+  const { sites, a, b } = await started();
+  await ok(a.demote());
+  const copy = sites.addRepository();
+  await ok(a.name(copy));
+  await ok(a.copy(copy));
+  await ok(b.use(copy));
+  await refused(b.promote(), 'another repository');
+  await ok(a.use(copy));
+  await refused(a.promote(), 'another repository');
+  await refused(a.demote(), 'was demoted through repository r1');
+});
+
+it('fails back through a new repository, and tells the old one when that returns', async () => {
+  const { sites, a, b, r1 } = await started();
+  a.cutPower();
+  r1.isLost = true;
+  await ok(b.promote({ force: true }));
+  await ok(b.use(sites.addRepository()));
+  await save(b, 'v1');
+  await a.powerOn();
+  await ok(a.use('r2'));
+  await ok(a.demote());
+  await sites.run(16_000);
+  expect(a.data).toBe('v1');
+  await ok(b.demote());
+  r1.isLost = false;
+  await sites.run(12_000);
+  expect(r1.lastEntries()).toMatchObject([{ kind: 'releasedElsewhere' }]);
+  await ok(a.promote());
+});
+
+it('keeps the interval of a schedule that wrote to another repository', async () => {
+  const { sites, a, b } = await started();
+  await ok(a.name(sites.addRepository()));
+  const settings = { calendar: '*:0/5', repository: 'r2', keep: { last: 7 } };
+  await sites.wait(a.manager.backupSchedules.set('db', 'often', settings));
+  await switchOver(a, b);
+  expect(await sites.wait(b.manager.backupSchedules.list('db'))).toMatchObject([
+    { name: 'often', state: 'paused' },
+    { name: 'standby', calendar: '*:0/5', repository: 'r1', keep: { last: 7 } },
+  ]);
+});
+
+it('names a tagged VM without a standby, also when the repository is gone', async () => {
+  const { sites, a, b, r1 } = await started();
+  await ok(b.create({ name: 'web', tags: [] }));
+  await ok(a.create({ name: 'web' }));
+  await sites.wait(a.manager.createBackup('web', { repository: 'r1' }, null));
+  await sites.run(24_000);
+  expect(b.warning('standby-missing')?.text).toMatch(/web has the tag prod.*named web already/);
+  for (const isLost of [false, true]) {
+    r1.isLost = isLost;
+    const { missing } = await sites.wait(b.manager.promotions.plan({ tag }));
+    expect(missing).toMatchObject([{ name: 'web' }]);
+  }
+});
+
+it('says that its original is gone when another VM has the name', async () => {
+  const { sites, a, b } = await started();
+  await ok(a.removeVm());
+  await ok(a.create());
+  await ok(a.backUp());
+  await sites.run(24_000);
+  expect(b.standby!.problem).toContain('are of another VM');
+});
+
+it('tells two clusters with one name apart in a restore', async () => {
+  const { sites, b } = await started();
+  await ok(b.removeStandby());
+  await ok(b.create({ name: 'web', tags: [] }));
+  await ok(b.backUp());
+  const c = await sites.build(0, 'r1');
+  const { said } = await c.restoreAll();
+  await ok(c.restoreAll({ cluster: /\(id ([\w-]+)\) with db/.exec(said)![1]! }));
+  expect(c.manager.vms().map(({ name }) => name)).toEqual(['db']);
+});
