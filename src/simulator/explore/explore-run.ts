@@ -186,6 +186,7 @@ function recover(
   while (world.nowMs() < endMs) {
     advance(world, world.nowMs() + lookEachMs, isBroken);
     switchOffRemoved(world);
+    endUnheardHangs(world, plan.scenario);
     if (isBroken()) return [];
     if (problems().length === 0) {
       if (cut !== undefined) {
@@ -245,11 +246,14 @@ function healAll(
     if (hasLostData(disk)) machine.replaceDisk();
     machine.powerOn();
     machine.startDaemon();
-    for (const { name } of scenario.vms) {
-      const guest = machine.guest(name);
-      // No daemon has received a heartbeat from this guest, so none knows that it sends any, and none considers it
-      // hung.
-      if (guest?.doesNothing === true && !guest.wasHeard) guest.exit(false, 'it hung');
-    }
+  }
+  endUnheardHangs(world, scenario);
+}
+
+/** No daemon has received a heartbeat from such a guest, so none knows that it sends any, and none considers it hung. It
+ * may also come back from saved memory after the faults have stopped. */
+function endUnheardHangs({ machines }: World, { vms }: Plan['scenario']): void {
+  for (const guest of machines.flatMap((one) => vms.flatMap(({ name }) => one.guest(name) ?? []))) {
+    if (guest.doesNothing && !guest.wasHeard) guest.exit(false, 'it hung');
   }
 }

@@ -53,6 +53,12 @@ describe('a run', () => {
     expect([...run.violations, ...run.livenessProblems]).toEqual([]);
   });
 
+  it('that resumes a guest which hung before its first heartbeat finds nothing', async () => {
+    const { run, lines } = await story(planOf(1276));
+    expect(lines.join('\n')).toContain('(it hung)');
+    expect([...run.violations, ...run.livenessProblems]).toEqual([]);
+  });
+
   it('with balancing has a move during its faults', async () => {
     const { run, lines } = await story(planOf(88));
     expect(lines.join('\n')).toContain('Balancing moves VM');

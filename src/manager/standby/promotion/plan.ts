@@ -92,7 +92,8 @@ export function planOf(
   if (point === undefined) return impossible(view, choice);
   const isLast = release === null && point === points.at(-1);
   const lossMs = isLast ? 0 : lossOf(point, release?.at ?? now);
-  return { ...planned, backup: point.backup, createdAt: point.createdAt, lossMs };
+  const notes = [...planned.notes, ...discardedOf(points, point)];
+  return { ...planned, backup: point.backup, createdAt: point.createdAt, lossMs, notes };
 }
 
 /** Why another copy may be running; null if none can be. */
@@ -116,13 +117,15 @@ function doubtOf(view: VmView, { listing, known, hasChangedRepository }: Evidenc
 function forcedPlan(view: VmView, evidence: Evidence, choice: Choice, text: string): PromotionPlan {
   const { vm, name, spec } = view;
   const { listing, known, now } = evidence;
-  const present = chosenPoint(recoveryPoints(spec), choice);
+  const points = recoveryPoints(spec);
+  const present = chosenPoint(points, choice);
   const isChosen = (choice.backup ?? choice.before) !== undefined;
   const next = typeof listing === 'string' ? null : nextBackup(listing, vm, spec, known);
   const newer = next?.backup ? pointOf(next.backup) : undefined;
   const point = isChosen ? present : (newer ?? present);
   if (point === undefined) return impossible(view, choice);
   const notes = [...changesOf(view), ...(next?.problem ? [next.problem] : [])];
+  if (present !== undefined) notes.push(...discardedOf(points, present));
   if (typeof listing === 'string') notes.push('The repository may have newer backups');
   else if (newer && present && newer.backup !== present.backup)
     notes.push(newerText(view, listing, present, newer, isChosen));
@@ -151,6 +154,11 @@ function newerText(
 /** Null if the clocks disagree. It is never 0, which would promise that nothing is lost. */
 function lossOf({ createdAt }: RecoveryPoint, until: number): number | null {
   return createdAt > until + maxClockLeadMs ? null : Math.max(1, Math.round(until - createdAt));
+}
+
+function discardedOf(points: readonly KeptPoint[], chosen: KeptPoint): string[] {
+  const last = points.at(-1);
+  return last === chosen ? [] : [`Its newer recovery points are discarded, up to ${last?.backup}`];
 }
 
 const changesOf = ({ spec }: VmView): readonly string[] => standbyOf(spec).notes ?? [];

@@ -30,15 +30,17 @@ export class History {
     const steps = Object.entries(this.#steps()).flatMap(([name, [weight, step]]) =>
       Array.from({ length: weight }, () => [name, step] as const),
     );
-    for (let left = 4 + random.below(20); left > 0; left -= 1) {
+    for (let left = 8 + random.below(24); left > 0; ) {
       const [site, [name, step]] = [random.pick(sites.both), random.pick(steps)];
       if (!site.isOn) await this.#note(site, 'power on', () => site.powerOn());
       else if ((await this.#note(site, name, () => step(site))) === undefined) continue;
+      left -= 1;
       // Half of the steps follow each other before anything has been noticed.
       if (random.chance(0.5)) continue;
       await sites.run(settleMs);
       for (const one of sites.both) this.#truth.checkList(one);
       await this.#checkWarned();
+      await this.#endDispute();
     }
     await this.#recover();
   }
@@ -82,6 +84,37 @@ export class History {
         async (site) => {
           const other = this.#other(site);
           return site.active && other.standby && (await site.demote()) && promote(other);
+        },
+      ],
+      'switch over unseen': [
+        3,
+        async (site) => {
+          const other = this.#other(site);
+          if (!site.active || !other.standby || !(await site.demote()).isOk) return undefined;
+          site.cutPower();
+          return (
+            (await promote(other)) && other.active && (await this.#write(other)) && other.backUp()
+          );
+        },
+      ],
+      'lose files and promote': [
+        4,
+        async (site) => {
+          if (!site.standby) return undefined;
+          this.log.push(`${site.label}: lose ${this.#lose(site, () => this.#loseFiles(site))}`);
+          return promote(site);
+        },
+      ],
+      'back up with a wrong clock': [
+        2,
+        async (site) => {
+          if (!site.isRunning) return undefined;
+          for (const errorMs of [random.pick([400 * dayMs, 3_600_000]), 0]) {
+            site.clockErrorMs = errorMs;
+            await this.#write(site);
+            await site.backUp();
+          }
+          return 'twice';
         },
       ],
       force: [3, (site) => promote(site, { force: true })],
@@ -194,6 +227,20 @@ export class History {
     else if (kind === 'backup') backups.delete(id!);
     else backups.get(id!)!.backup = { ...backups.get(id!)!.backup, damaged: true };
     return kind;
+  }
+
+  /** An operator who is warned demotes that copy. Once one site follows the other, the VM must run once again. */
+  async #endDispute(): Promise<void> {
+    const [{ both }, truth] = [this.#sites, this.#truth];
+    const warned = both.find((site) => site.isOn && site.warning('vm-runs-twice', 'vm-superseded'));
+    if (warned && this.#other(warned).active && this.#random.chance(0.6))
+      await this.#note(warned, 'demote when warned', warned.demote);
+    for (const site of both) {
+      const { standby } = this.#other(site);
+      const isFollowed = standby?.problem === null && standby.points.at(-1)?.vm === site.active?.id;
+      if (site.isRunning && isFollowed && truth.isCurrent(standby.points.at(-1)!))
+        [truth.isDisputed, truth.data] = [false, site.data!];
+    }
   }
 
   /** Two sites that run the VM and back it up to one repository know it. */

@@ -9,6 +9,8 @@ import { type Reply, rpoMs, type Site, type TwoSites } from './two-sites.ts';
 interface Era {
   /** The earlier eras of which it could see a backup when it began. */
   readonly saw: ReadonlySet<Era>;
+  /** The serial number of the backup from which a later era went on. Those after it are abandoned. */
+  leftAt?: number | undefined;
 }
 
 interface Fact {
@@ -54,8 +56,13 @@ export class Truth {
     return all.flatMap(({ backup }) => {
       const { era, serial } = this.#facts.get(keyOf(backup))!;
       const isNewer = era === own.era ? serial > own.serial : era.saw.has(own.era);
-      return isNewer ? backup.id : [];
+      return isNewer && serial <= (era.leftAt ?? serial) ? backup.id : [];
     });
+  }
+
+  /** Whether the backup is of the era that its copy is in. */
+  isCurrent(backup: Pick<Backup, 'vm' | 'createdAt'>): boolean {
+    return this.#facts.get(keyOf(backup))?.era === this.#eras.get(backup.vm);
   }
 
   /** Runs a restore or a promotion, and checks the data that it gives. */
@@ -69,16 +76,23 @@ export class Truth {
     if (!reply.isOk || (wasActive && !wasBarred)) return reply;
     const saved = reachable.find(({ backup }) => backup.id === reply.backup);
     const chosen = saved?.backup ?? points.find(({ backup }) => backup === reply.backup);
-    if (saved !== undefined) expect(site.data).toBe(saved.definition.description);
+    // The revert to an earlier point leaves the description as it is.
+    const isReverted = points.slice(0, -1).some(({ backup }) => backup === reply.backup);
+    if (saved !== undefined && !isReverted) expect(site.data).toBe(saved.definition.description);
     if (chosen !== undefined && !leavesOut.test(reply.said))
       expect(this.#newerThan(chosen, reachable), `backups newer than ${reply.backup}`).toEqual([]);
-    if (wasStandby && !this.isDisputed) expect(site.data, 'a planned promotion').toBe(this.data);
+    if (wasStandby && !isReverted && !this.isDisputed)
+      expect(site.data, 'a planned promotion').toBe(this.data);
     if (reply.said.includes('It does not start')) return reply;
     const seen = [...reachable.map(({ backup }) => backup), ...points].map(
       (one) => this.#facts.get(keyOf(one))!.era,
     );
     const before = [...seen, ...[this.#eras.get(site.vm!.id) ?? []].flat()];
     const saw = new Set(before.flatMap((era) => [era, ...era.saw]));
+    const base = chosen && this.#facts.get(keyOf(chosen))!;
+    for (const era of saw)
+      era.leftAt =
+        base && (era === base.era ? base.serial : base.era.saw.has(era) ? era.leftAt : -1);
     this.#eras.set(site.vm!.id, { saw });
     this.data = site.data!;
     return reply;
