@@ -10,7 +10,7 @@ interface Era {
   /** The earlier eras of which it could see a backup when it began. */
   readonly saw: ReadonlySet<Era>;
   /** The serial number of the backup from which a later era went on. Those after it are abandoned. */
-  leftAt?: number | undefined;
+  leftAt?: number;
 }
 
 interface Fact {
@@ -89,10 +89,11 @@ export class Truth {
     );
     const before = [...seen, ...[this.#eras.get(site.vm!.id) ?? []].flat()];
     const saw = new Set(before.flatMap((era) => [era, ...era.saw]));
-    const base = chosen && this.#facts.get(keyOf(chosen))!;
-    for (const era of saw)
-      era.leftAt =
-        base && (era === base.era ? base.serial : base.era.saw.has(era) ? era.leftAt : -1);
+    const own = this.#eras.get(site.vm!.id);
+    const base = chosen ? this.#facts.get(keyOf(chosen))! : { era: own, serial: Infinity };
+    for (const { era } of this.#facts.values()) {
+      if (!base.era?.saw.has(era)) era.leftAt = era === base.era ? base.serial : -1;
+    }
     this.#eras.set(site.vm!.id, { saw });
     this.data = site.data!;
     return reply;
