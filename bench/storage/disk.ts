@@ -116,10 +116,13 @@ async function runAll(part: string, all: Workload[]) {
     // Until the write-intent bits of the last writes are cleared.
     if (repetition === 0) await setTimeout(4000);
     for (const [shape, names] of chosen) {
-      for (const name of names) {
+      // The first to run pays for what the last workload has left behind, so the order alternates.
+      for (const name of repetition % 2 === 0 ? names : names.toReversed()) {
         const system = systems.get(name);
         if (system === undefined) continue;
         if (shape.write && !shape.once) await system.setIntentBits?.();
+        // A machine that reclaims idle memory has evicted most from the system that has waited longest.
+        if (!shape.write && !shape.once) await system.run(wholeDisk);
         if (shape.once && !shape.write) {
           await dropCaches(system);
           cold.add(system);
