@@ -117,7 +117,9 @@ function holdfastSystems(startCluster: () => Promise<ServedDisks>) {
 export async function dropCaches(system: System) {
   await system.dropOwnCache?.();
   const drop = ['-exec', 'dd', 'if={}', 'iflag=nocache', 'count=0', 'status=none', ';'];
-  await run(['find', system.folder, '-type', 'f', '-size', '+256M', ...drop]);
+  // The daemons create and delete small files meanwhile.
+  const large = ['-ignore_readdir_race', '-type', 'f', '-size', '+256M'];
+  await run(['find', system.folder, ...large, ...drop]);
 }
 
 async function startServer(folder: string, command: (socket: string, file: string) => string[]) {
