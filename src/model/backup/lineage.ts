@@ -75,8 +75,8 @@ function termsOf(members: readonly Member[], head: Handover | null): (one: Membe
 }
 
 /** Whether the copy that has written the entry has gone on from this earlier member's content, or from a later one's. */
-function leadsTo(one: Member, entry: Handover, members: readonly Member[]): boolean {
-  const base = entry.base ?? members.find(({ id }) => id === entry.backup);
+function leadsTo(one: Member, entry: Handover, byId: ReadonlyMap<string, Member>): boolean {
+  const base = entry.base ?? byId.get(entry.backup ?? '');
   if (one.position && base?.position) {
     const gap = one.position.handover - base.position.handover;
     return gap < 0 || (gap === 0 && one.vm === base.vm && compareInCopy(one, base) <= 0);
@@ -98,6 +98,7 @@ export function lineageOf<One extends Member>(
   const all = members.toSorted(
     (a, b) => termOf(a) - termOf(b) || compareInCopy(a, b) || Number(a.id > b.id) - 0.5,
   );
+  const byId = new Map(members.map((one) => [one.id, one]));
   const abandoned = new Set<One>();
   // From the newest back, each entry leads to the backups of the copy before.
   for (const one of all.toReversed()) {
@@ -106,7 +107,7 @@ export function lineageOf<One extends Member>(
     else if (entry === null) continue;
     else if (termOf(one) >= entry.number) {
       if (one.vm !== entry.vm) abandoned.add(one);
-    } else if (!leadsTo(one, entry, members)) abandoned.add(one);
+    } else if (!leadsTo(one, entry, byId)) abandoned.add(one);
     else if (one.position) entry = one.heldUnder ?? null;
   }
   return {
@@ -117,9 +118,16 @@ export function lineageOf<One extends Member>(
   };
 }
 
+/** One poll asks for each lineage several times. */
+const lineages = new WeakMap<Listing, Map<string, Lineage<LabelledBackup>>>();
+
 export function lineageIn(listing: Listing, origin: string): Lineage<LabelledBackup> {
-  const last = lastHandover(listing.handovers, origin);
-  return lineageOf(origin, listing.backups.get(origin) ?? [], last);
+  const known = lineages.get(listing) ?? new Map<string, Lineage<LabelledBackup>>();
+  const lineage =
+    known.get(origin) ??
+    lineageOf(origin, listing.backups.get(origin) ?? [], lastHandover(listing.handovers, origin));
+  lineages.set(listing, known.set(origin, lineage));
+  return lineage;
 }
 
 /** The backups by date, except that those of each lineage are in their true order, and the abandoned ones marked. */

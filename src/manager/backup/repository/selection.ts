@@ -118,8 +118,8 @@ export function newestFor(context: RecordsContext, list: BackupList, filter: Fil
   const origins = new Set(origin !== null && isKnown ? [origin] : found.map(lineageIdOf));
   // It says why the name is not clear.
   if (origins.size !== 1 || (origin !== null && !isKnown)) onlySeries(context, list, filter);
-  const backups =
-    cluster === undefined ? list.backups : list.backups.filter((one) => found.includes(one));
+  const chosen = new Set(cluster === undefined ? list.backups : found);
+  const backups = list.backups.filter((one) => chosen.has(one));
   return newestBackupOf(backups, [...origins][0] ?? wanted, clock.wallTime()).backup;
 }
 

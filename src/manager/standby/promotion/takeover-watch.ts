@@ -171,7 +171,7 @@ export class TakeoverWatch {
     const own = ownershipOf(context, vm);
     const isPromotion =
       own?.isUnfinished && Math.abs(clock.wallTime() - own.entry.at) < promotionMs;
-    const look = isPromotion ? null : this.#look(vm);
+    const look = isPromotion ? null : this.#look(vm, 'backups');
     if (look === null || (byHa && !isAfterOutage)) return undefined;
     return settlesWithin(clock, patienceMs.log, look.logs)
       .then((hasAnswered) => hasAnswered && settlesWithin(clock, carriedMs, look.backups))
@@ -185,11 +185,12 @@ export class TakeoverWatch {
       const view = this.#context.storage.vm(vm);
       if (view === null || backup === this.#lastBackups.get(vm)) continue;
       this.#lastBackups.set(vm, backup);
-      if (onDutyHere(this.#context)(view)) this.#look(vm);
+      if (onDutyHere(this.#context)(view)) this.#look(vm, 'logs');
     }
   }
 
-  #look(vm: VmId): Look | null {
+  /** After a backup the logs are enough: a copy that has later backups mends them with each one. */
+  #look(vm: VmId, depth: keyof Look): Look | null {
     const context = this.#context;
     const view = context.storage.vm(vm);
     if (view === null || view.spec.standby || this.#isStopped) return null;
@@ -200,7 +201,7 @@ export class TakeoverWatch {
     const looks = repositoriesOf(context, vm).map((at) => {
       const log = this.#compareLog(view, at, mayWrite(at));
       const backups = log
-        .then(() => this.#compareBackups(view, at))
+        .then(() => (depth === 'backups' ? this.#compareBackups(view, at) : null))
         .catch((error: unknown) =>
           context.log.info(
             `the handovers of ${view.name} in ${at.path} are unknown: ${String(error)}`,
