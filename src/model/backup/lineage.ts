@@ -147,7 +147,7 @@ export function inOrder(backups: readonly Backup[], handovers: readonly Handover
 }
 
 /** Its date is all that orders it, and that is wrong. */
-export const isMisdated = ({ position, createdAt }: Moment, now: number): boolean =>
+const isMisdated = ({ position, createdAt }: Moment, now: number): boolean =>
   position === undefined && createdAt > now + maxClockLeadMs;
 
 /** The newest usable backup of a line. */

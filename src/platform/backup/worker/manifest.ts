@@ -37,9 +37,8 @@ export interface PackUse {
   usedBytes: number;
 }
 
-export const isCount = (value: unknown): boolean =>
-  Number.isSafeInteger(value) && (value as number) >= 0;
-export const isText = (value: unknown): boolean =>
+const isCount = (value: unknown): boolean => Number.isSafeInteger(value) && (value as number) >= 0;
+const isText = (value: unknown): boolean =>
   typeof value === 'string' && /^[^\p{C}]{1,128}$/u.test(value);
 
 function isManifest(one: Manifest): boolean {
