@@ -111,8 +111,8 @@ export interface BackupRepositories {
   /** The PNG file of the backup's last test; null if there is none. */
   readScreenshot(at: RepositoryAddress, backup: string): Promise<Uint8Array | null>;
   writeScreenshot(at: RepositoryAddress, backup: string, png: Uint8Array): Promise<null>;
-  /** The last handover of each VM that has one. */
-  handovers(at: RepositoryAddress): Promise<readonly Handover[]>;
+  /** The last handover of each VM that has one. With `origins`, those of other VMs may be left out. */
+  handovers(at: RepositoryAddress, origins?: readonly string[]): Promise<readonly Handover[]>;
   /** Adds the entry unless its number is taken, and resolves with the entry that has the number. */
   addHandover(at: RepositoryAddress, entry: Handover): Promise<Handover>;
   /** Reads and checks all their data, and marks what is damaged, so that no later backup reuses it. */

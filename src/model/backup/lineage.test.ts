@@ -66,3 +66,15 @@ it('passes over a backup that only its date orders, if that is in the future', (
   const twin = backup('x1', 10, { origin: 'x' });
   expect(() => newestBackupOf([twin, ...all], 'db', 30)).toThrow('Several VMs');
 });
+
+it.each([true, false])('puts the backups of an older release between two of its own', (hasBase) => {
+  const [a1, b1, b2] = [backup('a1', 10, placed(5)), backup('b1', 20), backup('b2', 30)];
+  const back = entry(4, 'a', {
+    kind: 'promoted',
+    at: 40,
+    backup: 'b2',
+    ...(hasBase && { base: b2 }),
+  });
+  expect(lineOf([a1, b1, b2], back)).toBe('a1 b1 b2');
+  expect(lineOf([a1, b1, b2, backup('a2', 50, placed(9, back))], null)).toBe('a1 b1 b2 a2');
+});

@@ -61,22 +61,37 @@ function headOf(members: readonly Member[], last: Handover | null): Handover | n
 }
 
 /** Returns the look-up of each member's handover number. It is inferred where a member has no position. */
-function termsOf(members: readonly Member[], head: Handover | null): (one: Member) => number {
-  const firstTerms = new Map<string, number>();
+function termsOf(
+  members: readonly Member[],
+  head: Handover | null,
+  byId: ReadonlyMap<string, Member>,
+): (one: Member) => number {
+  // A copy ran before its own first position, and just before any entry that went on from its content.
+  const [firsts, lasts] = [new Map<string, number>(), new Map<string, number>()];
   for (const { vm, position } of members) {
-    if (position) firstTerms.set(vm, Math.min(position.handover, firstTerms.get(vm) ?? Infinity));
+    if (position) firsts.set(vm, Math.min(position.handover, firsts.get(vm) ?? Infinity));
+  }
+  for (const entry of [head ?? [], ...members.map(({ heldUnder }) => heldUnder ?? [])].flat()) {
+    const base = baseOf(entry, byId);
+    if (base === undefined || base.position) continue;
+    lasts.set(base.vm, Math.max(entry.number - 1, lasts.get(base.vm) ?? 0));
   }
   return ({ id, vm, createdAt, position }) => {
-    const known = position?.handover ?? firstTerms.get(vm);
-    if (known !== undefined || head?.vm !== vm) return known ?? 0;
+    if (position) return position.handover;
+    if (firsts.has(vm)) return Math.min(firsts.get(vm) ?? 0, lasts.get(vm) ?? Infinity);
+    if (head?.vm !== vm) return lasts.get(vm) ?? 0;
     if (isRelease(head)) return head.number - 1;
-    return createdAt >= head.at && id !== head.backup ? head.number : 0;
+    return createdAt >= head.at && id !== head.backup ? head.number : (lasts.get(vm) ?? 0);
   };
+}
+
+function baseOf(entry: Handover, byId: ReadonlyMap<string, Member>): Moment | undefined {
+  return entry.base ?? byId.get(entry.backup ?? '');
 }
 
 /** Whether the copy that has written the entry has gone on from this earlier member's content, or from a later one's. */
 function leadsTo(one: Member, entry: Handover, byId: ReadonlyMap<string, Member>): boolean {
-  const base = entry.base ?? byId.get(entry.backup ?? '');
+  const base = baseOf(entry, byId);
   if (one.position && base?.position) {
     const gap = one.position.handover - base.position.handover;
     return gap < 0 || (gap === 0 && one.vm === base.vm && compareInCopy(one, base) <= 0);
@@ -94,11 +109,11 @@ export function lineageOf<One extends Member>(
 ): Lineage<One> {
   const head = headOf(members, last);
   let entry = head?.kind === 'damaged' ? headOf(members, null) : head;
-  const termOf = termsOf(members, entry);
+  const byId = new Map(members.map((one) => [one.id, one]));
+  const termOf = termsOf(members, entry, byId);
   const all = members.toSorted(
     (a, b) => termOf(a) - termOf(b) || compareInCopy(a, b) || Number(a.id > b.id) - 0.5,
   );
-  const byId = new Map(members.map((one) => [one.id, one]));
   const abandoned = new Set<One>();
   // From the newest back, each entry leads to the backups of the copy before.
   for (const one of all.toReversed()) {

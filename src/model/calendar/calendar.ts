@@ -154,3 +154,11 @@ function range(item: string, from: number, to: number, step: number): number[] {
 }
 
 const ascending = (values: number[]): number[] => [...new Set(values)].sort((a, b) => a - b);
+
+/** On average. */
+export function runsPerDay({ weekdays, months, days, minutesOfDay }: Calendar): number {
+  const daysPerMonth = 365.25 / 12;
+  const share =
+    (weekdays.length / 7) * (months.length / 12) * Math.min(1, days.length / daysPerMonth);
+  return share * minutesOfDay.length;
+}

@@ -20,7 +20,7 @@ const nothing = (problem: string | null = null): Choice => ({ backup: null, prob
 
 /** `known` is the highest number of a handover that this copy has seen. */
 export function nextBackup(listing: Listing, vm: string, spec: VmSpec, known: number): Choice {
-  const { at, demoting } = standbyOf(spec);
+  const { at, demoting, rpoMs } = standbyOf(spec);
   if (demoting !== undefined) return nothing();
   const origin = originOf(vm, spec);
   const lineage = lineageIn(listing, origin);
@@ -36,7 +36,11 @@ export function nextBackup(listing: Listing, vm: string, spec: VmSpec, known: nu
   if (lineage.all.length === 0) return nothing('The repository has no backup of it');
   const newest = newestOf(lineage.line, listing.now);
   const { backup } = newest;
-  const problem = newest.problem ?? damageOf(head) ?? namesakeOf(listing, lineage);
+  const problem =
+    newest.problem ??
+    damageOf(head) ??
+    rivalOf(lineage, vm, listing.now - rpoMs) ??
+    namesakeOf(listing, lineage);
   const point = recoveryPoints(spec).at(-1);
   const standing = point && standingOf(point, origin, lineage, backup);
   if (standing === 'abandoned' && backup === null)
@@ -61,6 +65,20 @@ export function standingOf(
 
 function damageOf(head: Handover | null): string | null {
   return head?.kind === 'damaged' ? 'Its last handover in the repository is damaged' : null;
+}
+
+/** Two copies that are both in use: the one that it follows may be a rehearsal. */
+function rivalOf(
+  { head, abandoned }: Lineage<LabelledBackup>,
+  vm: string,
+  since: number,
+): string | null {
+  if (head?.isRestore !== true) return null;
+  const rival = abandoned.findLast(
+    (one) => one.vm !== vm && one.createdAt > Math.max(since, head.at),
+  );
+  if (rival === undefined) return null;
+  return `It follows the copy that cluster ${head.cluster} has restored, but the one in cluster ${rival.cluster} is still backed up. See \`holdfast cluster status\` there`;
 }
 
 /** A VM that is created again, or restored with a new identity, begins another lineage. */

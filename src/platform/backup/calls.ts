@@ -53,7 +53,7 @@ export interface Calls {
   read: { args: string; result: BackupDetail };
   readScreenshot: { args: string; result: string | null };
   writeScreenshot: { args: { readonly backup: string; readonly png: string }; result: null };
-  handovers: { args: null; result: readonly Handover[] };
+  handovers: { args: readonly string[] | null; result: readonly Handover[] };
   addHandover: { args: Handover; result: Handover };
   verify: { args: readonly string[]; result: VerifyResult };
   prune: { args: readonly string[]; result: PruneResult };

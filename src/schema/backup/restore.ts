@@ -48,6 +48,11 @@ export const RestoreAllRequestSchema = closed({
   bridge,
   allowDegraded,
   salvage,
+  identity: optional(
+    Type.Enum(['keep', 'new'], { description: 'keep or new' }),
+    'Whether the VMs keep their MAC addresses and UUIDs, and so take the place of their originals.',
+    'keep',
+  ),
   dryRun: optional(Flag, 'Only say what would be restored.', '`false`'),
 });
 export type RestoreAllRequestBody = Infer<typeof RestoreAllRequestSchema>;

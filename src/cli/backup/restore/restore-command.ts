@@ -73,7 +73,7 @@ function restoreCommand(group: Command) {
     .addOption(replace.conflicts(['as', 'project', 'bridge', 'identity', 'allowDegraded']))
     .option('--remove-snapshots', 'with --replace: accept that the VM loses its snapshots')
     .option('-y, --yes', 'do not ask for confirmation at a terminal')
-    .addOption(all.conflicts(['as', 'project', 'identity', 'replace']))
+    .addOption(all.conflicts(['as', 'project', 'replace']))
     .option('--cluster <cluster>', 'with --all: whose VMs, by name or id, if there are several')
     .option('--vm <vm...>', 'with --all: only these VMs')
     .option('--before <time>', 'with --all: only backups from before this time (UTC)', instant)

@@ -36,11 +36,13 @@ export class BackupTests {
     const { tasks, upgrade, storage } = this.#context;
     upgrade.require('A backup test');
     await storage.caughtUp();
-    const order = await this.#order(request);
+    const { id, problem } = await this.#choose(request);
+    const order = await this.#order(request, id);
     const { at, backup } = order;
     const title = `Test backup ${backup.id} of VM ${backup.vmName}`;
     const spec = { kind: 'backup.test', title, user, bytesVerb: 'restored' };
     const started = tasks.start(spec, async (task) => {
+      if (problem !== null) task.warn(`${problem}. The test takes ${id}.`);
       try {
         const result = await this.#test(order, task, request.timeoutMs ?? defaultTimeoutMs);
         await this.#report(at, backup, null);
@@ -63,10 +65,10 @@ export class BackupTests {
     });
   }
 
-  async #order(request: TestRequestBody): Promise<RestoreOrder> {
+  async #order(request: TestRequestBody, id: string): Promise<RestoreOrder> {
     const { ha, runner, random } = this.#context;
     const at = addressOf(request);
-    const detail = await requireRepositories(this.#context).read(at, await this.#idOf(request));
+    const detail = await requireRepositories(this.#context).read(at, id);
     const { backup } = detail;
     const name = `test-${backup.vmName.slice(0, 40)}-${random.id().slice(0, 6)}`;
     const hasStorage = (storage: string): boolean => !runner.cephPools.isUndefined(storage);
@@ -75,13 +77,14 @@ export class BackupTests {
     return { at, backup, copy, renewed: null };
   }
 
-  async #idOf(request: TestRequestBody): Promise<string> {
+  async #choose(request: TestRequestBody): Promise<{ id: string; problem: string | null }> {
     const { backup, vm } = request;
     if ((backup === undefined) === (vm === undefined))
       throw refused('backup', 'expected either backup or vm');
-    if (backup !== undefined) return backup;
+    if (backup !== undefined) return { id: backup, problem: null };
     const list = await requireRepositories(this.#context).list(addressOf(request));
-    return newestFor(this.#context, list, request).id;
+    const newest = newestFor(this.#context, list, request);
+    return { id: newest.backup.id, problem: newest.problem };
   }
 
   #test(order: RestoreOrder, task: TaskControl, timeoutMs: number): Promise<TestTaskResult> {

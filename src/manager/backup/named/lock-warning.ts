@@ -1,22 +1,14 @@
 // No prune can remove a locked backup, so a frequent schedule and a long lock pile up backups, whatever the schedule keeps.
 
-import { type Calendar, parseCalendar } from '../../../model/calendar/calendar.ts';
-import type { ScheduleInfo } from '../schedules/api.ts';
+import { parseCalendar, runsPerDay } from '../../../model/calendar/calendar.ts';
 
 const maxLockedBackups = 1000;
-const daysPerMonth = 365.25 / 12;
 
-function runsPerDay({ weekdays, months, days, minutesOfDay }: Calendar): number {
-  const share =
-    (weekdays.length / 7) * (months.length / 12) * Math.min(1, days.length / daysPerMonth);
-  return share * minutesOfDay.length;
-}
-
-/** `schedules` are those that write or copy to the repository. */
+/** `schedules` are those that write or copy to the repository, each with a title such as "job nightly". */
 export function lockWarnings(
   repository: string,
   lockDays: number,
-  schedules: readonly Pick<ScheduleInfo, 'vmName' | 'name' | 'calendar'>[],
+  schedules: readonly { readonly title: string; readonly calendar: string }[],
 ): string[] {
   const [worst, ...others] = schedules
     .map((one) => ({
@@ -31,6 +23,6 @@ export function lockWarnings(
       ? ''
       : `, and ${others.length} more will keep over ${maxLockedBackups} each`;
   return [
-    `With a lock of ${lockDays === 1 ? '1 day' : `${lockDays} days`}, schedule ${worst.vmName}/${worst.name} will keep about ${worst.count} backups that no prune can remove${more}. Run it less often, or shorten the lock: \`holdfast backup repository set ${repository} --lock-days DAYS\`.`,
+    `With a lock of ${lockDays === 1 ? '1 day' : `${lockDays} days`}, ${worst.title} will keep about ${worst.count} backups that no prune can remove${more}. Run it less often, or shorten the lock: \`holdfast backup repository set ${repository} --lock-days DAYS\`.`,
   ];
 }

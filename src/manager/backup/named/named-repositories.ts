@@ -39,7 +39,13 @@ export class NamedRepositories {
 
   async check(name: string): Promise<RepositoryCheckReply> {
     const lockDays = repositoryNamed(this.#context.settings, name).s3?.lockDays ?? 0;
-    const users = scheduleInfos(this.#context).filter((one) => uses(one, name));
+    const users = [
+      ...scheduleInfos(this.#context).map((one) => ({
+        ...one,
+        title: `schedule ${one.vmName}/${one.name}`,
+      })),
+      ...readJobs(this.#context).map((job) => ({ ...job.settings, title: `job ${job.name}` })),
+    ].filter((one) => uses(one, name));
     const warnings = lockWarnings(name, lockDays, users);
     return { ...(await this.#check(name)), ...(warnings.length > 0 && { warnings }) };
   }
@@ -205,8 +211,10 @@ export class NamedRepositories {
   }
 }
 
-const uses = ({ repository, copyTo }: ScheduleInfo, name: string): boolean =>
-  repository === name || copyTo === name;
+const uses = (
+  { repository, copyTo }: Pick<ScheduleInfo, 'repository' | 'copyTo'>,
+  name: string,
+): boolean => repository === name || copyTo === name;
 
 function schedulesText([first, ...others]: readonly string[]): string {
   return `schedule ${first}${others.length === 0 ? '' : ` and ${others.length} more`}`;

@@ -1,13 +1,20 @@
 // Lists repositories with their logs of handovers. It remembers the manifests, so a later call reads only the new ones.
 
 import type { LabelledBackup, RepositoryAddress } from '../../../model/backup/backup.ts';
+import { type Handover, lastHandover } from '../../../model/backup/handover.ts';
 import { byLineage, type Listing } from '../../../model/backup/lineage.ts';
 import { asHoldfastError, HoldfastError } from '../../../model/errors.ts';
 import { settlesWithin } from '../../../ports/clock.ts';
 import type { HostContext } from '../../context/host.ts';
 
-/** For a repository to answer at all, and to list backups that this host has not read yet. */
-export const patienceMs = { log: 10_000, listing: 30_000 };
+/** For a repository to answer at all. */
+export const logPatienceMs = 10_000;
+
+interface LogRead {
+  /** Null: it has begun. */
+  origins: Set<string> | null;
+  readonly done: Promise<readonly Handover[]>;
+}
 
 /** A text says why the repository cannot be read. */
 export type ReadOnce = (at: RepositoryAddress) => Promise<Listing | string>;
@@ -15,6 +22,8 @@ export type ReadOnce = (at: RepositoryAddress) => Promise<Listing | string>;
 export class Listings {
   readonly #context: HostContext;
   readonly #known = new Map<string, readonly LabelledBackup[]>();
+  /** The last that was asked for, by repository. */
+  readonly #logReads = new Map<string, LogRead>();
 
   constructor(context: HostContext) {
     this.#context = context;
@@ -48,12 +57,39 @@ export class Listings {
     this.#known.delete(path);
   }
 
-  /** For a command that covers many VMs: it waits for each repository only once. */
-  readingOnce(): ReadOnce {
+  /** The VM's last entry. Calls that come during a read share the next one, so a repository that hangs occupies one worker. */
+  async lastHandover(at: RepositoryAddress, origin: string): Promise<Handover | null> {
+    const key = `${at.id} ${at.path}`;
+    const before = this.#logReads.get(key);
+    const next = before?.origins ? before : this.#queueLogRead(key, at, before?.done);
+    next.origins?.add(origin);
+    return lastHandover(await next.done, origin);
+  }
+
+  #queueLogRead(key: string, at: RepositoryAddress, before: Promise<unknown> | undefined): LogRead {
+    const origins = new Set<string>();
+    const begin = (): Promise<readonly Handover[]> => {
+      read.origins = null;
+      return this.#repositories.handovers(at, [...origins]);
+    };
+    const done = Promise.resolve(before)
+      .then(begin, begin)
+      .finally(() => this.#logReads.get(key) === read && this.#logReads.delete(key));
+    const read: LogRead = { origins, done };
+    this.#logReads.set(key, read);
+    return read;
+  }
+
+  /** For a command that covers many VMs: it waits for each repository only once. After `listingMs` it makes do with the log. */
+  readingOnce(listingMs?: number): ReadOnce {
+    const { clock } = this.#context;
     const reads = new Map<string, ReturnType<ReadOnce>>();
     const read = async (at: RepositoryAddress): Promise<Listing> => {
-      await this.within(patienceMs.log, at, this.#repositories.handovers(at));
-      return this.within(patienceMs.listing, at, this.read(at));
+      const handovers = await this.within(logPatienceMs, at, this.#repositories.handovers(at));
+      const listing = this.read(at);
+      if (listingMs === undefined || (await settlesWithin(clock, listingMs, listing)))
+        return listing;
+      return { backups: new Map(), handovers, now: clock.wallTime() };
     };
     return (at) => {
       const result = reads.get(at.path) ?? read(at).catch((it) => asHoldfastError(it).message);

@@ -2,7 +2,7 @@
 // replaced, and clusters that share a repository may even have the same name.
 
 import type { Backup, BackupList } from '../../../model/backup/backup.ts';
-import { lineageIdOf, newestBackupOf } from '../../../model/backup/lineage.ts';
+import { lineageIdOf, type Newest, newestBackupOf } from '../../../model/backup/lineage.ts';
 import { expiredBackups } from '../../../model/backup/retention.ts';
 import { scheduleLimits } from '../../../model/backup/schedule.ts';
 import { parseCalendar } from '../../../model/calendar/calendar.ts';
@@ -107,7 +107,11 @@ function onlySeries(context: RecordsContext, list: BackupList, filter: Filter): 
 }
 
 /** The newest backup of the VM that `filter.vm` means. For a VM of this cluster, any copy may have made it. */
-export function newestFor(context: RecordsContext, list: BackupList, filter: Filter): Backup {
+export function newestFor(
+  context: RecordsContext,
+  list: BackupList,
+  filter: Filter,
+): Newest<Backup> & { readonly backup: Backup } {
   const { vm: wanted = '', cluster } = filter;
   const { storage, clock } = context;
   const here =
@@ -120,7 +124,7 @@ export function newestFor(context: RecordsContext, list: BackupList, filter: Fil
   if (origins.size !== 1 || (origin !== null && !isKnown)) onlySeries(context, list, filter);
   const chosen = new Set(cluster === undefined ? list.backups : found);
   const backups = list.backups.filter((one) => chosen.has(one));
-  return newestBackupOf(backups, [...origins][0] ?? wanted, clock.wallTime()).backup;
+  return newestBackupOf(backups, [...origins][0] ?? wanted, clock.wallTime());
 }
 
 /** Without `vm` and `cluster`, it includes the backups that cannot be read. */

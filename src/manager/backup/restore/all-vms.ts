@@ -22,6 +22,9 @@ import { type Survey, survey, unreadNotes } from './inheritance.ts';
 import type { BackupChecks, NewVmRestores } from './new-vm.ts';
 import { type Choice, newestBackups } from './newest-backups.ts';
 
+const twinWarning =
+  'The restored VMs stand in for those of the other cluster: start them only if that is off. Their first backups to this repository, also by a job, take over from those VMs. For a rehearsal, give --identity new.';
+
 interface Run {
   readonly context: ManagerContext;
   readonly restores: NewVmRestores;
@@ -55,6 +58,11 @@ export async function restoreAll(
     }
     const surveyed = await survey(context, at);
     for (const note of unreadNotes(surveyed)) task.warn(`${note}.`);
+    if (
+      request.identity !== 'new' &&
+      choices.some(({ backup }) => backup.clusterId !== context.clusterId)
+    )
+      task.warn(twinWarning);
     const vms: VmOutcome[] = [];
     const ids = request.dryRun ? [] : choices.map(({ backup }) => backup.id);
     await repositoriesOf(context).holding(addressOf(request), ids, async () => {
@@ -98,7 +106,7 @@ async function restoreIfMissing(
   { context: { storage, tasks }, restores, request, checks, user, task, surveyed }: Run,
   { name, backup, refusal, notes: ofChoice }: Choice,
 ): Promise<Pick<VmOutcome, 'outcome' | 'vm' | 'notes'>> {
-  const wanted = { ...request, name, identity: 'keep' } as const;
+  const wanted = { ...request, name, identity: request.identity ?? 'keep' };
   const order = await restores.order(backup.id, wanted, checks, surveyed);
   const { copy } = order;
   const present = storage
@@ -107,7 +115,9 @@ async function restoreIfMissing(
     .find(
       ({ vm, spec }) =>
         originOf(vm, spec) === lineageIdOf(backup) ||
-        (spec.uuid ?? uuidOf(vm)) === copy.request.uuid,
+        (wanted.identity === 'new'
+          ? spec.name === name
+          : (spec.uuid ?? uuidOf(vm)) === copy.request.uuid),
     );
   if (present !== undefined) return { outcome: 'present', vm: present.vm, notes: [] };
   if (refusal !== null) throw refusal;

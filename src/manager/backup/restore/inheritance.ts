@@ -8,7 +8,6 @@ import {
   isRelease,
   type Moment,
   momentOf,
-  type Site,
 } from '../../../model/backup/handover.ts';
 import {
   type Listing,
@@ -22,17 +21,20 @@ import { originOf } from '../../../model/standby/standby.ts';
 import type { ManagerContext } from '../../context/manager.ts';
 import {
   changeOwnership,
+  isGone,
   namedAddress,
   newEntry,
   type Ownership,
   takeoverText,
 } from '../../standby/promotion/ownership.ts';
 
+/** A large repository that the restore does not come from counts only with its log. */
+const otherListingMs = 20_000;
+
 /** The repositories that a restore consults. The first has the backup. */
 export interface Survey {
   readonly sources: readonly { readonly at: RepositoryAddress; readonly listing: Listing }[];
-  /** The names of those that cannot be read. */
-  readonly unread: readonly string[];
+  readonly unread: readonly RepositoryAddress[];
 }
 
 export type Inheritance = {
@@ -41,6 +43,7 @@ export type Inheritance = {
   readonly repository: RepositoryAddress;
   readonly backup: string;
   readonly base: Moment;
+  readonly unread: Survey['unread'];
 } & ({ readonly owner: Handover } | { readonly number: number; readonly isRestore: boolean });
 
 /** The other named repositories may have later handovers and backups. */
@@ -49,7 +52,7 @@ export async function survey(context: ManagerContext, from: RepositoryAddress): 
   const { id } =
     (await context.repositories?.open(from, { create: false }).catch(() => from)) ?? from;
   const at = { ...from, ...(id !== undefined && { id }) };
-  const read = listings.readingOnce();
+  const read = listings.readingOnce(otherListingMs);
   const others = [...settings.all('backupRepository')]
     .filter(([, named]) => named.id !== id)
     .map(async ([name]) => {
@@ -63,7 +66,7 @@ export async function survey(context: ManagerContext, from: RepositoryAddress): 
       own,
       ...found.flatMap(({ at, listing }) => (typeof listing === 'string' ? [] : { at, listing })),
     ],
-    unread: found.flatMap(({ at, listing }) => (typeof listing === 'string' ? at.path : [])),
+    unread: found.flatMap(({ at, listing }) => (typeof listing === 'string' ? at : [])),
   };
 }
 
@@ -93,17 +96,17 @@ export function inheritanceOf(
   const { cluster, clusterId, createdAt: at } = newest ?? backup;
   const first = { origin, number: 0, kind: 'promoted', vm: origin, at, backup: null } as const;
   const owner = head ?? { ...first, cluster, ...(clusterId && { clusterId }) };
-  const common = { origin, repository, backup: backup.id, base: momentOf(backup) };
+  const common = {
+    origin,
+    repository,
+    backup: backup.id,
+    base: momentOf(backup),
+    unread: found.unread,
+  };
   const isRestore = head === null || head.isRestore === true;
   const isFollowedHere = newest?.tags.some((tag) => settings.get('standbyTag', tag) !== null);
   const mayRun = !isRelease(owner) && (isGone(context, owner) || (isRestore && !isFollowedHere));
   return mayRun ? { ...common, number: owner.number + 1, isRestore } : { ...common, owner };
-}
-
-/** Whether that copy was a VM of this cluster, which no longer has it. */
-function isGone({ storage, clusterId }: ManagerContext, copy: Site & { vm: string }): boolean {
-  const vm = copy.vm as VmId;
-  return storage.wasRemoved(vm) || (copy.clusterId === clusterId && storage.vm(vm) === null);
 }
 
 /** For a VM that is still being created. */
@@ -112,7 +115,7 @@ export async function inherit(
   vm: VmId,
   inheritance: Inheritance,
 ): Promise<void> {
-  const { origin, repository, backup, base } = inheritance;
+  const { origin, repository, backup, base, unread } = inheritance;
   let ownership: Ownership;
   if ('owner' in inheritance) {
     ownership = { repository, entry: inheritance.owner, restored: base, isUnfinished: true };
@@ -127,14 +130,17 @@ export async function inherit(
     } as const;
     ownership = { repository, entry: newEntry(context, { vm, origin }, facts) };
   }
-  await changeOwnership(context, vm, () => ownership);
+  await changeOwnership(context, vm, () => ({
+    ...ownership,
+    ...(unread.length > 0 && { unread }),
+  }));
 }
 
 /** Why the VM will not start; nothing if it will. */
 export function barNotes(inheritance: Inheritance | null, name: string): string[] {
   if (inheritance === null || !('owner' in inheritance)) return [];
   return [
-    `It does not start, because ${takeoverText(inheritance.owner)}. If that copy is off for good, run \`holdfast standby promote ${name} --force\`. Otherwise \`holdfast standby demote ${name}\` makes this one its standby`,
+    `It does not start, because ${takeoverText(inheritance.owner)}. If that copy is off for good, run \`holdfast standby promote ${name} --force\`. Otherwise \`holdfast standby demote ${name}\` makes this one its standby. For a rehearsal, restore with --identity new`,
   ];
 }
 
@@ -147,7 +153,7 @@ export function twinNotes(
   if (inheritance === null || 'owner' in inheritance || !inheritance.isRestore) return [];
   if (isGone(context, backup)) return [];
   return [
-    `It stands in for the VM of cluster ${backup.cluster}, so start it only if that is off. For a second, independent VM, restore with --identity new`,
+    `It stands in for the VM of cluster ${backup.cluster}: start it only if that is off. Its first backup to this repository, also by a job, takes over from that VM. For a rehearsal, restore with --identity new`,
   ];
 }
 
@@ -172,5 +178,8 @@ export function leftOutNotes(found: Survey, backup: Backup): string[] {
 }
 
 export function unreadNotes({ unread }: Survey): string[] {
-  return unread.map((name) => `Repository ${name} cannot be read, and may have newer backups`);
+  return unread.map(
+    ({ path }) =>
+      `Repository ${path} cannot be read. It may have newer backups, or show that a second site has taken over`,
+  );
 }

@@ -162,6 +162,7 @@ export class Demotions {
       report.point = mark.at;
       if (isOwn && !isReleased) await group.limited(() => this.#release(view, mark));
       if (isOwn) await noteSeen(context, vm, mark.demotion ?? 0);
+      if (isOwn) this.#parts.watch.spread(view);
       const released = 'It is released. Promote it in the other cluster, or here to call that off';
       report.notes.push(isOwn ? released : notOwnerText(successorOf(context, vm), isNew));
       if (isNew) report.notes.push(...pathNotes(view));

@@ -1,7 +1,12 @@
 // What a VM's record knows of its handovers, so that a start can be decided without the repository.
 
 import type { BackupHeader, RepositoryAddress } from '../../../model/backup/backup.ts';
-import { type Handover, isRelease, type Moment } from '../../../model/backup/handover.ts';
+import {
+  type Handover,
+  isRelease,
+  type Moment,
+  type Site,
+} from '../../../model/backup/handover.ts';
 import { utcText } from '../../../model/calendar/local-time.ts';
 import type { VmId } from '../../../model/ids.ts';
 import { recoveryPoints } from '../../../model/standby/recovery-points.ts';
@@ -23,6 +28,8 @@ export type Ownership = {
   readonly entry: Handover;
   /** A repository that has not heard of this VM's forced promotion yet. */
   readonly owedTo?: RepositoryAddress;
+  /** The repositories that its restore could not read, and that may know of another owner. */
+  readonly unread?: readonly RepositoryAddress[];
   /** Its promotion has not started it yet. */
   readonly isUnfinished?: boolean;
   /** Its standby settings, kept for a later demotion. */
@@ -94,6 +101,25 @@ export function placeOf(
   return { position: { handover: entry.number, sequence: revision }, heldUnder: entry };
 }
 
+/** The VM's present content, as the base of an entry. */
+export function presentMoment(context: HostContext, view: VmView): Moment {
+  const { position } = placeOf(context, view);
+  return {
+    vm: view.vm,
+    createdAt: Math.floor(context.clock.wallTime()),
+    ...(position && { position }),
+  };
+}
+
+/** Whether that copy was a VM of this cluster, which no longer has it. */
+export function isGone(
+  { storage, clusterId }: HostContext,
+  copy: Site & { readonly vm: string },
+): boolean {
+  const vm = copy.vm as VmId;
+  return storage.wasRemoved(vm) || (copy.clusterId === clusterId && storage.vm(vm) === null);
+}
+
 export function namedAddress({ settings }: HostContext, path: string): RepositoryAddress {
   const id = settings.get('backupRepository', path)?.id;
   return id === undefined ? { path } : { path, id };
@@ -129,10 +155,16 @@ export function takeoverText(entry: Handover): string {
 export function supersededWarning(name: string, ownership: Ownership, isRunning: boolean): Warning {
   const stopped = ownership.mayRun ? 'exists in two clusters' : 'does not start here';
   const state = isRunning ? 'may be running in two clusters' : stopped;
+  const [demote, force] = [
+    `\`holdfast standby demote ${name}\``,
+    `\`holdfast standby promote ${name} --force\``,
+  ];
   return {
     code: isRunning ? 'vm-runs-twice' : 'vm-superseded',
     text: `VM ${name} ${state}: ${takeoverText(ownership.entry)}`,
-    fix: `\`holdfast standby demote ${name}\` makes this copy the standby. To use this copy instead, stop the other and run \`holdfast standby promote ${name} --force\`.`,
+    fix: ownership.mayRun
+      ? `If the other copy is a rehearsal, remove it and run ${force}. If it is the real one, ${demote} makes this copy its standby.`
+      : `${demote} makes this copy the standby. To use this copy instead, stop the other and run ${force}.`,
   };
 }
 

@@ -32,8 +32,9 @@ import {
   knownHandover,
   namedAddress,
   newEntry,
+  noteSeen,
   ownershipOf,
-  placeOf,
+  presentMoment,
   successorOf,
   takeoverText,
 } from './ownership.ts';
@@ -242,18 +243,14 @@ export class Promotions {
     const before = ownershipOf(context, view.vm);
     const repository = standby ? namedAddress(context, standby.repository) : before?.repository;
     if (repository === undefined || (kind === 'promoted' && point === null)) return;
-    const { position } = placeOf(context, view);
-    const present = {
-      vm: view.vm,
-      createdAt: Math.floor(context.clock.wallTime()),
-      ...(position && { position }),
-    };
     const skipped = context.upgrade.has('The lineage of a VM') ? highest + forcedSkip : 0;
+    // An entry that gets its number later must still come after these.
+    if (kind === 'forced' && skipped === 0) await noteSeen(context, view.vm, highest);
     const wanted = newEntry(context, copyOf(view), {
       number: kind === 'forced' ? skipped : highest + 1,
       kind,
       backup: point?.backup ?? null,
-      base: momentOf(point ?? before?.restored ?? present),
+      base: momentOf(point ?? before?.restored ?? presentMoment(context, view)),
     });
     const entry =
       kind === 'forced'

@@ -1,7 +1,7 @@
 // Gives a promoted VM a schedule that backs it up to the repository that it has followed.
 
 import { planFrom, type Schedule } from '../../../model/backup/schedule.ts';
-import { parseCalendar } from '../../../model/calendar/calendar.ts';
+import { parseCalendar, runsPerDay } from '../../../model/calendar/calendar.ts';
 import type { Standby } from '../../../model/standby/standby.ts';
 import type { VmView } from '../../../storage/api/storage.ts';
 import {
@@ -24,7 +24,7 @@ function standInFor(
   repositoryId: string,
 ): Pick<Schedule, 'name' | 'calendar' | 'keep'> {
   const runsADay = ({ calendar }: { calendar: string }): number =>
-    parseCalendar(calendar).minutesOfDay.length;
+    runsPerDay(parseCalendar(calendar));
   const same = saved.filter((one) => one.repositoryId === repositoryId);
   const [first] = (same.length > 0 ? same : saved).toSorted((a, b) => runsADay(b) - runsADay(a));
   if (first === undefined) return fallback;

@@ -76,7 +76,7 @@ async function dispatch(
     case 'writeScreenshot':
       return writeScreenshot(repository, args.backup, args.png);
     case 'handovers':
-      return lastHandovers(repository, job);
+      return lastHandovers(repository, job, args);
     case 'addHandover':
       return addHandover(repository, args);
     case 'verify':

@@ -11,10 +11,16 @@ import { forEachAtOnce, handoverName } from '../store/store.ts';
 
 const maxBytes = 4096;
 
-export async function lastHandovers(repository: Repository, job: Job): Promise<Handover[]> {
+export async function lastHandovers(
+  repository: Repository,
+  job: Job,
+  origins: readonly string[] | null = null,
+): Promise<Handover[]> {
+  const wanted = origins && new Set(origins);
   const last = new Map<string, number>();
   for (const name of await repository.store.handovers()) {
     const [origin = '', number] = name.split('.');
+    if (wanted?.has(origin) === false) continue;
     last.set(origin, Math.max(Number(number), last.get(origin) ?? 0));
   }
   const found: Handover[] = [];

@@ -307,7 +307,7 @@ export class History {
     const barred = both.find((site) => site.warning('vm-runs-twice', 'vm-superseded'));
     if (barred !== undefined) {
       expect(barred.warning('vm-runs-twice', 'vm-superseded')!.fix).toMatch(
-        /standby demote.*standby promote.*--force/,
+        /(?=.*standby demote).*standby promote.*--force/,
       );
       return this.#other(barred).vm ? run(barred, 'demote', barred.demote) : force(barred);
     }

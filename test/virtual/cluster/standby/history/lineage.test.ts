@@ -77,6 +77,85 @@ it('lets a rehearsal of a restore leave the original alone', async () => {
   expect(a.isRunning).toBe(true);
 });
 
+it('keeps protecting a VM that learns of a rehearsal in its failover', async () => {
+  const sites = new TwoSites(1, 3);
+  const [a, b] = await sites.start();
+  await ok(a.backUp());
+  const lab = await sites.build(2, 'r1');
+  await ok(lab.restoreAll());
+  await ok(lab.backUp());
+  await sites.run(2000);
+  for (let failovers = 0; failovers < 2; failovers += 1) {
+    const host = a.machine(a.running('db')[0]!);
+    host.crash();
+    await sites.run(30_000);
+    expect(a.isRunning).toBe(true);
+    await a.powerOn();
+    await sites.run(20_000);
+  }
+  await ok(a.backUp());
+  await sites.run(8000);
+  expect(b.standby!.problem).toContain('is still backed up');
+});
+
+it('rehearses the restore of a VM that was switched over, with a new identity', async () => {
+  const { sites, a, b, r1 } = await started();
+  await switchOver(a, b);
+  const lab = await sites.build(0, 'r1');
+  for (const step of [() => lab.restoreAll({ identity: 'new' }), lab.startVm, lab.backUp])
+    await ok(step());
+  await sites.run(2000);
+  expect([lab.vm!.spec.origin, r1.log.size]).toEqual([undefined, 2]);
+});
+
+it.each(['was told', 'is asked later'])('bars a restore from a repository that %s', async (how) => {
+  const { sites, a: old, b, r1 } = await started();
+  const nas = sites.addRepository();
+  await ok(old.name(nas));
+  await ok(old.backUp(nas));
+  await switchOver(old, b);
+  if (how === 'is asked later') sites.repository(nas).log.clear();
+  const a = await sites.build(0, 'r1');
+  await ok(a.use(nas));
+  r1.isLost = true;
+  await ok(a.restoreAll());
+  r1.isLost = how === 'was told';
+  await refused(a.startVm(), 'does not start here');
+});
+
+it('does not yield to a copy that its own cluster has removed', async () => {
+  const { sites, a, r1 } = await started();
+  const usb = sites.addRepository();
+  const { backup } = await ok(a.backUp(`/${usb}`));
+  await ok(a.removeVm());
+  await ok(a.restoreAll());
+  await save(a, 'v1');
+  await sites.run(2000);
+  await ok(a.removeVm());
+  await sites.wait(a.manager.namedRepositories.remove('r1'));
+  await ok(a.restore(backup!, { repository: `/${usb}` }));
+  await ok(a.backUp('/r1'));
+  await ok(a.startVm());
+  expect(r1.lastEntries()).toMatchObject([{ number: 2, vm: a.vm!.id }]);
+});
+
+it('outnumbers the lost log with a forced entry that an older release owes', async () => {
+  const { sites, a, b, r1 } = await started();
+  await switchOver(a, b);
+  await switchOver(b, a);
+  a.cutPower();
+  r1.isLost = true;
+  await ok(b.promote({ force: true }));
+  const { metadata } = b;
+  const { owedTo: _, ...owed } = metadata.get() as { owedTo: unknown; entry: object };
+  await sites.wait(metadata.set({ ...owed, entry: { ...owed.entry, number: 0 } }));
+  await ok(b.use(sites.addRepository()));
+  await save(b, 'v1');
+  await a.powerOn();
+  await ok(a.use('r2'));
+  expect((await ok(a.demote())).said).toContain('It follows the other copy');
+});
+
 it('restores the last backup, and prunes by their order, whatever the clock said', async () => {
   const { sites, a, b, r1 } = await started();
   for (const [index, errorMs] of [400 * dayMs, -dayMs, 400 * dayMs, 0].entries()) {

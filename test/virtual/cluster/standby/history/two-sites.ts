@@ -2,12 +2,16 @@
 // description stands for its data: it travels through backups, recovery points and restores like the disks.
 
 import { expect } from 'vitest';
+import { createHa } from '../../../../../src/ha/ha.ts';
 import type { Backup } from '../../../../../src/model/backup/backup.ts';
+import { scheduleService } from '../../../../../src/model/backup/schedule.ts';
 import { asHoldfastError } from '../../../../../src/model/errors.ts';
+import type { JsonValue } from '../../../../../src/model/json.ts';
 import type { RestoreAllRequestBody } from '../../../../../src/schema/backup/restore.ts';
 import type { Outcomes } from '../../../../../src/schema/standby/promotion.ts';
 import type { Task } from '../../../../../src/schema/tasks.ts';
-import { Cluster } from '../../../../support/cluster.ts';
+import type { Storage } from '../../../../../src/storage/api/storage.ts';
+import { Cluster, type ClusterOptions } from '../../../../support/cluster.ts';
 import { MemoryRepository, memoryPort } from './memory-repositories.ts';
 
 export const tag = 'prod';
@@ -26,6 +30,7 @@ export interface Reply {
 export class Site extends Cluster {
   readonly label: string;
   readonly #sites: TwoSites;
+  readonly #storages: Map<string, Storage>;
   /** From all repositories. */
   isCutOff = false;
   isOn = false;
@@ -37,7 +42,15 @@ export class Site extends Cluster {
   readonly #bornAtMs: number;
 
   constructor(sites: TwoSites, label: string, seed: number, hosts: number) {
-    super({ hosts, seed, writeIntervalMs: 5000 });
+    const storages = new Map<string, Storage>();
+    const parts: ClusterOptions['parts'] = ({ name }) => ({
+      createHa: (context) => {
+        storages.set(name, context.storage as Storage);
+        return createHa(context);
+      },
+    });
+    super({ hosts, seed, parts, writeIntervalMs: 5000 });
+    this.#storages = storages;
     this.label = label;
     this.#sites = sites;
     this.#bornAtMs = sites.nowMs;
@@ -87,6 +100,15 @@ export class Site extends Cluster {
 
   get data(): string | undefined {
     return this.vm?.spec.description;
+  }
+
+  /** The ownership in the VM's record, on the first host. */
+  get metadata() {
+    const [storage, key] = [this.#storages.get('host-1')!, [scheduleService, 'ownership'] as const];
+    return {
+      get: () => storage.getMetadata(...key).values[0]!.value,
+      set: (value: object) => storage.setMetadata(this.vm!.id, ...key, value as JsonValue),
+    };
   }
 
   warning(...codes: string[]) {
@@ -269,7 +291,7 @@ export class TwoSites {
   /** Replaces a site with a new, empty cluster. */
   async build(index: number, repository: string): Promise<Site> {
     this.both[index]?.cutPower();
-    const site = new Site(this, 'AB'[index]!, ++this.#seed, this.#hosts);
+    const site = new Site(this, 'ABC'[index]!, ++this.#seed, this.#hosts);
     this.both[index] = site;
     await site.powerOn();
     site.repository = repository;

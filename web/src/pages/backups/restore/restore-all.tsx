@@ -11,7 +11,13 @@ import { call } from '../../../api/client.ts';
 import { resultOf } from '../../../api/task.ts';
 import { Button } from '../../../components/button.tsx';
 import { confirm, Dialog } from '../../../components/dialog.tsx';
-import { binder, optionsFrom, SelectField, TextField } from '../../../components/fields.tsx';
+import {
+  binder,
+  CheckField,
+  optionsFrom,
+  SelectField,
+  TextField,
+} from '../../../components/fields.tsx';
 import { toast, toastError } from '../../../components/toast.tsx';
 import { formatTime, plural } from '../../../format.ts';
 import { defaultPlacement, PlacementFields } from '../../vms/storage-fields.tsx';
@@ -59,12 +65,33 @@ async function askToRestore(body: RestoreAllRequestBody): Promise<void> {
   });
 }
 
+/** The labels, by what selects each cluster. Two with one name are selected by their ids. */
+function clustersOf(backups: readonly BackupReply[]): Record<string, string> {
+  const names = new Map(
+    backups.flatMap(({ cluster, clusterId }) => (clusterId ? [[clusterId, cluster] as const] : [])),
+  );
+  const isShared = (name: string): boolean =>
+    [...names.values()].filter((one) => one === name).length > 1;
+  return Object.fromEntries(
+    backups.map(({ cluster, clusterId }) =>
+      clusterId && isShared(cluster)
+        ? [clusterId, `${cluster} (${clusterId})`]
+        : [cluster, cluster],
+    ),
+  );
+}
+
 function RestoreAllDialog({ at, backups, onClose }: Props & { onClose: () => void }) {
-  const clusters = Object.fromEntries(backups.map(({ cluster }) => [cluster, cluster]));
+  const clusters = clustersOf(backups);
+  const [isRehearsal, setIsRehearsal] = useState(false);
   const [form, setForm] = useState({ cluster: Object.keys(clusters)[0] ?? '', bridge: '' });
   const [placement, setPlacement] = useState(defaultPlacement);
   const bind = binder(form, setForm);
-  const body = { ...repositoryKeys(at), ...givenFields({ ...form, ...placement }) };
+  const body = {
+    ...repositoryKeys(at),
+    ...givenFields({ ...form, ...placement }),
+    ...(isRehearsal && { identity: 'new' as const }),
+  };
   return (
     <Dialog
       title="Restore the missing VMs of a cluster"
@@ -77,6 +104,11 @@ function RestoreAllDialog({ at, backups, onClose }: Props & { onClose: () => voi
         <PlacementFields value={placement} onChange={setPlacement} />
         <TextField label="Bridge" placeholder="Default" {...bind('bridge')} />
       </div>
+      <CheckField
+        label="Rehearsal: give them new MAC addresses and UUIDs"
+        value={isRehearsal}
+        onChange={setIsRehearsal}
+      />
       <p class="muted">
         Each VM comes from its newest intact backup, powered off. The next step lists them.
       </p>
