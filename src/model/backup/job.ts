@@ -76,7 +76,7 @@ export type JobProgress = ScheduleProgress & {
 const prefix = 'job:';
 
 /** No schedule of a single VM can have such a name, so each prunes only its own backups. */
-export const scheduleNameOf = (job: string): string => prefix + job;
+const scheduleNameOf = (job: string): string => prefix + job;
 
 /** Null: it is the schedule of a single VM. */
 export const jobNameOf = (schedule: string): string | null =>

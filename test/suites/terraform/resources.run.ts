@@ -93,20 +93,26 @@ it('names a wrong token, address, certificate or attribute', async () => {
 
 it('keeps a backup job with exclusions by id and by name, and imports it', async () => {
   const work = await workspace('job');
+  const spared = vm('spared', off, disk('boot', 1));
   const job = (...lines: string[]): string =>
-    `${vm('spared', off, disk('boot', 1))}resource "holdfast_backup_job" "it" {\nname = "all"\ncalendar = "monthly"\nrepository = "${cluster.folder}/jobs"\n${lines.join('\n')}\n}\n`;
-  work.write('main.tf', job('exclude = [holdfast_vm.it.name]', 'tag = "gold"', 'parallel = 1'));
+    `resource "holdfast_backup_job" "it" {\nname = "all"\ncalendar = "monthly"\nrepository = "${cluster.folder}/jobs"\n${lines.join('\n')}\n}\n`;
+  work.write(
+    'main.tf',
+    spared + job('exclude = [holdfast_vm.it.name]', 'tag = "gold"', 'parallel = 1'),
+  );
   await work.succeeds('apply');
   await work.expectEmptyPlan();
   const exclude = [(await api.vm('spared')).id];
   expect(await api.call('GET /v1/backup-jobs')).toMatchObject([{ exclude, parallel: 1 }]);
 
-  work.write('main.tf', job('exclude = [holdfast_vm.it.id]', 'keep {\ndaily = 7\n}'));
+  const changed = job(`exclude = ["${exclude[0]}"]`, 'keep {\ndaily = 7\n}');
+  work.write('main.tf', spared + changed);
   await work.succeeds('apply');
-  await work.succeeds('state', 'rm', 'holdfast_backup_job.it');
-  expect(await work.fails('apply')).toContain('import it with the id all');
-  await work.succeeds('import', 'holdfast_backup_job.it', 'all');
-  await work.expectEmptyPlan();
+  const other = await workspace('job-import');
+  other.write('main.tf', changed);
+  expect(await other.fails('apply')).toContain('import it with the id all');
+  await other.succeeds('import', 'holdfast_backup_job.it', 'all');
+  await other.expectEmptyPlan();
   await work.succeeds('destroy');
   expect(await api.call('GET /v1/backup-jobs')).toEqual([]);
 });

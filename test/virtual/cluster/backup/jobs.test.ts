@@ -1,6 +1,7 @@
 // A backup job covers the VMs that it selects, keeps its limit, retries, and reports each run once.
 
 import { expect, it } from 'vitest';
+import { hostId } from '../../../../src/model/ids.ts';
 import type { BackupJobBody } from '../../../../src/schema/backup/jobs.ts';
 import { hour, minute, ScheduledCluster } from './scheduled-cluster.ts';
 
@@ -47,6 +48,7 @@ class JobCluster extends ScheduledCluster {
   }
 }
 
+const numbered = (count: number) => Array.from({ length: count }, (_, at) => `vm${at}`);
 const finished = (counts: string) => `backup.jobFinished: Backup job nightly: ${counts}`;
 
 it('covers later VMs, follows tags, and keeps an exclusion through a rename', async () => {
@@ -71,7 +73,7 @@ it('covers later VMs, follows tags, and keeps an exclusion through a rename', as
 });
 
 it('keeps its limit across hosts, and takes a long queue for no miss', async () => {
-  const jobs = await new JobCluster(5).with([...'abcdefghij'], { parallel: 2 });
+  const jobs = await new JobCluster(5).with(numbered(10), { parallel: 2 });
   jobs.backupMs = 4000;
   await jobs.stepTo(1, 2 * hour, 6000);
   await jobs.stepTo(1, 5 * hour, 2000);
@@ -119,7 +121,7 @@ it('prunes only its own backups of each VM, beside four schedules and one of its
   for (const name of ['nightly', 'x', 'y', 'z'])
     await jobs.set({ calendar: name === 'nightly' ? '02:00' : 'monthly' }, name);
   for (const day of [1, 2]) await jobs.stepTo(day, 2 * hour, 10_000);
-  const kept = () => jobs.backups.map(({ schedule }) => schedule).sort();
+  const kept = () => jobs.backups.map(({ schedule }) => String(schedule)).sort();
   expect(kept()).toEqual(['job:nightly', 'job:nightly', 'nightly', 'nightly']);
 
   await jobs.cluster.wait(jobs.manager.backupJobs.remove('nightly'));
@@ -167,6 +169,18 @@ it('keeps a VM due that its first run could not reach', async () => {
   expect(await jobs.states()).toEqual({ a: 'ok' });
 });
 
+it('backs up a running VM on the host to which it migrates when the run is due', async () => {
+  const jobs = await new JobCluster().with([]);
+  await jobs.cluster.runWeb({ disks: [{ sizeBytes: 2 ** 20 }] });
+  const order = { to: hostId('host-2'), bandwidthBytesPerSecond: 2 ** 22 };
+  await jobs.cluster.wait(jobs.manager.migrations.start('web', order));
+  await jobs.stepTo(1, 2 * hour);
+  expect(await jobs.states()).toEqual({ web: 'waiting' });
+  await jobs.untilTold(1, 2 * minute);
+  expect(jobs.begun).toEqual(['host-2']);
+  expect(jobs.told()).toEqual([finished('1 of 1 VM backed up')]);
+});
+
 it('ends a run without a VM that is removed or excluded during it', async () => {
   const jobs = await new JobCluster().with(['a', 'b', 'c'], { parallel: 1 });
   jobs.backupMs = 10_000;
@@ -212,7 +226,7 @@ it('runs once after a clock has jumped ahead, and on time after it was put right
 });
 
 it('reaches all VMs although no run is long enough for them, and reports once an hour', async () => {
-  const jobs = await new JobCluster().with([...'abcde'], { calendar: 'minutely', parallel: 1 });
+  const jobs = await new JobCluster().with(numbered(5), { calendar: 'minutely', parallel: 1 });
   jobs.backupMs = 25_000;
   await jobs.cluster.run(4 * minute);
   expect(new Set(jobs.backups.map(({ vm }) => vm)).size).toBe(5);
