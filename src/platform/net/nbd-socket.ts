@@ -1,7 +1,7 @@
 // The NBD client on a Unix socket. Unlike the `Streams` port it sends at once, so that the server works while the caller
 // computes.
 
-import { connect } from 'node:net';
+import { connect, type Socket } from 'node:net';
 import { NbdClient, type NbdOptions } from '../../ports/nbd/client.ts';
 import type { StreamEvents } from '../../ports/streams.ts';
 import { readSocket } from './socket-input.ts';
@@ -11,9 +11,11 @@ export function connectNbd(
   path: string,
   options: NbdOptions,
   signal?: AbortSignal,
+  tune?: (socket: Socket) => void,
 ): Promise<NbdClient> {
   signal?.throwIfAborted();
   const socket = connect(path);
+  if (tune !== undefined) socket.once('connect', () => tune(socket));
   const stream = {
     write(chunks: readonly Uint8Array[]) {
       for (const chunk of chunks) socket.write(chunk);

@@ -130,6 +130,7 @@ test('the bandwidth limit holds in both directions', async () => {
     await work();
     expect(performance.now() - begunMs).toBeGreaterThan(1800);
   }
+  expect((await call(at, 'list', null)).backups).toMatchObject([{ damaged: false }]);
 });
 
 test.each([{}, { lockDays: 0 }])('a listing has all its pages: %o', async (options) => {

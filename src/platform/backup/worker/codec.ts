@@ -1,7 +1,15 @@
 // Turns data into blobs and back: compression, and in an encrypted repository AES-256-GCM and keyed ids. Each file has a
 // key of its own, derived from its name, so no key sees enough random nonces for two to collide.
 
-import { createCipheriv, createDecipheriv, createHash, createHmac, randomBytes } from 'node:crypto';
+import {
+  createCipheriv,
+  createDecipheriv,
+  createHash,
+  createHmac,
+  createSecretKey,
+  type KeyObject,
+  randomBytes,
+} from 'node:crypto';
 import { compress, decompress } from './zstd.ts';
 
 const [raw, zstd] = [0, 1];
@@ -9,22 +17,24 @@ const [nonceBytes, tagBytes, digestBytes] = [12, 16, 32];
 const sealBytes = digestBytes + 4;
 /** The most by which a blob, sealed or not, exceeds its data. */
 export const maxOverheadBytes = sealBytes + nonceBytes + 1 + tagBytes;
+const maxFileKeys = 256;
 
 const hmac = (key: Buffer, text: string): Buffer => createHmac('sha256', key).update(text).digest();
 
+/** With a `Buffer` for its key, Node takes longer to set up a cipher than to decrypt a chunk. */
 export interface Keys {
   /** Stored in the repository, to tell a wrong key from damage. */
   readonly check: string;
-  readonly chunkIds: Buffer;
-  readonly seals: Buffer;
+  readonly chunkIds: KeyObject;
+  readonly seals: KeyObject;
   readonly files: Buffer;
 }
 
 export function deriveKeys(master: Buffer): Keys {
   return {
     check: hmac(master, 'check').toString('hex'),
-    chunkIds: hmac(master, 'chunk ids'),
-    seals: hmac(master, 'seals'),
+    chunkIds: createSecretKey(hmac(master, 'chunk ids')),
+    seals: createSecretKey(hmac(master, 'seals')),
     files: hmac(master, 'files'),
   };
 }
@@ -32,7 +42,7 @@ export function deriveKeys(master: Buffer): Keys {
 export class Codec {
   readonly #keys: Keys | null;
   #scratch = Buffer.alloc(0);
-  #fileKey: { readonly file: string; readonly key: Buffer } | null = null;
+  readonly #fileKeys = new Map<string, KeyObject>();
 
   constructor(keys: Keys | null) {
     this.#keys = keys;
@@ -84,23 +94,28 @@ export class Codec {
     return digest.update(sealed.subarray(digestBytes)).digest();
   }
 
-  #keyOf(keys: Keys, file: string): Buffer {
-    if (this.#fileKey?.file !== file) this.#fileKey = { file, key: hmac(keys.files, file) };
-    return this.#fileKey.key;
+  #keyOf(keys: Keys, file: string): KeyObject {
+    let key = this.#fileKeys.get(file);
+    if (key === undefined) {
+      if (this.#fileKeys.size >= maxFileKeys) this.#fileKeys.clear();
+      key = createSecretKey(hmac(keys.files, file));
+      this.#fileKeys.set(file, key);
+    }
+    return key;
   }
 }
 
-function digester(key: Buffer | undefined) {
+function digester(key: KeyObject | undefined) {
   return key === undefined ? createHash('sha256') : createHmac('sha256', key);
 }
 
-export function encrypted(key: Buffer, plain: Buffer): Buffer {
+export function encrypted(key: Buffer | KeyObject, plain: Buffer): Buffer {
   const nonce = randomBytes(nonceBytes);
   const cipher = createCipheriv('aes-256-gcm', key, nonce);
   return Buffer.concat([nonce, cipher.update(plain), cipher.final(), cipher.getAuthTag()]);
 }
 
-export function decrypted(key: Buffer, blob: Buffer): Buffer | null {
+export function decrypted(key: Buffer | KeyObject, blob: Buffer): Buffer | null {
   if (blob.length <= nonceBytes + tagBytes) return null;
   const decipher = createDecipheriv('aes-256-gcm', key, blob.subarray(0, nonceBytes));
   decipher.setAuthTag(blob.subarray(-tagBytes));

@@ -4,7 +4,11 @@ import { HoldfastError } from '../../../model/errors.ts';
 import type { NbdDisk } from '../../../ports/backup-repositories.ts';
 import type { NbdClient } from '../../../ports/nbd/client.ts';
 import { nbdError } from '../../../ports/nbd/wire.ts';
+import { enlargeSendBuffer } from '../../linux/send-buffer.ts';
 import { connectNbd } from '../../net/nbd-socket.ts';
+
+/** Linux doubles it. */
+const sendBufferBytes = 2 * 2 ** 20;
 
 export async function connectDisk(
   { name, socketPath, exportName, sizeBytes }: NbdDisk,
@@ -16,7 +20,9 @@ export async function connectDisk(
     const code = errno === nbdError.enospc ? 'disk-full' : 'disk-error';
     return new HoldfastError(code, `I/O on ${name} failed: its export ${what}`, { todo: '' });
   }
-  const client = await connectNbd(socketPath, { exportName, context, errorOf }, signal);
+  const client = await connectNbd(socketPath, { exportName, context, errorOf }, signal, (socket) =>
+    enlargeSendBuffer(socket, sendBufferBytes),
+  );
   if (client.sizeBytes >= sizeBytes) return client;
   client.close();
   throw errorOf('is too small', null);

@@ -2,11 +2,14 @@
 
 import * as http from 'node:http';
 import * as https from 'node:https';
+import type { OnReadOpts, Socket } from 'node:net';
+import { finished } from 'node:stream/promises';
 import type { S3Settings } from '../../../../model/backup/backup.ts';
 import type { Throttle } from '../store/throttle.ts';
 
 /** Each slice that the server takes is a sign of life. */
 const sliceBytes = 128 * 1024;
+const readBytes = 512 * 1024;
 
 export interface Response {
   readonly status: number;
@@ -31,7 +34,11 @@ export class Transport {
     this.url = new URL(virtualHost ? endpoint.replace('://', `://${bucket}.`) : endpoint);
     const protocol = this.url.protocol === 'https:' ? https : http;
     this.#protocol = protocol;
-    this.#agent = new protocol.Agent({ keepAlive: true, ca: caCertificate });
+    this.#agent = new protocol.Agent({
+      keepAlive: true,
+      ca: caCertificate,
+      onread: largeReads(),
+    } as https.AgentOptions);
   }
 
   exchange(options: http.RequestOptions, body: Buffer, limits: Limits): Promise<Response> {
@@ -41,11 +48,14 @@ export class Transport {
       const error = new Error(`no answer for ${limits.silenceMs / 1000} s`);
       if (pauses === 0) request.destroy(Object.assign(error, { code: 'ETIMEDOUT' }));
     }, limits.silenceMs);
-    async function pace(bytes: number): Promise<void> {
-      pauses += 1;
-      await limits.throttle(bytes);
-      pauses -= 1;
+    function pace(bytes: number): Promise<void> | undefined {
       timer.refresh();
+      const wait = limits.throttle(bytes);
+      if (wait !== undefined) pauses += 1;
+      return wait?.then(() => {
+        pauses -= 1;
+        timer.refresh();
+      });
     }
     return new Promise<Response>((resolve, reject) => {
       request.on('error', reject).on('response', (response) => {
@@ -76,7 +86,7 @@ async function transmit(request: http.ClientRequest, body: Buffer, pace: Throttl
   request.end();
 }
 
-async function receive(
+function receive(
   response: http.IncomingMessage,
   { maxBytes, scratch }: Limits,
   pace: Throttle,
@@ -85,12 +95,32 @@ async function receive(
   let body =
     scratch ?? Buffer.allocUnsafe(Math.min(maxBytes, Number(headers['content-length'] ?? 0)));
   let bytes = 0;
-  for await (const piece of response as AsyncIterable<Buffer>) {
+  // Events, because an async iterator over the pieces takes more CPU time.
+  response.on('data', (piece: Buffer) => {
     const end = bytes + piece.length;
-    if (end > maxBytes) throw new RangeError('the reply is too long');
+    if (response.destroyed) return;
+    if (end > maxBytes) return void response.destroy(new RangeError('the reply is too long'));
     if (end > body.length) body = Buffer.concat([body], 2 * end);
     bytes += piece.copy(body, bytes);
-    await pace(piece.length);
-  }
-  return { status, headers, body: body.subarray(0, bytes) };
+    const paced = pace(piece.length);
+    if (paced === undefined) return;
+    response.pause();
+    paced.then(
+      () => response.resume(),
+      (error: Error) => response.destroy(error),
+    );
+  });
+  return finished(response).then(() => ({ status, headers, body: body.subarray(0, bytes) }));
+}
+
+/** Node reads a socket in pieces of 64 KiB, each into a new buffer. This reads larger ones into one buffer, from which the
+ * HTTP parser copies what it keeps before the next read. */
+function largeReads(): OnReadOpts {
+  return {
+    buffer: Buffer.allocUnsafe(readBytes),
+    callback(this: Socket, bytes, buffer) {
+      this.emit('data', buffer.subarray(0, bytes));
+      return true;
+    },
+  };
 }

@@ -5,11 +5,11 @@ import type { Store } from './store.ts';
 
 /** Reading this much in vain is cheaper than another request. */
 const maxGapBytes = 128 * 1024;
-const maxSpanBytes = 2 * 2 ** 20;
+const maxSpanBytes = 4 * 2 ** 20;
 /** A span serves reads that are at most this far apart in the order, so that it is soon released. */
 const maxSpanReads = 128;
 const maxSpansAhead = 16;
-const maxBytesAhead = 12 * 2 ** 20;
+const maxBytesAhead = 20 * 2 ** 20;
 
 export interface Place {
   readonly pack: string;
@@ -82,7 +82,7 @@ export class ReadAhead {
         const { data, scratch } = span;
         if (scratch) data?.then(() => this.#spare.push(scratch)).catch(() => undefined);
       } else if (span.first > position) {
-        bytes += span.end - span.start;
+        bytes += needsScratch(span) ? maxSpanBytes : span.end - span.start;
         if (++spans > maxSpansAhead || bytes > maxBytesAhead) return;
         void this.#start(span);
       }
@@ -92,14 +92,15 @@ export class ReadAhead {
   #start(span: Span): Promise<Buffer> {
     if (span.data === undefined) {
       const bytes = span.end - span.start;
-      if (bytes > maxSpanBytes / 8)
-        span.scratch = this.#spare.pop() ?? Buffer.allocUnsafe(maxSpanBytes);
+      if (needsScratch(span)) span.scratch = this.#spare.pop() ?? Buffer.allocUnsafe(maxSpanBytes);
       span.data = this.#store.read(`packs/${span.pack}`, span.start, bytes, span.scratch);
       span.data.catch(() => undefined); // `read` reports it
     }
     return span.data;
   }
 }
+
+const needsScratch = ({ start, end }: Span): boolean => end - start > maxSpanBytes / 4;
 
 function canJoin(span: Span, { offset, length }: Place, position: number): boolean {
   return (
