@@ -57,8 +57,8 @@ export interface Calls {
   addHandover: { args: Handover; result: Handover };
   verify: { args: readonly string[]; result: VerifyResult };
   prune: { args: readonly string[]; result: PruneResult };
-  hold: { args: Hold; result: unknown };
-  release: { args: Hold; result: unknown };
+  hold: { args: Hold; result: undefined };
+  release: { args: Hold; result: undefined };
   restore: {
     args: {
       readonly backup: string;

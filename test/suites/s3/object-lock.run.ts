@@ -73,14 +73,15 @@ test('a new key is locked too, and the old one ends with its lock', async () => 
   const renewed = { ...at, key: btoa('the renewed secret key') };
   const { site, early } = await twoStates();
   await call(former, 'open', { create: true });
-  await early.backUp(former);
+  const first = await early.backUp(former);
   await call(former, 'setKeys', [renewed.key, former.key]);
   await call(renewed, 'setKeys', [renewed.key]);
   const { id } = await early.backUp(renewed);
   await deleteEverything(bucket);
   await vi.waitFor(
     async () => {
-      await call(renewed, 'prune', []);
+      // Its lock may have ended between the deletions of two of its files.
+      await call(renewed, 'prune', [first.id]);
       await expect(idsIn(former)).rejects.toMatchObject({ code: 'wrong-key' });
     },
     { timeout: 180_000, interval: 3000 },

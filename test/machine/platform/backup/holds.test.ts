@@ -92,7 +92,7 @@ test('a hold is renewed for as long as the work lasts, and sooner after a failur
     async hold() {
       if (minutes.push(Date.now() / 60_000) === 2) throw new Error('The share is away');
     },
-    release: vi.fn(async () => {}),
+    release: vi.fn<() => Promise<void>>(async () => {}),
   };
   await holding(holds, ['id'], () => vi.advanceTimersByTimeAsync(12 * 60_000));
   await vi.advanceTimersByTimeAsync(3_600_000);

@@ -38,7 +38,7 @@ export class Transport {
       keepAlive: true,
       ca: caCertificate,
       onread: largeReads(),
-    } as https.AgentOptions);
+    });
   }
 
   exchange(options: http.RequestOptions, body: Buffer, limits: Limits): Promise<Response> {
