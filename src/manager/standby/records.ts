@@ -8,11 +8,12 @@ import { settingsOf, standbyKey, standbyOf, standbyService } from '../../model/s
 import type { StandbyReply } from '../../schema/standby/standbys.ts';
 import type { Creation, VmView } from '../../storage/api/storage.ts';
 import type { HostContext } from '../context/host.ts';
+import { successorOf } from './promotion/ownership.ts';
 
 const problemKey = 'problem';
 const maxProblemLength = 400;
 
-type Context = Pick<HostContext, 'storage' | 'clock'>;
+type Context = Pick<HostContext, 'storage' | 'clock' | 'settings'>;
 
 function read({ storage }: Context, key: string, vms?: readonly VmId[]) {
   const { values, lastKnown } = storage.getMetadata(standbyService, key, vms);
@@ -40,10 +41,7 @@ export function standbyViews(context: Context): VmView[] {
     .filter(({ lifecycle, spec }) => lifecycle === 'ready' && spec.standby !== undefined);
 }
 
-export function assertNotFollowed(
-  context: Context & Pick<HostContext, 'settings'>,
-  repository: string,
-): void {
+export function assertNotFollowed(context: Context, repository: string): void {
   const users = [
     ...standbyViews(context).map(({ spec }) => standbyOf(spec)),
     ...context.settings.all('standbyTag').values(),
@@ -76,7 +74,16 @@ export function standbyInfo(
     newest && newest.createdAt > now + maxClockLeadMs
       ? `Backup ${newest.backup} is dated in the future, so its age is unknown; check the clocks of both clusters`
       : null;
-  const problem = accessible.accessible ? (problemOf(context, vm) ?? misdated) : accessible.text;
+  const successor = newest?.vm === vm ? successorOf(context, vm) : null;
+  const isBase =
+    successor?.backup === newest?.backup || successor?.base?.createdAt === newest?.createdAt;
+  const abandoned =
+    successor === null || isBase
+      ? null
+      : `It does not have the data of cluster ${successor.cluster} yet`;
+  const problem = accessible.accessible
+    ? (problemOf(context, vm) ?? abandoned ?? misdated)
+    : accessible.text;
   const { notes = [] } = standbyOf(spec);
   return { vm, name, tags: spec.tags ?? [], ...settings, ageMs, isLate, points, problem, notes };
 }

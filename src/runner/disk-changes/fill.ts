@@ -9,6 +9,18 @@ import type { BackendOf } from '../backends/backend.ts';
 import type { RunnerContext } from '../context.ts';
 import type { Operation } from '../operations/held.ts';
 
+/** Another host's sweep, begun while the lock was free, may have made the target garbage. Writes to it then wait forever. */
+export function abandonmentOf(
+  { storage }: RunnerContext,
+  { vm }: Operation,
+  target: SpareDisk,
+): HoldfastError | null {
+  const { values, lastKnown } = storage.getMetadata(runnerService, diskMovesKey, [vm]);
+  const { spares } = readMoveState((values[0] ?? lastKnown[0])?.value);
+  const isTarget = spares.some(({ id, role }) => id === target.id && role === 'target');
+  return isTarget ? null : new HoldfastError('conflict', 'it was abandoned; try again');
+}
+
 /** Resolves when the content is durable. `disks`: those of the VM's guest; null if it is off. */
 export async function fillTarget(
   context: RunnerContext,
@@ -26,18 +38,12 @@ export async function fillTarget(
   held.onCancel(fail);
   const opened = await backendOf(target.disk).openTarget(held, target, fail, disks);
 
-  /** Another host's sweep, begun while the lock was free, may have made it garbage. */
-  function isAbandoned(): boolean {
-    const { values, lastKnown } = storage.getMetadata(runnerService, diskMovesKey, [held.vm]);
-    const { spares } = readMoveState((values[0] ?? lastKnown[0])?.value);
-    return !spares.some(({ id, role }) => id === target.id && role === 'target');
-  }
-
   /** Writes wait while the lease has lapsed or the disk has no quorum, which may be forever. */
   function watch(workedAtMs: number): void {
     const isBlocked = storage.leaseDeadline(held.vm) === null;
+    const abandoned = abandonmentOf(context, held, target);
     if (held.isOver()) fail(new HoldfastError('not-running', 'its guest or daemon stopped'));
-    else if (isAbandoned()) fail(new HoldfastError('conflict', 'it was abandoned; try again'));
+    else if (abandoned !== null) fail(abandoned);
     else if (clock.now() - workedAtMs > timings.changeTimeoutMs && isBlocked) {
       fail(new HoldfastError('inaccessible', `${self} lost contact with the other hosts`));
     }

@@ -11,6 +11,7 @@ import type { ObjectIo } from '../../storage/api/disks.ts';
 import type { OpenDisks } from '../../storage/api/storage.ts';
 import type { RunnerContext } from '../context.ts';
 import type { DiskSets } from '../disk-changes/disk-set.ts';
+import { abandonmentOf } from '../disk-changes/fill.ts';
 import type { Operation } from '../operations/held.ts';
 
 const pollMs = 200;
@@ -173,7 +174,9 @@ export class VmObjects {
         const disks = await this.#disks();
         try {
           await disks.openSpare(target, this.#onWritesLost);
-          await this.#write(disks.objectIo(object.name), content);
+          const obstacleOf = () =>
+            this.obstacle ?? abandonmentOf(this.#context, this.#held, target);
+          await this.#write(disks.objectIo(object.name), content, obstacleOf);
         } finally {
           await disks.closeDisk(object.name);
         }
@@ -229,12 +232,12 @@ export class VmObjects {
     this.#areWritesLost = true;
   };
 
-  async #write(io: ObjectIo, bytes: Uint8Array): Promise<void> {
+  async #write(io: ObjectIo, bytes: Uint8Array, obstacleOf = () => this.obstacle): Promise<void> {
     for (const at of offsets(bytes.length, chunkBytes)) {
       const chunk = bytes.slice(at, at + chunkBytes);
-      if (chunk.some((byte) => byte !== 0)) await this.unlessOver(io.write(at, chunk));
+      if (chunk.some((byte) => byte !== 0)) await this.unlessOver(io.write(at, chunk), obstacleOf);
     }
-    await this.unlessOver(io.flush());
+    await this.unlessOver(io.flush(), obstacleOf);
   }
 
   async io(name: string): Promise<ObjectIo> {

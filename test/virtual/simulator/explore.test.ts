@@ -53,10 +53,14 @@ describe('a run', () => {
     expect([...run.violations, ...run.livenessProblems]).toEqual([]);
   });
 
-  it('that resumes a guest which hung before its first heartbeat finds nothing', async () => {
-    const { run, lines } = await story(planOf(1276));
-    expect(lines.join('\n')).toContain('(it hung)');
+  it.each([
+    [1276, 'the guest of vm2 hangs'],
+    [1783, 'it was abandoned'],
+    [1986, 'the removal of s1 goes on'],
+  ])('of seed %i finds nothing after "%s"', async (seed, text) => {
+    const { run, lines } = await story(planOf(seed));
     expect([...run.violations, ...run.livenessProblems]).toEqual([]);
+    expect(lines.join('\n')).toContain(text);
   });
 
   it('with balancing has a move during its faults', async () => {

@@ -9,7 +9,7 @@ import { hardDisks, isScratch } from '../../../model/vm/vm.ts';
 import type { OnProgress, RepositoryJob, SourceDisk } from '../../../ports/backup-repositories.ts';
 import type { CreatedBackupReply } from '../../../schema/backup/create.ts';
 import type { ManagerContext } from '../../context/manager.ts';
-import { placeOf } from '../../standby/promotion/ownership.ts';
+import { ownershipOf, placeOf } from '../../standby/promotion/ownership.ts';
 import type { TaskControl } from '../../tasks/registry.ts';
 import type { BackupOrder } from '../order.ts';
 import { schedulesToSave } from '../restore/saved-schedules.ts';
@@ -124,9 +124,10 @@ export class BackupJob {
       schedule: this.#order.schedule,
     };
     const backupSchedules = schedulesToSave(this.#context, vm);
+    const hasOwnName = ownershipOf(this.#context, vm)?.ownName === definition.name;
     const source = {
       header,
-      definition: { ...definition, backupSchedules },
+      definition: { ...definition, backupSchedules, ...(hasOwnName && { hasOwnName }) },
       disks: capture.disks.map(sourceOf),
     };
     const onProgress: OnProgress = (done) =>

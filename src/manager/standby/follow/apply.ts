@@ -1,6 +1,6 @@
 // Has the runner apply one backup to a standby VM, with the repository's worker as the writer.
 
-import type { Backup } from '../../../model/backup/backup.ts';
+import type { BackupDetail } from '../../../model/backup/backup.ts';
 import { HoldfastError } from '../../../model/errors.ts';
 import type { Control } from '../../../model/operations/control.ts';
 import { coveredDisks } from '../../../model/snapshots/chain.ts';
@@ -32,7 +32,7 @@ export async function applyBackup(
   const whole = { ...detail, backup: { ...backup, disks: [...backup.disks, ...present] } };
   // Without mappings, a VM that has run here stays on its networks.
   const ownNics = mark.demotion === undefined || (mark.bridges ?? mark.vlans) ? [] : spec.nics;
-  const copy = await planStandby(context, whole, mark, nameFor(context, view, backup), ownNics);
+  const copy = await planStandby(context, whole, mark, nameFor(context, view, detail), ownNics);
   const definition = await definitionOf(context, copy, vm);
   const sources = backup.disks.filter(({ name }) => diskIn(definition, name));
   const totalBytes = sources.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
@@ -66,8 +66,16 @@ export async function applyBackup(
   );
 }
 
-/** A copy follows a rename, unless its user has named it or the name is taken. */
-function nameFor({ storage }: StandbyContext, { name, spec }: VmView, { vmName }: Backup): string {
-  const isOwn = spec.origin === undefined || spec.standby?.hasOwnName === true;
-  return isOwn || storage.vmsNamed(vmName).length > 0 ? name : vmName;
+/** A copy follows a rename, unless a user has named one of the two copies apart, or the name is taken. */
+function nameFor(
+  { storage }: StandbyContext,
+  { name, spec }: VmView,
+  { backup, definition }: BackupDetail,
+): string {
+  // After a promotion by an older release, a backup does not say whether its VM was named apart.
+  const isUnknown = spec.origin === undefined && backup.heldUnder?.clusterId === undefined;
+  const isApart = [spec.standby, definition as { hasOwnName?: unknown } | null].some(
+    (one) => one?.hasOwnName === true,
+  );
+  return isUnknown || isApart || storage.vmsNamed(backup.vmName).length > 0 ? name : backup.vmName;
 }

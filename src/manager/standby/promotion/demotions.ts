@@ -9,7 +9,6 @@ import {
   pointOf,
   type Standby,
   type StandbySettings,
-  standbyDefaults,
   standbyOf,
 } from '../../../model/standby/standby.ts';
 import { isPathDisk } from '../../../model/vm/vm.ts';
@@ -21,8 +20,8 @@ import { repositoryNamed } from '../../backup/named/resolving.ts';
 import type { RunBackup } from '../../backup/order.ts';
 import { endStaleLock } from '../../clone/template-mark.ts';
 import type { ManagerContext } from '../../context/manager.ts';
-import { assertAccessible } from '../../vm/in-use.ts';
-import { Group, type Report, selected, titleOf } from './group.ts';
+import { demotionTargets } from './demotion-targets.ts';
+import { Group, type Report, titleOf } from './group.ts';
 import {
   changeOwnership,
   copyOf,
@@ -36,7 +35,7 @@ import {
   successorOf,
   takeoverText,
 } from './ownership.ts';
-import { repositoriesOf, type TakeoverWatch } from './takeover-watch.ts';
+import type { TakeoverWatch } from './takeover-watch.ts';
 
 interface Parts {
   readonly watch: TakeoverWatch;
@@ -54,27 +53,16 @@ export class Demotions {
 
   async start(request: DemoteRequest, user: string | null): Promise<Task<Outcomes>> {
     const context = this.#context;
-    const { vms: _vms, tag: _tag, all: _all, ...wanted } = request;
-    if (wanted.repository !== undefined) repositoryNamed(context.settings, wanted.repository);
-    const known = await this.#lineagesIn(wanted.repository);
-    const candidates = (view: VmView): string[] =>
-      wanted.repository !== undefined && known.has(copyOf(view).origin)
-        ? [wanted.repository]
-        : this.#candidates(view, wanted.repository);
-    const applies = (view: VmView): boolean =>
-      view.spec.standby ? view.spec.standby.demotion !== undefined : candidates(view).length > 0;
-    // A tag stands for VMs that belong together, so one without backups is refused and not left behind.
-    const views = request.all
-      ? await selected(context, request, 'VM with backups in a named repository', applies)
-      : await selected(context, request, 'VM', () => true);
-    const settings = new Map(
-      views.map((view) => [view.vm, this.#settings(view, wanted, candidates(view))]),
+    const targets = await demotionTargets(context, request);
+    const views = [...targets.keys()];
+    const paths = [...targets.values()].flatMap((one) =>
+      'repository' in one ? one.repository : [],
     );
     const spec = { kind: 'standby.demote', title: titleOf('Demote', views), user };
     const started = context.tasks.start(spec, async (task) => {
       const group = new Group(context, task, views);
       // No guest is stopped for a repository that cannot take its backup.
-      for (const path of new Set([...settings.values()].map(({ repository }) => repository))) {
+      for (const path of new Set(paths)) {
         group.step(`Checking repository ${path}`);
         await requireRepositories(context)
           .probe({ path })
@@ -83,56 +71,13 @@ export class Demotions {
             throw reworded(cause, (why) => why, todo.trim());
           });
       }
-      return group.run((view, report) =>
-        this.#demote(group, view, settings.get(view.vm) as StandbySettings, report),
-      );
+      return group.run(async (view, report) => {
+        const settings = targets.get(view) as StandbySettings | HoldfastError;
+        if (settings instanceof HoldfastError) throw settings;
+        await this.#demote(group, view, settings, report);
+      });
     });
     return context.tasks.stateOf(started);
-  }
-
-  /** A site that returns has never used the repository that the other has set up meanwhile. */
-  async #lineagesIn(repository: string | undefined): Promise<ReadonlySet<string>> {
-    const context = this.#context;
-    if (repository === undefined) return new Set();
-    const listing = await context.listings.readingOnce()(namedAddress(context, repository));
-    return new Set(typeof listing === 'string' ? [] : listing.backups.keys());
-  }
-
-  #candidates({ vm }: VmView, wanted: string | undefined): string[] {
-    const used = repositoriesOf(this.#context, vm).map(({ id }) => id);
-    const named = [...this.#context.settings.all('backupRepository')];
-    return named.flatMap(([name, { id }]) =>
-      used.includes(id) && name === (wanted ?? name) ? name : [],
-    );
-  }
-
-  #settings(
-    view: VmView,
-    wanted: Partial<StandbySettings>,
-    names: readonly string[],
-  ): StandbySettings {
-    assertAccessible(view);
-    if (view.spec.standby) return view.spec.standby;
-    const known = ownershipOf(this.#context, view.vm);
-    const former = names.find(
-      (name) => namedAddress(this.#context, name).id === known?.repository.id,
-    );
-    const repository = names.length === 1 ? names[0] : former;
-    if (repository !== undefined)
-      return { ...standbyDefaults, ...known?.settings, ...wanted, repository };
-    if (names.length > 1) {
-      throw new HoldfastError(
-        'bad-request',
-        `VM ${view.name} has backups in ${names.join(' and ')}`,
-        {
-          todo: 'Name the repository that its standby follows, with --to.',
-        },
-      );
-    }
-    const text = `VM ${view.name} has no backup in ${wanted.repository ?? 'a named repository'}, so no standby follows it`;
-    throw new HoldfastError('bad-request', text, {
-      todo: 'Back it up, and run `holdfast standby add` in the other cluster.',
-    });
   }
 
   async #demote(
@@ -193,7 +138,14 @@ export class Demotions {
     });
     await group.until(() => views.running(views.find(vm)) === null, timings.changeTimeoutMs);
     await endStaleLock(storage, vm);
-    const standby = { ...settings, at: null, demotion, demoting: random.id() };
+    const hasOwnName = ownershipOf(this.#context, vm)?.ownName === name;
+    const standby = {
+      ...settings,
+      ...(hasOwnName && { hasOwnName }),
+      at: null,
+      demotion,
+      demoting: random.id(),
+    };
     await storage.changeSpec(vm, (spec) => {
       if (spec.standby) assertSameDemotion(spec, standby);
       return { ...spec, standby };

@@ -34,6 +34,8 @@ export type Ownership = {
   readonly isUnfinished?: boolean;
   /** Its standby settings, kept for a later demotion. */
   readonly settings?: StandbySettings;
+  /** The name that its user gave it as a standby VM, which the other copies do not follow. */
+  readonly ownName?: string;
   /** If it is superseded: the entry under which it ran. */
   readonly own?: Handover;
   /** If it is superseded since its restore: the backup that it equals. */

@@ -1,6 +1,11 @@
 // Decides whether a promotion is safe, and what it loses.
 
-import { type Handover, isRelease, lastHandover } from '../../../model/backup/handover.ts';
+import {
+  type Handover,
+  isLaterEntry,
+  isRelease,
+  lastHandover,
+} from '../../../model/backup/handover.ts';
 import { type Listing, lineageIn, maxClockLeadMs } from '../../../model/backup/lineage.ts';
 import { HoldfastError } from '../../../model/errors.ts';
 import { nextBackup, standingOf } from '../../../model/standby/choice.ts';
@@ -26,6 +31,8 @@ export interface Evidence {
   readonly known: number;
   /** Its last own entry is in another repository than the one that it follows. */
   readonly hasChangedRepository: boolean;
+  /** The latest entry in the VM's other repositories, with the name of that one. */
+  readonly elsewhere: { readonly entry: Handover; readonly repository: string } | null;
   readonly now: number;
 }
 
@@ -97,7 +104,8 @@ export function planOf(
 }
 
 /** Why another copy may be running; null if none can be. */
-function doubtOf(view: VmView, { listing, known, hasChangedRepository }: Evidence): string | null {
+function doubtOf(view: VmView, evidence: Evidence): string | null {
+  const { listing, known, hasChangedRepository, elsewhere } = evidence;
   if (typeof listing === 'string') return `the repository cannot be read (${listing})`;
   const origin = originOf(view.vm, view.spec);
   const last = lastHandover(listing.handovers, origin);
@@ -105,6 +113,8 @@ function doubtOf(view: VmView, { listing, known, hasChangedRepository }: Evidenc
   if ((last?.number ?? 0) < highest)
     return `the repository's log lacks its handover ${highest}, so it is damaged or out of date`;
   if (last?.kind === 'damaged') return takeoverText(last);
+  if (elsewhere && (last === null || isLaterEntry(elsewhere.entry, last)))
+    return `by repository ${elsewhere.repository}, ${takeoverText(elsewhere.entry)}`;
   if (last?.kind === 'released') return null;
   const isOwner = (last?.vm ?? origin) === view.vm;
   if ((last && isRelease(last)) || (isOwner && hasChangedRepository))
@@ -125,6 +135,16 @@ function forcedPlan(view: VmView, evidence: Evidence, choice: Choice, text: stri
   const point = isChosen ? present : (newer ?? present);
   if (point === undefined) return impossible(view, choice);
   const notes = [...changesOf(view), ...(next?.problem ? [next.problem] : [])];
+  const last =
+    typeof listing === 'string' ? null : lastHandover(listing.handovers, originOf(vm, spec));
+  if (
+    last?.kind === 'releasedElsewhere' &&
+    last.vm !== vm &&
+    last.base?.createdAt !== point.createdAt
+  )
+    notes.push(
+      `Its last backup, ${last.backup}, is newer and only in the repository of its release. To lose nothing, call the demotion off in cluster ${last.cluster}, and repeat it with --to`,
+    );
   if (present !== undefined) notes.push(...discardedOf(points, present));
   if (typeof listing === 'string') notes.push('The repository may have newer backups');
   else if (newer && present && newer.backup !== present.backup)

@@ -1,6 +1,7 @@
 // `standby promote`: wins the right to run each VM, removes its mark, and starts it. Each step can be repeated. See
 // docs/internals/protocols/switchover.md.
 
+import type { RepositoryAddress } from '../../../model/backup/backup.ts';
 import { forcedSkip, momentOf } from '../../../model/backup/handover.ts';
 import { lineageIn } from '../../../model/backup/lineage.ts';
 import { utcText } from '../../../model/calendar/local-time.ts';
@@ -38,9 +39,16 @@ import {
   successorOf,
   takeoverText,
 } from './ownership.ts';
-import { type Choice, chosenPoint, noPoint, planOf, planWithoutPoint } from './plan.ts';
+import {
+  type Choice,
+  chosenPoint,
+  type Evidence,
+  noPoint,
+  planOf,
+  planWithoutPoint,
+} from './plan.ts';
 import { type IsSchedule, takeOverSchedules } from './schedules.ts';
-import type { TakeoverWatch } from './takeover-watch.ts';
+import { repositoriesOf, type TakeoverWatch } from './takeover-watch.ts';
 
 type Order = PromoteRequest['vms'][number];
 
@@ -137,13 +145,41 @@ export class Promotions {
     const successor = successorOf(context, vm);
     const hasPoints = standby !== undefined && standby.demoting === undefined;
     const at = standby ? namedAddress(context, standby.repository) : used;
-    const listing = at && (hasPoints || successor) ? await read(at) : '';
+    const [listing, elsewhere] = await Promise.all([
+      at && (hasPoints || successor) ? read(at) : '',
+      hasPoints && !force ? this.#laterElsewhere(view, at, read) : null,
+    ]);
     const head = typeof listing === 'string' ? null : lineageIn(listing, originOf(vm, spec)).head;
     const highest = Math.max(known, head?.number ?? 0);
     if (!hasPoints) return { plan: planWithoutPoint(view, successor, choice), highest };
     const hasChangedRepository = used !== undefined && used.id !== at?.id;
-    const evidence = { listing, known, hasChangedRepository, now: context.clock.wallTime() };
+    const evidence = {
+      listing,
+      known,
+      hasChangedRepository,
+      elsewhere,
+      now: context.clock.wallTime(),
+    };
     return { plan: planOf(view, evidence, choice, force), highest };
+  }
+
+  /** Another copy may have been forced through another repository of this VM. One that cannot be read says nothing. */
+  async #laterElsewhere(
+    view: VmView,
+    followed: RepositoryAddress | undefined,
+    read: ReadOnce,
+  ): Promise<Evidence['elsewhere']> {
+    const others = repositoriesOf(this.#context, view.vm).filter(({ id }) => id !== followed?.id);
+    const found = others.map(async (at) => {
+      const listing = await read(at);
+      const entry =
+        typeof listing === 'string' ? null : lineageIn(listing, copyOf(view).origin).head;
+      const isRival = entry !== null && entry.vm !== view.vm && entry.kind !== 'damaged';
+      return isRival ? { entry, repository: at.path } : [];
+    });
+    return (
+      (await Promise.all(found)).flat().sort((a, b) => b.entry.number - a.entry.number)[0] ?? null
+    );
   }
 
   async #promote({ group, read, isSchedule }: Run, order: Order, report: Report): Promise<void> {
@@ -265,6 +301,7 @@ export class Promotions {
     }
     await changeOwnership(context, view.vm, (now) => {
       const settings = standby ? settingsOf(standby) : now?.settings;
+      const ownName = standby?.hasOwnName ? view.name : now?.ownName;
       const owedTo = kind === 'forced' && entry.number > 0 ? repository : now?.owedTo;
       return {
         repository,
@@ -272,6 +309,7 @@ export class Promotions {
         isUnfinished: true,
         ...(settings && { settings }),
         ...(owedTo && { owedTo }),
+        ...(ownName && { ownName }),
       };
     });
   }

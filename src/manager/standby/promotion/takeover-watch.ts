@@ -7,7 +7,7 @@ import type { Listing } from '../../../model/backup/lineage.ts';
 import { isRepositoryName } from '../../../model/backup/named-repository.ts';
 import { scheduleService } from '../../../model/backup/schedule.ts';
 import { statusIn } from '../../../model/backup/status.ts';
-import { HoldfastError } from '../../../model/errors.ts';
+import { HoldfastError, isError } from '../../../model/errors.ts';
 import type { VmId } from '../../../model/ids.ts';
 import { settlesWithin, type Timer } from '../../../ports/clock.ts';
 import type { StartOptions } from '../../../runner/api.ts';
@@ -19,6 +19,7 @@ import { readStatuses } from '../../backup/status.ts';
 import type { ManagerContext } from '../../context/manager.ts';
 import { LogComparison } from './log-comparison.ts';
 import {
+  copyOf,
   isUnfinishedForce,
   namedAddress,
   type Ownership,
@@ -44,6 +45,10 @@ export class TakeoverWatch {
   /** Callers share a read. */
   readonly #listings = new Map<string, Promise<Listing>>();
   readonly #lastBackups = new Map<VmId, string | undefined>();
+  /** The ids of the named repositories that this daemon has seen. */
+  readonly #named = new Set<string>();
+  /** By VM and repository: those that have got an entry which is still owed to another. */
+  readonly #told = new Set<string>();
   #timer: Timer | null = null;
   #isStopped = false;
 
@@ -51,6 +56,10 @@ export class TakeoverWatch {
     this.#context = context;
     context.runner.checkStarts((vm, options) => this.#checkStart(vm, options));
     context.storage.watchMetadata(scheduleService, (vms) => this.#onChange(vms));
+    this.#newRepositories();
+    context.settings.onChange(() => {
+      for (const at of this.#newRepositories()) void this.#examine(at);
+    });
     this.#retryOwed();
     context.onStop(() => {
       this.#isStopped = true;
@@ -160,6 +169,28 @@ export class TakeoverWatch {
     };
   }
 
+  #newRepositories(): RepositoryAddress[] {
+    const all = [...this.#context.settings.all('backupRepository')];
+    const added = all.flatMap(([path, { id }]) => (this.#named.has(id) ? [] : { path, id }));
+    for (const { id } of added) this.#named.add(id);
+    return added;
+  }
+
+  /** A site that returns adds the repository that the other has set up, and so learns of its promotions. Never rejects. */
+  async #examine(at: RepositoryAddress): Promise<void> {
+    const context = this.#context;
+    const views = [...readStatuses(context).keys()]
+      .flatMap((vm) => context.storage.vm(vm) ?? [])
+      .filter((view) => view.spec.standby === undefined)
+      .filter(onDutyHere(context));
+    const examined = views.map(async (view) => {
+      const last = await context.listings.lastHandover(at, copyOf(view).origin);
+      if (last !== null && !last.isRestore)
+        await new LogComparison(context, view, at).withLog(false);
+    });
+    await Promise.allSettled(examined);
+  }
+
   #owing(vms?: readonly VmId[]): VmView[] {
     return [...ownerships(this.#context, vms)].flatMap(([vm, now]) =>
       creditorOf(vm, now) ? (this.#context.storage.vm(vm) ?? []) : [],
@@ -171,14 +202,38 @@ export class TakeoverWatch {
     this.#timer = this.#context.clock.after(retryMs, () => void this.#settleAll());
   }
 
+  /** A repository that replaces a lost one gets the entry before the VM's first backup, which may take hours. */
+  async #tellSuccessors(view: VmView): Promise<void> {
+    const now = ownershipOf(this.#context, view.vm);
+    if (now === null || view.spec.standby) return;
+    for (const at of repositoriesOf(this.#context, view.vm)) {
+      const key = `${view.vm} ${at.id} ${now.entry.at}`;
+      if (this.#isStopped || this.#told.has(key) || at.id === creditorOf(view.vm, now)?.id)
+        continue;
+      // It is tried once here, and again with each backup.
+      this.#told.add(key);
+      await new LogComparison(this.#context, view, at)
+        .withLog(true)
+        .catch(this.#logFailure(view, at));
+    }
+  }
+
   async #settleAll(): Promise<void> {
-    for (const { vm, name } of this.#owing().filter(onDutyHere(this.#context))) {
+    const views = this.#owing().filter(onDutyHere(this.#context));
+    for (const view of views) await this.#tellSuccessors(view);
+    // A repository that hangs is waited for once.
+    const silent = new Set<string | undefined>();
+    for (const { vm, name } of views) {
+      const now = ownershipOf(this.#context, vm);
+      const id = (now && creditorOf(vm, now))?.id;
       if (this.#isStopped) return;
-      await this.settle(vm).catch((error: unknown) =>
+      if (silent.has(id)) continue;
+      await this.settle(vm).catch((error: unknown) => {
+        if (isError(error, 'timeout')) silent.add(id);
         this.#context.log.debug(
           `the promotion of ${name} is not in its repository yet: ${String(error)}`,
-        ),
-      );
+        );
+      });
     }
     this.#timer = null;
     this.#retryOwed();

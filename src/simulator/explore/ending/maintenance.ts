@@ -30,6 +30,15 @@ export function endOperations(world: World): string[] {
     if (settings.get('shutdown') !== null) {
       ends.set('the cluster shutdown', () => manager.shutdown.cancelCluster());
     }
+    // A full device has stopped it, until a user asks again.
+    for (const { name: vm, spec } of name === world.answering()?.name ? manager.vms() : []) {
+      for (const one of spec.snapshots?.filter(({ stopped }) => stopped !== undefined) ?? [])
+        void ask(world, 'a user', name, () =>
+          manager.snapshots
+            .remove(vm, one.name, null)
+            .then(() => `the removal of ${one.name} goes on`),
+        );
+    }
     // It would keep suspended VMs from being resumed.
     if (settings.get('admission')?.action === 'refuse') {
       ends.set('admission control', () => manager.capacity.admission.set({ hostFailures: 0 }));

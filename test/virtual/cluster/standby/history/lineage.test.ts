@@ -259,6 +259,73 @@ it('fails back through a new repository, and tells the old one when that returns
   await ok(a.promote());
 });
 
+it('demotes through the repository that the schedules have moved to', async () => {
+  const { sites, a, b } = await started();
+  await switchOver(a, b);
+  await ok(a.use(sites.addRepository()));
+  await ok(b.name('r2'));
+  await sites.wait(
+    b.manager.backupSchedules.set('db', 'standby', { calendar: 'daily', repository: 'r2' }),
+  );
+  await ok(b.demote({ repository: undefined }));
+  await refused(b.demote({ repository: 'r1' }), 'Call that off');
+  await ok(a.promote());
+});
+
+it('says what a force leaves in another repository, and lets the other site see it', async () => {
+  const { sites, a, b } = await started();
+  await ok(b.use(sites.addRepository()));
+  await ok(a.name('r2'));
+  await ok(a.backUp('r2'));
+  await ok(a.change({ description: 'v1' }));
+  const { backup } = await ok(a.demote());
+  await sites.run(2000);
+  expect((await ok(b.promote({ force: true }))).said).toContain(`Its last backup, ${backup}`);
+  await sites.run(2000);
+  await refused(a.promote(), 'by repository r2');
+});
+
+it('learns of a promotion from an added repository, and demotes that VM despite another', async () => {
+  const { sites, a, b, r1 } = await started();
+  await ok(a.create({ name: 'web' }));
+  r1.isLost = true;
+  await ok(b.promote({ force: true }));
+  await ok(b.name(sites.addRepository()));
+  await sites.wait(
+    b.manager.backupSchedules.set('db', 'standby', { calendar: 'daily', repository: 'r2' }),
+  );
+  await sites.run(12_000);
+  await ok(a.use('r2'));
+  await sites.run(2000);
+  expect(a.warning('vm-runs-twice')).toBeDefined();
+  const { tasks, demotions } = a.manager;
+  const begun = await sites.wait(demotions.start({ tag, repository: 'r2' }, null));
+  expect(await sites.wait(tasks.resultOf(begun))).toMatchObject({
+    vms: [
+      { name: 'web', error: { todo: expect.stringContaining('back it up there first') } },
+      { name: 'db', error: null },
+    ],
+  });
+  expect(a.standby!.problem).toContain('does not have the data');
+});
+
+it.each(['renamed', 'named apart'])(
+  'brings back the right name of a copy that was %s',
+  async (how) => {
+    const { sites, a, b } = await started();
+    if (how === 'named apart') {
+      await ok(b.removeStandby());
+      await ok(b.follow({ vm: 'db', name: 'web' }));
+    }
+    await switchOver(a, b);
+    if (how === 'renamed') await ok(b.change({ name: 'web' }));
+    await switchOver(b, a);
+    await ok(a.backUp());
+    await sites.run(16_000);
+    expect([a.vm!.name, b.vm!.name]).toEqual([how === 'renamed' ? 'web' : 'db', 'web']);
+  },
+);
+
 it('keeps the interval of a schedule that wrote to another repository', async () => {
   const { sites, a, b } = await started();
   await ok(a.name(sites.addRepository()));

@@ -195,9 +195,9 @@ export class Site extends Cluster {
       return { isOk: outcome === 'restored', said: error ?? notes.join('. '), backup };
     });
 
-  demote = () =>
+  demote = (more = {}) =>
     this.#command(() => {
-      const request = { vms: [this.vm!.id], repository: this.repository, rpoMs };
+      const request = { vms: [this.vm!.id], repository: this.repository, rpoMs, ...more };
       return this.#outcome(this.manager.demotions.start(request, null));
     });
 
@@ -213,7 +213,7 @@ export class Site extends Cluster {
       return { ...reply, said: [...(reply.isOk ? plan.notes : []), reply.said].join('. ') };
     });
 
-  follow = (what: { tag: string } | { vm: string } = { tag }) =>
+  follow = (what: { tag: string } | { vm: string; name?: string } = { tag }) =>
     this.#plain(() =>
       this.#result(
         this.manager.standbys.add({ ...what, repository: this.repository, rpoMs }, null),
