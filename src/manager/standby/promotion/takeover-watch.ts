@@ -143,7 +143,8 @@ export class TakeoverWatch {
     }
   }
 
-  /** Only a start that waits also lists the backups. Otherwise the logs are enough, since their owner mends them. */
+  /** Only a start that waits also lists the backups. Otherwise a log is enough, since its owner adds a missing entry again.
+   * A damaged one cannot be replaced. */
   #look(vm: VmId, occasion: 'start' | 'failover' | 'backup'): Look | null {
     const context = this.#context;
     const view = context.storage.vm(vm);
@@ -158,7 +159,10 @@ export class TakeoverWatch {
       const comparison = new LogComparison(context, view, at, occasion === 'failover');
       const log = comparison.withLog(mayWrite(at));
       const backups = log
-        .then(async () => occasion === 'start' && comparison.withBackups(await this.#list(at)))
+        .then(async (last) => {
+          if (occasion === 'start' || last?.kind === 'damaged')
+            await comparison.withBackups(await this.#list(at));
+        })
         .catch(this.#logFailure(view, at));
       return { log, backups };
     });

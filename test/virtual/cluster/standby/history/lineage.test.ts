@@ -227,6 +227,16 @@ it('keeps a returning site off by the entry in a backup, when the log is gone', 
   expect([a.isRunning, a.warning('vm-superseded')?.code]).toEqual([false, 'vm-superseded']);
 });
 
+it('warns the first site although the entry of the promotion is corrupt', async () => {
+  const { sites, a, b, r1 } = await started();
+  await ok(b.promote({ force: true }));
+  await save(b, 'v1');
+  r1.log.set([...r1.log.keys()][0]!, null);
+  await save(a, 'v2');
+  await sites.run(2000);
+  expect(a.warning('vm-runs-twice')).toBeDefined();
+});
+
 it('lets a release be taken up in one repository only', async () => {
   const { sites, a, b } = await started();
   await ok(a.demote());

@@ -91,7 +91,7 @@ export class Truth {
     const saw = new Set(before.flatMap((era) => [era, ...era.saw]));
     const own = this.#eras.get(site.vm!.id);
     const base = chosen ? this.#facts.get(keyOf(chosen))! : { era: own, serial: Infinity };
-    for (const { era } of this.#facts.values()) {
+    for (const era of [...this.#eras.values(), ...[...this.#facts.values()].map((it) => it.era)]) {
       if (!base.era?.saw.has(era)) era.leftAt = era === base.era ? base.serial : -1;
     }
     this.#eras.set(site.vm!.id, { saw });
