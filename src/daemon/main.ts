@@ -150,12 +150,7 @@ async function runOnce(
       probe: probeLog(log.child('points')),
       restart,
     };
-    host = await createHost(ports, {
-      ...hostOptions(config),
-      ...memberPorts,
-      certificates,
-      clusterId: certificates.clusterId,
-    });
+    host = await createHost(ports, { ...hostOptions(config, certificates), ...memberPorts });
     const end = await serveUntilStopped({
       restart: restartWanted,
       manager: host.manager,
@@ -197,10 +192,12 @@ async function lockStore(config: HostConfig, log: Log) {
   return openLocalDisk(store).finally(() => clearTimeout(notice));
 }
 
-function hostOptions(config: HostConfig) {
+function hostOptions(config: HostConfig, certificates: HostCredentials) {
   const paths = statePaths(config.dataDir);
   return {
     cluster: config.cluster,
+    clusterId: certificates.clusterId,
+    certificates,
     name: config.name,
     kind: config.kind,
     policyFile: smallFile(paths.policies),

@@ -20,6 +20,9 @@ function stateText(io: Io, { isLate, problem }: StandbyReply): string {
   return problem === null ? io.style('green', 'ok') : io.style('yellow', 'failing');
 }
 
+/** A host of release 0.4.0 sends no such list. */
+export const orNone = <One>(list: readonly One[] | undefined): readonly One[] => list ?? [];
+
 const lines = (all: readonly string[]): string => all.map((line) => `${inline(line)}\n`).join('');
 
 function tagText({ tag, repository, more, problem }: StandbyTagReply): string {
@@ -42,8 +45,8 @@ export function standbyTable(
     one.points.at(-1)?.cluster ?? '-',
     one.repository,
   ]);
-  const missing = tags.flatMap(({ repository, missing = [] }) =>
-    missing.map((one) => ({ ...one, repository })),
+  const missing = tags.flatMap(({ repository, missing: some }) =>
+    orNone(some).map((one) => ({ ...one, repository })),
   );
   for (const { name, repository } of missing)
     rows.push([name, io.style('red', 'missing'), '-', '-', 0, '-', repository]);
@@ -72,7 +75,7 @@ export function standbyDetail(io: Io, one: StandbyReply): string {
     VLANs: mappingText(one.vlans),
     Policies: mappingText(one.policies, one.policy),
     Storage: one.storage ?? '',
-    Differences: one.notes?.join('. ') ?? '',
+    Differences: orNone(one.notes).join('. '),
   }).filter(([, value]) => value !== '');
   const rows = one.points.map(({ backup, createdAt, cluster }) => [
     backup,

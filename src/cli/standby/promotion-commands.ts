@@ -20,6 +20,7 @@ import { columns } from '../shell/tables.ts';
 import { inline } from '../shell/terminal.ts';
 import { resultOrCancel } from '../tasks/wait-for-task.ts';
 import { durationUpTo } from '../values/quantity-arguments.ts';
+import { orNone } from './follow-text.ts';
 import { changeOf, repositoryName, withSettingsOptions } from './settings-options.ts';
 
 export function addPromotionCommands(group: Command, session: Session): void {
@@ -99,12 +100,12 @@ function addPromote(group: Command, session: Session): void {
       });
       if (dryRun) return session.print(plan, () => planText(io, plan));
       if (!session.json || isInteractive(io)) io.err(`${planText(io, plan)}\n`);
-      else for (const one of plan.missing ?? []) io.err(`${inline(missingText(one))}\n`);
+      else for (const one of orNone(plan.missing)) io.err(`${inline(missingText(one))}\n`);
       assertPossible(plan.vms, force === true);
       const isForced = plan.vms.some(({ mode }) => mode === 'forced');
       if (!yes && plan.vms.some(({ lossMs }) => lossMs !== 0))
         await ask(io, `${isForced ? `${forcedWarning}\n` : ''}Promote, and lose these writes?`);
-      else if (!yes && plan.missing?.length > 0) await ask(io, 'Promote the others?');
+      else if (!yes && orNone(plan.missing).length > 0) await ask(io, 'Promote the others?');
       const vms = plan.vms.map(({ vm, mode, backup }) => ({
         vm,
         force: mode === 'forced',
@@ -169,7 +170,7 @@ async function ask(io: Io, question: string): Promise<void> {
 const pointText = (createdAt: number | null): string =>
   createdAt === null ? '-' : timeText(createdAt).slice(0, 19);
 
-function planText(io: Io, { vms: plans, missing = [] }: PromotionPlans): string {
+function planText(io: Io, { vms: plans, missing }: PromotionPlans): string {
   const rows = plans.map(({ name, mode, createdAt, lossMs, text }) => [
     name,
     pointText(createdAt),
@@ -177,8 +178,8 @@ function planText(io: Io, { vms: plans, missing = [] }: PromotionPlans): string 
     inline(`${mode}: ${text}`),
   ]);
   const remarks = [
-    ...plans.flatMap(({ name, notes = [] }) => notes.map((note) => `${name}: ${note}.`)),
-    ...missing.map(missingText),
+    ...plans.flatMap(({ name, notes }) => orNone(notes).map((note) => `${name}: ${note}.`)),
+    ...orNone(missing).map(missingText),
   ].map((line) => `${inline(line)}\n`);
   const table = columns(io, ['NAME', 'DATA OF (UTC)', 'LOSES', 'PROMOTION'], rows);
   return remarks.length === 0 ? table : `${table}\n${remarks.join('')}`;

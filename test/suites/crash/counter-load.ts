@@ -98,6 +98,8 @@ export class CounterLoad {
         body: { changes: [{ vm: this.vm, service, key, value, expected }] },
       });
       code = outcome?.code ?? null;
+      // A change that waits too long on a busy machine has this code too. It has neither compared nor written anything.
+      if (code === 'conflict' && outcome?.message?.includes('could not be changed in time')) return;
     } catch (error) {
       if ((error as ApiError).code === 'unreachable') return; // it was not sent
       code = 'outcome-unknown';

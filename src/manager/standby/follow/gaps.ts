@@ -35,7 +35,8 @@ export function candidates(listing: Listing, cluster: string | undefined): Candi
   return [...listing.backups.keys()].flatMap((origin): Candidate[] => {
     const { line, all } = lineageIn(listing, origin);
     const { backup, problem } = newestOf(line, listing.now);
-    const last = backup ?? line.at(-1) ?? (all.at(-1) as LabelledBackup);
+    const last = backup ?? line.at(-1) ?? all.at(-1);
+    if (last === undefined) return [];
     if (cluster !== undefined && cluster !== last.cluster && cluster !== last.clusterId) return [];
     const obstacle = backup ? null : (problem ?? 'The copy that has taken it over has no backup');
     return [{ backup: last, obstacle }];

@@ -9,7 +9,7 @@ const dayMs = 86_400_000;
 /** A host that has just started waits 10 s, and then polls every 4 s. */
 const settleMs = 16_000;
 
-type Step = (site: Site) => Promise<unknown> | unknown;
+type Step = (site: Site) => unknown;
 
 export class History {
   readonly log: string[] = [];
@@ -101,7 +101,9 @@ export class History {
         4,
         async (site) => {
           if (!site.standby) return undefined;
-          this.log.push(`${site.label}: lose ${this.#lose(site, () => this.#loseFiles(site))}`);
+          this.log.push(
+            `${site.label}: lose ${JSON.stringify(this.#lose(site, () => this.#loseFiles(site)))}`,
+          );
           return promote(site);
         },
       ],

@@ -9,7 +9,6 @@ import type { Handover } from '../../../../../src/model/backup/handover.ts';
 import { inOrder, lineageIdOf } from '../../../../../src/model/backup/lineage.ts';
 import { handoverIn, lineageFieldsIn } from '../../../../../src/model/backup/stored-lineage.ts';
 import { HoldfastError } from '../../../../../src/model/errors.ts';
-import type { JsonValue } from '../../../../../src/model/json.ts';
 import type { BackupRepositories } from '../../../../../src/ports/backup-repositories.ts';
 
 export interface Saved {
@@ -47,7 +46,7 @@ export class MemoryRepository {
       ...{ id, vm, vmName, cluster, createdAt, consistency, schedule },
       disks: disks.map(({ name, sizeBytes }) => ({ name, sizeBytes })),
       ...{ readBytes: 0, storedBytes: 0, incremental: false, damaged: false },
-      ...lineageFieldsIn(header, definition as JsonValue),
+      ...lineageFieldsIn(header, definition),
     };
     this.backups.set(id, JSON.parse(JSON.stringify({ backup, definition })));
     return backup;
@@ -105,7 +104,7 @@ export function memoryPort(
         })),
       removed: known.filter((id) => !open(at).backups.has(id)),
     }),
-    read: async (at, id) => open(at).saved(id) as Saved & { definition: JsonValue },
+    read: async (at, id) => open(at).saved(id),
     restore: (at, id) => jobOf(() => open(at).saved(id) && null),
     prune: (at, ids) =>
       jobOf(() => {

@@ -121,7 +121,7 @@ export class Site extends Cluster {
     } catch (cause) {
       if ((cause as Error).name === 'AssertionError') throw cause;
       const { code, message, todo } = asHoldfastError(cause);
-      expect(code, message).not.toBe('internal');
+      expect({ code, message }).not.toMatchObject({ code: 'internal' });
       return { isOk: false, said: `${message}. ${todo}` };
     }
   }
