@@ -249,9 +249,10 @@ const mapLimits = {
 };
 
 async function readMap(file: Buffer, meter: Meter): Promise<boolean> {
-  const store = {
+  const source = {
     read: async (_name: string, offset: number, length: number) => meter.read(file, offset, length),
   };
+  const store = { readIntact: (_name: string, read: (from: object) => unknown) => read(source) };
   const backup = {
     id: 'b',
     repository: { codec, store },
