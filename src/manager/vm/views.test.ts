@@ -22,6 +22,7 @@ it('asks HA once for the list of all VMs, and not for each of them', () => {
     lifecycle: 'ready',
     repairedBy: null,
     detached: [],
+    unreadable: [],
     accessible: { accessible: true },
   }));
   const ha = {
